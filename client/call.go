@@ -71,7 +71,31 @@ func (c *Client) carryOut(ctx context.Context, cl *machine.Call, op, path string
 	if err := c.submit(ctx, cl, op, path); err != nil {
 		return err
 	}
-	return c.await(ctx, cl, op, path)
+	return c.awaitAcrossLogins(ctx, cl, op, path)
+}
+
+// awaitAcrossLogins is like await for a new call, and repeats a write that was denied to an old secret.
+func (c *Client) awaitAcrossLogins(ctx context.Context, cl *machine.Call, op, path string) error {
+	for sent := 0; ; {
+		err := c.await(ctx, cl, op, path)
+		if !c.deniedToOldSecret(cl, sent, err) {
+			return err
+		}
+		cl.Again()
+		sent = cl.Sendings()
+		if err := c.submitReached(ctx, cl, op, path, patience.Patience{}); err != nil {
+			return err
+		}
+	}
+}
+
+// deniedToOldSecret reports whether err may be due to a password or token that was replaced while the
+// write cl was in flight. The cluster records that denial, and replays it after the client has logged in
+// with the new secret. The write had no effect, so it is safe to repeat. sent is cl.Sendings() before
+// the attempt.
+func (c *core) deniedToOldSecret(cl *machine.Call, sent int, err error) bool {
+	denied, ok := err.(*serviceError)
+	return ok && denied.code == wire.CodeNoAuth && cl.Kind.Write() && c.cfg.secret != nil && cl.Sendings() > sent+1
 }
 
 // WithRetryFor returns a context that overrides [Config].RetryFor with d. If d is 0, calls wait for
@@ -95,6 +119,7 @@ func (c *Client) retry(ctx context.Context, cl *machine.Call, op, path string, p
 	cl.Renewals = c.session.Renewals()
 	c.mu.Unlock()
 	for backoff := (conn.Backoff{}); ; cl.Again() {
+		sent := cl.Sendings()
 		if err := c.submitReached(reached, cl, op, path, p); err != nil {
 			return err
 		}
@@ -104,6 +129,9 @@ func (c *Client) retry(ctx context.Context, cl *machine.Call, op, path string, p
 			}
 		}
 		err := c.await(ctx, cl, op, path)
+		if c.deniedToOldSecret(cl, sent, err) {
+			continue
+		}
 		if refused, ok := err.(*serviceError); !ok || refused.code != wire.CodeThrottled || !cl.Kind.Write() {
 			return err
 		}

@@ -17,7 +17,8 @@ import (
 // client presents no certificate. Without any file it returns nil, which means plaintext.
 //
 // Each handshake rereads cert and key, and keeps the previous pair if they are unusable. To reread
-// ca as well, set [Config].CAFile.
+// ca as well, set [Config].CAFile. In the last third of its certificate's lifetime, a client
+// reconnects once the files contain a successor; its state remains [Connected].
 func LoadTLS(ca, cert, key string) (*tls.Config, error) {
 	if ca == "" && cert == "" && key == "" {
 		return nil, nil

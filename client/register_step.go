@@ -73,7 +73,7 @@ func (r *Registration) conclude(s *registerCall) {
 	c := r.client
 	err := s.err
 	if err == nil {
-		err = explain(c.await(context.Background(), s.cl, s.name, s.path), s.name, s.path, znode.Guard{})
+		err = explain(c.awaitAcrossLogins(context.Background(), s.cl, s.name, s.path), s.name, s.path, znode.Guard{})
 	}
 	var path string
 	var stat Stat

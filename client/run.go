@@ -145,7 +145,11 @@ func (c *core) attach(nc net.Conn, addr string) (link *conn.Conn, final bool, er
 func (c *core) serve(ctx context.Context, link *conn.Conn) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
-	if !c.cfg.DisableRelocation && c.movable() {
+	switch {
+	case !c.movable():
+	case link.Renewable():
+		background.Go(func() { c.seekAndRenew(ctx, link) })
+	case !c.cfg.DisableRelocation:
 		background.Go(func() { c.dialer.Seek(ctx, link, c.leave) })
 	}
 	background.Go(func() {
@@ -155,6 +159,25 @@ func (c *core) serve(ctx context.Context, link *conn.Conn) error {
 	cancel()
 	background.Wait()
 	return link.Err()
+}
+
+// seekAndRenew leaves link for a better server, or to present a renewed certificate. The two take
+// turns, because the dialer is not safe for concurrent use.
+func (c *core) seekAndRenew(ctx context.Context, link *conn.Conn) {
+	for {
+		seeking, stop := context.WithCancel(ctx)
+		var seeker sync.WaitGroup
+		if !c.cfg.DisableRelocation {
+			seeker.Go(func() { c.dialer.Seek(seeking, link, c.leave) })
+		}
+		renewed := link.AwaitRenewal(ctx)
+		stop()
+		seeker.Wait()
+		if !renewed {
+			return
+		}
+		c.dialer.Renew(ctx, link, c.leave)
+	}
 }
 
 func (c *core) movable() bool {

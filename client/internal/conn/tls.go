@@ -14,7 +14,10 @@ import (
 )
 
 // secured is a connection with TLS. Close does not wait for the server, as that of a tls.Conn does.
-type secured struct{ *tls.Conn }
+type secured struct {
+	*tls.Conn
+	presented *presented
+}
 
 func (s secured) Close() error { return s.NetConn().Close() }
 
@@ -31,12 +34,14 @@ func (d *Dialer) secure(nc net.Conn, server string) net.Conn {
 		}
 	}
 	config.MinVersion = cmp.Or(config.MinVersion, tls.VersionTLS13)
+	certificate := new(presented)
+	certificate.record(config)
 	if certs := config.Certificates; len(certs) == 1 && config.GetClientCertificate == nil {
 		// By default a certificate from a CA that the server does not list is silently withheld,
 		// which hides the cause of the failure.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &certs[0], nil }
 	}
-	return secured{tls.Client(nc, config)}
+	return secured{tls.Client(nc, config), certificate}
 }
 
 // ErrInsecureLogin is the error of a connection on which others could read a password.

@@ -1,0 +1,97 @@
+package conn
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/reach"
+	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// A server warns about a client certificate in the last fifth of its lifetime, and closes its
+// connections at the end. A client avoids both by looking for a successor in the last third. It
+// pauses for a twentieth of the remaining time, within the limits below.
+const (
+	renewalShare      = 3
+	renewalPauseShare = 20
+	renewalPauseMin   = 100 * time.Millisecond
+	renewalPauseMax   = 5 * time.Second
+)
+
+// presented is the client certificate of a handshake. It is empty unless a callback supplied one.
+type presented struct {
+	cert   *tls.Certificate
+	reload func() (*tls.Certificate, error)
+}
+
+// record makes a handshake with config fill in p.
+func (p *presented) record(config *tls.Config) {
+	get := config.GetClientCertificate
+	if get == nil {
+		return
+	}
+	config.GetClientCertificate = func(request *tls.CertificateRequestInfo) (_ *tls.Certificate, err error) {
+		p.reload = func() (*tls.Certificate, error) { return get(request) }
+		p.cert, err = p.reload()
+		return p.cert, err
+	}
+}
+
+// parseChain returns the subject of cert, and the part of its chain that expires first, or nil.
+func parseChain(cert *tls.Certificate) (subject []byte, first *x509.Certificate) {
+	if cert == nil {
+		return nil, nil
+	}
+	chain, err := x509.ParseCertificates(slices.Concat(cert.Certificate...))
+	if err != nil || len(chain) == 0 {
+		return nil, nil
+	}
+	return chain[0].RawSubject, slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+}
+
+// Renewable reports whether c has a client certificate that may change.
+func (c *Conn) Renewable() bool {
+	s, ok := c.nc.(secured)
+	return ok && s.presented.cert != nil
+}
+
+// AwaitRenewal returns true once the certificate of c, which must be [Conn.Renewable], is near its
+// expiry and has a successor with the same subject. It returns false when ctx is done.
+func (c *Conn) AwaitRenewal(ctx context.Context) bool {
+	p := c.nc.(secured).presented
+	subject, old := parseChain(p.cert)
+	if old == nil {
+		<-ctx.Done()
+		return false
+	}
+	from := old.NotAfter.Add(-old.NotAfter.Sub(old.NotBefore) / renewalShare)
+	if sleep.For(ctx, time.Until(from)) != nil {
+		return false
+	}
+	for {
+		pause := min(max(time.Until(old.NotAfter).Abs()/renewalPauseShare, renewalPauseMin), renewalPauseMax)
+		if sleep.For(ctx, pause/2+rand.N(pause)) != nil {
+			return false
+		}
+		cert, err := p.reload()
+		nextSubject, next := parseChain(cert)
+		if err == nil && next != nil && bytes.Equal(nextSubject, subject) && next.NotAfter.After(old.NotAfter) {
+			return true
+		}
+	}
+}
+
+// Renew is like [Dialer.Seek] for a move to a new connection with the same server. It calls leave only
+// if that server accepts the current certificate, so that a faulty one costs no working connection.
+func (d *Dialer) Renew(ctx context.Context, c *Conn, leave func(wire.Capabilities)) {
+	if can, ok := d.ready(ctx, reach.Target{Server: d.servers[c.server], Addr: c.Addr}, c.cluster); ok {
+		c.better = candidate{c.server, c.rtt, can}
+		leave(c.can & can)
+	}
+}
