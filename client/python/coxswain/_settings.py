@@ -1,6 +1,7 @@
 """Connection settings, from arguments and the environment."""
 
 import base64
+import copy
 import os
 import re
 import ssl
@@ -145,16 +146,32 @@ class Settings:
         if any(url.startswith("https:") for url in self.urls):
             self._reload_tls()
 
+    @property
+    def renewable(self) -> bool:
+        """Whether there is a client certificate, and the files can be read again, unlike a pipe."""
+        return bool(self._tls_files[1]) and all(Path(file).is_file() for file in self._tls_files if file)
+
+    def with_current_tls(self) -> "Settings":
+        """Return a copy that has reread the TLS files."""
+        current = copy.copy(self)
+        current.reload(login=False)
+        return current
+
+    def adopt_tls(self, other: "Settings") -> None:
+        self.tls, self.http2_tls, self._tls_contents = other.tls, other.http2_tls, other._tls_contents
+
     def _reload_tls(self) -> None:
         contents = [_read_pem(file) if file else None for file in self._tls_files]
         if contents == self._tls_contents:
             return
-        _, cert, key = self._tls_files
+        ca, cert, key = self._tls_files
         try:
             tls, http2_tls = (ssl.create_default_context(cadata=contents[0]) for _ in range(2))
-            if cert:
-                tls.load_cert_chain(cert, key, password="")  # never prompt
-                http2_tls.load_cert_chain(cert, key, password="")
+            for context in tls, http2_tls:
+                if ca:  # it may be an intermediate
+                    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+                if cert:
+                    context.load_cert_chain(cert, key, password="")  # never prompt
         except ssl.SSLError as e:
             raise ValueError(f"cannot load {', '.join(str(f) for f in self._tls_files if f)}: {e}") from e
         http2_tls.set_alpn_protocols(["h2"])
@@ -181,7 +198,7 @@ def _read_pem(file: File) -> str:
     text = _read_text(file, "ignore").encode("ascii", "ignore").decode()  # ssl rejects non-ASCII comments
     if "-----BEGIN " not in text:
         raise ValueError(f"{file} is not a PEM file")
-    return text
+    return text.replace("----------BEGIN ", "-----\n-----BEGIN ")  # concatenated without a final newline
 
 
 def _read_secret(file: File) -> str:

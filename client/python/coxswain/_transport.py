@@ -2,7 +2,8 @@
 
 All requests go to one server at a time, because moving a session costs a write. When that server
 fails, the client moves to the next and aborts every outstanding request and stream, which retry there.
-If asked to, it moves to a better server in the same way.
+If asked to, it moves to a better server in the same way. It also replaces its connections when its
+certificate has been renewed, so that the server neither warns about the old one nor closes them.
 """
 
 import asyncio
@@ -43,6 +44,8 @@ START_RETRY_RATE = 200  # per second; many watches that are rejected pause for l
 WARNING_INTERVAL = 30.0  # while persistent requests keep failing
 FIRST_CONTACT_QUIET = 2.0  # before a client that has never reached a server warns; one may be starting
 REFUSALS_QUIET = 5.0  # for which refusals at a limit go unreported; a pause as long ends their streak
+CERTIFICATE_CHECK = 1.0  # between reads of the TLS files, while there are requests
+CERTIFICATE_RETRY_MAX = 30.0  # that pause doubles while the server does not accept a renewed certificate
 
 
 @dataclass
@@ -133,6 +136,8 @@ class Transport:
         self._rotation = Rotation(settings)
         self._survey = Survey(self._rotation.urls[0], settings)  # of the server in use
         self._moved = False
+        self._certificate_pause = CERTIFICATE_CHECK
+        self._certificate_due = time.monotonic() + CERTIFICATE_CHECK if settings.renewable else math.inf
         self._link: Link | None = None
         self._concurrency = Concurrency()
         self._paused_starts = 0
@@ -262,7 +267,7 @@ class Transport:
             or link.direct is None
             or link.dialer.address is None
             or self.states.current != "connected"
-            or time.monotonic() >= self._survey.due
+            or time.monotonic() >= min(self._survey.due, self._certificate_due)
         ):
             return None
         first = self._new_attempt(link, request, stream=False, timeouts=0)
@@ -354,6 +359,9 @@ class Transport:
             raise _final(request, Closed("the client is closed"))
         self.check_loop()
         self._seek()
+        if self._link and time.monotonic() >= self._certificate_due:
+            self._certificate_due = math.inf
+            self.spawn(self._renew_certificate(self._link))
         attempt = self._new_attempt(self._current_link(), request, stream, timeouts, extra)
         link, exchange, survey = attempt.link, attempt.exchange, self._survey
         link.start(exchange)
@@ -521,15 +529,53 @@ class Transport:
             return math.inf
         return rtt
 
+    async def _renew_certificate(self, link: Link) -> None:
+        """Replace link if the TLS files have changed. Faulty files must not cost a working connection."""
+        pause = CERTIFICATE_CHECK
+        try:
+            renewed = self.settings.with_current_tls()
+            if renewed.tls is link.tls or link.behind:
+                return
+            if not await self._keeps_identity(link, renewed):
+                pause = min(2 * self._certificate_pause, CERTIFICATE_RETRY_MAX)
+            elif link is self._link and not link.behind:
+                self.settings.adopt_tls(renewed)
+                self._link = None
+                link.close()
+        except (OSError, ValueError) as e:  # the files may be half replaced
+            log.debug("cannot reload the certificate: %s", e)
+        finally:
+            self._certificate_pause = pause
+            self._certificate_due = time.monotonic() + pause
+
+    async def _keeps_identity(self, link: Link, renewed: Settings) -> bool:
+        """Report whether the server of link accepts renewed, as the same client."""
+        if link is not self._link:
+            return False
+        trial = Link(link.url, renewed, self._resolver, lambda: None)
+        try:
+            return await self._fetch(link, "/v1/whoami") == await self._fetch(trial, "/v1/whoami")
+        except Failure:
+            return False
+        finally:
+            if not self.inherited:
+                trial.close()
+
     async def _time(self, link: Link, path: str, **query: str) -> float:
+        sent = now()
+        await self._fetch(link, path, **query)
+        return now() - sent
+
+    async def _fetch(self, link: Link, path: str, **query: str) -> bytes:
+        """Make one attempt whose failure causes no failover."""
         request = Request("GET", path, query, attempt_timeout=PROBE_INTERVAL)
-        _, exchange, _, sent = self._new_attempt(link, request, stream=False, timeouts=0)
+        exchange = self._new_attempt(link, request, stream=False, timeouts=0).exchange
         link.start(exchange)
         await exchange.response()
         link.finish(exchange)
         if not exchange.complete or exchange.status != 200:
             raise Failure("unreachable", "the server is not ready")
-        return now() - sent
+        return exchange.content()
 
     def _probe_if_due(self) -> None:
         if time.monotonic() >= self._probed + PROBE_INTERVAL and self._reached and self._prober is None:

@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { isDeepStrictEqual } from "node:util";
 import { checkOptions } from "./values.js";
@@ -43,7 +43,7 @@ export interface Options {
 
 export interface Credentials {
   readonly authorization?: string;
-  readonly tls: { ca?: string; cert?: string; key?: string };
+  readonly tls: { ca?: string; cert?: string; key?: string; allowPartialTrustChain?: boolean };
 }
 
 function variable(name: string): string | undefined {
@@ -72,7 +72,7 @@ export class Settings {
   #credentials: Credentials = { tls: {} };
   readonly #isDefault: boolean;
   readonly #login: Options;
-  readonly #tlsFiles: Credentials["tls"];
+  readonly #tlsFiles: Pick<Options, "ca" | "cert" | "key">;
 
   constructor(options: Options) {
     checkOptions(options, "servers preferred relocate namespace user passwordFile tokenFile ca cert key password token name ttlMs timeoutMs warn");
@@ -115,15 +115,30 @@ export class Settings {
   /** Rereads the files. The TLS settings remain the same object unless they have changed. */
   reload({ login } = { login: true }): void {
     if (login) this.#credentials = { ...this.#credentials, authorization: this.#readLogin() };
+    this.adoptTLS(this.readTLS());
+  }
+
+  /** There is a client certificate, and the files can be read again, unlike a pipe. */
+  get renewable(): boolean {
+    const isRegular = (file?: string) => !file || statSync(file, { throwIfNoEntry: false })?.isFile();
+    return Boolean(this.#tlsFiles.cert) && Object.values(this.#tlsFiles).every(isRegular);
+  }
+
+  adoptTLS(tls: Credentials["tls"]): void {
+    this.#credentials = { ...this.#credentials, tls };
+  }
+
+  readTLS(): Credentials["tls"] {
     const files = Object.entries(this.#tlsFiles).filter(([, file]) => file);
-    const tls = Object.fromEntries(files.map(([name, file]) => [name, readPEM(file)]));
-    if (isDeepStrictEqual(tls, this.#credentials.tls)) return;
+    const tls: Credentials["tls"] = Object.fromEntries(files.map(([name, file]) => [name, readPEM(file)]));
+    if (tls.ca) tls.allowPartialTrustChain = true; // it may be an intermediate; Node before 20.18 ignores this
+    if (isDeepStrictEqual(tls, this.#credentials.tls)) return this.#credentials.tls;
     try {
       createSecureContext(tls);
     } catch (cause) {
       throw new RangeError(`cannot load ${files.map(([, file]) => file).join(", ")}: ${cause}`, { cause });
     }
-    this.#credentials = { ...this.#credentials, tls };
+    return tls;
   }
 
   #readLogin(): string | undefined {
@@ -171,7 +186,7 @@ function readText(file: string): string {
 function readPEM(file: string): string {
   const text = readText(file);
   if (!text.includes("-----BEGIN ")) throw new RangeError(`${file} is not a PEM file`);
-  return text;
+  return text.replaceAll("----------BEGIN ", "-----\n-----BEGIN "); // concatenated without a final newline
 }
 
 function readSecret(file: string): string {

@@ -2,7 +2,8 @@
 //
 // All requests go to one server at a time, because moving a session costs a write. When that server
 // fails, the client moves to the next and aborts every outstanding request and stream, which retry there.
-// If asked to, it moves to a better server in the same way.
+// If asked to, it moves to a better server in the same way. It also replaces its connections when its
+// certificate has been renewed, so that the server neither warns about the old one nor closes them.
 
 import { randomUUID } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
@@ -29,6 +30,8 @@ const startRetryRate = 200; // per second; many watches that are rejected pause 
 const warningInterval = 30_000; // while persistent requests keep failing
 const firstContactQuiet = 2000; // before a client that has never reached a server warns; one may be starting
 const refusalsQuiet = 5000; // for which refusals at a limit go unreported; a pause as long ends their streak
+const certificateCheck = 1000; // between reads of the TLS files, while there are requests
+const certificateRetryMax = 30_000; // that pause doubles while the server does not accept a renewed certificate
 
 export type Query = Record<string, string | number | boolean | undefined>;
 
@@ -116,6 +119,8 @@ export class Transport {
   readonly #rotation: Rotation;
   #survey: Survey; // of the server in use
   #moved = false;
+  #certificatePause = certificateCheck;
+  #certificateDue: number;
   #link?: Link;
   #pausedStarts = 0;
   #reached = false; // a server has responded
@@ -128,6 +133,7 @@ export class Transport {
 
   constructor(readonly settings: Settings) {
     this.states = new States(settings.warn);
+    this.#certificateDue = settings.renewable ? performance.now() + certificateCheck : Infinity;
     this.#rotation = new Rotation(settings);
     this.#survey = new Survey(this.#rotation.urls[0]!, settings);
   }
@@ -263,6 +269,7 @@ export class Transport {
       if (signal?.aborted) throw final(call, signal.reason);
     }
     this.#seek();
+    if (this.#link && performance.now() >= this.#certificateDue) void this.#renewCertificate(this.#link);
     const attempt = this.#newAttempt(this.#currentLink(), call, extra);
     const { exchange } = attempt;
     const survey = this.#survey;
@@ -430,15 +437,58 @@ export class Transport {
     }
   }
 
+  /** Replaces link if the TLS files have changed. Faulty files must not cost a working connection. */
+  async #renewCertificate(link: Link): Promise<void> {
+    this.#certificateDue = Infinity;
+    let pause = certificateCheck;
+    try {
+      const tls = this.settings.readTLS();
+      if (tls === link.tls || link.behind) return;
+      if (!(await this.#keepsIdentity(link, tls))) {
+        pause = Math.min(2 * this.#certificatePause, certificateRetryMax);
+      } else if (link === this.#link && !link.behind) {
+        this.settings.adoptTLS(tls);
+        this.#link = undefined;
+        link.close();
+      }
+    } catch {
+      // The files may be half replaced.
+    } finally {
+      this.#certificatePause = pause;
+      this.#certificateDue = performance.now() + pause;
+    }
+  }
+
+  /** Reports whether the server of link accepts tls, as the same client. */
+  async #keepsIdentity(link: Link, tls: Credentials["tls"]): Promise<boolean> {
+    const trial = new Link(link.url, { credentials: { tls } }, this.#resolver, () => {});
+    const forget = onAbort(this.closed, () => trial.close());
+    try {
+      return (await this.#fetch(link, "/v1/whoami")) === (await this.#fetch(trial, "/v1/whoami"));
+    } catch {
+      return false;
+    } finally {
+      forget();
+      trial.close();
+    }
+  }
+
   async #time(link: Link, path: string, query?: Query): Promise<number> {
+    const sent = new Instant();
+    await this.#fetch(link, path, query);
+    return sent.elapsed();
+  }
+
+  /** Makes one attempt whose failure causes no failover. */
+  async #fetch(link: Link, path: string, query?: Query): Promise<string> {
     this.closed.throwIfAborted();
     const request: Request = { method: "GET", path, query, attemptMs: probeInterval };
-    const { exchange, sent } = this.#newAttempt(link, this.#newCall(request, false));
+    const { exchange } = this.#newAttempt(link, this.#newCall(request, false));
     link.start(exchange);
     await exchange.response();
     link.finish(exchange);
     if (exchange.failure || exchange.status !== 200) throw new UnavailableError("the server is not ready");
-    return sent.elapsed();
+    return exchange.take().toString();
   }
 
   async #probeIfDue(): Promise<void> {
