@@ -55,8 +55,6 @@ const (
 // It counts goroutines, so it must not run in parallel with other tests.
 func TestEveryCallHonoursItsContext(t *testing.T) {
 	slow.Skip(t)
-	build, _ := debug.ReadBuildInfo()
-	raceDetector := build != nil && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 	for _, subject := range blockingCalls {
 		t.Run(subject.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -64,7 +62,7 @@ func TestEveryCallHonoursItsContext(t *testing.T) {
 				for _, method := range slices.Sorted(maps.Keys(subject.calls)) {
 					for step := 0; s.try(subject, method, step, false); step++ {
 						s.try(subject, method, step, true)
-						for i := 0; i < repeats && !raceDetector; i++ {
+						for i := 0; i < repeats && !raceDetector(); i++ {
 							s.try(subject, method, step, false)
 						}
 					}
@@ -72,6 +70,11 @@ func TestEveryCallHonoursItsContext(t *testing.T) {
 			})
 		})
 	}
+}
+
+func raceDetector() bool {
+	build, _ := debug.ReadBuildInfo()
+	return build != nil && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 func TestCancellationCoversEveryBlockingCall(t *testing.T) {

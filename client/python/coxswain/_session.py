@@ -41,6 +41,7 @@ class Grant:
         self.lost = asyncio.Event()
         self.ending = False  # its holder is deleting the node, which is no loss
         self.outer: tuple[Grant, ...] = ()  # the holds in whose blocks it was acquired
+        self.blocks = 0  # with blocks under it that have not ended
         self.commits = 0  # that were applied, also through nested holds
         self.unsettled = 0  # writes that are in flight, or whose outcome is unknown
         self._on_lost: list[Callable[[], None]] = []
@@ -78,8 +79,9 @@ class Grant:
 
     def end(self) -> None:
         self.reason = self.reason or "it was released"
+        self.outer = ()  # or jobs that each start the next would form an endless chain
         self.lost.set()
-        self.session.grants.discard(self)
+        self.session.forget(self)
 
     def _notify(self) -> None:
         if self.was_lost:
@@ -124,6 +126,10 @@ class Session:
         self.grants.add(grant)
         self._watch_soon([grant])
         return grant
+
+    def forget(self, grant: Grant) -> None:
+        self.grants.discard(grant)
+        self._unwatched.discard(grant)
 
     async def await_deletion(self, path: str, czxid: int) -> None:
         """Return soon after a node is deleted, or raise SessionExpired.

@@ -16,10 +16,14 @@ enclosing: ContextVar[tuple[Grant, ...]] = ContextVar("enclosing", default=())
 
 
 def enter_block(grant: Grant) -> None:
-    enclosing.set((*enclosing.get(), grant))
+    # A task inherits the blocks in which it was created, and never leaves them.
+    running = (outer for outer in enclosing.get() if outer.blocks)
+    grant.blocks += 1
+    enclosing.set((*running, grant))
 
 
 def leave_block(grant: Grant) -> None:
+    grant.blocks -= 1
     grants = list(enclosing.get())
     if grant in grants:  # another thread or task may have entered the block
         grants.remove(grant)

@@ -7,8 +7,16 @@ import { type Grant, type Sessions, isExpiry, validShare } from "./session.js";
 import { Scope, sleep } from "./signals.js";
 import { type Outcome, type Payload, type Result, delayText, outcomeOf, parseOutcome, payloadOf } from "./values.js";
 
+/**
+ * A hold's callback. Timers and promises that it creates inherit it, so it drops the grant when it ends.
+ * Jobs that each schedule the next would otherwise form an endless chain.
+ */
+interface Block {
+  grant?: Grant;
+}
+
 /** The holds whose callbacks contain the current code. */
-const enclosing = new AsyncLocalStorage<readonly Grant[]>();
+const enclosing = new AsyncLocalStorage<readonly Block[]>();
 
 /** Makes a write require the hold. An outage does not fail it while the hold lasts. */
 function guarded(grant: Grant) {
@@ -52,7 +60,7 @@ export class Hold {
   readonly #contender: Contender;
   readonly #grant: Grant;
   readonly #scope: Scope;
-  readonly #outer = (enclosing.getStore() ?? []).filter((grant) => grant.loss || !grant.signal.aborted);
+  readonly #outer = (enclosing.getStore() ?? []).filter(({ grant }) => grant && (grant.loss || !grant.signal.aborted));
   #released?: Promise<void>;
   #releasing?: Error;
   /** @internal */
@@ -113,9 +121,18 @@ export class Hold {
    * @internal
    */
   async run<T>(work: (hold: this) => T | Promise<T>): Promise<T> {
+    const block: Block = { grant: this.#grant };
+    try {
+      return await this.#runIn(block, work);
+    } finally {
+      block.grant = undefined;
+    }
+  }
+
+  async #runIn<T>(block: Block, work: (hold: this) => T | Promise<T>): Promise<T> {
     let result: T;
     try {
-      result = await enclosing.run([...this.#outer, this.#grant], work, this);
+      result = await enclosing.run([...this.#outer, block], work, this);
     } catch (thrown) {
       const wasValid = this.#grant.valid();
       await this.#end();
@@ -189,7 +206,8 @@ export class Hold {
   async #write<T>(send: (grant: Grant) => Promise<T>, ops: Op[]): Promise<T> {
     const grant = this.#grant;
     this.checkGrant();
-    const involved = new Set([grant, ...this.#outer, ...(enclosing.getStore() ?? [])]);
+    const blocks = [...this.#outer, ...(enclosing.getStore() ?? [])];
+    const involved = new Set([grant, ...blocks.flatMap((block) => block.grant ?? [])]);
     for (const each of involved) each.unsettled++;
     try {
       const results = await send(grant);

@@ -13,7 +13,8 @@ const longWaitMs = 30_000;
 
 /** The state that all callbacks under one hold share. */
 interface Tenure {
-  readonly hold: Hold;
+  /** Dropped after the release, because whatever the callbacks have scheduled inherits the tenure. */
+  hold?: Hold;
   /** The number of calls that wait for a turn. */
   waiting: number;
   /** Whether any call has had to wait. */
@@ -91,8 +92,12 @@ class Level {
 type Work<T> = (hold: Hold) => T | Promise<T>;
 type Wait = { shared?: boolean; timeoutMs?: number };
 
+/** By client and lock. Clients share it, because Node never frees a storage that has been used. */
+const levels = new AsyncLocalStorage<ReadonlyMap<string, Level>>();
+let clients = 0;
+
 export class Reentry {
-  readonly #levels = new AsyncLocalStorage<ReadonlyMap<string, Level>>();
+  readonly #client = clients++;
   readonly #closed: AbortSignal;
   readonly #warn: (message: string) => void;
 
@@ -101,24 +106,30 @@ export class Reentry {
     this.#warn = warn;
   }
 
-  /** Runs work under the enclosing callback's hold of the lock key, or else under a new one. */
-  async run<T>(key: string, acquire: () => Promise<Hold>, work: Work<T>, wait: Wait): Promise<T> {
-    const level = this.#levels.getStore()?.get(key)?.running();
-    if (!level || level.tenure.hold.released) return this.#runOutermost(key, await acquire(), work);
-    const { hold } = level.tenure;
+  /** Runs work under the enclosing callback's hold of the lock, or else under a new one. */
+  async run<T>(lock: string, acquire: () => Promise<Hold>, work: Work<T>, wait: Wait): Promise<T> {
+    const key = `${this.#client} ${lock}`;
+    const level = levels.getStore()?.get(key)?.running();
+    const hold = level?.tenure.hold;
+    if (!level || !hold || hold.released) return this.#runOutermost(key, await acquire(), work);
     hold.checkGrant();
     if (!level.tryTakeTurn(wait.shared)) await this.#awaitTurn(level, wait);
     return this.#enter(key, new Level(level.tenure, level), () => hold.reenter(work));
   }
 
-  #runOutermost<T>(key: string, hold: Hold, work: Work<T>): Promise<T> {
+  async #runOutermost<T>(key: string, hold: Hold, work: Work<T>): Promise<T> {
     const level = new Level({ hold, waiting: 0 });
-    return hold.run(() => this.#enter(key, level, work).finally(() => this.#awaitCalls(level)));
+    try {
+      return await hold.run(() => this.#enter(key, level, () => work(hold)).finally(() => this.#awaitCalls(level, hold)));
+    } finally {
+      level.tenure.hold = undefined;
+    }
   }
 
-  async #enter<T>(key: string, level: Level, work: Work<T>): Promise<T> {
+  async #enter<T>(key: string, level: Level, work: () => T | Promise<T>): Promise<T> {
+    const held = [...(levels.getStore() ?? [])].filter(([, outer]) => outer.tenure.hold);
     try {
-      return await this.#levels.run(new Map(this.#levels.getStore()).set(key, level), work, level.tenure.hold);
+      return await levels.run(new Map(held).set(key, level), work);
     } finally {
       level.end();
     }
@@ -136,7 +147,10 @@ export class Reentry {
       tenure.stall?.refresh();
     } finally {
       tenure.waiting--;
-      if (tenure.waiting === 0) clearTimeout(tenure.stall);
+      if (tenure.waiting === 0) {
+        clearTimeout(tenure.stall);
+        tenure.stall = undefined;
+      }
     }
   }
 
@@ -154,7 +168,7 @@ export class Reentry {
 
   /** Calls that wait for each other never get their turn, and nothing else would reveal why. */
   #warnOfLongWait(tenure: Tenure): void {
-    if (tenure.warned || tenure.hold.ended.aborted) return;
+    if (tenure.warned || !tenure.hold || tenure.hold.ended.aborted) return;
     tenure.warned = true;
     this.#warn(
       `a reentrant call has waited ${longWaitMs / 1000} s for its turn under ${tenure.hold.node}; ` +
@@ -163,8 +177,8 @@ export class Reentry {
   }
 
   /** Lets running calls finish. The wait has a limit, because a background loop may end only with the hold. */
-  async #awaitCalls(outermost: Level): Promise<void> {
-    const { hold, delayed } = outermost.tenure;
+  async #awaitCalls(outermost: Level, hold: Hold): Promise<void> {
+    const { delayed } = outermost.tenure;
     if (outermost.tryTakeTurn()) return;
     // This stops background loops. It would also fail calls that are late only because they had to wait.
     if (!delayed) hold.announceRelease();

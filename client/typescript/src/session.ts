@@ -65,7 +65,7 @@ export class Grant {
   }
 
   end(): void {
-    this.session.grants.delete(this);
+    this.session.forget(this);
     if (!this.signal.aborted) this.#ended.abort(this.loss ?? this.error("it was released"));
   }
 
@@ -82,7 +82,7 @@ export class Session {
   readonly #ending = new Scope();
   readonly ended: AbortSignal = this.#ending.signal;
   #renewed: Instant; // when the last confirmed renewal was sent
-  readonly #unwatched: Grant[] = [];
+  readonly #unwatched = new Set<Grant>();
   readonly #checked = new Set<Grant>();
   #watchTimer?: NodeJS.Timeout;
 
@@ -109,6 +109,11 @@ export class Session {
     this.grants.add(grant);
     this.#watchSoon([grant]);
     return grant;
+  }
+
+  forget(grant: Grant): void {
+    this.grants.delete(grant);
+    this.#unwatched.delete(grant);
   }
 
   /**
@@ -199,10 +204,11 @@ export class Session {
   /** Keeps each hold in one open request. Restarting requests for new holds could starve them. */
   #watchSoon(grants: Grant[]): void {
     if (this.ended.aborted) return;
-    this.#unwatched.push(...grants);
+    for (const grant of grants) this.#unwatched.add(grant);
     this.#watchTimer ??= setTimeout(() => {
       this.#watchTimer = undefined;
-      const held = this.#unwatched.splice(0).filter((grant) => this.grants.has(grant));
+      const held = [...this.#unwatched].filter((grant) => this.grants.has(grant));
+      this.#unwatched.clear();
       while (held.length > 0) {
         const batch = held.splice(0, holdsPerPoll);
         const again = () => this.#watchSoon(batch); // renewals report the same errors

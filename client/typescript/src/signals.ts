@@ -28,11 +28,37 @@ export class Scope extends AbortController {
   }
 }
 
+type SettleAction = (failed: boolean, result: unknown) => void;
+
+/** A promise keeps its reactions until it settles, so waits that may be abandoned share one. */
+const settleActions = new WeakMap<Promise<unknown>, Set<SettleAction>>();
+
+function settleActionsOf(promise: Promise<unknown>): Set<SettleAction> {
+  const known = settleActions.get(promise);
+  if (known) return known;
+  const actions = new Set<SettleAction>();
+  const settle = (failed: boolean) => (result: unknown) => {
+    settleActions.delete(promise);
+    for (const action of actions) action(failed, result);
+  };
+  settleActions.set(promise, actions);
+  promise.then(settle(false), settle(true));
+  return actions;
+}
+
 /** Settles like promise, or rejects with the reason of signal. */
 export function until<T>(promise: Promise<T>, signal?: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
-    const forget = onAbort(signal, () => reject(signal?.reason));
-    void promise.then(resolve, reject).finally(forget);
+    const action: SettleAction = (failed, result) => {
+      forget();
+      if (failed) reject(result);
+      else resolve(result as T);
+    };
+    const actions = settleActionsOf(promise).add(action);
+    const forget = onAbort(signal, () => {
+      actions.delete(action);
+      reject(signal?.reason);
+    });
   });
 }
 
@@ -95,9 +121,12 @@ export class Slots {
     if (this.#free > 0) {
       this.#free--;
     } else {
-      const turn = new Promise<void>((resolve) => this.#queued.add(resolve));
+      let admit!: () => void;
+      const turn = new Promise<void>((resolve) => (admit = resolve));
+      this.#queued.add(admit);
       await until(turn, signal).catch((reason: unknown) => {
-        void turn.then(() => this.#passOn());
+        const admitted = !this.#queued.delete(admit);
+        if (admitted) this.#passOn();
         throw reason;
       });
     }
