@@ -2,7 +2,8 @@
 GO ?= go
 # The two test tiers. Each lists its slowest packages first, so that no core idles at the end.
 E2E = $(addprefix ./,server/process internal/test/upgrade internal/test/contract \
-	internal/test/chaos internal/test/drills deploy internal/test/storms docs internal/test/storage internal/test/golden)
+	internal/test/chaos internal/test/drills deploy internal/test/storms docs internal/test/storage internal/test/golden \
+	internal/test/renewal)
 SLOW = $(addprefix ./,cmd/cox recipes server/consensus server/servertest client server)
 ALL = $(patsubst $(shell $(GO) list -m)%,.%,$(shell $(GO) list -e -find ./...))
 IN_PROCESS = $(SLOW) $(filter-out $(SLOW) $(E2E),$(ALL))
@@ -104,7 +105,7 @@ cross: ## build the client and the shell for other systems
 	for target in linux/386 windows/amd64; do \
 		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -gcflags='all=-N -l' ./cmd/cox ./client ./client/admin || exit 1; done
 
-PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'deploy/*.py' 'examples/*.py' 'internal/test/clients/*.py' 'internal/test/contract/*.py' 'internal/test/engines/*.py')
+PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'deploy/*.py' 'examples/*.py' 'internal/test/clients/*.py' 'internal/test/contract/*.py' 'internal/test/engines/*.py' 'internal/test/renewal/*.py')
 # JavaScript files opt in with a @ts-check comment.
 JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs')
 
