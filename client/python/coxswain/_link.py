@@ -67,7 +67,7 @@ class Link:
     def __init__(self, url: str, settings: Settings, resolver: Resolver, probe: Callable[[], None]) -> None:
         """probe is called on every tick with requests open."""
         self.url = url
-        self.tls = settings.tls  # of its oldest connections
+        self.certificate = settings.certificate  # of its oldest connections
         self.dialer = Dialer(url, resolver)
         self.trial_end = -math.inf  # until then, a rejection undoes the move to this server
         self.quiet = math.inf  # seconds since the last response that needed a quorum

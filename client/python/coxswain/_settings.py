@@ -151,6 +151,14 @@ class Settings:
         """Whether there is a client certificate, and the files can be read again, unlike a pipe."""
         return bool(self._tls_files[1]) and all(Path(file).is_file() for file in self._tls_files if file)
 
+    @property
+    def certificate(self) -> str | None:
+        """The client certificate of new connections."""
+        return self._tls_contents[1] if self._tls_contents else None
+
+    def read_certificate(self) -> str | None:
+        return _read_pem(self._tls_files[1]) if self._tls_files[1] else None
+
     def with_current_tls(self) -> "Settings":
         """Return a copy that has reread the TLS files."""
         current = copy.copy(self)

@@ -44,7 +44,7 @@ START_RETRY_RATE = 200  # per second; many watches that are rejected pause for l
 WARNING_INTERVAL = 30.0  # while persistent requests keep failing
 FIRST_CONTACT_QUIET = 2.0  # before a client that has never reached a server warns; one may be starting
 REFUSALS_QUIET = 5.0  # for which refusals at a limit go unreported; a pause as long ends their streak
-CERTIFICATE_CHECK = 1.0  # between reads of the TLS files, while there are requests
+CERTIFICATE_CHECK = 1.0  # between reads of the certificate, while there are requests
 CERTIFICATE_RETRY_MAX = 30.0  # that pause doubles while the server does not accept a renewed certificate
 
 
@@ -530,12 +530,12 @@ class Transport:
         return rtt
 
     async def _renew_certificate(self, link: Link) -> None:
-        """Replace link if the TLS files have changed. Faulty files must not cost a working connection."""
+        """Replace link if the certificate has changed. Faulty files must not cost a working connection."""
         pause = CERTIFICATE_CHECK
         try:
-            renewed = self.settings.with_current_tls()
-            if renewed.tls is link.tls or link.behind:
+            if self.settings.read_certificate() == link.certificate or link.behind:
                 return
+            renewed = self.settings.with_current_tls()
             if not await self._keeps_identity(link, renewed):
                 pause = min(2 * self._certificate_pause, CERTIFICATE_RETRY_MAX)
             elif link is self._link and not link.behind:

@@ -14,7 +14,7 @@ import * as tls from "node:tls";
 import { Dialer, type Handshake } from "./dialer.js";
 import { type Exchange, type Failure, type Lane, failureOf } from "./exchange.js";
 import type { Resolver } from "./resolver.js";
-import type { Credentials, Settings } from "./settings.js";
+import type { Settings } from "./settings.js";
 import { Scope } from "./signals.js";
 
 export const connections = { urgent: 2, short: 16, extra: 0, long: 8 };
@@ -128,8 +128,8 @@ class Pool {
 
 export class Link {
   readonly dialer: Dialer;
-  /** The TLS settings of its oldest connections. */
-  readonly tls: Credentials["tls"];
+  /** The client certificate of its oldest connections. */
+  readonly certificate?: string;
   /** Milliseconds since the last response that needed a quorum. */
   quiet = Infinity;
   /** Until then, a rejection undoes the move to this server. */
@@ -153,7 +153,7 @@ export class Link {
     resolver: Resolver,
     readonly probe: () => void,
   ) {
-    this.tls = settings.credentials.tls;
+    this.certificate = settings.credentials.tls.cert;
     this.dialer = new Dialer(url, resolver);
     const pool = (size: number) => new Pool(size, this.dialer);
     this.#pools = { urgent: pool(connections.urgent), short: pool(connections.short), extra: pool(extraConnections), long: pool(connections.long) };

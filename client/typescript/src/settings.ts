@@ -128,6 +128,10 @@ export class Settings {
     this.#credentials = { ...this.#credentials, tls };
   }
 
+  readCertificate(): string | undefined {
+    return this.#tlsFiles.cert && readPEM(this.#tlsFiles.cert);
+  }
+
   readTLS(): Credentials["tls"] {
     const files = Object.entries(this.#tlsFiles).filter(([, file]) => file);
     const tls: Credentials["tls"] = Object.fromEntries(files.map(([name, file]) => [name, readPEM(file)]));

@@ -30,7 +30,7 @@ const startRetryRate = 200; // per second; many watches that are rejected pause 
 const warningInterval = 30_000; // while persistent requests keep failing
 const firstContactQuiet = 2000; // before a client that has never reached a server warns; one may be starting
 const refusalsQuiet = 5000; // for which refusals at a limit go unreported; a pause as long ends their streak
-const certificateCheck = 1000; // between reads of the TLS files, while there are requests
+const certificateCheck = 1000; // between reads of the certificate, while there are requests
 const certificateRetryMax = 30_000; // that pause doubles while the server does not accept a renewed certificate
 
 export type Query = Record<string, string | number | boolean | undefined>;
@@ -437,13 +437,13 @@ export class Transport {
     }
   }
 
-  /** Replaces link if the TLS files have changed. Faulty files must not cost a working connection. */
+  /** Replaces link if the certificate has changed. Faulty files must not cost a working connection. */
   async #renewCertificate(link: Link): Promise<void> {
     this.#certificateDue = Infinity;
     let pause = certificateCheck;
     try {
+      if (this.settings.readCertificate() === link.certificate || link.behind) return;
       const tls = this.settings.readTLS();
-      if (tls === link.tls || link.behind) return;
       if (!(await this.#keepsIdentity(link, tls))) {
         pause = Math.min(2 * this.#certificatePause, certificateRetryMax);
       } else if (link === this.#link && !link.behind) {
