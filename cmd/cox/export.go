@@ -38,7 +38,8 @@ rejects the partial file.
 
 Data, kinds, TTLs and ACLs are preserved. Ephemeral nodes are omitted. Without --counters, import
 resets versions, and continues each sequence after the highest name in the file; queues always keep
-their counters. To export users and roles, name /coxswain/access explicitly. The
+their counters. Use --counters for other sequences beyond 100 million.
+To export users and roles, name /coxswain/access explicitly. The
 last example reverts every change after transaction 0x1e.
 
   cox export /app > app.jsonl

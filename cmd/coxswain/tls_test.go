@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/rs/zerolog"
+	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 )
@@ -108,9 +109,11 @@ func TestRenewalNeverReplacesAnIncompleteCA(t *testing.T) {
 	for _, name := range []string{"ca.key", "ca.pem", "raft-ca.key", "raft-ca.pem"} {
 		dir := t.TempDir()
 		for i, want := range []int{2, 0} {
-			status, text := runText("tls", "init", dir, "--server", fmt.Sprint(i+1, "=localhost"))
-			if status != 0 || strings.Count(text, "Created a new CA") != want {
-				t.Fatalf("status %d, want %d new CAs: %s", status, want, text)
+			var text strings.Builder
+			app := &cli.App{Commands: []*cli.Command{tlsCommand()}, Writer: &text, ErrWriter: &text}
+			err := app.Run([]string{"coxswain", "tls", "init", "--server", fmt.Sprint(i+1, "=localhost"), dir})
+			if err != nil || strings.Count(text.String(), "Created a new CA") != want {
+				t.Fatalf("want %d new CAs, got %v: %s", want, err, &text)
 			}
 		}
 		file := filepath.Join(dir, name)

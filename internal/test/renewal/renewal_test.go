@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"maps"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -48,18 +49,20 @@ func TestClientsOutliveThreeLifetimesOfEveryCredential(t *testing.T) {
 	checkLogs, finish := s.startWork(users)
 
 	warned := false
-	for half := 1; half <= 6; half++ {
-		for time.Since(began) < time.Duration(half)*lifetime/2 {
+	for quarter := 1; quarter <= 3*4; quarter++ {
+		for time.Since(began) < time.Duration(quarter)*lifetime/4 {
 			warned = s.warnsOfNeglected() || warned
 			checkLogs()
 			s.check(sleep.For(ctx, time.Second))
 		}
-		if half%2 == 0 {
+		switch quarter % 4 {
+		case 0:
 			s.renewCertificates()
-		} else {
+		case 2:
 			s.rotateAuthorities()
+		default:
+			s.renewSecrets()
 		}
-		s.renewSecrets()
 	}
 
 	finish()
@@ -152,12 +155,18 @@ func (s *site) startWork(users []string) (checkLogs, finish func()) {
 // warnsOfNeglected reports whether cox status announces the expiry of the certificate that is never
 // renewed. It must not warn about any other certificate.
 func (s *site) warnsOfNeglected() (warns bool) {
-	status := string(s.cox("root", "status"))
+	cmd := exec.Command(binaries.Path(s, "cox"), "status")
+	cmd.Env = s.env("root")
+	out, err := cmd.CombinedOutput()
+	status := string(out)
+	if !strings.Contains(status, "raft address") { // a slow disk alone makes it exit with 1
+		s.Fatalf("cox status: %v\n%s", err, status)
+	}
 	for line := range strings.Lines(status) {
 		switch {
 		case strings.Contains(line, `certificate of "neglected"`):
 			warns = strings.Contains(line, "expires") && strings.Contains(status, "coxswain tls client DIR neglected")
-		case strings.Contains(line, "certificate of"):
+		case strings.Contains(line, "certificate of"), strings.Contains(line, "certificate for"):
 			s.Fatalf("cox status warns about a renewed certificate:\n%s", status)
 		}
 	}

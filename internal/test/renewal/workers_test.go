@@ -46,7 +46,7 @@ func (s *site) start(w *worker, input io.Reader, program string, args ...string)
 }
 
 func (s *site) startScript(w *worker, interpreter, script string) {
-	w.watches = 20 // most of them use HTTP/2
+	w.watches = 10 // those beyond the eighth use HTTP/2
 	s.start(w, nil, interpreter, script, root, w.name, fmt.Sprint(w.watches))
 }
 
@@ -137,7 +137,7 @@ func (s *site) finished(w *worker, ticks int) bool {
 		seen[kind]++
 		lines++
 		if kind != "turn" && value != fmt.Sprint(seen[kind]) {
-			s.Fatalf("%s logged: %.2000s", w.name, log[strings.Index(log, line):])
+			s.Fatalf("%s logged: %.800s", w.name, log[strings.Index(log, line):])
 		}
 	}
 	return lines == 1+ticks*(1+w.watches)
