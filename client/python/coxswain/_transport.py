@@ -554,7 +554,11 @@ class Transport:
             return False
         trial = Link(link.url, renewed, self._resolver, lambda: None)
         try:
-            return await self._fetch(link, "/v1/whoami") == await self._fetch(trial, "/v1/whoami")
+            before = None
+            with suppress(Failure):  # after a CA rotation, link cannot open another connection
+                before = await self._fetch(link, "/v1/whoami")
+            after = await self._fetch(trial, "/v1/whoami")
+            return before in (None, after)
         except Failure:
             return False
         finally:

@@ -464,7 +464,10 @@ export class Transport {
     const trial = new Link(link.url, { credentials: { tls } }, this.#resolver, () => {});
     const forget = onAbort(this.closed, () => trial.close());
     try {
-      return (await this.#fetch(link, "/v1/whoami")) === (await this.#fetch(trial, "/v1/whoami"));
+      // After a CA rotation, link cannot open another connection.
+      const before = await this.#fetch(link, "/v1/whoami").catch(() => undefined);
+      const after = await this.#fetch(trial, "/v1/whoami");
+      return before === undefined || before === after;
     } catch {
       return false;
     } finally {
