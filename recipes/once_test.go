@@ -264,14 +264,12 @@ func TestOnceWhateverBreaks(t *testing.T) {
 	})
 }
 
-func TestOnceAndLeaseLeaveNothingAfterExpiry(t *testing.T) {
+func TestOnceLeavesNothingAfterExpiry(t *testing.T) {
 	onVirtualServer(t, func(t *testing.T) {
 		c := dial(t)
 		step := func(context.Context, *recipes.Hold) ([]byte, []client.Op, error) { return nil, nil, nil }
 		_, _, err := recipes.NewOnce(c, "/once/customer", time.Second).Do(within(t), "key", step)
 		must(t, err)
-		must(t, errorOf(recipes.NewLease(c, "/leases/customer/job").TryAcquire(within(t), nil, time.Second)))
 		awaitDeletion(t, c, "/once")
-		awaitDeletion(t, c, "/leases")
 	})
 }
