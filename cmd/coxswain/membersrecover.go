@@ -82,7 +82,7 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 			}
 			_, err = fmt.Printf("Server %d is a cluster of its own. Start it as before, and add others with coxswain members add.\n"+
 				"The nodes' %s.\n"+
-				"Its old log is in %s: delete it when all is well.\n", survivor.ID, mirror.Skipped(gap, true), old)
+				skippedIDsNote+"Its old log is in %s: delete it when all is well.\n", survivor.ID, mirror.Skipped(gap, true), old)
 			return err
 		},
 	}

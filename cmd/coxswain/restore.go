@@ -22,6 +22,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
+const skippedIDsNote = "Any queue skips a million IDs, so that new jobs do not get those of lost ones.\n"
+
 func restoreCommand(stderr *logQueue) *cli.Command {
 	return &cli.Command{
 		Name:      "restore",
@@ -180,7 +182,7 @@ func describeRestore(w io.Writer, config server.Config, header backup.Header, as
 	} else {
 		text += "It is the only member. For a larger cluster, restore with --members or --config.\n"
 	}
-	text += "The nodes' " + mirror.Skipped(gap, true) + ".\n"
+	text += "The nodes' " + mirror.Skipped(gap, true) + ".\n" + skippedIDsNote
 	if aside != "" {
 		text += "The previous data is in " + aside + ".\n"
 	}
