@@ -151,7 +151,7 @@ func permissions(r *run) {
 
 // namespaces covers session limits, and the deletion of a namespace.
 func namespaces(r *run) {
-	member := r.addTeam("sessions 2")
+	r.addTeam("sessions 2")
 	r.admin.do(create(userRoot+"reader", "role team.read"), create(userRoot+"operator", "role team\nrole admin"))
 	var writers []*writer
 	for range 250 {
@@ -166,6 +166,14 @@ func namespaces(r *run) {
 		}
 		w := pick(r, writers...)
 		pick(r, w.attach, w.identify, w.identify, func(access.Identity) { r.admin.kill(w) })(who)
+	}
+	r.reset()
+	member := r.addTeam("")
+	r.admin.do(create(userRoot+"reader", "role team.read"), create(userRoot+"operator", "role team\nrole admin"))
+	second := r.logIn("member")
+	r.admin.put(namespaceRoot+"team", "sessions 1")
+	for _, size := range []int{458, 459} {
+		second.identify(access.Identity{User: "member", IDs: []access.ID{{Scheme: "x509", Name: filler(size)}}})
 	}
 	member.do(create(team+"/etcd/keys/a", ""))
 	users := []string{"member", "reader", "operator"}

@@ -94,7 +94,7 @@ func restores(r *run) {
 		for _, item := range queueItems {
 			r.guest.do(create(item, ""))
 		}
-		r.guest.do(setACL("/q", access.Open()))
+		r.guest.each(setACL("/q", access.Open()), expiring("/etcd/leases/0000000000000002", ""))
 		r.admin.mirror(r.listing(wire.MirrorStart, "/standby", putDelta("/", "")))
 		r.admin.mirror(r.mirrorCommand(wire.MirrorFreeze, "/frozen"))
 		for _, gap := range []int64{100, 0, 1} {

@@ -149,7 +149,9 @@ func mirrorRefusals(r *run) {
 		r.guest.mirror(r.listing(wire.MirrorReset, root, top))
 		r.guest.mirror(r.mirrorCommand(wire.MirrorFreeze, root))
 	}
-	r.guest.do(ephemeral("/m-held", ""))
+	r.guest.do(ephemeral("/replaced/held", ""))
+	r.admin.mirror(r.mirrorCommand(wire.MirrorReset, "/replaced"))
+	r.guest.each(remove("/replaced/held"), ephemeral("/m-held", ""))
 	r.admin.mirror(r.listing(wire.MirrorStart, "/m-held/a/b", top))
 	r.admin.mirror(r.listing(wire.MirrorStart, "/m-held/a", top))
 	r.admin.mirror(r.mirrorCommand(wire.MirrorFreeze, "/m-held"))

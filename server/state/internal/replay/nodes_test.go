@@ -213,7 +213,9 @@ func manyDeletions(r *run) {
 		w.do(removeTree(parent))
 	}
 	for size := 189; size < 194; size++ {
-		w.do(create("/"+filler(size), ""), remove("/"+filler(size)))
+		for _, path := range []string{"/" + filler(size), "/etcd/" + filler(size)} {
+			w.do(create(path, ""), remove(path))
+		}
 	}
 	for i, n := range []int{64, 65, 150} { // 64 such paths fill a head
 		w.do(slices.Repeat([]znode.Op{sequential(fmt.Sprint("/etcd/keys/", i, filler(4074)), "")}, n)...)

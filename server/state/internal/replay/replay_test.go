@@ -54,11 +54,11 @@ var scenarios = []struct {
 	{"large-trees", largeTrees, since(13)},
 	{"large-batches", largeBatches, since(13)},
 	{"allowances", allowances, []state.Level{8, 9, 12, 13}},
-	{"shared-keys", sharedKeys, []state.Level{8, 13}},
+	{"shared-keys", sharedKeys, []state.Level{8, 9, 13}},
 	{"many-deletions", manyDeletions, since(11)},
 	{"many-sessions", manySessions, since(11)},
 	{"many-nodes", manyNodes, since(13)},
-	{"many-keys", manyKeys, []state.Level{10, 13}},
+	{"many-keys", manyKeys, []state.Level{10, 11}},
 }
 
 func since(first state.Level) (levels []state.Level) {
