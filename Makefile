@@ -2,11 +2,12 @@
 GO ?= go
 # The two test tiers. Each lists its slowest packages first, so that no core idles at the end.
 E2E = $(addprefix ./,server/process internal/test/upgrade internal/test/contract \
-	internal/test/chaos internal/test/drills deploy internal/test/storms docs internal/test/storage internal/test/golden \
-	internal/test/renewal)
+	internal/test/chaos internal/test/drills deploy internal/test/storms docs internal/test/storage internal/test/golden)
+# Its thirty processes race against real expiry dates, so it runs alone, after the rest of E2E.
+RENEWAL = ./internal/test/renewal
 SLOW = $(addprefix ./,cmd/cox recipes server/consensus server/servertest client server)
 ALL = $(patsubst $(shell $(GO) list -m)%,.%,$(shell $(GO) list -e -find ./...))
-IN_PROCESS = $(SLOW) $(filter-out $(SLOW) $(E2E),$(ALL))
+IN_PROCESS = $(SLOW) $(filter-out $(SLOW) $(E2E) $(RENEWAL),$(ALL))
 # Linking a test that contains the server takes seconds, so make test leaves out what is not shipped.
 TOOLS = $(filter-out ./internal/test/binaries,$(filter ./bench% ./examples/% ./internal/test/%,$(IN_PROCESS)))
 # Binaries and tests share these flags, so that each package is compiled once. Linking without
@@ -56,6 +57,7 @@ test: ## run the short unit and in-process tests, or those of PACKAGES=./znode
 
 test-e2e: ## run the tests that drive the binaries; some need root or the git history
 	$(TEST) -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
+	$(if $(PACKAGES),,$(TEST) $(RENEWAL))
 
 build: binaries ## build all binaries into bin/
 	@$(BUILD) -o bin/coxbench ./bench
@@ -192,6 +194,7 @@ test-model: ## check the Spin model of offers, and that it needs each of its rul
 
 test-system: ## run test-e2e with the tests and their Go clients under the race detector (needs gcc)
 	$(RACE_TEST) -exec 'env CGO_ENABLED=0' -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
+	$(if $(PACKAGES),,$(RACE_TEST) -exec 'env CGO_ENABLED=0' $(RENEWAL))
 
 test-peers: ## run the short tests of bench/peers
 	cd bench/peers && $(TEST) -short ./...

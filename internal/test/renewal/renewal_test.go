@@ -191,7 +191,7 @@ func (s *site) tick(c *client.Client, workers []*worker) (stop func() int) {
 	ticks := 0
 	var running errgroup.Group
 	running.Go(func() error {
-		for sleep.For(ticking, 500*time.Millisecond) == nil {
+		for sleep.For(ticking, time.Second) == nil {
 			ticks++
 			value := fmt.Append(nil, ticks)
 			if _, err := c.Set(s.Context(), root+"/tick", value); err != nil {

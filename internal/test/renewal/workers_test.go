@@ -81,7 +81,7 @@ func (s *site) startGo(w *worker) {
 
 func (w *worker) hold(ctx context.Context, c *client.Client) error {
 	hold, err := recipes.NewLock(c, root+"/locks/"+w.name).Acquire(ctx)
-	for err == nil && sleep.For(ctx, 200*time.Millisecond) == nil {
+	for err == nil && sleep.For(ctx, 500*time.Millisecond) == nil {
 		_, err = hold.Commit(ctx, client.CheckOp(root))
 	}
 	return err

@@ -11,7 +11,7 @@ await Promise.all([
   client.lock(`${root}/locks/${name}`, async (hold) => {
     for (;;) {
       await hold.commit(op.incr(`${root}/${name}`));
-      await hold.sleep(200);
+      await hold.sleep(500);
     }
   }),
   client.lock(`${root}/locks/line`, () => console.log("turn")),

@@ -18,7 +18,7 @@ def hold() -> None:
     with client.lock(f"{root}/locks/{name}") as held:
         while True:
             held.commit(coxswain.op.incr(f"{root}/{name}"))
-            held.sleep(0.2)
+            held.sleep(0.5)
 
 
 def wait() -> None:
