@@ -89,7 +89,7 @@ func TestRefusals(t *testing.T) {
 		{"plaintext allowed without TLS", "serve " + data + " --admin-addr off --tls-allow-plaintext", 1, "--tls-cert and --tls-key"},
 		{"certificates for no servers", "tls init " + filepath.Join(dir, "certs"), 2, "usage: coxswain tls init DIR --server"},
 		{"certificate for an address with a port", "tls init x --server 1=a:7181", 2, "without ports"},
-		{"client certificate without an authority", "tls client " + filepath.Join(dir, "certs") + " alice", 1, "create the CA with coxswain tls init"},
+		{"client certificate without an authority", "tls client " + filepath.Join(dir, "certs") + " alice", 1, "use the directory in which coxswain tls init created"},
 		{"user that is a path", "tls client x ../alice", 2, "used as a file name"},
 		{"recover without data", "members recover " + data, 1, "is not the data directory of a server that has run"},
 		{"log level", "serve --log-level loud", 2, "want debug, info, warn or error"},
