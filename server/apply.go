@@ -90,7 +90,6 @@ func (r *replica) applyEntry(entry []byte) {
 	if header.Server == r.me && header.Boot == r.boot && commands > 0 {
 		waiters, r.meter.proposed = r.proposer.Claim(header.Number)
 	}
-	footprint := r.st.Tree().Footprint()
 	for i := range commands {
 		var w waiter
 		if i < len(waiters) {
@@ -121,6 +120,7 @@ func (r *replica) applyEntry(entry []byte) {
 			r.st.history.AppendACLs(r.st.ReplacedAt(), nodes, int64(r.st.appliedAt))
 		}
 		r.observeLoad(effects)
+		r.headroom.observe(len(waiters) > 0, effects)
 		r.st.failedStarts.observe(r.st.LastWrite().Mirror, effects, header.TimeMS)
 		r.reaper.Observe(r.st.State, effects)
 		r.reportExpiries(effects)
@@ -131,7 +131,6 @@ func (r *replica) applyEntry(entry []byte) {
 			r.closeRevoked() // after the reply: clients may revoke their own credentials
 		}
 	}
-	r.headroom.applied(len(waiters) > 0, footprint, r.st.Tree().Footprint())
 	r.counters.Inc(metric.EntriesApplied)
 	r.counters.Add(metric.CommandsApplied, commands)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -26,40 +27,64 @@ const (
 
 const observerFullDetail = "this observer is out of memory or disk space; delete nodes, or connect to another server"
 
-// observerHeadroom measures the growth of the tree that a full observer has caused.
+// observerHeadroom measures the growth of the tree that a full observer has caused. It counts by node,
+// because those expire in the leader's entries, along with other clients' nodes.
 type observerHeadroom struct {
-	full atomic.Bool  // as of the latest entry that this server has proposed
-	base atomic.Int64 // the tree's footprint when the observer became full
-	used atomic.Int64 // bytes
+	full  atomic.Bool      // as of the latest entry that this server has proposed
+	used  atomic.Int64     // the sum of added
+	added map[string]int64 // bytes by path; guarded by the state lock
 }
 
-// applied notes the tree's footprint before and after an entry. Nodes expire in other servers' entries,
-// which free headroom only as far as the whole tree shrinks. Otherwise churn would refill it.
-func (h *observerHeadroom) applied(own bool, before, after int64) {
+// observe notes the effects of a command. own is set if it came from a client of this server.
+func (h *observerHeadroom) observe(own bool, effects []state.Effect) {
 	if !h.full.Load() {
-		h.base.Store(after)
+		h.reset()
+		return
 	}
-	used := h.used.Load()
-	if own {
-		used += after - before
+	for i := range effects {
+		for _, c := range effects[i].Changes {
+			if growth := footprintOf(c.New) - footprintOf(c.Old); own || growth < 0 {
+				h.charge(c.Path, growth)
+			}
+		}
 	}
-	h.used.Store(max(min(used, after-h.base.Load()), 0))
 }
 
-// left reports whether there is headroom for data, which gets half of it, and for locks.
-func (h *observerHeadroom) left() (forData, forLocks bool) {
-	limit, used := max(h.base.Load()/observerHeadroomDivisor, observerHeadroomBytesMin), h.used.Load()
-	return used < limit/2, used < limit
+func (h *observerHeadroom) charge(path string, bytes int64) {
+	if h.added == nil {
+		h.added = map[string]int64{}
+	}
+	bytes = max(bytes, -h.added[path])
+	h.used.Add(bytes)
+	h.added[path] += bytes
+	if h.added[path] == 0 {
+		delete(h.added, path)
+	}
 }
 
-// fitsObserver reports whether a write may be proposed. It calls classify only if the headroom is
-// short. req describes the write in the audit log.
+func (h *observerHeadroom) reset() {
+	if h.added != nil {
+		h.added = nil
+		h.used.Store(0)
+	}
+}
+
+func footprintOf(n *znode.Node) int64 {
+	if n == nil {
+		return 0
+	}
+	return znode.NodeFootprint(n.Path(), int64(len(n.Data())))
+}
+
+// fitsObserver reports whether a write may be proposed. The second half of the headroom is only for
+// locks, so classify is called from then on. req describes the write in the audit log.
 func (c *caller) fitsObserver(req *wire.Request, classify func() (grows, locks bool)) bool {
-	forData, forLocks := c.replica.headroom.left()
-	if forData || !c.resources.isFullObserver() {
+	used := c.replica.headroom.used.Load()
+	limit := max(c.replica.published.footprint.Load()/observerHeadroomDivisor, observerHeadroomBytesMin)
+	if used < limit/2 || !c.resources.isFullObserver() {
 		return true
 	}
-	if grows, locks := classify(); !grows || locks && forLocks {
+	if grows, locks := classify(); !grows || locks && used < limit {
 		return true
 	}
 	c.counters.Inc(metric.Refused.With("space"))

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"testing"
 
@@ -14,31 +15,38 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Whatever other servers' clients create and delete again, a leak gets exactly the headroom.
+// The headroom in use equals the observer's own nodes, whoever creates others or deletes them.
 func TestObserverHeadroomModel(t *testing.T) {
-	const initial, writeBytesMax = 50 << 20, 64 << 10
-	for seed := range uint64(20) {
-		random := rand.New(rand.NewPCG(seed, 0))
-		var h observerHeadroom
-		h.applied(false, 0, initial)
-		h.full.Store(true)
-		var leaked, others int64
-		for range 2000 {
-			before, own := initial+leaked+others, random.IntN(2) == 0
-			if _, admitted := h.left(); own && admitted {
-				leaked += random.Int64N(writeBytesMax)
-			} else if !own {
-				others = random.Int64N(2 * observerHeadroomBytesMin)
-			}
-			h.applied(own, before, initial+leaked+others)
+	random, tree := rand.New(rand.NewPCG(1, 0)), znode.NewTree()
+	var h observerHeadroom
+	h.full.Store(true)
+	ownBytes := map[string]int64{}
+	for zxid := range znode.Zxid(2000) {
+		own, path := random.IntN(2) == 0, fmt.Sprint("/", random.IntN(20))
+		op := znode.Op{Kind: znode.OpCreate, Path: path, Data: make([]byte, random.IntN(100))}
+		if tree.Get(path) != nil {
+			op.Kind = znode.OpDelete
+			delete(ownBytes, path)
+		} else if own {
+			ownBytes[path] = znode.NodeFootprint(path, int64(len(op.Data)))
 		}
-		if leaked < observerHeadroomBytesMin || leaked > observerHeadroomBytesMin+writeBytesMax {
-			t.Errorf("seed %d: the leak took %d bytes", seed, leaked)
+		_, changes, err := tree.Apply(znode.Txn{Zxid: zxid + 1}, []znode.Op{op}, nil, nil)
+		if err != nil {
+			t.Fatal(err)
 		}
-		h.applied(false, initial+leaked+others, initial)
-		if forData, _ := h.left(); !forData {
-			t.Errorf("seed %d: no headroom after the leaked nodes have expired", seed)
+		h.observe(own, []state.Effect{{Kind: state.Changed, Changes: changes}})
+		var want int64
+		for _, bytes := range ownBytes {
+			want += bytes
 		}
+		if got := h.used.Load(); got != want || len(h.added) != len(ownBytes) {
+			t.Fatalf("step %d: %d bytes in %d nodes, want %d in %d", zxid, got, len(h.added), want, len(ownBytes))
+		}
+	}
+	h.full.Store(false)
+	h.observe(false, nil)
+	if used := h.used.Load(); used != 0 {
+		t.Errorf("%d bytes are in use after the shortage", used)
 	}
 }
 

@@ -114,6 +114,7 @@ func (r *replica) Recover(from io.Reader) error {
 		r.budget.AbandonAll()
 		r.watches.etcd.Rewind(before.Zxid())
 		r.reaper.Restored(st)
+		r.headroom.reset()
 		r.closeRevoked()
 		if r.boot != 0 {
 			r.resync(&before)
