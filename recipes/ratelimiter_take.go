@@ -146,8 +146,9 @@ func (l *RateLimiter) prepareWait(ctx context.Context, batch []*tokenRequest, pa
 		spare := float64(l.bucket.state.Burst-n) / 2
 		window = l.bucket.state.timeToEarn(min(spare, spreadRequests*float64(n)))
 	}
-	// Losers back off, or each of them would write for every token.
-	if l.overtakenAt.After(l.reserver.waitingSince) || l.reserver.toLeave() > 0 {
+	// Losers back off, or each of them would write for every token. A larger request has not lost
+	// when others take a few tokens, and the bucket would overflow while it paused.
+	if n == 1 && l.overtakenAt.After(l.reserver.waitingSince) || l.reserver.toLeave() > 0 {
 		window = max(window, time.Since(batch[first].began)/2)
 	}
 	if window > 0 {
