@@ -252,6 +252,35 @@ func TestRateLimiterDeliversItsRateWithBurstOfOne(t *testing.T) {
 	})
 }
 
+func TestRateLimiterDeliversWholeBurstsBesideAllow(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const rate, seconds = 100, 30
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster.Delay(time.Millisecond)
+		batch := recipes.NewRateLimiter(cluster.Client(t), "/r", rate, rate)
+		front := recipes.NewRateLimiter(cluster.Client(t), "/r", rate, rate)
+		ctx, cancel := context.WithTimeout(t.Context(), seconds*time.Second)
+		defer cancel()
+		var tokens, calls, allowed int
+		var running sync.WaitGroup
+		running.Go(func() {
+			for batch.Wait(ctx, rate) == nil {
+				tokens += rate
+			}
+		})
+		for ; ctx.Err() == nil; calls++ {
+			if ok, _ := front.Allow(ctx, 1); ok {
+				allowed++
+			}
+			time.Sleep(97 * time.Millisecond)
+		}
+		running.Wait()
+		if tokens+allowed < rate*seconds*9/10 || allowed < calls*3/4 {
+			t.Errorf("batches got %d tokens, and %d of %d calls were allowed", tokens, allowed, calls)
+		}
+	})
+}
+
 // Clients of 0.7.0 queue below the bucket.
 func TestRateLimiterAllowsIdleProcessPastDeadWaiter(t *testing.T) {
 	onDistantServers(t, func(t *testing.T, d *distant) {

@@ -343,3 +343,22 @@ func TestRenewalThatWasInterruptedIsNoLoss(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestLeaseRenewalCountsFromItsRequest(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		c := dial(t, func(config *client.Config) {
+			config.Observe = func(_ context.Context, kind, _ string) (client.Trace, func(client.CallEnd)) {
+				if kind != "set" {
+					return client.Trace{}, nil
+				}
+				return client.Trace{}, func(client.CallEnd) { time.Sleep(8 * time.Second) } // virtual; a slow reply
+			}
+		})
+		h, err := recipes.NewLease(c, "/l").TryAcquire(t.Context(), nil, 10*time.Second)
+		must(t, err)
+		must(t, h.Renew(t.Context()))
+		time.Sleep(7 * time.Second) // virtual
+		must(t, errorOf(recipes.NewLease(dial(t), "/l").TryAcquire(t.Context(), nil, time.Minute)))
+		wantError(t, "the former holder", h.Err(), recipes.ErrLapsed)
+	})
+}

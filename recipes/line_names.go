@@ -48,7 +48,7 @@ func compareContenders(a, b string) int {
 // not sequential.
 func sequence(name string) string {
 	digits := name[strings.LastIndexByte(name, '-')+1:]
-	if len(digits) < 10 || len(digits) == len(name) || strings.Trim(digits, "0123456789") != "" {
+	if len(digits) < layout.SequenceDigits || len(digits) == len(name) || strings.Trim(digits, "0123456789") != "" {
 		return ""
 	}
 	return digits

@@ -38,7 +38,8 @@ type lockSettings struct {
 type LockOption func(*lockSettings)
 
 // WithLabel stores data (at most 1 MiB) in the contender's node for other processes to read. By
-// default the node is empty.
+// default the node is empty. Do not set the node directly: data that begins with "shared\n" then
+// marks a downgraded writer, and admits readers.
 func WithLabel(data []byte) LockOption {
 	return func(s *lockSettings) { s.data = slices.Clone(data) }
 }
@@ -83,7 +84,7 @@ func (l *Lock) TryAcquire(ctx context.Context) (*Hold, error) {
 // Resume adopts a lock from a session transferred by [client.Client.Export]. node is the previous
 // owner's [Hold.Path], and the fencing token is preserved. If that owner was still waiting, Resume
 // blocks like [Lock.Acquire]. On failure the node remains in place unless it was lost, and Resume
-// may be retried.
+// may be retried. A shared node stays shared; adopt a reader's with [FindTicket] and [Ticket.Await].
 //
 // It returns [ErrLost] if the session has no such node in the queue, [client.ErrBadArguments] for a
 // multi-lock, and otherwise fails like Acquire.

@@ -193,3 +193,14 @@ func TestOvertakenTryStartsNoLockDelay(t *testing.T) {
 		must(t, errorOf(lock.TryWrite(t.Context())))
 	})
 }
+
+func TestLostMultiLockDelaysEveryPath(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		c, rival, paths, delay := dial(t), dial(t), []string{"/a", "/b"}, recipes.LockDelay(time.Hour)
+		acquire(t, recipes.NewMultiLock(c, paths, delay))
+		must(t, rival.KillSession(t.Context(), c.Session().ID))
+		for _, path := range paths {
+			wantError(t, path, errorOf(recipes.NewLock(rival, path, delay).TryAcquire(t.Context())), recipes.ErrHeld)
+		}
+	})
+}

@@ -135,7 +135,14 @@ func (l *Lock) enter(ctx context.Context, purpose Purpose, prefix string, queue 
 		}
 	}
 	for _, t := range tickets {
-		if t.Purpose == purpose && !t.Shared {
+		if t.Purpose != purpose || t.Shared {
+			continue
+		}
+		n, err := l.c.Get(ctx, t.me.path, local)
+		if err != nil && !errors.Is(err, client.ErrNoNode) { // the next call on t reports that loss
+			return Ticket{}, err
+		}
+		if downgraded := purpose == PurposeLock && shared(n.Data, n.Stat); !downgraded {
 			return t, t.me.checkVisibleTo(l.settings.library)
 		}
 	}

@@ -274,3 +274,14 @@ func TestFindTicketRejectsAnotherSessionsNode(t *testing.T) {
 	h := acquire(t, recipes.NewLock(dial(t), path))
 	wantError(t, "FindTicket", errorOf(recipes.FindTicket(within(t), dial(t), path, h.Path(), h.Fence())), recipes.ErrLost)
 }
+
+func TestEnterDoesNotReturnADowngradedWriter(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		ctx, c := within(t), dial(t)
+		w, err := recipes.NewRWLock(c, "/l").Write(ctx)
+		must(t, err)
+		must(t, w.Downgrade(ctx))
+		must(t, errorOf(recipes.NewRWLock(dial(t), "/l").Read(ctx)))
+		wantError(t, "beside a reader", errorOf(recipes.NewLock(c, "/l").Enter(ctx, false, c.Multi)), recipes.ErrHeld)
+	})
+}
