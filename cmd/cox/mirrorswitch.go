@@ -58,6 +58,11 @@ func (c *call) promoteMirror(path string) (err error) {
 		}
 		withSource.Notify = func(mirror.Event) {}
 	}
+	cl, _, err := c.scopedCluster()
+	if err != nil {
+		return err
+	}
+	before := c.mirrorRecord(cl, c.shell.wholePath(path))
 	if withSource != nil && !c.Has("force") {
 		can, err := withSource.CanSwitch(c.ctx)
 		_, unusable := errors.AsType[*mirror.SourceError](err)
@@ -77,11 +82,6 @@ func (c *call) promoteMirror(path string) (err error) {
 			return fmt.Errorf("nothing was promoted: %w", err)
 		}
 	}
-	cl, _, err := c.scopedCluster()
-	if err != nil {
-		return err
-	}
-	revoked := c.pendingRevocations(cl, c.shell.wholePath(path))
 	m, err := mirror.Promote(c.ctx, cl, c.shell.wholePath(path), gap, c.Has("force"), c.timeout)
 	switch e, _ := errors.AsType[*client.Error](err); {
 	case errors.Is(err, client.ErrNotReached):
@@ -98,7 +98,10 @@ func (c *call) promoteMirror(path string) (err error) {
 	}
 	skippedVersions := m.PromotedMS != 0 && !m.KeepVersions // levels below 12 record no time
 	c.out.Note("%s", mirror.Skipped(m.SequenceGap, skippedVersions))
-	for _, name := range revoked {
+	if before.Outgoing() {
+		c.out.Note("warning: this cluster had handed over to %s, and lacks every write made there since", before.Successor.Address)
+	}
+	for _, name := range before.Revoked {
 		c.out.Note("%s stays revoked, even if the source has issued it again", name)
 	}
 	if withSource == nil {
@@ -132,12 +135,12 @@ func isSourceDown(err error) bool {
 	return ofSource && ok && failed.ended != nil && !errors.Is(err, wire.CodeTooMany) && !errors.Is(err, wire.CodeBusy)
 }
 
-// pendingRevocations returns the rights that were revoked in the standby at path, but not in its source.
-func (c *call) pendingRevocations(cl *client.Client, path string) []string {
+// mirrorRecord returns the record at path, which is zero if it cannot be read.
+func (c *call) mirrorRecord(cl *client.Client, path string) wire.MirrorState {
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	m, _ := mirror.Find(ctx, cl, path) // the promotion reports what is wrong
-	return m.Revoked
+	m, _ := mirror.Find(ctx, cl, path) // the caller's next request reports what is wrong
+	return m
 }
 
 // promoteBySwitch promotes a standby whose source responds.
@@ -158,7 +161,7 @@ func (c *call) forgetMirror(path string) error {
 	}
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	record, _ := mirror.Find(ctx, cl, path) // the command reports what is wrong
+	record := c.mirrorRecord(cl, path)
 	err = cl.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
 	if err == nil && record.Access {
 		c.out.Note("warning: copying this cluster's users to its former source is no longer guarded, and would undo revocations made there")
