@@ -55,6 +55,8 @@ func TestImportGuardsAgainstTruncatedExport(t *testing.T) {
 		if c.answer != "" {
 			u.expects(warning)
 			u.expects("[y/N]")
+			u.types(" ") // until the editor echoes, Ctrl-C would be a signal
+			u.expects("  ")
 			u.types(c.answer)
 		}
 		u.expects(c.want)
