@@ -323,7 +323,7 @@ class Lock(_Decorator, Generic[H]):
 
     def _enter(self, timeout: float | None, in_block: bool, block: Block | None = None) -> H:
         caller = Caller()
-        with self._inner._entries.attempt(caller, in_block):
+        with self._inner._entries.attempt(caller):
             hold = self._inner._reenter(caller, blocks_thread=True) or self._wait(timeout)
         self._inner._add(Entry(caller, hold, in_block, block))
         return self._wrap(self._client, hold)

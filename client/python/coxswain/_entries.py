@@ -8,7 +8,6 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Generic, TypeVar
-from weakref import WeakKeyDictionary
 
 from ._blocks import Block
 from ._callsites import CallSite, call_site
@@ -17,7 +16,7 @@ from ._owners import Owner, current_owner, pending_failures, running_owner, subm
 T = TypeVar("T")
 
 _made_here: ContextVar[tuple["Caller", ...]] = ContextVar("made_here", default=())
-_order = itertools.count()  # of requests, failures and releases
+_order = itertools.count()  # of requests and failures
 
 
 class Caller:
@@ -68,32 +67,22 @@ class Entries(Generic[T]):
 
     def __init__(self) -> None:
         self._all: list[Entry[T]] = []
-        # When an owner's last acquire failed, and when it released its last local one.
-        self._failed: WeakKeyDictionary[Owner, int] = WeakKeyDictionary()
-        self._released: WeakKeyDictionary[Owner, int] = WeakKeyDictionary()
 
     def values(self) -> list[T]:
         return [entry.value for entry in self._all[:]]
 
     def add(self, entry: Entry[T]) -> Entry[T]:
         self._all.append(entry)
-        if not entry.in_block:
-            self._failed.pop(entry.caller.owner, None)
         return entry
 
     @contextmanager
-    def attempt(self, caller: Caller, in_block: bool = True) -> Iterator[None]:
+    def attempt(self, caller: Caller) -> Iterator[None]:
         """Surround an acquisition, so that a release can recognize its failure."""
-        if caller.local_owner and not in_block:
-            self._released.pop(caller.local_owner, None)
         try:
             yield
         except BaseException as e:
             caller.end()
-            order = next(_order)
-            if not in_block:
-                self._failed[caller.owner] = order
-            e.__dict__["_failed_to_acquire"] = {id(self): order}
+            e.__dict__["_failed_to_acquire"] = {id(self): next(_order)}
             raise
 
     def reentered_by(self, caller: Caller) -> T | None:
@@ -148,33 +137,28 @@ class Entries(Generic[T]):
         is_job = site is not None and site.in_pool and not owner.is_running  # its thread proves nothing
         if acquired and (is_job or not (is_local or started)) and self._is_stray(owner, acquired):
             raise RuntimeError(
-                "cannot release a lock that this thread or task has already released or failed to acquire; "
+                "cannot release a lock that this thread or task has failed to acquire; "
                 "to release for another, call the hold's release()"
             )
-        if any(entry.caller.local_owner is owner for entry in acquired):
-            self._released[owner] = next(_order)
         return started[::-1] + own[::-1] if started else self._by_preference(acquired)
 
     def _is_stray(self, owner: Owner, acquired: list[Entry[T]]) -> bool:
-        """Report whether a release follows a failed acquire or another release.
+        """Report whether a release is handling the failure of an acquire.
 
-        A hold that was requested after those may be the owner's, through a function that it gave to
+        A hold that was requested after that may be the owner's, through a function that it gave to
         a pool or task, so only earlier holds are protected.
         """
+        failure = pending_failures().get(id(self))
+        if not owner.is_running:
+            if _all_precede(acquired, failure):
+                return True  # threads that share a stored method also share its owner
+            failure = submitted_failures().get(id(self))
         holds = any(entry.caller.owner is owner for entry in acquired)
-        if owner.is_running:
-            since = self._released.get(owner)
-        elif _all_precede(acquired, pending_failures().get(id(self))):
-            return True  # threads that share a stored method also share its owner
-        else:
-            since = submitted_failures().get(id(self))
-        return not holds and any(_all_precede(acquired, order) for order in (since, self._failed.get(owner)))
+        return not holds and _all_precede(acquired, failure)
 
     def release_value(self, value: T) -> None:
         """Remove the latest entry that acquire has made for value."""
         own = [entry for entry in self._all[::-1] if entry.value is value and not entry.in_block]
-        if own and own[0].caller.local_owner is current_owner():
-            self._released[current_owner()] = next(_order)
         self.remove_first(own)
 
     def _by_preference(self, entries: list[Entry[T]]) -> list[Entry[T]]:

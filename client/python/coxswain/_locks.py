@@ -36,7 +36,8 @@ class Lock(AsyncContextDecorator, Generic[H]):
         self._contender, self._kind, self._timeout = contender, kind, timeout
         self._claims, self._reentrant = claims, reentrant
         self._entries: Entries[H] = Entries()
-        self._unused = Unused("nothing is held without a with block or acquire()", only_discarded=True)
+        may_be_kept = kind is Hold  # whereas the result of take is easily mistaken for the job
+        self._unused = Unused("nothing is held without a with block or acquire()", only_discarded=may_be_kept)
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> Coroutine[Any, Any, H | None]:
         """Wait for the hold, and raise WaitTimeout after timeout seconds, by default the lock's.
@@ -61,7 +62,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
 
     async def __aenter__(self) -> H:
         block, caller = adopt_block(self), Caller()
-        entry = self._add(Entry(caller, await self._obtain(caller, self._timeout, True), True, block))
+        entry = self._add(Entry(caller, await self._obtain(caller, self._timeout), True, block))
         grant = entry.value._grant
         entry.scope = await asyncio.timeout(None).__aenter__()
         entry.leave = grant.on_lost(functools.partial(entry.scope.reschedule, 0))
@@ -85,7 +86,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
 
     async def _acquire(self, caller: Caller, blocking: bool, timeout: float | None) -> H | None:
         try:
-            hold = await self._obtain(caller, self._limit(blocking, timeout), in_block=False)
+            hold = await self._obtain(caller, self._limit(blocking, timeout))
         except WaitTimeout:
             if blocking:
                 raise
@@ -103,8 +104,8 @@ class Lock(AsyncContextDecorator, Generic[H]):
             return 0
         return self._timeout if timeout is None else timeout
 
-    async def _obtain(self, caller: Caller, timeout: float | None, in_block: bool) -> H:
-        with self._entries.attempt(caller, in_block):
+    async def _obtain(self, caller: Caller, timeout: float | None) -> H:
+        with self._entries.attempt(caller):
             if hold := self._reenter(caller):
                 return hold
             contender = self._contender()

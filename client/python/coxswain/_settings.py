@@ -14,7 +14,7 @@ NATIVE_PORT, HTTP_PORT = 7181, 7184
 
 File = str | os.PathLike[str]
 
-test_servers: set[str] = set()  # the URLs of those that coxswain.testing is running
+test_servers: set[str] = set()  # the URLs of those that are running, and the tests that need one
 
 
 class Options(TypedDict, total=False):

@@ -6,6 +6,16 @@ from collections.abc import Iterator
 import pytest
 
 from . import Client, testing
+from ._settings import test_servers
+
+
+@pytest.fixture(autouse=True)
+def _coxswain_isolation(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Also guard the fixtures of a test that are set up before its server, and torn down after it."""
+    if "coxswain_server" in request.fixturenames:
+        test_servers.add(request.node.nodeid)
+    yield
+    test_servers.discard(request.node.nodeid)
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 
 import subprocess
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
@@ -32,6 +32,27 @@ def test_earlier_default_client_cannot_reach_its_cluster(
     with Client() as later:
         assert later.get("/flag").text == "test"
     assert client.get("/flag").text == "real"
+
+
+@pytest.fixture
+def cleans_up_by_default_client(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    monkeypatch.setenv("COXSWAIN_HTTP_SERVERS", cluster.addresses[0])
+    with Client() as earlier:
+        yield
+        with pytest.raises(RuntimeError, match="a test server is running"):
+            earlier.put("/cleaned", "")
+
+
+def test_fixture_that_outlasts_the_server_is_guarded(
+    cleans_up_by_default_client: None, coxswain_client: Client
+) -> None:
+    assert not coxswain_client.exists("/cleaned")
+
+
+def test_take_that_is_mistaken_for_its_job_warns(client: Client) -> None:
+    with pytest.warns(RuntimeWarning, match="with block"):
+        job = client.take("unused")
+        del job
 
 
 @pytest.mark.parametrize("method", ["register", "lock", "semaphore", "campaign", "take"])
