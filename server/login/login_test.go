@@ -2,6 +2,7 @@ package login
 
 import (
 	"bytes"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
@@ -190,6 +191,28 @@ func TestFailuresHaveToWait(t *testing.T) {
 			t.Errorf("the right password after the wait: %v", got)
 		}
 	}
+}
+
+func TestRevokedTokensAreNeitherCountedNorDelayed(t *testing.T) {
+	d, town := newDoor(t, Config{Now: new(clock).now}), newTown(true)
+	expect := func(secret string, want wire.Code) {
+		t.Helper()
+		_, err := d.Identify(Attempt{User: "alice", Secret: wire.Secret(secret), Addr: home}, town.cluster())
+		if got := codeOf(err); got != want {
+			t.Fatalf("%s: got %v, want %v", secret, got, want)
+		}
+	}
+	revoked := func(i int) string { return fmt.Sprintf("alice:%042dA", i) }
+	for i := range 2 * freeFailures {
+		expect(revoked(i), wire.CodeAuthFailed)
+		expect("alice:"+rand.Text(), wire.CodeAuthFailed)
+	}
+	expect("secret", wire.CodeOK)
+	for i := range freeFailures + 1 {
+		expect(fmt.Sprint("alice:wrong", i), wire.CodeAuthFailed)
+	}
+	expect(revoked(100), wire.CodeAuthFailed)
+	expect("secret", wire.CodeBusy)
 }
 
 func TestRememberedFailuresAreBounded(t *testing.T) {

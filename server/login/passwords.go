@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -88,7 +89,19 @@ func (p *passwords) visitor(a Attempt) visitor {
 		network, _ := a.Addr.Prefix(64) // fails for more bits than an address has
 		place = network.String()
 	}
+	// A revoked token is not a guess. Its client needs a prompt refusal to turn to the next token.
+	if hasTokenForm(a) {
+		place = string(a.Secret)
+	}
 	return visitor{user: p.sumOf(a.User), place: p.sumOf(a.User, place)}
+}
+
+// tokenTail matches what follows "USER:" in an issued token, and in a rotated one.
+var tokenTail = regexp.MustCompile(`^([\w-]{43}|[A-Z2-7]{26,})$`)
+
+func hasTokenForm(a Attempt) bool {
+	tail, named := strings.CutPrefix(string(a.Secret), a.User+":")
+	return named && tokenTail.MatchString(tail)
 }
 
 // mustWait returns how long a visitor has to wait before it may try again.
