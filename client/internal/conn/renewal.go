@@ -30,10 +30,11 @@ type presented struct {
 	reload func() (*tls.Certificate, error)
 }
 
-// record makes a handshake with config fill in p.
+// record makes a handshake with config fill in p, if config has both a certificate and a callback, as
+// that of LoadTLS does. Other callbacks may be slow, or need the context of a running handshake.
 func (p *presented) record(config *tls.Config) {
 	get := config.GetClientCertificate
-	if get == nil {
+	if get == nil || len(config.Certificates) == 0 {
 		return
 	}
 	config.GetClientCertificate = func(request *tls.CertificateRequestInfo) (_ *tls.Certificate, err error) {
