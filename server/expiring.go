@@ -46,11 +46,11 @@ func (m *monitor) expiringCertificates(now time.Time) (expiring []expiringCreden
 		c := expiringCredential{
 			user: use.Name, warn: use.Warn, until: use.Expires,
 			title: fmt.Sprintf("the client certificate of %.64q at %s", use.Name, use.Host),
-			do:    fmt.Sprintf("renew it with coxswain tls client DIR %s, or at your own CA; if the client already has a new one, restart it", name),
+			do:    fmt.Sprintf("move its files out of DIR and renew it with coxswain tls client DIR %s, or at your own CA; if the client already has a new one, restart it", name),
 		}
 		if use.CA != "" {
 			c.title = fmt.Sprintf("the CA %.64q of %s", use.CA, c.title)
-			c.do = rotateCAAdvice
+			c.do = rotateCAAdvice + "; if you already have, restart the client"
 		}
 		expiring = append(expiring, c)
 	}

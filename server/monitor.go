@@ -119,7 +119,7 @@ func (m *monitor) checkCertificates(now time.Time) {
 			isCA = credentials.CAExpiresFirst()
 		}
 	}
-	do := fmt.Sprintf("renew it with coxswain tls init DIR --server %d=HOST in the CA's directory, or at your own CA, "+
+	do := fmt.Sprintf("move its files out of the CA's directory and renew it with coxswain tls init DIR --server %d=HOST, or at your own CA, "+
 		"and replace its files; the server reloads them automatically", m.me)
 	if isCA {
 		do = rotateCAAdvice
