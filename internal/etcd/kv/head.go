@@ -142,11 +142,26 @@ func (w *Watch) Replays(v *View, revision znode.Zxid) (events, previous, known b
 	return events, false, true
 }
 
-// newestReadable returns the highest revision that a request may read at. The response that creates a
-// watch can name the revision after the header, which changed no key. Apply does not accept that one.
-func (v *View) newestReadable() znode.Zxid {
-	if v.History != nil && v.Head.Changed {
-		return min(v.Header()+1, v.Revision)
+// isFuture reports whether a revision is too new to read the keyspace in dir at. After a change that
+// has a previous version, the response that creates a watch can name the revision after the header.
+// Reads accept that one too, except in Apply, which has no history.
+func (v *View) isFuture(dir string, revision znode.Zxid) bool {
+	header := v.Header()
+	if revision != header+1 || revision > v.Revision || v.History == nil || !v.Head.Changed {
+		return revision > header
 	}
-	return v.Header()
+	if !v.History.CoversKeys(dir, header-1) {
+		return false
+	}
+	for zxid, changes := range v.History.KeysSince(dir, header-1) {
+		if zxid > header {
+			break
+		}
+		for c := range changes {
+			if c.Old != nil && c.Old != c.New {
+				return false
+			}
+		}
+	}
+	return true
 }

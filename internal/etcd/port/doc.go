@@ -73,7 +73,7 @@
 // As in etcd, the Go client resumes a watch that has had no event at the revision of its created
 // response, so after a reconnect it can report the change with that revision. If that change would
 // need a prev_kv, the response names the next revision instead, which has no event for the watch.
-// It can be read and watched, although other headers may still name the one before.
+// Reads and watches accept it, but Compact does not, and other headers may still name the one before.
 //
 // The history in a snapshot is at most 8 MiB larger than the data, and has up to 65,536 changes.
 // Both limits grow with a --history-size above 64 MiB. For five seconds after a large deletion of
