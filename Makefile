@@ -187,7 +187,7 @@ test-interfaces: ## run the contract suite, the recorded interfaces of the relea
 
 test-core: ## run the full models of the deterministic core, and the other tests that make race shortens
 	@$(MAKE) --no-print-directory test-long PACKAGES='$(CORE)'
-	$(TEST) -run TestEveryCallHonoursItsContext ./recipes
+	$(TEST) -run 'TestEveryCall(HonoursItsContext|IsFlat)' ./recipes
 
 test-model: ## check the Spin model of offers, and that it needs each of its rules (needs spin and gcc)
 	$(TEST) -tags spin -timeout 30m -v -run TestModel ./server/consensus/internal/offers

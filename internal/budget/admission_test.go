@@ -19,7 +19,7 @@ func TestPrioritiesAreRejectedInOrder(t *testing.T) {
 	var p Pool
 	p.Configure(640*mib, 420*mib, false)
 	h := p.NewHolder("", nil)
-	for priority, want := range []int{Ordinary: 400, Burst: 410, Connect: 415, Restore: 430, Resume: 435, Repair: 440} {
+	for priority, want := range []int{Ordinary: 400, Burst: 410, Connect: 415, Contend: 420, Restore: 430, Resume: 435, Repair: 440} {
 		if got := fill(h, Priority(priority)); got != want {
 			t.Errorf("priority %d reached %d MiB, want %d", priority, got, want)
 		}

@@ -15,7 +15,7 @@ func (d *drill) expect(r result, ok bool, text string) {
 func TestPromotionDoesNotCopyAMistake(t *testing.T) {
 	for item, mistake := range map[string][]string{
 		"node kept": {"deleteall", root},
-		"user u1": {"user", "delete", "u1"},
+		"user u1":   {"user", "delete", "u1"},
 	} {
 		t.Run(item, func(t *testing.T) {
 			t.Parallel()

@@ -27,7 +27,7 @@ import (
 const lifetime = 40 * time.Second
 
 var (
-	//go:embed testdata/worker.py
+	//go:embed testdata/renewing.py
 	pythonWorker []byte
 	//go:embed testdata/worker.mjs
 	nodeWorker []byte
@@ -112,7 +112,7 @@ func TestClientsTrustCertificatesThatAreNotRoots(t *testing.T) {
 // error. finish verifies that none has lost a lock, its place in line, an event or an item.
 func (s *site) startWork(users []string) (checkLogs, finish func()) {
 	t, ctx, admin := s.T, s.Context(), s.dial("root")
-	s.install("worker.py", pythonWorker)
+	s.install("renewing.py", pythonWorker)
 	s.install("worker.mjs", nodeWorker)
 	s.check(admin.Create(ctx, root+"/tick", nil))
 	line, err := recipes.NewLock(admin, root+"/locks/line").Acquire(ctx)
@@ -120,7 +120,7 @@ func (s *site) startWork(users []string) (checkLogs, finish func()) {
 	var workers []*worker
 	for language, start := range map[string]func(*worker){
 		"go": s.startGo, "cox": s.startCox,
-		"python":     func(w *worker) { s.startScript(w, s.python, "worker.py") },
+		"python":     func(w *worker) { s.startScript(w, s.python, "renewing.py") },
 		"typescript": func(w *worker) { s.startScript(w, "node", "worker.mjs") },
 	} {
 		for _, user := range users {

@@ -50,15 +50,15 @@ var scenarios = []struct {
 	{"switch-overs", switchOvers, since(11)},
 	{"mirrored-users", mirroredUsers, since(12)},
 	{"etcd", etcd, since(9)},
-	{"large-values", largeValues, []state.Level{1, 10, 11, 12, 13}},
+	{"large-values", largeValues, append(since(10), 1)},
 	{"large-trees", largeTrees, since(13)},
 	{"large-batches", largeBatches, since(13)},
-	{"allowances", allowances, []state.Level{8, 9, 12, 13}},
-	{"shared-keys", sharedKeys, []state.Level{8, 9, 13}},
+	{"allowances", allowances, append(since(12), 8, 9)},
+	{"shared-keys", sharedKeys, append(since(13), 8, 9)},
 	{"many-deletions", manyDeletions, since(11)},
 	{"many-sessions", manySessions, since(11)},
 	{"many-nodes", manyNodes, since(13)},
-	{"many-keys", manyKeys, []state.Level{10, 11}},
+	{"many-keys", manyKeys, append(since(14), 10, 11)},
 }
 
 func since(first state.Level) (levels []state.Level) {
