@@ -12,7 +12,10 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-const failOverHint = "add --force to use this copy as it is, and lose the writes that it lacks"
+const (
+	failOverHint = "add --force to use this copy as it is, and lose the writes that it lacks"
+	takeBackHint = "cut off its clients and use --force without the --from options, which gives up its unmirrored writes"
+)
 
 func (c *call) switchMirror(m *mirror.Mirror) (err error) {
 	patience := mirror.Patience{Wait: mirror.WaitDefault, Force: c.Has("force")}
@@ -62,8 +65,14 @@ func (c *call) promoteMirror(path string) (err error) {
 	if err != nil {
 		return err
 	}
-	before := c.mirrorRecord(cl, c.shell.wholePath(path))
-	if withSource != nil && !c.Has("force") {
+	before, known := c.mirrorRecord(cl, c.shell.wholePath(path))
+	hint := failOverHint
+	if before.Outgoing() {
+		hint = takeBackHint
+	}
+	// A successor has newer writes, so --force alone does not overrule one that responds.
+	forced := c.Has("force") && known && !before.Outgoing()
+	if withSource != nil && !forced {
 		can, err := withSource.CanSwitch(c.ctx)
 		_, unusable := errors.AsType[*mirror.SourceError](err)
 		switch {
@@ -72,10 +81,10 @@ func (c *call) promoteMirror(path string) (err error) {
 		case isSourceDown(err):
 			silence = err
 		case errors.Is(err, mirror.ErrStopped):
-			c.shell.hint = "mirror switch copies those changes first, even a mistake; or " + failOverHint
+			c.shell.hint = "mirror switch copies those changes first, even a mistake; or " + hint
 			return fmt.Errorf("nothing was promoted: %w", err)
 		case err != nil:
-			c.shell.hint = "check the addresses and logins, and see mirror status in both clusters; if the source's data is lost, " + failOverHint
+			c.shell.hint = "check the addresses and logins, and see mirror status in both clusters; if the source's data is lost, " + hint
 			if unusable { // its error code would be taken for this cluster's
 				err = errors.New(err.Error())
 			}
@@ -135,12 +144,12 @@ func isSourceDown(err error) bool {
 	return ofSource && ok && failed.ended != nil && !errors.Is(err, wire.CodeTooMany) && !errors.Is(err, wire.CodeBusy)
 }
 
-// mirrorRecord returns the record at path, which is zero if it cannot be read.
-func (c *call) mirrorRecord(cl *client.Client, path string) wire.MirrorState {
+// mirrorRecord returns the record at path, and whether it could be read.
+func (c *call) mirrorRecord(cl *client.Client, path string) (wire.MirrorState, bool) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	m, _ := mirror.Find(ctx, cl, path) // the caller's next request reports what is wrong
-	return m
+	m, err := mirror.Find(ctx, cl, path) // the caller's next request reports what is wrong
+	return m, err == nil
 }
 
 // promoteBySwitch promotes a standby whose source responds.
@@ -161,7 +170,7 @@ func (c *call) forgetMirror(path string) error {
 	}
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	record := c.mirrorRecord(cl, path)
+	record, _ := c.mirrorRecord(cl, path)
 	err = cl.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
 	if err == nil && record.Access {
 		c.out.Note("warning: copying this cluster's users to its former source is no longer guarded, and would undo revocations made there")

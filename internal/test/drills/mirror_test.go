@@ -28,7 +28,7 @@ func (s *site) operate(command string, informed bool) result {
 	asks := slices.Contains(words, "--from")
 	forced := slices.Contains(words, "--force")
 	switch {
-	case action == "promote" && forced && informed:
+	case action == "promote" && forced && informed && !s.record.Outgoing():
 		s.acceptFailover()
 		s.maySplit = !(asks && r.ok)
 	case action == "promote" && (!s.other.up() || !asks && informed):
