@@ -7,8 +7,8 @@ import (
 
 // notes follow the second table.
 const notes = `
-List times include all pages. [Performance](../docs/performance.md) explains the bottlenecks and has the figures that
-are measured without peers.
+List times include all pages. [Performance](../docs/performance.md) explains the bottlenecks, and
+[the benchmarks](README.md) have the figures that are measured without peers.
 `
 
 const method = `
