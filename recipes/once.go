@@ -115,7 +115,7 @@ func (o *Once) run(ctx context.Context, path string, lock *Lock, step Step) (res
 	if err != nil {
 		return nil, false, err
 	}
-	ops = append(ops[:len(ops):len(ops)], client.CreateOp(path, bytes.Clone(result), client.TTL(o.remember), client.ContainerParents()))
+	ops = append(ops[:len(ops):len(ops)], client.CreateOp(path, bytes.Clone(result), client.TTL(o.remember), client.Parents()))
 	if _, err = h.Commit(ctx, ops...); atLimit(err) {
 		release = false
 		stored := make(chan error, 1)

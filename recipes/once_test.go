@@ -264,12 +264,16 @@ func TestOnceWhateverBreaks(t *testing.T) {
 	})
 }
 
-func TestOnceLeavesNothingAfterExpiry(t *testing.T) {
+func TestOnceKeepsDataInItsParents(t *testing.T) {
 	onVirtualServer(t, func(t *testing.T) {
 		c := dial(t)
 		step := func(context.Context, *recipes.Hold) ([]byte, []client.Op, error) { return nil, nil, nil }
 		_, _, err := recipes.NewOnce(c, "/once/customer", time.Second).Do(within(t), "key", step)
 		must(t, err)
-		awaitDeletion(t, c, "/once")
+		must(t, errorOf(c.Set(within(t), "/once/customer", []byte("state"))))
+		time.Sleep(2 * time.Minute) // virtual
+		if node, err := c.Get(within(t), "/once/customer"); err != nil || string(node.Data) != "state" {
+			t.Errorf("after the result has expired: %v, %v", node, err)
+		}
 	})
 }
