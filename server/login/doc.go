@@ -10,7 +10,7 @@
 //   - A password that was right is remembered, as a hash with a key that only this process has. When hundreds of sessions come back at once
 //     after a failover, each user's password is hashed once.
 //   - After some wrong passwords for a user from one address, the next attempts of the two have to wait, each time for longer.
-//     Repeating one wrong password counts once. A token, even a revoked one, is neither counted nor delayed.
+//     Repeating one wrong password counts once. Tokens are never delayed: wrong ones are counted separately, and then refused unhashed.
 //
 // The answer and the time that it takes do not tell whether a user exists.
 //

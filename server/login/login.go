@@ -154,6 +154,9 @@ func (d *Door) checkSecret(a Attempt, cluster Cluster, proof *Proof) error {
 	}
 	who := d.passwords.visitor(a)
 	if wait := d.passwords.mustWait(who); wait > 0 {
+		if hasTokenForm(a) { // only a refusal makes a client turn to its next token
+			return wrongSecret(a.User)
+		}
 		return busy("too many failed logins for user %q from this address: try again in %v", a.User, wait)
 	}
 	line, fileErr := d.super.read()
@@ -174,7 +177,11 @@ func (d *Door) checkSecret(a Attempt, cluster Cluster, proof *Proof) error {
 	case !known:
 		d.super.missed()
 	}
-	return refused("user %q is unknown, or the password or token is wrong", a.User)
+	return wrongSecret(a.User)
+}
+
+func wrongSecret(user string) error {
+	return refused("user %q is unknown, or the password or token is wrong", user)
 }
 
 func (d *Door) checkExpiry(user string, token *access.Token) error {

@@ -193,7 +193,7 @@ func TestFailuresHaveToWait(t *testing.T) {
 	}
 }
 
-func TestRevokedTokensAreNeitherCountedNorDelayed(t *testing.T) {
+func TestRevokedTokensDelayNothing(t *testing.T) {
 	d, town := newDoor(t, Config{Now: new(clock).now}), newTown(true)
 	expect := func(secret string, want wire.Code) {
 		t.Helper()
@@ -206,6 +206,9 @@ func TestRevokedTokensAreNeitherCountedNorDelayed(t *testing.T) {
 	for i := range 2 * freeFailures {
 		expect(revoked(i), wire.CodeAuthFailed)
 		expect("alice:"+rand.Text(), wire.CodeAuthFailed)
+	}
+	if hashed := len(d.passwords.wrong); hashed > freeFailures+1 {
+		t.Errorf("%d tokens were tried as passwords", hashed)
 	}
 	expect("secret", wire.CodeOK)
 	for i := range freeFailures + 1 {

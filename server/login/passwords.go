@@ -89,9 +89,8 @@ func (p *passwords) visitor(a Attempt) visitor {
 		network, _ := a.Addr.Prefix(64) // fails for more bits than an address has
 		place = network.String()
 	}
-	// A revoked token is not a guess. Its client needs a prompt refusal to turn to the next token.
-	if hasTokenForm(a) {
-		place = string(a.Secret)
+	if hasTokenForm(a) { // revoked tokens must not delay the user's password
+		place += " token"
 	}
 	return visitor{user: p.sumOf(a.User), place: p.sumOf(a.User, place)}
 }
