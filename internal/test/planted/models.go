@@ -20,7 +20,7 @@ var modelBugs = []Bug{
 	{
 		Name:   "promotion-inflates-attempts",
 		Breaks: "a job's attempt counts its deliveries: a promotion adds the sequence gap",
-		Edits:  []overlay.Replacement{edit("znode/release.go", "!isQueueItem(withoutDelay(n.at.path))", "true")},
+		Edits:  []overlay.Replacement{edit("znode/release.go", "!layout.IsPlainItem(layout.WithoutDelay(n.at.path))", "true")},
 		Suite:  simulatedStandby(`M3: the promotion changes the deliveries`),
 	},
 	{
