@@ -53,10 +53,16 @@ func TestFreePermitsAreGrantedTogether(t *testing.T) {
 
 func TestNewCounterTakesAdditionsTogether(t *testing.T) {
 	onDistantServers(t, func(t *testing.T, d *distant) {
-		// Each is one write, which may have to wait for the entries in flight.
-		d.takes(0, 2*slowCommit, d.crowd(30, func(ctx context.Context, c *client.Client) error {
+		added := d.crowd(30, func(ctx context.Context, c *client.Client) error {
 			return errorOf(recipes.NewCounter(c, "/stats/n").Add(ctx, 1))
-		}))
+		})
+		must(t, added(within(t)))
+		node, err := d.dial().Get(within(t), "/stats/n")
+		must(t, err)
+		// Callers that conflict queue below the counter, which changes its children.
+		if string(node.Data) != "30" || node.Stat.Cversion != 0 {
+			t.Errorf("the counter is %s, and its children changed %d times", node.Data, node.Stat.Cversion)
+		}
 	})
 }
 
