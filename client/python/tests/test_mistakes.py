@@ -49,12 +49,6 @@ def test_fixture_that_outlasts_the_server_is_guarded(
     assert not coxswain_client.exists("/cleaned")
 
 
-def test_take_that_is_mistaken_for_its_job_warns(client: Client) -> None:
-    with pytest.warns(RuntimeWarning, match="with block"):
-        job = client.take("unused")
-        del job
-
-
 @pytest.mark.parametrize("method", ["register", "lock", "semaphore", "campaign", "take"])
 def test_call_without_with_warns(cluster: Cluster, client: Client, method: str) -> None:
     args = ("unused", "127.0.0.1:80") if method == "register" else ("unused",)
