@@ -13,7 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/internal/native"
 )
 
-// Anyone can read a server's problems in /readyz, so those about clients' credentials name nobody.
+// Anyone can read a server's problems in /readyz, so those about clients' credentials omit user names.
 // The names are in the log and in health.Report.Credentials, which is filtered for each caller.
 
 // namedCredentialsMax is how many credentials of each kind a report names. It keeps the report small.

@@ -15,7 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// The headroom in use equals the observer's own nodes, whoever creates others or deletes them.
+// The headroom in use equals the observer's own nodes, regardless of which server deletes them.
 func TestObserverHeadroomModel(t *testing.T) {
 	random, tree := rand.New(rand.NewPCG(1, 0)), znode.NewTree()
 	var h observerHeadroom
