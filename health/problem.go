@@ -31,6 +31,7 @@ const (
 	UnsafeLockMix      Code = "unsafe-lock-mix"     // a ZooKeeper library ignores the native holders of a shared lock
 
 	NotReady             Code = "not-ready"              // the server responds but does not serve clients
+	DataDamaged          Code = "data-damaged"           // a stored snapshot or the log failed its checksum
 	DiskStalled          Code = "disk-stalled"           // a log sync hangs; the server sends its clients elsewhere
 	CommitsStalled       Code = "commits-stalled"        // the server knows a leader, but its requests do not complete
 	LeaderUnstable       Code = "leader-unstable"        // elections are frequent
@@ -59,6 +60,7 @@ const (
 // [ShareLow], and [FailoverAtRisk], which no single server can tell. Those have no series in
 // coxswain_problem.
 var Codes = []Code{
+	DataDamaged,
 	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, ClusterSplit,
 	RemovedMemberRunning, LeaderUnstable, DiskSlow,
 	MemberSilent, MemberBehind, NotReady, CertificateExpires, ClientCertificateExpires, TokenExpires,
