@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/singleflight"
-
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
@@ -52,7 +50,6 @@ type etcdServer struct {
 
 	arrivals atomic.Uint64 // see [etcdStream.Start]
 	recent   recentWrites
-	passing  singleflight.Group // see passRevision
 }
 
 func (e *etcdServer) Serve(handle func(etcd.Conn)) {

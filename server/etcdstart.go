@@ -1,7 +1,6 @@
 package server
 
 import (
-	"io"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -62,58 +61,4 @@ func (s *etcdStream) Start(span kv.Span, arrival etcd.Arrival) (*kv.Watch, znode
 		now = start - 1
 	}
 	return w, now, err
-}
-
-// ResumePoint avoids a revision that has overwritten or deleted a watched key. Until a watch's first
-// event, the Go client and jetcd resume at the announced revision itself. They would ask for a previous
-// value that the history may have lost by then, and end the watch although it has missed nothing.
-func (s *etcdStream) ResumePoint(w *kv.Watch, after znode.Zxid) znode.Zxid {
-	replays := func(revision znode.Zxid) (events, previous, known bool) {
-		_ = s.view(s.client.replica.read, func(v *kv.View) *znode.Error { // Poll reports any error
-			events, previous, known = w.Replays(v, revision)
-			return nil
-		})
-		return events, previous, known
-	}
-	if _, previous, _ := replays(after); !previous {
-		return after
-	}
-	s.client.owner.server.passRevision(after)
-	if events, _, known := replays(after + 1); events || !known {
-		return after
-	}
-	return after + 1
-}
-
-// passRevision tries to make sure that a later revision exists. Opening a session yields one without
-// changing a node, even in a standby or a full cluster.
-func (e *etcdServer) passRevision(revision znode.Zxid) {
-	_, _, _ = e.passing.Do(revision.String(), func() (any, error) { // the caller checks the result
-		var passed bool
-		e.server.replica.read(func(st *store) { passed = st.Zxid() > revision })
-		if passed {
-			return nil, nil
-		}
-		return nil, e.server.openAndCloseSession()
-	})
-}
-
-func (s *Server) openAndCloseSession() error {
-	conn, err := s.ConnectAdministrator()
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(etcd.RequestTimeout)); err != nil {
-		return err
-	}
-	frames := wire.AppendHello(nil, &wire.Hello{
-		Version: wire.ProtocolVersion, Attempt: 1, TimeoutMS: etcd.RequestTimeout.Milliseconds(), Name: "etcd watch",
-	})
-	frames = wire.AppendRequest(frames, &wire.Request{Kind: wire.CloseSession, Xid: 1, Seq: 1})
-	if _, err := conn.Write(frames); err != nil {
-		return err
-	}
-	_, err = io.Copy(io.Discard, conn)
-	return err
 }

@@ -163,9 +163,6 @@ type Stream interface {
 	// Start is like Add without a revision, for a request that arrived earlier. Requests that have
 	// arrived together share one barrier.
 	Start(span kv.Span, arrival Arrival) (*kv.Watch, znode.Zxid, error)
-	// ResumePoint returns the revision to announce for a watch that Start has begun after the given
-	// one. A client that resumes there, or one revision later, misses no event.
-	ResumePoint(w *kv.Watch, after znode.Zxid) znode.Zxid
 	// Resume is like Add, for a watch that may come from a stream that has failed. If the server is
 	// full it fails with [wire.CodeBusy] for a while, so that the client tries another.
 	Resume(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error)

@@ -164,7 +164,7 @@ func (e *evaluation) pastOf(in interval, revision znode.Zxid) (past, *znode.Erro
 	switch err := e.permitInterval(in); {
 	case err != nil:
 		return nil, err
-	case e.isFuture(in.dir, revision):
+	case revision > e.Header():
 		return nil, &znode.Error{Code: CodeFutureRevision}
 	case revision < e.CompactedAt():
 		return nil, &znode.Error{Code: CodeCompacted}

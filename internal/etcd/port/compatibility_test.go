@@ -110,8 +110,7 @@ func TestWatchFromHeaderOutlastsHistory(t *testing.T) {
 	})
 }
 
-// The Go client resumes a watch without events at the revision of its created response. That is the
-// header of any other response, unless the watch asked for prev_kv on a server of 0.8.0 or later.
+// The Go client resumes a watch without events at the revision of its created response.
 func TestWatchResumesAtFormerHeader(t *testing.T) {
 	put, remove := clientv3.OpPut("/app/a", "2"), clientv3.OpDelete("/app/a")
 	long := "/app/" + strings.Repeat("k", 1000)
@@ -139,14 +138,14 @@ func TestWatchResumesAtFormerHeader(t *testing.T) {
 					must(e.Put(ctx, key, "1"))
 				}
 				must(e.Txn(ctx).Then(test.last...).Commit())
-				header := must(e.Get(ctx, "/app/a")).Header
+				_, created := watch(ctx, e, "/app/")
 				must(e.Txn(ctx).Then(test.missed...).Commit())
 				must(e.Put(ctx, "/other", ""))
 				time.Sleep(5 * time.Second)
 				must(e.Put(ctx, "/app/a", "3"))
 				stream := must(pb.NewWatchClient(e.ActiveConnection()).Watch(ctx))
 				must(0, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{
-					Key: []byte("/app/"), RangeEnd: []byte("/app0"), StartRevision: header.Revision, PrevKv: test.prevKV,
+					Key: []byte("/app/"), RangeEnd: []byte("/app0"), StartRevision: created.Header.Revision, PrevKv: test.prevKV,
 				}}}))
 				must(stream.Recv())
 				response, got := must(stream.Recv()), ""

@@ -71,9 +71,7 @@
 // Creating a watch without a start revision takes one round trip to a quorum, shared by requests
 // that arrive together. The watch also sees the writes that its server received after the request.
 // As in etcd, the Go client resumes a watch that has had no event at the revision of its created
-// response, so after a reconnect it can report the change with that revision. If that change would
-// need a prev_kv, the response names the next revision instead, which has no event for the watch.
-// Reads and watches accept it, but Compact does not, and other headers may still name the one before.
+// response, so after a reconnect it can report the change with that revision.
 //
 // The history in a snapshot is at most 8 MiB larger than the data, and has up to 65,536 changes.
 // Both limits grow with a --history-size above 64 MiB. For five seconds after a large deletion of

@@ -206,9 +206,6 @@ func (w *watchStream) create(r *pb.WatchCreateRequest, arrival backend.Arrival) 
 	}
 	watcher.watch.PreviousOfPuts = r.PrevKv && !slices.Contains(r.Filters, pb.WatchCreateRequest_NOPUT)
 	watcher.watch.PreviousOfDeletes = r.PrevKv && !slices.Contains(r.Filters, pb.WatchCreateRequest_NODELETE)
-	if r.PrevKv && r.StartRevision == 0 {
-		now = w.watches.ResumePoint(watcher.watch, now)
-	}
 	r.Key, r.RangeEnd = nil, nil // only the backend's copy is charged
 	w.byID[r.WatchId], w.byWatch[watcher.watch] = watcher, watcher
 	return w.out.Send(&pb.WatchResponse{Header: w.header(now), WatchId: r.WatchId, Created: true})

@@ -163,13 +163,6 @@ func (e *etcdChecker) checkResponse(r etcdRequest, response etcdResponse) {
 	e.count("etcd " + string(proto.MessageName(r.Message).Name()))
 	revision := response.GetHeader().GetRevision()
 	dropHeaders(response)
-	// A watch can announce the revision after the header, so a read there may succeed. That revision
-	// must exist, and have the same keys.
-	if read, ok := r.Message.(*pb.RangeRequest); ok && read.Revision == revision+1 &&
-		read.Revision <= e.revision() && e.headerAt(read.Revision) == revision {
-		read = proto.CloneOf(read)
-		read.Revision, r.Message = revision, read
-	}
 	from := r.sent
 	if read, ok := r.Message.(*pb.RangeRequest); ok && read.Serializable {
 		from = 0
