@@ -16,8 +16,9 @@ import (
 // Anyone can read a server's problems in /readyz, so those about clients' credentials omit user names.
 // The names are in the log and in health.Report.Credentials, which is filtered for each caller.
 
-// namedCredentialsMax is how many credentials of each kind a report names. It keeps the report small.
-const namedCredentialsMax = 10
+// namedCredentialsMax is how many credentials of each kind a report names. Each takes about 500 bytes
+// of a peer's response, which older releases limit to 64 KiB.
+const namedCredentialsMax = 40
 
 // expiringCredential is a token or certificate that clients use, and that needs renewal.
 type expiringCredential struct {
@@ -79,24 +80,40 @@ func (m *monitor) checkCredentials(now time.Time) {
 			What: expiryText("a "+kind.noun+" that is in use", kind.expiring[0].until, now),
 			Do:   "run cox status as an administrator, or see the log, for its user and how to renew it",
 		})
-		for i, c := range kind.expiring {
+		for _, c := range kind.expiring {
 			if !m.loggedCredentials[c.title] {
 				m.log.Warn().Str("user", c.user).Str("credential", c.title).Time("expires", c.until).Str("do", c.do).
 					Msgf("a %s that is in use is about to expire", kind.noun)
 			}
 			logged[c.title] = true
-			if i >= namedCredentialsMax {
-				continue
-			}
+		}
+		named := selectNamed(kind.expiring)
+		for i, c := range named {
 			p := health.Problem{Code: kind.code, Server: uint64(m.me), Since: c.warn, What: expiryText(c.title, c.until, now), Do: c.do}
-			if i == namedCredentialsMax-1 && len(kind.expiring) > namedCredentialsMax {
-				p.Do += fmt.Sprintf("; the server log names %d more", len(kind.expiring)-namedCredentialsMax)
+			if i == len(named)-1 && len(kind.expiring) > len(named) {
+				p.Do += fmt.Sprintf("; the server log names %d more", len(kind.expiring)-len(named))
 			}
 			byUser[c.user] = append(byUser[c.user], p)
 		}
 	}
 	m.loggedCredentials = logged
 	m.namedCredentials.Store(&byUser)
+}
+
+// selectNamed returns the credentials that fit in a report. Each user's first one takes precedence,
+// because a caller may see no other user's.
+func selectNamed(expiring []expiringCredential) []expiringCredential {
+	var first, further []expiringCredential
+	seen := map[string]bool{}
+	for _, c := range expiring {
+		if seen[c.user] {
+			further = append(further, c)
+		} else {
+			first = append(first, c)
+		}
+		seen[c.user] = true
+	}
+	return append(first, further...)[:min(len(expiring), namedCredentialsMax)]
 }
 
 // nameCredentials returns a copy of c in which the credentials of visible users replace the anonymous

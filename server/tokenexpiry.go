@@ -3,7 +3,6 @@ package server
 import (
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 	"time"
 
@@ -26,7 +25,8 @@ type tokenTerm struct {
 }
 
 // issueDates estimates when tokens were issued, which they do not record. Issuing one changes its
-// user's node, so the estimate is that node's time when the term is first seen.
+// user's node, so the estimate is that node's time when the term is first seen. If that time
+// precedes the server's start, it may be that of any later edit; see [earlyIssueDate].
 type issueDates struct {
 	started time.Time // of the server
 
@@ -47,12 +47,11 @@ func (d *issueDates) current(st *store) map[tokenTerm]int64 {
 		_, member := st.Access().Home(name)
 		for i, token := range user.Tokens {
 			term, stat := tokenTerm{name, token.Name, token.EndMS}, node.Stat()
-			changedSince := i < len(user.Tokens)-1 || !member && hasToken(user.Tokens[:i], token.Name)
 			switch known, ok := d.byTerm[term]; {
 			case ok:
 				dates[term] = known
-			case changedSince && stat.MtimeMS < d.started.UnixMilli():
-				dates[term] = stat.CtimeMS // a restart has lost the date; warn early rather than late
+			case stat.MtimeMS < d.started.UnixMilli():
+				dates[term] = earlyIssueDate(token, user.Tokens[:i], member, stat)
 			default:
 				dates[term] = stat.MtimeMS
 			}
@@ -63,13 +62,31 @@ func (d *issueDates) current(st *store) map[tokenTerm]int64 {
 	return dates
 }
 
-func hasToken(tokens []access.Token, name string) bool {
-	return slices.ContainsFunc(tokens, func(t access.Token) bool { return t.Name == name })
+// earlyIssueDate estimates an issue date that the server has missed, so that no edit of the user can
+// postpone the warning. A rotation that extended the token took place before the previous secret's
+// expiry. Any other token may be as old as its user.
+func earlyIssueDate(token access.Token, earlier []access.Token, extensible bool, user znode.Stat) int64 {
+	if previous, ok := findToken(earlier, token.Name); ok && extensible && previous.EndMS < token.EndMS {
+		return min(user.MtimeMS, previous.EndMS)
+	}
+	return user.CtimeMS
+}
+
+func findToken(tokens []access.Token, name string) (access.Token, bool) {
+	for _, t := range tokens {
+		if t.Name == name {
+			return t, true
+		}
+	}
+	return access.Token{}, false
 }
 
 // usedTokens returns the secrets whose latest use is no older than their warning period. A token that
 // was issued for one job therefore expires quietly. A use also counts for the token's newest secret,
 // on which the client will depend next.
+//
+// Clients are expected to use a replaced secret early in its grace period, and some present it once
+// more when that ends. It therefore counts only from a use in its warning period until its expiry.
 func (m *monitor) usedTokens(now time.Time) map[tokenTerm]expiringCredential {
 	uses, used := m.replica.auth.door.TokenUses(), map[tokenTerm]expiringCredential{}
 	m.replica.read(func(st *store) {
@@ -81,13 +98,21 @@ func (m *monitor) usedTokens(now time.Time) map[tokenTerm]expiringCredential {
 				if token.Name != use.Name {
 					continue
 				}
-				replaced := hasToken(user.Tokens[i+1:], token.Name)
 				term, ends := tokenTerm{use.User, token.Name, token.EndMS}, time.UnixMilli(token.EndMS)
-				period := min(ends.Sub(time.UnixMilli(issued[term])).Abs()/tokenWarningShare, tokenWarningMax)
-				if now.Sub(use.Last) > period || replaced && token.Hash != use.Hash {
+				beganMS := issued[term]
+				next, replaced := findToken(user.Tokens[i+1:], token.Name)
+				if replaced {
+					beganMS = max(beganMS, issued[tokenTerm{use.User, next.Name, next.EndMS}])
+				}
+				period := min(ends.Sub(time.UnixMilli(beganMS)).Abs()/tokenWarningShare, tokenWarningMax)
+				c := expiringCredential{user: use.User, warn: ends.Add(-period), until: ends}
+				inUse := now.Sub(use.Last) <= period
+				if replaced {
+					inUse = token.Hash == use.Hash && use.Last.After(c.warn) && now.Before(ends)
+				}
+				if !inUse {
 					continue
 				}
-				c := expiringCredential{user: use.User, warn: ends.Add(-period), until: ends}
 				c.title, c.do = tokenAdvice(use, replaced, member && now.Before(ends))
 				used[term] = c
 			}
