@@ -2,11 +2,11 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"slices"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/tokentext"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -32,7 +32,7 @@ func (c *Client) RotateToken(ctx context.Context, name string, lifetime, grace t
 	if err != nil {
 		return Secret{}, err
 	}
-	token := who.User + ":" + rand.Text()
+	token := tokentext.New(who.User)
 	cl := c.newCall(&wire.Request{Kind: wire.RotateToken, Rotation: wire.Rotation{
 		Name: name, Hash: sha256.Sum256([]byte(token)), LifetimeMS: lifetime.Milliseconds(), GraceMS: min(grace, lifetime).Milliseconds(),
 	}})

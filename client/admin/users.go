@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/tokentext"
 )
 
 // Users manages a cluster's users.
@@ -86,9 +87,7 @@ func (u Users) NewToken(ctx context.Context, user, name string, lifetime time.Du
 	if lifetime < time.Millisecond {
 		return client.Secret{}, fmt.Errorf("the lifetime %v of a token is too short", lifetime)
 	}
-	random := make([]byte, 32)
-	rand.Read(random) // never fails: crypto/rand ends the process instead
-	token := user + ":" + base64.RawURLEncoding.EncodeToString(random)
+	token := tokentext.New(user)
 	err := u.change(ctx, user, false, func(r *access.UserRecord) error {
 		now := time.Now()
 		r.Tokens = slices.DeleteFunc(r.Tokens, func(t access.Token) bool { return t.EndMS <= now.UnixMilli() })

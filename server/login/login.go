@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/tokentext"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -154,7 +155,7 @@ func (d *Door) checkSecret(a Attempt, cluster Cluster, proof *Proof) error {
 	}
 	who := d.passwords.visitor(a)
 	if wait := d.passwords.mustWait(who); wait > 0 {
-		if hasTokenForm(a) { // only a refusal makes a client turn to its next token
+		if tokentext.Matches(a.User, string(a.Secret)) { // only a refusal makes a client turn to its next token
 			return wrongSecret(a.User)
 		}
 		return busy("too many failed logins for user %q from this address: try again in %v", a.User, wait)

@@ -9,7 +9,6 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/tokentext"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -89,18 +89,10 @@ func (p *passwords) visitor(a Attempt) visitor {
 		network, _ := a.Addr.Prefix(64) // fails for more bits than an address has
 		place = network.String()
 	}
-	if hasTokenForm(a) { // revoked tokens must not delay the user's password
+	if tokentext.Matches(a.User, string(a.Secret)) { // revoked tokens must not delay the user's password
 		place += " token"
 	}
 	return visitor{user: p.sumOf(a.User), place: p.sumOf(a.User, place)}
-}
-
-// tokenTail matches what follows "USER:" in an issued token, and in a rotated one.
-var tokenTail = regexp.MustCompile(`^([\w-]{43}|[A-Z2-7]{26,})$`)
-
-func hasTokenForm(a Attempt) bool {
-	tail, named := strings.CutPrefix(string(a.Secret), a.User+":")
-	return named && tokenTail.MatchString(tail)
 }
 
 // mustWait returns how long a visitor has to wait before it may try again.
