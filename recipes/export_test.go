@@ -17,3 +17,8 @@ func SampleLine(ctx context.Context, c *client.Client, line, before string) ([]s
 	s, err := sampleLine(ctx, c, line, before, local)
 	return s.names, err
 }
+
+// BeforeTimers returns h as it is right after a process pause, when no timer has canceled its context.
+func BeforeTimers(h *Hold) *Hold {
+	return &Hold{c: h.c, nodes: h.nodes, ctx: context.WithoutCancel(h.ctx)}
+}

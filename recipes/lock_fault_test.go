@@ -48,6 +48,21 @@ func TestLockUnderFaults(t *testing.T) {
 			release(t, next)
 		})
 
+		bubble.Step(t, "Err reads the clock before the context is canceled", func(t *testing.T) {
+			holder := dial(shortSession)
+			h := recipes.BeforeTimers(acquire(t, recipes.NewLock(holder, "/clock")))
+			if err := h.Err(); err != nil {
+				t.Fatal(err)
+			}
+			session := holder.Session()
+			cluster.HoldSession(session.ID)
+			defer cluster.ReleaseSession(session.ID)
+			time.Sleep(session.Timeout) // virtual
+			if err := h.Err(); !errors.Is(err, client.ErrSuspect) {
+				t.Errorf("after a session timeout without a response: got %v, want ErrSuspect", err)
+			}
+		})
+
 		bubble.Step(t, "a hold does not pass into the next session", func(t *testing.T) {
 			const path = "/renewed"
 			holder := dial(renewing)
