@@ -67,17 +67,25 @@ func (p *adminPorts) waiting(what string) {
 		p.port.Waiting(what)
 	}
 	if p.socket == nil {
-		p.socket, _ = admin.ListenSocket(p.dataDir, nil, nil) // control tries again, and says why not
+		_ = p.openSocket() // control tries again, and says why not
 	}
 	if p.socket != nil {
 		p.socket.Waiting(what)
 	}
 }
 
+func (p *adminPorts) openSocket() (err error) {
+	p.socket, err = admin.ListenSocket(p.dataDir, nil, nil)
+	if err == nil {
+		p.socket.Handle(profilesPath, profiles())
+	}
+	return err
+}
+
 // control attaches the admin socket to the started server.
 func (p *adminPorts) control(s *server.Server, reload func() (admin.Reloaded, error), migration http.Handler) (err error) {
 	if p.socket == nil {
-		p.socket, err = admin.ListenSocket(p.dataDir, nil, nil)
+		err = p.openSocket()
 	}
 	if errors.Is(err, admin.ErrPathTooLong) {
 		p.log.Warn().Err(err).Msg("no admin socket: coxswain members cannot reach this server")

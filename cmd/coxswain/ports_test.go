@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 
@@ -112,4 +113,41 @@ func TestHTTPPortsFollowAllowPlaintext(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestProfilesAreServedOnlyOnTheSocket(t *testing.T) {
+	s := servertest.Start(t, 1).Server(0)
+	dir, err := os.MkdirTemp("", "socket") // short, unlike the test's own
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	p := adminPorts{dataDir: dir, log: zerolog.Nop()}
+	defer p.close()
+	if p.port, err = admin.Listen("127.0.0.1:0", s); err != nil {
+		t.Fatal(err)
+	}
+	expect := func(network string, l *admin.Listener, status int) {
+		t.Helper()
+		dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial(network, l.Addr()) }
+		client := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+		for _, name := range []string{"", "heap", "goroutine?debug=1", "cmdline"} {
+			r, err := client.Get("http://localhost/debug/pprof/" + name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.Body.Close()
+			if r.StatusCode != status {
+				t.Errorf("%q over %s: status %d, want %d", name, network, r.StatusCode, status)
+			}
+		}
+	}
+	p.waiting("its peers")
+	expect("unix", p.socket, http.StatusOK)
+	p.port.Started(s)
+	if err := p.control(s, nil, http.NotFoundHandler()); err != nil {
+		t.Fatal(err)
+	}
+	expect("unix", p.socket, http.StatusOK)
+	expect("tcp", p.port, http.StatusNotFound)
 }

@@ -8,10 +8,12 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/clientcerts"
 	"github.com/coxswain-io/coxswain/server"
@@ -32,7 +34,8 @@ const (
 // Listener serves the state of one server.
 type Listener struct {
 	http  http.Server
-	serve atomic.Value // of handler: the current one
+	serve atomic.Value  // of handler: the current one
+	extra http.ServeMux // see Handle
 	addr  net.Addr
 	certs clientcerts.HTTP
 	ended chan struct{}
@@ -102,12 +105,23 @@ func newListener(addr net.Addr, h http.Handler) *Listener {
 	l := &Listener{addr: addr, ended: make(chan struct{})}
 	l.serve.Store(handler{h})
 	l.http = http.Server{
-		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { l.serve.Load().(handler).ServeHTTP(w, r) }),
+		Handler:           http.HandlerFunc(l.route),
 		ReadHeaderTimeout: headerTimeout, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout + changeTimeout,
 		IdleTimeout: idleTimeout, MaxHeaderBytes: headerBytesMax,
 	}
 	budget.LiftOnShutdown(&l.http)
 	return l
+}
+
+// Handle passes the requests that match pattern to h, even while the server is starting.
+func (l *Listener) Handle(pattern string, h http.Handler) { l.extra.Handle(pattern, h) }
+
+func (l *Listener) route(w http.ResponseWriter, r *http.Request) {
+	if _, pattern := l.extra.Handler(r); pattern != "" {
+		l.extra.ServeHTTP(w, r)
+		return
+	}
+	l.serve.Load().(handler).ServeHTTP(w, r)
 }
 
 // run serves the connections of listener until Close.
@@ -151,7 +165,7 @@ func condition(s *server.Server) *http.ServeMux {
 			notReady(w, "the server knows no leader: fewer than a majority of the servers can reach each other\n"+details)
 		case st.Migration != nil && !st.Migration.Serving:
 			notReady(w, "ZooKeeper migration: "+st.Migration.String()+"\n"+details)
-		case len(st.Problems) > 0 && st.Problems[0].Code.Critical():
+		case slices.ContainsFunc(st.Problems, func(p health.Problem) bool { return p.Code.Critical() }):
 			notReady(w, "the server cannot complete requests\n"+details)
 		default:
 			notReady(w, "the server is catching up with the cluster\n"+details)

@@ -19,6 +19,7 @@
 //	GET  /members/levels                                x      server.Levels as JSON
 //	POST /members/level?to=                             x      server.RaiseLevel
 //	POST /reload                                        x      the server reads its settings again: Reloaded as JSON
+//	/debug/pprof/                                       x      profiles, which coxswain serve adds with Listener.Handle
 //
 // A POST is answered with the new server.Status (200), or with {"error": "…"}: 400 for a bad request, 409 if the change is refused,
 // 503 if it was not complete after half a minute; it may still happen then.
@@ -34,6 +35,6 @@
 //
 // # What it does not do
 //
-// It does not authenticate, so the default address is on loopback. It serves no profiles. If the path of the data directory is too
+// It does not authenticate, so the default address is on loopback. If the path of the data directory is too
 // long for a unix socket, there is no socket.
 package admin
