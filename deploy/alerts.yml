@@ -3,7 +3,7 @@ groups:
   - name: coxswain
     rules:
       - alert: CoxswainCritical
-        expr: coxswain_problem{code=~"no-quorum|disk-stalled|commits-stalled|disk-full|memory-full|writes-refused|migration-paused|migration-split|migration-lost-writes|audit-log-failing"} > 0
+        expr: coxswain_problem{code=~"disk-stalled|no-quorum|disk-full|memory-full|writes-refused|migration-paused|migration-split|migration-lost-writes|commits-stalled|audit-log-failing"} > 0
         for: 30s
         labels:
           severity: critical
@@ -12,7 +12,7 @@ groups:
           description: Requests of clients fail. cox status shows the reason and what to do.
 
       - alert: CoxswainProblem
-        expr: coxswain_problem{code!~"no-quorum|disk-stalled|commits-stalled|disk-full|memory-full|writes-refused|migration-paused|migration-split|migration-lost-writes|audit-log-failing"} > 0
+        expr: coxswain_problem{code!~"disk-stalled|no-quorum|disk-full|memory-full|writes-refused|migration-paused|migration-split|migration-lost-writes|commits-stalled|audit-log-failing"} > 0
         for: 1m
         labels:
           severity: warning

@@ -23,7 +23,7 @@ const (
 	CertificateExpires Code = "certificate-expires" // a certificate of the server is near its end, or past it
 	TokenExpires       Code = "token-expires"       // a token that clients use is near its end, or past it
 	AuditLogFailing    Code = "audit-log-failing"   // the audit log cannot be written
-	BackupFailing      Code = "backup-failing"      // the newest periodic backup has failed
+	BackupFailing      Code = "backup-failing"      // the newest periodic backup has failed or hangs
 	ConnectionsFull    Code = "connections-full"    // nearly as many clients are connected as the server takes
 	HTTPFull           Code = "http-full"           // the HTTP port rejects requests at one of its limits
 	LimitReached       Code = "limit-reached"       // the server rejects clients or requests at one of its limits
@@ -43,6 +43,10 @@ const (
 
 	ClientCertificateExpires Code = "client-certificate-expires" // a certificate that clients use expires soon, or has expired
 
+	LinkBroken           Code = "link-broken"           // two running servers cannot reach each other
+	DescriptorsExhausted Code = "descriptors-exhausted" // the server cannot open files or connections
+	TaskFailing          Code = "task-failing"          // background work on the server's files fails or hangs
+
 	MemoryLow      Code = "memory-low"       // the server will soon reject new watches, connections or writes
 	ShareLow       Code = "share-low"        // a namespace has nearly used its share of the server's memory
 	FailoverAtRisk Code = "failover-at-risk" // the other servers lack the memory for this one's clients
@@ -56,14 +60,14 @@ const (
 	RevocationPending   Code = "revocation-pending"   // a right was revoked in a standby, but not in its source
 )
 
-// Codes are all kinds of problems, the gravest first. It omits the notices [QuotaReached] and
-// [ShareLow], and [FailoverAtRisk], which no single server can tell. Those have no series in
-// coxswain_problem.
+// Codes are all kinds of problems: causes before their effects, and otherwise the gravest first. It
+// omits the notices [QuotaReached] and [ShareLow], and [FailoverAtRisk], which no single server can
+// tell. Those have no series in coxswain_problem.
 var Codes = []Code{
-	DataDamaged,
-	NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, ClusterSplit,
-	RemovedMemberRunning, LeaderUnstable, DiskSlow,
-	MemberSilent, MemberBehind, NotReady, CertificateExpires, ClientCertificateExpires, TokenExpires,
+	DataDamaged, DiskStalled, DescriptorsExhausted, LinkBroken, NoQuorum, DiskFull, MemoryFull, WritesRefused,
+	MigrationPaused, MigrationSplit, MigrationLostWrites, ClusterSplit, RemovedMemberRunning,
+	DiskSlow, MemberSilent, CommitsStalled, TaskFailing, MemberBehind, LeaderUnstable, NotReady,
+	CertificateExpires, ClientCertificateExpires, TokenExpires,
 	AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
 	MirrorSplit, SwitchUnfinished, SourceSuperseded, PromotionUnfinished, MirrorStalled, MirrorIncomplete, RevocationPending,
 }
@@ -112,7 +116,7 @@ func Lasted(d time.Duration) string {
 	return fmt.Sprintf("%dd", d/(24*time.Hour))
 }
 
-// Sort sorts problems: the gravest first, then by server.
+// Sort sorts problems in the order of [Codes], then by server.
 func Sort(all []Problem) {
 	slices.SortStableFunc(all, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(rank(a.Code), rank(b.Code)), cmp.Compare(a.Server, b.Server))

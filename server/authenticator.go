@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -135,10 +134,10 @@ func (a *authenticator) revoked(users *login.Cluster) []revocation {
 	return a.failing(func(l *trackedLogin) error { return a.verify(l, users) })
 }
 
-// expired is like revoked, and also rereads the super user file.
-func (a *authenticator) expired(users *login.Cluster) []revocation {
+// changedSuperUser returns the connections whose login no longer matches the super user file.
+func (a *authenticator) changedSuperUser() []revocation {
 	verifySuper := a.door.SuperUserVerifier()
-	return a.failing(func(l *trackedLogin) error { return cmp.Or(verifySuper(&l.Proof), a.verify(l, users)) })
+	return a.failing(func(l *trackedLogin) error { return verifySuper(&l.Proof) })
 }
 
 // changedSASL returns the connections whose password is no longer in the JAAS file.

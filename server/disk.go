@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/duty"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 )
 
@@ -17,10 +18,13 @@ func (r *resources) spareDisk() uint64 {
 // measureDisk compares the free disk space with the watermark. Once low, the disk stays low until
 // 10% more than the watermark is free.
 func (r *resources) measureDisk() {
-	free, err := r.config.freeDisk(r.config.DataDir)
+	var free uint64
+	err := r.problems.Task(uint64(r.me), "measuring the free disk space").Run(duty.StallLimit, func() (err error) {
+		free, err = r.config.freeDisk(r.config.DataDir)
+		return err
+	})
 	if err != nil {
-		r.log.Warn().Err(err).Str("dir", r.config.DataDir).Msg("cannot measure the free disk space")
-		return
+		return // the last measurement stays in force
 	}
 	r.freeDisk.Store(free)
 	watermark, was := r.limits.Load().DiskWatermark, r.lowDisk.Load()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/duty"
 	"github.com/coxswain-io/coxswain/server/internal/principal"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/session"
@@ -33,13 +34,15 @@ func (h *housekeeper) run(ctx context.Context) {
 	var still standstill
 	var grace freezeGrace
 	paused := false // see standstill
+	measureDisk, stop := duty.Background(h.resources.measureDisk)
+	defer stop()
 	h.freshness.probe(h.now())
 	repeat(ctx, h.config.Clock, periodicEvery, func(time.Time) {
 		now := h.now()
 		h.proposer.WakeBlocked()
 		h.resources.measureMemory()
 		if due(&measured, now, diskEvery) {
-			h.resources.measureDisk()
+			measureDisk()
 			h.resources.paceGC()
 			h.replica.fitHistory()
 		}

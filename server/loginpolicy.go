@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/duty"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
@@ -139,12 +140,25 @@ func (p *loginPolicy) close() { p.auth.door.Close() }
 // closeExpired closes connections whose credentials lapse without a log entry, until ctx is
 // canceled. It has its own goroutine because reading their files may block.
 func (p *loginPolicy) closeExpired(ctx context.Context) {
-	repeat(ctx, machineClock{}, loginExpiryEvery, func(time.Time) {
-		for _, r := range append(p.auth.expired(p.replica.users()), p.auth.changedSASL(p.config.ZooKeeper.sasl)...) {
-			if c, ok := r.caller.endpoint.(*conn); ok {
-				c.reportRevoked()
-			}
-			r.caller.endpoint.disconnect(state.RefusalOf(r.reason))
-		}
+	checkFiles, stop := duty.Background(func() {
+		_ = p.problems.Task(uint64(p.me), "reading the super user and JAAS files").Run(duty.StallLimit, func() error {
+			closeRevoked(p.auth.changedSuperUser())
+			closeRevoked(p.auth.changedSASL(p.config.ZooKeeper.sasl))
+			return nil // removing a file is a way to revoke its logins
+		})
 	})
+	defer stop()
+	repeat(ctx, machineClock{}, loginExpiryEvery, func(time.Time) {
+		closeRevoked(p.auth.revoked(p.replica.users()))
+		checkFiles()
+	})
+}
+
+func closeRevoked(revoked []revocation) {
+	for _, r := range revoked {
+		if c, ok := r.caller.endpoint.(*conn); ok {
+			c.reportRevoked()
+		}
+		r.caller.endpoint.disconnect(state.RefusalOf(r.reason))
+	}
 }

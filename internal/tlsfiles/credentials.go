@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -29,6 +30,8 @@ const (
 	retryInterval = time.Minute
 	// hostsMax bounds the remembered host names, of which a wildcard certificate allows any number.
 	hostsMax = 64
+	// refreshWait is how long a handshake waits for the files before it uses their previous content.
+	refreshWait = time.Second
 )
 
 // Credentials are the loaded files of a port.
@@ -38,11 +41,14 @@ type Credentials struct {
 	peerHost string // advertised host of the raft port; empty for other ports
 	log      zerolog.Logger
 
-	mu       sync.Mutex
+	reading  sync.Mutex   // held during file access, which may hang; acquired before mu
 	stamps   [3]fileStamp // of the newest attempt to load, whether it worked or not
-	loaded   *bundle
-	rejected time.Time // of the newest attempt, if it failed
-	hosts    []string  // by which clients have reached this port
+	rejected time.Time    // of the newest attempt, if it failed
+	overdue  atomic.Int32 // running refreshes that have exceeded refreshWait
+
+	mu     sync.Mutex
+	loaded *bundle
+	hosts  []string // by which clients have reached this port
 }
 
 // fileStamp shows that a file has changed without reading it.
@@ -148,8 +154,8 @@ func (c *Credentials) ClientConfig(addr string) (*tls.Config, error) {
 
 // Reload reads the files even if they seem to be unchanged. If they cannot be used, it returns why.
 func (c *Credentials) Reload() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.reading.Lock()
+	defer c.reading.Unlock()
 	c.stamps = c.stat()
 	return c.replace()
 }
@@ -188,20 +194,49 @@ func (c *Credentials) noteHost(hello *tls.ClientHelloInfo) {
 	}
 }
 
-// current returns the newest usable content.
+// current returns the newest usable content, or the previous one while the file system hangs.
 func (c *Credentials) current() *bundle {
+	if c.overdue.Load() == 0 {
+		c.refreshBriefly()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.loaded
+}
+
+// refreshBriefly starts a Refresh and waits at most refreshWait for it.
+func (c *Credentials) refreshBriefly() {
+	proceed := make(chan struct{})
+	timeout := time.AfterFunc(refreshWait, func() {
+		c.overdue.Add(1)
+		close(proceed)
+	})
+	go func() {
+		c.Refresh()
+		if timeout.Stop() {
+			close(proceed)
+		} else {
+			c.overdue.Add(-1)
+		}
+	}()
+	<-proceed
+}
+
+// Refresh loads the files if they have changed. It blocks while their file system hangs.
+func (c *Credentials) Refresh() {
+	c.reading.Lock()
+	defer c.reading.Unlock()
 	if stamps := c.stat(); stamps != c.stamps || !c.rejected.IsZero() && time.Since(c.rejected) >= retryInterval {
 		c.stamps = stamps
 		_ = c.replace() // logged
 	}
-	return c.loaded
 }
 
-// replace loads the files if they are usable, and logs the result. The caller holds mu.
+// replace loads the files if they are usable, and logs the result. The caller holds reading.
 func (c *Credentials) replace() error {
 	fresh, err := readBundle(c.files)
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if err == nil {
 		err = c.checkReplacement(fresh)
 	}

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 )
 
 const year = 365 * 24 * time.Hour
@@ -152,4 +154,21 @@ func TestLoadNamesEncryptedKey(t *testing.T) {
 	if _, err := Load(files, "port", zerolog.Nop()); err == nil || !strings.Contains(err.Error(), "passphrase") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestHungFilesLeaveCertificateInUse(t *testing.T) {
+	t.Parallel()
+	ca, dir := sign(t, nil, nil), t.TempDir()
+	old, renewed := sign(t, ca, expiresIn(time.Hour)), sign(t, ca, expiresIn(2*time.Hour))
+	c, err := Load(install(t, dir, ca, old), "client port", zerolog.Nop())
+	must(t, err)
+	c.reading.Lock() // as during a stat that hangs
+	install(t, dir, ca, renewed, ca)
+	for range 3 {
+		if !c.NotAfter().Equal(old.Cert.NotAfter) || c.overdue.Load() != 1 {
+			t.Errorf("valid until %v, with %d blocked refreshes", c.NotAfter(), c.overdue.Load())
+		}
+	}
+	c.reading.Unlock()
+	poll.Eventually(t, "the renewal", func() bool { return c.overdue.Load() == 0 && c.NotAfter().Equal(renewed.Cert.NotAfter) })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/internal/duty"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -29,7 +30,8 @@ const (
 type Config struct {
 	File string
 	Size int64 // of the file, in bytes, at which a new one begins (default 100 MiB)
-	// Changed is called when the log cannot be written any more, and with nil when it can again. It is called by the goroutine of the log.
+	// Changed is called when a write fails or has hung for ten seconds, and with nil when the log
+	// can be written again. The calls do not overlap.
 	Changed func(err error)
 	Log     zerolog.Logger
 }
@@ -40,6 +42,9 @@ type Log struct {
 	wake   chan struct{} // capacity 1: there is something in queue
 	stop   chan struct{}
 	done   sync.WaitGroup
+
+	writing  *duty.Duty
+	reported bool // Changed last received an error; owned by report
 
 	mu    sync.Mutex
 	queue []record
@@ -57,8 +62,16 @@ type Log struct {
 func Open(c Config) *Log {
 	c.Size = cmp.Or(c.Size, 100<<20)
 	l := &Log{config: c, wake: make(chan struct{}, 1), stop: make(chan struct{}), file: file{name: c.File, size: c.Size, log: c.Log}}
+	l.writing = duty.New(l.report)
 	l.done.Go(l.run)
 	return l
+}
+
+func (l *Log) report(err error) {
+	if l.reported != (err != nil) {
+		l.reported = err != nil
+		l.config.Changed(err)
+	}
 }
 
 // Close writes what is left and closes the file.
@@ -143,12 +156,12 @@ func (l *Log) write() {
 				l.taken = l.taken[1:]
 			}
 		}
-		n, err := l.file.write(l.lines.Bytes())
-		l.lines.Next(n)
-		if l.failing != (err != nil) {
-			l.failing = err != nil
-			l.config.Changed(err)
-		}
+		err := l.writing.Run(duty.StallLimit, func() error {
+			n, err := l.file.write(l.lines.Bytes())
+			l.lines.Next(n)
+			return err
+		})
+		l.failing = err != nil
 		if err != nil || len(l.taken) == 0 {
 			return
 		}

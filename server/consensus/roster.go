@@ -11,6 +11,7 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 
+	"github.com/coxswain-io/coxswain/internal/duty"
 	"github.com/coxswain-io/coxswain/server/consensus/addressbook"
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
@@ -77,6 +78,8 @@ func (r *roster) awaitEnd() {
 // It also exits the process if this replica is removed. The removal entry may never reach a removed
 // member, so after a period without a leader it queries the peers.
 func (r *roster) run() {
+	saveHistory, stop := duty.Background(func() { r.history.save(false) })
+	defer stop()
 	ticker := time.NewTicker(rosterTicks * r.cfg.Tick)
 	defer ticker.Stop()
 	stale, led := true, time.Now() // led: when a leader was last known
@@ -91,7 +94,7 @@ func (r *roster) run() {
 				r.noteEnd(err)
 				return
 			}
-			r.history.save(false)
+			saveHistory()
 		}
 		r.listenForLeader()
 		leader := r.leadership.view().leader

@@ -13,7 +13,8 @@ import (
 // List is what is wrong with a server at this moment. There is at most one problem of a kind for each server that it is about. May be used
 // by any goroutine.
 type List struct {
-	log zerolog.Logger
+	log   zerolog.Logger
+	tasks tasks
 
 	mu      sync.Mutex
 	current []entry // guarded by mu; in the order in which they began
@@ -97,7 +98,7 @@ func (l *List) Has(code health.Code, server uint64) (since time.Time, has bool) 
 	return time.Time{}, false
 }
 
-// Current returns all problems, the gravest first.
+// Current returns all problems, in the order of [health.Codes].
 func (l *List) Current() []health.Problem {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/internal/duty"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/wholefile"
@@ -26,6 +27,9 @@ const (
 	retryAfter = 5 * time.Minute
 	// stallMax is how long the file system may take for a piece of a backup. A server keeps old versions of nodes while it writes one.
 	stallMax = time.Minute
+	// stallMin is the shortest stall that is reported, however frequent the backups. It exceeds a
+	// server's wait for a quorum.
+	stallMin = 20 * time.Second
 	// rate is the highest speed in bytes a second, to spare the clients: that of coxswain backup.
 	rate = 40 << 20
 	// pieceBytes is how much is written at once.
@@ -51,6 +55,7 @@ type Config struct {
 // Archive is a directory of backups.
 type Archive struct {
 	config Config
+	duty   *duty.Duty
 	pruned string // the newest backup when old ones were last deleted
 
 	newestSeconds atomic.Int64 // when the newest backup was made, in Unix time; 0: there is none
@@ -65,7 +70,8 @@ type failure struct {
 	err   error
 }
 
-// Failing returns why the newest backup has failed, and since when backups do; nil if it has not.
+// Failing returns why the newest backup has failed or stalled, and since when backups have been
+// failing. The error is nil after a success.
 func (a *Archive) Failing() (since time.Time, err error) {
 	if f := a.failing.Load(); f != nil {
 		return f.since, f.err
@@ -74,25 +80,41 @@ func (a *Archive) Failing() (since time.Time, err error) {
 }
 
 // New returns an archive, which does nothing before Run.
-func New(config Config) *Archive { return &Archive{config: config} }
+func New(config Config) *Archive {
+	a := &Archive{config: config}
+	a.duty = duty.New(a.report)
+	return a
+}
+
+func (a *Archive) report(err error) {
+	if err == nil {
+		a.failing.Store(nil)
+		return
+	}
+	a.failed.Add(1)
+	since := time.Now()
+	if before := a.failing.Load(); before != nil {
+		since = before.since
+	}
+	a.failing.Store(&failure{since, err})
+	a.config.Log.Error().Err(err).Str("dir", a.config.Dir).Stringer("next_attempt_in", a.retryPause()).Msg("periodic backup failed")
+}
+
+func (a *Archive) retryPause() time.Duration { return min(retryAfter, a.config.Every) }
 
 // Run makes backups until ctx ends.
 func (a *Archive) Run(ctx context.Context) {
+	stallLimit := min(max(a.config.Every, stallMin), stallMax)
 	for {
-		pause := min(lookEvery, a.config.Every/10)
-		if err := a.look(ctx); ctx.Err() != nil {
-			return
-		} else if err != nil {
-			a.failed.Add(1)
-			since := time.Now()
-			if before := a.failing.Load(); before != nil {
-				since = before.since
+		err := a.duty.Run(stallLimit, func() error {
+			if err := a.look(ctx); ctx.Err() == nil {
+				return err
 			}
-			a.failing.Store(&failure{since, err})
-			pause = min(retryAfter, a.config.Every)
-			a.config.Log.Error().Err(err).Str("dir", a.config.Dir).Stringer("next_attempt_in", pause).Msg("periodic backup failed")
-		} else {
-			a.failing.Store(nil)
+			return nil // a shutdown is not a failure
+		})
+		pause := min(lookEvery, a.config.Every/10)
+		if err != nil {
+			pause = a.retryPause()
 		}
 		if sleep.For(ctx, pause/2+rand.N(pause/2+1)) != nil { // a random part, so that servers do not look at the same moment
 			return
@@ -154,6 +176,7 @@ func (a *Archive) save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	a.duty.Progress(2 * duty.SyncTime(uint64(bytes))) // to sync the file and read it back
 	header, err := verify(file)
 	if err != nil {
 		return err
@@ -206,6 +229,7 @@ func (a *Archive) write(ctx context.Context, file io.Writer) (bytes int64, err e
 	piece := make([]byte, pieceBytes)
 	for {
 		stalled.Reset(stallMax)
+		a.duty.Progress(0)
 		n, err := io.ReadFull(in, piece)
 		last := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 		switch {

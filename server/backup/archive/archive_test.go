@@ -6,8 +6,10 @@ import (
 	"errors"
 	"io"
 	"math"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -326,6 +328,37 @@ func TestPruneWorksOnFullDisk(t *testing.T) {
 		run(t, time.Hour, a)
 		if kept := expect(t, dir, 1)[0]; kept != newest {
 			t.Errorf("kept %s, want %s", kept, newest)
+		}
+	})
+}
+
+// slowWriter takes half of stallMax for each piece.
+type slowWriter struct{ io.Writer }
+
+func (w slowWriter) Write(p []byte) (int, error) {
+	for piece := range slices.Chunk(p, pieceBytes) {
+		time.Sleep(stallMax / 2 * time.Duration(len(piece)) / pieceBytes)
+		if _, err := w.Writer.Write(piece); err != nil {
+			return 0, err
+		}
+	}
+	return len(p), nil
+}
+
+func TestSlowBackupIsNotFailing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newCluster("a", 1).server(t.TempDir(), 1)
+		a.config.Write = func(_ context.Context, w io.Writer) error {
+			out, err := backup.NewWriter(slowWriter{w}, backup.Header{Server: 1, Cluster: "a"})
+			if err != nil {
+				return err
+			}
+			_, err = io.CopyN(out, rand.NewChaCha8([32]byte{}), 10*pieceBytes)
+			return errors.Join(err, out.Close())
+		}
+		run(t, 10*stallMax, a)
+		if a.failed.Load() != 0 || a.newestBytes.Load() == 0 {
+			t.Errorf("%d failures, and a backup of %d bytes", a.failed.Load(), a.newestBytes.Load())
 		}
 	})
 }

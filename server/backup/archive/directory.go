@@ -99,6 +99,7 @@ func (a *Archive) ofThisCluster(h backup.Header) bool {
 }
 
 func (a *Archive) header(name string) (backup.Header, error) {
+	a.duty.Progress(0) // a directory may hold thousands of backups
 	f, err := os.Open(filepath.Join(a.config.Dir, name))
 	if err != nil {
 		return backup.Header{}, err
@@ -160,6 +161,7 @@ func (a *Archive) prune(found []entry) error {
 		if old.server != a.config.Server || old.Server != a.config.Server {
 			continue
 		}
+		a.duty.Progress(0)
 		if err := os.Remove(filepath.Join(a.config.Dir, old.name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
