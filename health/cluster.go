@@ -18,8 +18,8 @@ type Cluster struct {
 	Asked    uint64    `json:"asked"`      // the server that has asked the others
 	ID       string    `json:"cluster_id"` // empty at the first feature level
 	Level    uint64    `json:"level"`
-	Leader   uint64    `json:"leader"`   // as that server knows it; 0: none
-	Problems []Problem `json:"problems"` // of all servers, the gravest first
+	Leader   uint64    `json:"leader"`   // of a majority, or else as that server knows it; 0: none
+	Problems []Problem `json:"problems"` // of all servers, in the order of [Codes]
 	Servers  []Server  `json:"servers"`  // by id
 
 	Notices []Problem `json:"notices,omitempty"` // of all servers; see [Report]
@@ -70,6 +70,12 @@ type Report struct {
 	// Credentials are the notices that name a user, by user. Only servers exchange them. A client
 	// receives those that it may see in Notices.
 	Credentials map[string][]Problem `json:"credentials,omitempty"`
+
+	// BrokenLinks are those that the server knows of, including links between other servers.
+	BrokenLinks []BrokenLink `json:"broken_links,omitempty"`
+	// Relayed holds the reports of peers with a broken link, for the servers that cannot reach
+	// them. Only servers exchange it.
+	Relayed []Server `json:"relayed,omitempty"`
 }
 
 // Marshal encodes a report for other servers.
@@ -97,9 +103,12 @@ func UnmarshalReport(text []byte) (*Report, error) {
 }
 
 // Complete fills in the fields derived from the servers' reports: the cluster's problems, how far
-// each server lags, and when each silent member was first reported.
+// each server lags, and when each silent member was first reported. The result is the same through
+// all servers that are connected, directly or through one other.
 func (c *Cluster) Complete() {
 	c.Problems, c.Notices = []Problem{}, nil
+	c.adoptRelayed()
+	c.adoptLeader()
 	var newest uint64
 	silent := map[uint64]time.Time{}
 	for i := range c.Servers {
@@ -110,6 +119,10 @@ func (c *Cluster) Complete() {
 		newest = max(newest, s.Report.Applied)
 		c.Notices = append(c.Notices, s.Report.Notices...)
 		for _, p := range s.Report.Problems {
+			p, valid := c.reconcile(s.ID, p)
+			if !valid {
+				continue
+			}
 			if p.Code == MemberSilent {
 				if since, known := silent[p.Server]; known && !p.Since.Before(since) {
 					continue
@@ -120,6 +133,7 @@ func (c *Cluster) Complete() {
 			c.Problems = append(c.Problems, p)
 		}
 	}
+	c.addBrokenLinks()
 	c.addSilent(time.Now())
 	c.addNotReady(time.Now())
 	c.addFailoverRisk(time.Now())
@@ -147,10 +161,13 @@ func (c *Cluster) addSilent(now time.Time) {
 		}) {
 			continue
 		}
-		c.Problems = append(c.Problems, Problem{
+		p, valid := c.reconcileSilence(c.Asked, Problem{
 			Code: MemberSilent, Server: s.ID, Since: now, What: fmt.Sprintf("server %d does not answer", s.ID),
 			Do: fmt.Sprintf("start it or check its network; it should be at %s (%s)", s.RaftAddr, s.Error),
 		})
+		if valid {
+			c.Problems = append(c.Problems, p)
+		}
 	}
 }
 
@@ -210,7 +227,7 @@ func (c *Cluster) suggestStopping() {
 	var full []uint64
 	voters, healthy := 0, 0
 	for _, s := range c.Servers {
-		if s.Role != "leader" && s.Role != "voter" {
+		if !s.votes() {
 			continue
 		}
 		voters++

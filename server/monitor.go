@@ -2,12 +2,17 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/duty"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 	"github.com/coxswain-io/coxswain/server/backup/archive"
 )
@@ -25,6 +30,7 @@ type monitor struct {
 	archive *archive.Archive // may be nil
 
 	stalls   stallDetector
+	links    atomic.Pointer[linkFindings]
 	overview pollCache[health.Cluster]
 	watchers pollCache[clusterWatchers]
 
@@ -39,9 +45,13 @@ type monitor struct {
 func (m *monitor) run(ctx context.Context) {
 	var members laggards
 	var polled time.Time
+	reloadCertificates, stop := duty.Background(m.reloadCertificates)
+	defer stop()
 	repeat(ctx, machineClock{}, problemsEvery, func(now time.Time) {
 		m.checkCapacity(now)
 		m.checkMemory(now)
+		m.checkDescriptors(now)
+		reloadCertificates()
 		m.checkCertificates(now)
 		m.checkCredentials(now)
 		m.checkBackups(now)
@@ -105,15 +115,44 @@ func (m *monitor) checkMemory(now time.Time) {
 	}, "the share-low warning has ended")
 }
 
+// checkDescriptors detects a server that keeps its connections but can make no new ones. Its peers
+// would otherwise see only a network fault.
+func (m *monitor) checkDescriptors(now time.Time) {
+	file, err := os.Open(os.DevNull)
+	if err == nil {
+		file.Close()
+	}
+	m.problems.Set(now, errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE), health.Problem{
+		Code: health.DescriptorsExhausted, Server: uint64(m.me),
+		What: "no file descriptors are left, so peers and clients cannot connect",
+		Do:   "raise the server's open file limit (ulimit -n or LimitNOFILE), or the system's (fs.file-max)",
+	}, "file descriptors are available again")
+}
+
+// portCredentials returns the credentials of the ports that use TLS, by port name.
+func (m *monitor) portCredentials() map[string]*tlsfiles.Credentials {
+	all := map[string]*tlsfiles.Credentials{"client port": m.ports.tls, "ZooKeeper port": m.ports.zookeeperTLS, "raft port": m.raft.credentials()}
+	maps.DeleteFunc(all, func(_ string, c *tlsfiles.Credentials) bool { return c == nil })
+	return all
+}
+
+// reloadCertificates reports TLS files that hang. Unusable ones are only logged, because they are
+// normal while a certificate and its key are replaced one by one.
+func (m *monitor) reloadCertificates() {
+	for port, credentials := range m.portCredentials() {
+		_ = m.problems.Task(uint64(m.me), "reading the TLS files of the "+port).Run(duty.StallLimit, func() error {
+			credentials.Refresh()
+			return nil
+		})
+	}
+}
+
 const rotateCAAdvice = "renewing the certificate under this CA does not help; follow Rotating a CA in docs/security.md"
 
 func (m *monitor) checkCertificates(now time.Time) {
 	var ends, warn time.Time
 	of, isCA := "", false
-	for port, credentials := range map[string]*tlsfiles.Credentials{"client port": m.ports.tls, "ZooKeeper port": m.ports.zookeeperTLS, "raft port": m.raft.credentials()} {
-		if credentials == nil {
-			continue
-		}
+	for port, credentials := range m.portCredentials() {
 		if end, from := credentials.Ends(); ends.IsZero() || now.After(from) && (!now.After(warn) || end.Before(ends)) {
 			ends, warn, of = end, from, port+" ("+credentials.FirstToExpire()+")"
 			isCA = credentials.CAExpiresFirst()

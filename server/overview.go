@@ -5,10 +5,12 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -60,8 +62,8 @@ func (m *monitor) pollCluster(ctx context.Context) health.Cluster {
 			servers[id].Role = "leader"
 		}
 	}
-	if raft := m.raft.process; raft != nil {
-		for _, peer := range raft.MemberLevels(ctx) {
+	if m.raft.process != nil {
+		for _, peer := range m.pollMembers(ctx) {
 			server := servers[peer.ID]
 			if server == nil {
 				continue // it has just been removed
@@ -83,6 +85,21 @@ func (m *monitor) pollCluster(ctx context.Context) health.Cluster {
 	return c
 }
 
+// pollMembers queries all members. A query needs a new connection, so if it fails, a recent response
+// to a probe takes its place, unless the member has closed its port since.
+func (m *monitor) pollMembers(ctx context.Context) []consensus.MemberLevel {
+	members := m.raft.process.MemberLevels(ctx)
+	if raft, ok := m.raft.Log.(probingLog); ok {
+		probed := raft.Probed(time.Now().Add(-overviewAge))
+		for i, member := range members {
+			if response, ok := probed[member.ID]; ok && member.Err != nil && member.Err.Error() != syscall.ECONNREFUSED.Error() {
+				members[i] = response
+			}
+		}
+	}
+	return members
+}
+
 // report returns this server's health, or nil until the log is open.
 func (m *monitor) report() *health.Report {
 	if m.replica.header().Boot == 0 {
@@ -101,6 +118,9 @@ func (m *monitor) report() *health.Report {
 	}
 	if named := m.namedCredentials.Load(); named != nil {
 		r.Credentials = *named
+	}
+	if links := m.links.Load(); links != nil {
+		r.BrokenLinks, r.Relayed = links.broken, links.relayed
 	}
 	m.checkMirrors() // a new leader serves clients before its next periodic check
 	for _, p := range m.problems.Current() {

@@ -142,7 +142,7 @@ func (s *Server) startTasks(ctx context.Context) {
 	})
 	for _, task := range []func(context.Context){
 		s.raiseNewCluster, keeper.run, s.monitor.run, s.logins.closeExpired, s.resources.collectWhileLow, s.keepBackups,
-		s.scheduler.Run, s.tenants.run,
+		s.scheduler.Run, s.tenants.run, s.monitor.watchLinks,
 	} {
 		s.tasks.Go(func() { task(ctx) })
 	}

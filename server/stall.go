@@ -63,6 +63,6 @@ func (m *monitor) checkStalls(now time.Time) {
 	m.problems.Set(now, !disk && (writes || reads || lapsed), health.Problem{
 		Code: health.CommitsStalled, Server: uint64(m.me),
 		What: fmt.Sprintf("requests do not complete in time although server %d leads", leader),
-		Do:   "compare the servers' fsync and round-trip times, and check for CPU starvation",
+		Do:   "compare the servers' fsync and round-trip times, and check for packet loss and CPU starvation",
 	}, "requests complete again")
 }

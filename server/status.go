@@ -58,7 +58,7 @@ type Status struct {
 	LowMemory   bool   `json:"low_memory"`
 	// WritesRefused is why the cluster rejects writes that add data; empty if it accepts them.
 	WritesRefused string `json:"writes_refused,omitempty"`
-	// Problems lists this server's problems, most severe first. The leader also reports unreachable
+	// Problems lists this server's problems, causes first. The leader also reports unreachable
 	// members.
 	Problems []health.Problem `json:"problems"`
 	// Timing holds the measured fsync and round-trip times, and the recent elections.

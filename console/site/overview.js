@@ -64,14 +64,18 @@ export function overview(main, _, signal) {
 	}
 }
 
-// findings returns all problems, critical ones first.
+// findings returns all problems, critical ones first. The servers list causes before their effects,
+// so whatever precedes a critical problem stays ahead of it.
 const findings = ({cluster, locks, services, quotas, namespaces}) => [
-	withoutEffects(cluster?.problems ?? []).map((p) => ({
+	withoutEffects(cluster?.problems ?? []).map((p, i, all) => ({
 		key: p.code + p.server + p.what, severity: critical.includes(p.code) ? "critical" : "warning",
+		precedesCritical: all.slice(i + 1).some((later) => critical.includes(later.code)),
 		what: sentence(attributed(p)), sinceMS: Date.parse(p.since), detail: sentence(p.do)})),
 	locks?.deadlocks?.map(({circle}) => ({key: circle[0].path, severity: "critical", what: deadlockTitle(circle), detail: deadlockWaits(circle)})),
 	services?.services.flatMap(serviceFindings), quotas?.quotas.flatMap(quotaFindings), namespaces?.namespaces.flatMap(limitFindings),
-].flatMap((some) => some ?? []).sort((a, b) => (b.severity === "critical") - (a.severity === "critical"));
+].flatMap((some) => some ?? []).sort((a, b) => urgency(b) - urgency(a));
+
+const urgency = (finding) => finding.severity === "critical" || finding.precedesCritical ? 1 : 0;
 
 const problemList = (found) => h("ul", {class: "problems", hidden: !found.length}, found.slice(0, problemsShown).map((f) =>
 	h("li", {"data-key": f.key, class: f.severity},

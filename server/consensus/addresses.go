@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/server/consensus/addressbook"
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
@@ -142,7 +143,7 @@ func (l *locator) followers(ctx context.Context, moving uint64) (map[uint64]stri
 	if len(old) > 0 {
 		slices.Sort(old)
 		return nil, &Refusal{Reason: ReasonRelease, Detail: fmt.Sprintf("server %d cannot move yet: an earlier release, which would not find it at a new address, "+
-			"runs on %s: upgrade all servers first", moving, nameServers(old))}
+			"runs on %s: upgrade all servers first", moving, usertext.Servers(old))}
 	}
 	return running, ctx.Err()
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/duty"
+	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 	"github.com/coxswain-io/coxswain/server/problem"
 )
@@ -42,6 +44,8 @@ type observation struct {
 	observers    map[uint64]string // likewise for observers
 	heard        func(replica uint64) time.Time
 	failure      func(replica uint64) error // connection error, or nil if connected
+	rtts         map[uint64]float64         // of the members that answer probes
+	stalled      bool                       // this replica's disk hangs
 }
 
 func newMonitor(log zerolog.Logger, problems *problem.List, self uint64) *monitor {
@@ -54,6 +58,12 @@ func (l *Log) runMonitor() {
 	m := newMonitor(l.cfg.Log, l.cfg.Problems, l.cfg.ReplicaID)
 	ticker := time.NewTicker(monitorEvery)
 	defer ticker.Stop()
+	checkFiles, stop := duty.Background(func() {
+		if err := l.cfg.task("checking the data directory").Run(duty.StallLimit, l.checkFiles); err != nil {
+			l.roster.noteEnd(err)
+		}
+	})
+	defer stop()
 	for {
 		v, others, observers := l.leadership.view(), l.raft.voters(), l.roster.observers()
 		_, votes := others[l.cfg.ReplicaID]
@@ -61,7 +71,10 @@ func (l *Log) runMonitor() {
 		delete(observers, l.cfg.ReplicaID)
 		failure := func(replica uint64) error { return l.transport.Failure(cmp.Or(others[replica], observers[replica])) }
 		now := time.Now()
-		m.observe(now, observation{v.leader, v.term, votes, l.book.Addrs(others), l.book.Addrs(observers), l.transport.LastHeard, failure})
+		m.observe(now, observation{
+			leader: v.leader, term: v.term, votes: votes, others: l.book.Addrs(others), observers: l.book.Addrs(observers),
+			heard: l.transport.LastHeard, failure: failure, rtts: l.Timing().PeerRTTSeconds, stalled: l.DiskStalled(),
+		})
 		m.judgeElections(now, l.pacer.recentElections())
 		l.strays.report(now, l.cfg.Problems)
 		l.reportClaim(now)
@@ -71,14 +84,15 @@ func (l *Log) runMonitor() {
 		select {
 		case <-v.changed:
 		case <-ticker.C:
-			if err := l.checkFiles(); err != nil {
-				l.roster.noteEnd(err)
-			}
+			checkFiles()
 		case <-l.closing:
 			return
 		}
 	}
 }
+
+// task returns the named background work of this replica.
+func (c *Config) task(name string) *duty.Duty { return c.Problems.Task(c.ReplicaID, name) }
 
 // checkFiles returns an error if the data directory has been deleted, moved or unmounted. The
 // replica must then stop, because its votes and acknowledgements would not survive a restart.
@@ -111,6 +125,9 @@ func (m *monitor) observe(now time.Time, s observation) {
 	case leaderless:
 		m.reportQuorum(now, s)
 	case leading:
+		if s.stalled {
+			m.since = now // it sends nothing to respond to, and may have been deposed
+		}
 		m.reportFollowers(now, s)
 	}
 }
@@ -133,61 +150,66 @@ func (m *monitor) role(leader uint64) role {
 	return following
 }
 
-// reportQuorum diagnoses a missing leader once an election should have finished. Live members stay
-// in contact meanwhile, because they campaign or vote.
+// reportQuorum diagnoses a missing leader once an election should have finished, and keeps that
+// diagnosis current. A member that has a leader ignores campaigns, so it counts as down only if it
+// does not answer probes either.
 func (m *monitor) reportQuorum(now time.Time, s observation) {
 	after := quorumReportAfter
 	if !m.led {
 		after = startReportAfter
 	}
 	away := now.Sub(m.since)
-	if m.lost || len(s.others) == 0 || away < after {
+	if len(s.others) == 0 || away < after {
 		return
-	}
-	var silent []uint64
-	var reasons []string
-	cutOff := true
-	for _, id := range slices.Sorted(maps.Keys(s.others)) {
-		if s.heard(id).After(m.since) {
-			continue
-		}
-		silent = append(silent, id)
-		err := s.failure(id)
-		cutOff = cutOff && unreachable(err)
-		reasons = append(reasons, fmt.Sprintf("server %d at %s (%v)", id, s.others[id], reason(err)))
 	}
 	report := func(do, what string, args ...any) {
 		m.lost = true
 		m.problems.Begin(health.Problem{Code: health.NoQuorum, Server: m.self, Since: m.since, What: fmt.Sprintf(what, args...), Do: do})
-		for _, id := range silent {
-			since := m.since
-			if last, known := m.silent[id]; known { // detected while this replica was leader
-				since = last
-			}
-			m.problems.Follow(m.silence(id, since, s))
-		}
 	}
+	others := slices.Sorted(maps.Keys(s.others))
 	if !s.votes { // a non-voter receives messages only from a leader
-		silent = nil
-		report(fmt.Sprintf("check that a majority of %s is running and can reach this server", nameServers(slices.Sorted(maps.Keys(s.others)))),
+		report(fmt.Sprintf("check that a majority of %s is running and can reach this server", usertext.Servers(others)),
 			"no quorum: this non-voting server cannot reach a leader; it rejects reads and writes")
 		return
 	}
-	voters := len(s.others) + 1
-	start := "start " + strings.Join(reasons, ", ")
+	var down []uint64
+	var reasons []string
+	voters, electing, cutOff := len(others)+1, 1, true
+	for _, id := range others {
+		heard := s.heard(id).After(m.since)
+		if heard {
+			electing++
+		}
+		if _, responds := s.rtts[id]; heard || responds {
+			m.problems.End(now, health.MemberSilent, id, fmt.Sprintf("server %d answers again", id))
+			continue
+		}
+		down = append(down, id)
+		err := s.failure(id)
+		cutOff = cutOff && unreachable(err)
+		reasons = append(reasons, fmt.Sprintf("server %d at %s (%v)", id, s.others[id], reason(err)))
+	}
 	switch {
-	case voters-len(silent) > voters/2:
-		if away >= electionReportAfter {
+	case electing > voters/2:
+		if m.lost || away >= electionReportAfter {
 			report("check for overloaded machines, slow disks and one-way packet loss",
 				"no leader although a majority of servers is reachable; reads and writes are rejected")
 		}
+	case voters-len(down) > voters/2:
+		report("check its network connections to the other servers, and their disks",
+			"no quorum: this server cannot reach a leader; it rejects reads and writes")
 	case cutOff:
 		report("check the network connection to "+strings.Join(reasons, ", "),
-			"no quorum: this server cannot reach %s, which may continue without it; it rejects reads and writes", nameServers(silent))
-	case len(silent) == 1:
-		report(start, "no quorum: %s does not answer; reads and writes are rejected", nameServers(silent))
+			"no quorum: this server cannot reach %s, which may continue without it; it rejects reads and writes", usertext.Servers(down))
 	default:
-		report(start, "no quorum: %s do not answer; reads and writes are rejected", nameServers(silent))
+		verb := "do"
+		if len(down) == 1 {
+			verb = "does"
+		}
+		report("start "+strings.Join(reasons, ", "), "no quorum: %s %s not answer; reads and writes are rejected", usertext.Servers(down), verb)
+		for _, id := range down {
+			m.problems.Follow(m.silence(id, m.since, s))
+		}
 	}
 }
 
@@ -225,9 +247,13 @@ func (m *monitor) silence(id uint64, last time.Time, s observation) health.Probl
 	if _, observes := s.observers[id]; observes {
 		what = "observer %d does not answer"
 	}
+	do := "start it or check its network"
+	if _, responds := s.rtts[id]; responds {
+		do = "it is running, so check its log, disk and network"
+	}
 	return health.Problem{
 		Code: health.MemberSilent, Server: id, Since: last, What: fmt.Sprintf(what, id),
-		Do: fmt.Sprintf("start it or check its network; it should be at %s (%v)", cmp.Or(s.others[id], s.observers[id]), reason(s.failure(id))),
+		Do: fmt.Sprintf("%s; it should be at %s (%v)", do, cmp.Or(s.others[id], s.observers[id]), reason(s.failure(id))),
 	}
 }
 
@@ -273,14 +299,4 @@ func unreachable(err error) bool {
 	var network net.Error
 	return errors.As(err, &network) && network.Timeout() ||
 		errors.Is(err, transport.ErrDisconnected) || errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH)
-}
-
-// nameServers writes "server 2", "servers 2 and 3" or "servers 2, 3 and 4".
-func nameServers(ids []uint64) string {
-	names := strings.Fields(strings.Trim(fmt.Sprint(ids), "[]"))
-	last := len(names) - 1
-	if last == 0 {
-		return "server " + names[0]
-	}
-	return "servers " + strings.Join(names[:last], ", ") + " and " + names[last]
 }

@@ -31,6 +31,8 @@ func TestWhatTheLogSaysOfTheCluster(t *testing.T) {
 		servers  uint64 // 3 if not given
 		observes bool   // server 1 does
 		observer uint64 // the other one, if there is one
+		rtts     map[uint64]float64
+		stalled  bool // the disk of server 1
 		story    []seen
 		want     []string
 	}{
@@ -59,6 +61,16 @@ func TestWhatTheLogSaysOfTheCluster(t *testing.T) {
 			want: []string{"info: server 3 leads, term 2",
 				"error: no quorum: this server cannot reach servers 2 and 3, which may continue without it; it rejects reads and writes",
 				"info: quorum is back after 60 s", "info: server 3 leads, term 2"},
+		},
+		"only the link to the leader fails": {
+			failure: timeout, rtts: map[uint64]float64{2: 0.001},
+			story: []seen{{10, 3, 2, []uint64{3}}, {5, 0, 2, nil}},
+			want:  []string{"info: server 3 leads, term 2", "error: no quorum: this server cannot reach a leader; it rejects reads and writes"},
+		},
+		"the leader's disk hangs": {
+			stalled: true,
+			story:   []seen{{20, 1, 2, nil}},
+			want:    []string{"info: server 1 leads, term 2"},
 		},
 		"the other one of two dies": {
 			failure: refused, servers: 2,
@@ -126,7 +138,7 @@ func TestWhatTheLogSaysOfTheCluster(t *testing.T) {
 							return nil
 						}
 						return c.failure
-					}})
+					}, c.rtts, c.stalled})
 					for _, id := range s.up {
 						heard[id] = now.Add(time.Millisecond)
 					}

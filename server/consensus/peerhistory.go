@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/duty"
 	"github.com/coxswain-io/coxswain/server/consensus/addressbook"
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
@@ -62,7 +63,8 @@ func (h *peerHistory) save(last bool) {
 	if !changed {
 		return
 	}
-	if err := h.dir.writePasts(after); err != nil {
+	write := func() error { return h.dir.writePasts(after) }
+	if err := h.cfg.task("saving the peer history").Run(duty.StallLimit, write); err != nil {
 		if !h.failed {
 			h.cfg.Log.Warn().Err(err).Msg("failed to save peer history; after a restart this server may not detect peers with rolled-back data")
 		}

@@ -89,7 +89,7 @@ func (r *replica) SaveSnapshot(captured any, w io.Writer, _ statemachine.ISnapsh
 	snapshot := captured.(Snapshot)
 	defer snapshot.Close()
 	writer := &r.log.snapshotWriter
-	paced := &pacedWriter{Writer: w, stop: stop, ratio: writer.pauseRatio, activity: writer.activity, worked: time.Now()}
+	paced := &pacedWriter{Writer: w, stop: stop, ratio: writer.pauseRatio, activity: writer.activity, task: writer.task(), worked: time.Now()}
 	if s, ok := snapshot.(interface{ LockWait() time.Duration }); ok {
 		paced.lockWait = s.LockWait
 	}

@@ -1,14 +1,21 @@
 package consensus
 
 import (
+	"cmp"
+	"errors"
 	"io"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
 
+	"github.com/coxswain-io/coxswain/internal/duty"
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
+
+// snapshotStallLimit is how long a snapshot may make no progress. It may have to wait for a large
+// entry to be applied.
+const snapshotStallLimit = time.Minute
 
 // snapshotWriter requests snapshots from Dragonboat.
 type snapshotWriter struct {
@@ -16,6 +23,8 @@ type snapshotWriter struct {
 	snapshots *snapshotSchedule
 	transport *transport.Transport
 }
+
+func (w *snapshotWriter) task() *duty.Duty { return w.cfg.task("writing a snapshot") }
 
 // run writes one snapshot at a time, when it is due or would free space on a nearly full disk.
 func (w *snapshotWriter) run() {
@@ -32,6 +41,7 @@ func (w *snapshotWriter) run() {
 		}
 		due, low := w.snapshots.due(), w.cfg.DiskLow()
 		if !due && !low {
+			w.task().Finish(nil)
 			retry = backoff{}
 			continue
 		}
@@ -45,10 +55,16 @@ func (w *snapshotWriter) run() {
 					Msg("no disk space for a snapshot, so the log keeps growing; delete nodes or free disk space")
 			}
 			reported = true
+			w.task().Finish(errors.New("not enough disk space"))
 			continue
 		}
 		reported = false
-		if w.write(low) && !low {
+		var current bool
+		_ = w.task().Run(snapshotStallLimit+duty.SyncTime(cost), func() (err error) { // reported by the task
+			current, err = w.write(low)
+			return err
+		})
+		if current && !low {
 			retry = backoff{}
 		} else {
 			retry.later(cost)
@@ -103,35 +119,35 @@ func (w *snapshotWriter) compaction(low bool) dragonboat.SnapshotOption {
 }
 
 // write writes a snapshot and reports whether the newest one is up to date.
-func (w *snapshotWriter) write(low bool) bool {
+func (w *snapshotWriter) write(low bool) (bool, error) {
 	if w.cfg.BeforeCompaction != nil {
 		w.cfg.BeforeCompaction()
 	}
 	request, err := w.raft.snapshot(w.compaction(low))
 	if err != nil {
 		w.cfg.Log.Debug().Err(err).Msg("a snapshot is due and cannot be written yet")
-		return false
+		return false, nil
 	}
 	var result dragonboat.RequestResult
 	select {
 	case result = <-request.ResultC():
 	case <-w.closing:
-		return false
+		return false, nil
 	}
 	if result.Completed() {
 		w.stats.snapshotsCreated.Inc()
 		w.snapshots.finish(w.cfg.snapshotBytes(), w.cfg.StateBytes())
 		w.cfg.Log.Debug().Uint64("index", result.SnapshotIndex()).Msg("snapshot written")
-		return true
+		return true, nil
 	}
 	// Dragonboat does not report all failures.
 	if err := w.snapshots.takeFailure(); err != nil || result.Aborted() {
 		w.stats.snapshotsFailed.Inc()
 		w.cfg.Log.Error().Err(err).
 			Msg("snapshot could not be written; the log keeps growing until one succeeds: check the disk of the data directory")
-		return false
+		return false, cmp.Or(err, errors.New("aborted"))
 	}
-	return true // there is nothing new since the last one
+	return true, nil // there is nothing new since the last one
 }
 
 // pacedWriter throttles a snapshot to protect client latency. Each pause is a multiple of the time
@@ -143,6 +159,7 @@ type pacedWriter struct {
 	ratio    func() float64       // of pause to work
 	activity func() uint64        // changes while clients are active
 	lockWait func() time.Duration // see [Snapshot]; may be nil
+	task     *duty.Duty           // may be nil
 
 	worked time.Time     // when work on the next write began
 	total  time.Duration // of all work so far
@@ -153,6 +170,9 @@ type pacedWriter struct {
 
 func (p *pacedWriter) Write(b []byte) (int, error) {
 	n, err := p.Writer.Write(b)
+	if p.task != nil {
+		p.task.Progress(0)
+	}
 	if now := p.activity(); now != p.seen {
 		p.seen, p.active = now, time.Now()
 	}

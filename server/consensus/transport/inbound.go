@@ -67,6 +67,10 @@ func (t *Transport) serve(raw net.Conn) {
 		ctx, cancel := context.WithTimeout(t.context, handshakeTimeout)
 		err := secured.HandshakeContext(ctx)
 		cancel()
+		if errors.Is(err, io.EOF) { // a starting peer abandons its slow handshakes
+			t.logEnd(raw, err)
+			return
+		}
 		if err != nil {
 			t.logEnd(raw, frameError("TLS handshake: "+err.Error()))
 			return

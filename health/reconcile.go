@@ -1,0 +1,121 @@
+package health
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+)
+
+// This file checks each server's view of its peers against the other reports. A server that is cut
+// off or stalled sees its own fault as theirs.
+
+// reports yields the available reports with their servers' IDs.
+func (c *Cluster) reports() iter.Seq2[uint64, *Report] {
+	return func(yield func(uint64, *Report) bool) {
+		for _, s := range c.Servers {
+			if s.Report != nil && !yield(s.ID, s.Report) {
+				return
+			}
+		}
+	}
+}
+
+// server returns the member with the given ID, or an empty one.
+func (c *Cluster) server(id uint64) *Server {
+	if i := slices.IndexFunc(c.Servers, func(s Server) bool { return s.ID == id }); i >= 0 {
+		return &c.Servers[i]
+	}
+	return new(Server)
+}
+
+func (s *Server) votes() bool { return s.Role == "leader" || s.Role == "voter" }
+
+func (s *Server) diskStalled() bool {
+	return s.Report != nil && slices.ContainsFunc(s.Report.Problems, func(p Problem) bool { return p.Code == DiskStalled })
+}
+
+// adoptRelayed fills in the servers that responded only to others.
+func (c *Cluster) adoptRelayed() {
+	for _, r := range c.reports() {
+		for _, relayed := range r.Relayed {
+			if s := c.server(relayed.ID); !s.Answers {
+				s.Answers, s.Error, s.Release, s.Report = true, "", relayed.Release, relayed.Report
+			}
+		}
+		r.Relayed = nil
+	}
+}
+
+// adoptLeader replaces the asked server's leader if a majority of the voters follows another.
+func (c *Cluster) adoptLeader() {
+	voters, followers := 0, map[uint64]int{}
+	for _, s := range c.Servers {
+		if !s.votes() {
+			continue
+		}
+		voters++
+		if s.Report != nil {
+			followers[s.Report.Leader]++
+		}
+	}
+	for leader, n := range followers {
+		if n > voters/2 && c.server(leader).votes() {
+			c.server(c.Leader).Role = "voter"
+			c.server(leader).Role = "leader"
+			c.Leader = leader
+		}
+	}
+}
+
+// responded reports whether a member has responded to any server in the last few seconds.
+func (c *Cluster) responded(id uint64) bool {
+	for _, r := range c.reports() {
+		if r.Timing == nil {
+			continue
+		}
+		if _, measured := r.Timing.PeerRTTSeconds[id]; measured {
+			return true
+		}
+	}
+	return c.server(id).Answers || c.hasBrokenLink(id)
+}
+
+// reconcile returns a problem from the report of server from as it applies to the cluster, or false
+// if the other reports refute or explain it.
+func (c *Cluster) reconcile(from uint64, p Problem) (Problem, bool) {
+	switch p.Code {
+	case LinkBroken:
+		return p, false // see addBrokenLinks
+	case MemberSilent:
+		if c.responded(p.Server) && (from != c.Leader || c.server(from).diskStalled()) {
+			return p, false
+		}
+		return c.reconcileSilence(from, p)
+	case NoQuorum:
+		// Every release lists the servers that it misses in this form, and nowhere else.
+		misjudged := func(s Server) bool {
+			return strings.Contains(p.Do, fmt.Sprintf("server %d at ", s.ID)) && c.responded(s.ID)
+		}
+		if slices.ContainsFunc(c.Servers, misjudged) {
+			p.What = "no quorum: this server cannot reach a leader; it rejects reads and writes"
+			p.Do = "check its network connections to the other servers"
+		}
+	}
+	return p, true
+}
+
+// reconcileSilence is reconcile for a member that does not answer server from.
+func (c *Cluster) reconcileSilence(from uint64, p Problem) (Problem, bool) {
+	s := c.server(p.Server)
+	if c.hasBrokenLink(p.Server) || s.diskStalled() {
+		return p, false
+	}
+	if s.Answers {
+		p.What = fmt.Sprintf("server %d is running, but its Raft messages do not reach server %d", p.Server, from)
+	}
+	if c.responded(p.Server) {
+		p.Do = fmt.Sprintf("it responded moments ago at %s; check its log and its connection to server %d", s.RaftAddr, from)
+	}
+	return p, true
+}

@@ -1,0 +1,50 @@
+package health_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/health"
+)
+
+// In each case, server 1 runs release 0.7.0, which blames its peers for its own fault.
+func TestCompleteCorrectsOlderServers(t *testing.T) {
+	silent := func(id uint64) health.Problem {
+		return health.Problem{Code: health.MemberSilent, Server: id, Do: "start it or check its network"}
+	}
+	for name, test := range map[string]struct {
+		first  health.Report
+		broken []health.BrokenLink // as server 2 sees them
+		want   []health.Code
+	}{
+		"cut off from the leader": {
+			first: health.Report{Problems: []health.Problem{
+				{Code: health.NoQuorum, Server: 1, Do: "start server 2 at b:7182 (timeout), server 3 at c:7182 (timeout)"}, silent(2), silent(3),
+			}},
+			broken: []health.BrokenLink{{From: 3, To: 1}, {From: 1, To: 3}},
+			want:   []health.Code{health.LinkBroken, health.NoQuorum},
+		},
+		"deposed while stalled": {
+			first: health.Report{Leader: 1, Problems: []health.Problem{{Code: health.DiskStalled, Server: 1}, silent(2)}},
+			want:  []health.Code{health.DiskStalled},
+		},
+		"silent without a known cause": {
+			first: health.Report{Leader: 3, Ready: true},
+			want:  []health.Code{health.MemberSilent},
+		},
+	} {
+		c := health.Cluster{Leader: test.first.Leader, Servers: []health.Server{
+			{ID: 1, Role: "voter", Answers: true, Report: &test.first},
+			{ID: 2, Role: "voter", Answers: true, Report: &health.Report{Ready: true, Leader: 3, BrokenLinks: test.broken}},
+			{ID: 3, Role: "voter", Answers: true, Report: &health.Report{Ready: true, Leader: 3, Problems: []health.Problem{silent(1)}}},
+		}}
+		c.Complete()
+		matches := func(p health.Problem, code health.Code) bool {
+			return p.Code == code && p.Server == 1 && !strings.Contains(p.Do, "start")
+		}
+		if c.Leader != 3 || c.Servers[2].Role != "leader" || !slices.EqualFunc(c.Problems, test.want, matches) {
+			t.Errorf("%s: leader %d, problems %+v", name, c.Leader, c.Problems)
+		}
+	}
+}

@@ -1,0 +1,4 @@
+package server
+
+// SetFreeDisk replaces the measurement of free disk space.
+func (c *Config) SetFreeDisk(measure func(dir string) (uint64, error)) { c.freeDisk = measure }
