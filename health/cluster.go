@@ -75,6 +75,13 @@ type Report struct {
 	BrokenLinks []BrokenLink `json:"broken_links,omitempty"`
 	// Relayed holds the reports of peers with a broken link, for the servers that cannot reach
 	// them. Only servers exchange it.
+	Relayed []Server `json:"-"`
+}
+
+// peerReport is the form in which servers exchange a report. It keeps the recursive field out of
+// the HTTP API and its schema.
+type peerReport struct {
+	Report
 	Relayed []Server `json:"relayed,omitempty"`
 }
 
@@ -86,7 +93,7 @@ func (r *Report) Marshal() []byte {
 		p := &cut.Problems[i]
 		p.What, p.Do = p.What[:min(len(p.What), textBytesMax)], p.Do[:min(len(p.Do), textBytesMax)]
 	}
-	text, err := json.Marshal(&cut)
+	text, err := json.Marshal(peerReport{cut, r.Relayed})
 	if err != nil {
 		panic(err) // only a year past 9999 can fail, and problems begin now
 	}
@@ -95,11 +102,12 @@ func (r *Report) Marshal() []byte {
 
 // UnmarshalReport decodes a report of another server.
 func UnmarshalReport(text []byte) (*Report, error) {
-	r := new(Report)
+	r := new(peerReport)
 	if err := json.Unmarshal(text, r); err != nil {
 		return nil, fmt.Errorf("malformed server report: %w", err)
 	}
-	return r, nil
+	r.Report.Relayed = r.Relayed
+	return &r.Report, nil
 }
 
 // Complete fills in the fields derived from the servers' reports: the cluster's problems, how far
