@@ -40,7 +40,7 @@ func jsonFields(t reflect.Type) (fields []jsonField) {
 				inner.omitted = inner.omitted || f.Type.Kind() == reflect.Pointer
 				fields = append(fields, inner)
 			}
-		case f.IsExported():
+		case f.IsExported() && name != "-":
 			fields = append(fields, jsonField{name, f.Type, strings.HasPrefix(options, "omit"), f.Tag.Get("api")})
 		}
 	}
