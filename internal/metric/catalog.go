@@ -18,7 +18,7 @@ var (
 	IsLeader               = declare("gauge", "coxswain_is_leader", "1 on the leader")
 	Elections              = declare("counter", "coxswain_elections_total", "Elections that this server has seen, including those without a winner")
 	ElectionTimeoutSeconds = declare("gauge", "coxswain_election_timeout_seconds", "Election timeout in force")
-	FsyncSeconds           = declare("gauge", "coxswain_fsync_seconds", "Median of the last five log syncs, or the age of the running sync if longer")
+	FsyncSeconds           = declare("gauge", "coxswain_fsync_seconds", "Median of the last five log syncs with their writes, or the age of the running one if longer")
 	PeerRTTSeconds         = declare("gauge", "coxswain_peer_rtt_seconds", "Round-trip time to another member; absent while it does not respond")
 	FollowerLagEntries     = declare("gauge", "coxswain_follower_lag_entries", "Log entries not yet acknowledged by each member; leader only")
 	FollowerSilentSeconds  = declare("gauge", "coxswain_follower_silent_seconds", "Time since the last message from each member; leader only")

@@ -40,6 +40,7 @@ type segment struct {
 
 // Write appends p, which is not retained.
 func (s *segment) Write(p []byte) (int, error) {
+	defer s.fs.syncs.endWrite(s.fs.syncs.begin())
 	n, err := s.File.WriteAt(p, s.written.Load())
 	for s.spare && isFull(err) && s.fs.releaseSpare(filepath.Dir(s.Name())) {
 		var more int
@@ -79,9 +80,9 @@ var zeros [pageBytes]byte
 // includes the remedy.
 func (s *segment) Sync() error {
 	used := s.written.Load() > 0
-	ended := s.fs.syncs.begin()
+	began := s.fs.syncs.begin()
 	err := s.SyncData()
-	ended()
+	s.fs.syncs.endSync(began)
 	if err == nil && used && !s.marked.Load() {
 		err = s.mark()
 	}

@@ -8,9 +8,10 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
 )
 
-// syncTimes measures log sync times. It is safe for concurrent use.
+// syncTimes measures how long the log takes to make a record durable. A sync includes the writes
+// before it, which block instead on a frozen or throttled file system. It is safe for concurrent use.
 type syncTimes struct {
-	all histogram.Histogram // of each sync
+	all histogram.Histogram // of each sync, without its writes
 
 	mu sync.Mutex
 	// guarded by mu
@@ -18,29 +19,42 @@ type syncTimes struct {
 	completed uint64        // since the start
 	count     int           // syncs that have ended since the last mean
 	total     time.Duration // that they took together
-	running   int           // syncs under way
-	since     time.Time     // when the first of those began
+	writing   time.Duration // spent in writes since the last sync
+	running   int           // writes and syncs under way
+	since     time.Time     // when the first of those began, less writing
 }
 
-// begin records the start of a sync. The caller calls end when it finishes.
-func (s *syncTimes) begin() (end func()) {
+// begin records the start of a write or sync. The caller passes its result to endWrite or endSync.
+func (s *syncTimes) begin() time.Time {
 	began := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.running++; s.running == 1 {
-		s.since = began
+	s.running++
+	if s.running == 1 {
+		s.since = began.Add(-s.writing)
 	}
-	return func() {
-		took := time.Since(began)
-		s.all.Add(took)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.running--
-		s.count++
-		s.completed++
-		s.recent.Add(took)
-		s.total += took
-	}
+	return began
+}
+
+func (s *syncTimes) endWrite(began time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running--
+	s.writing += time.Since(began)
+}
+
+func (s *syncTimes) endSync(began time.Time) {
+	took := time.Since(began)
+	s.all.Add(took)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	took += s.writing
+	s.writing = 0
+	s.running--
+	s.count++
+	s.completed++
+	s.recent.Add(took)
+	s.total += took
 }
 
 // mean returns the mean sync time since the last call, or 0 if there was no sync. If a running sync
