@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,9 +26,12 @@ type adapter struct {
 	roster     *roster
 	succession *succession
 	offerer    *offerer
+	damage     *damage
 
-	running    sync.WaitGroup // probes and transfers
-	chosenTerm atomic.Uint64  // see peerquery.Info
+	running    sync.WaitGroup            // probes and transfers
+	chosenTerm atomic.Uint64             // see peerquery.Info
+	progress   timing.Progress           // owned by run
+	resignedAt atomic.Pointer[time.Time] // nil if this replica never has
 }
 
 // run returns when the log closes.
@@ -36,9 +40,10 @@ func (a *adapter) run() {
 	ticker := time.NewTicker(adaptEvery)
 	defer ticker.Stop()
 	self := a.cfg.ReplicaID
+	var relief timing.Relief
 	var handoff timing.Handoff
 	var placement timing.Placement
-	failures := make(chan func(), 2) // of transfers, which run concurrently
+	failures := make(chan func(), 3) // of transfers, which run concurrently
 	transfer := func(to uint64, failed func()) {
 		a.running.Go(func() {
 			if !a.stepAside(to) {
@@ -55,7 +60,12 @@ func (a *adapter) run() {
 		c.Peers = slices.DeleteFunc(a.peers.responding(now), func(p timing.Peer) bool { return voters[p.ID] == "" })
 
 		timeout, offset := a.pacer.update(now, c, a.peers.survived), 0.0
-		if timeout > a.cfg.ElectionTimeout {
+		if v.leader == self {
+			a.judgeProgress(now, v.term, voters)
+		}
+		if a.reluctant(now) {
+			offset = 1 + rand.Float64() + float64(reluctantBy)/float64(timeout)
+		} else if timeout > a.cfg.ElectionTimeout {
 			offset = stagger(self, v.leader, voters)
 		}
 		a.raft.timer.set(uint64(timeout/a.cfg.Tick), offset)
@@ -64,7 +74,11 @@ func (a *adapter) run() {
 
 		rank, fit := a.cfg.LeaderRank()
 		byDistance := fit && rank == 0 && a.chosenTerm.Load() != v.term
-		if to := handoff.Successor(now, self, c, syncs.Count); to != 0 {
+		impairment := a.impairment()
+		if to := relief.Successor(now, self, impairment != "", c); to != 0 {
+			a.cfg.Log.Warn().Uint64("to", to).Msg("transferring leadership: " + impairment)
+			transfer(to, relief.Failed)
+		} else if to := handoff.Successor(now, self, c, syncs.Count); to != 0 {
 			a.cfg.Log.Warn().Uint64("to", to).Dur("fsync", c.Sync).Msg("transferring leadership: this server's disk is much slower than its followers'")
 			transfer(to, handoff.Failed)
 		} else if to := placement.Successor(now, self, rank, byDistance, c); to != 0 {
@@ -141,7 +155,7 @@ func (a *adapter) repeatHeartbeat(leader, term uint64, silent time.Duration) boo
 	return v.leader == leader && v.term == term && silent < timing.ElectionMax && !a.pacer.conditions.Load().Stalled(silent)
 }
 
-// DiskStalled reports whether a log sync is hanging while the other servers can continue without
+// DiskStalled reports whether a log write or sync is hanging while the other servers can continue without
 // this one. Clients should then use another server.
 func (l *Log) DiskStalled() bool {
 	return l.pacer.conditions.Load().Stalled(l.files.RecentSyncs(time.Now()).Running)

@@ -44,8 +44,9 @@ func (l *Log) describe(asker uint64) *peerquery.Info {
 		info.Sync = l.files.RecentSyncs(time.Now()).Expected()
 	}
 	info.ChosenTerm = l.adapter.chosenTerm.Load()
+	info.Unwilling = !l.adapter.willing(time.Now())
 	c := l.pacer.conditions.Load()
-	if rank, fit := l.cfg.LeaderRank(); fit && c.ReachesQuorum() {
+	if rank, fit := l.cfg.LeaderRank(); fit && c.ReachesQuorum() && !info.Unwilling {
 		info.LeaderRank = rank
 		if rank == 0 {
 			info.QuorumRTT = c.QuorumRTT()

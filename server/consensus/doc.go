@@ -189,6 +189,13 @@
 // reports no backlog. Above 5 ms RTT, read barriers overlap, so that each read takes one round
 // trip.
 //
+// # Stuck leaders
+//
+// Heartbeats show only that a leader is alive, so the adapter also judges its work (see
+// internal/timing). A leader that cannot replicate, save or apply goes silent if the others can elect
+// a successor, which needs nothing from the part that is stuck. One that still commits, but has
+// damaged data or cannot accept connections, hands over.
+//
 // # Feature levels
 //
 // A feature level may change how commands are applied. Before it is raised, [Log.PrepareLevel]
@@ -269,6 +276,8 @@
 //     share a slow link. Checked by snapshot-sent-twice.
 //   - barrier.go: A ReadIndex stays valid until it is applied or times out. Without this code, a
 //     lagging server never becomes ready. Checked by late-read-abandoned.
+//   - transport/progress.go: Raft ignores LogIndex and Reject in a heartbeat response. Without this
+//     code, a leader that sends heartbeats but no entries stays. Checked by stuck-leader-stays.
 //
 // For speed, measured with and without each change in bench/README.md:
 //

@@ -57,7 +57,7 @@ func (t *electionTimer) set(timeout uint64, stagger float64) {
 		// Dragonboat panics if a leader is past its timeout when a vote request arrives.
 		*t.elapsed = min(*t.elapsed, timeout-1)
 	}
-	*t.timeout, *t.randomized = timeout, (*t.randomized*timeout+old/2)/old
+	*t.timeout, *t.randomized = timeout, min((*t.randomized*timeout+old/2)/old, 2*timeout)
 	if stagger > 0 {
 		*t.randomized = timeout + uint64(stagger*float64(timeout))
 	}

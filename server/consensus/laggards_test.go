@@ -213,7 +213,7 @@ func TestTransferToAnUnfitVoterDoesNotPauseWrites(t *testing.T) {
 			})
 			waitFor(t, "the membership", func() bool { return target.log.roster.newest.Load() != nil })
 			submit(t, leader, "stick")
-			waitFor(t, "its report", func() bool { return leader.log.peers.applyLag(target.cfg.ReplicaID) > time.Second })
+			waitFor(t, "its report", func() bool { return leader.log.peers.info(target.cfg.ReplicaID).ApplyLag > time.Second })
 		},
 	} {
 		runVirtually(t, name, func(t *testing.T) {

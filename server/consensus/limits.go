@@ -112,6 +112,13 @@ const (
 	electionTimeoutMax = time.Minute
 	// adaptEvery is the interval between updates of the election timeout: half its minimum.
 	adaptEvery = 100 * time.Millisecond
+	// reluctantFor is how long a leader that has resigned does not seek office. If nobody else is
+	// elected, it campaigns reluctantBy after the others, whose timeouts may be longer than its own.
+	reluctantFor = 30 * time.Second
+	reluctantBy  = time.Second
+	// snapshotVerifiedFor is how long a check of a snapshot file holds. A follower without disk
+	// space asks for the same file every few seconds.
+	snapshotVerifiedFor = 10 * time.Second
 	// sampleValidFor is how long a member counts as responding after a probe: four intervals.
 	sampleValidFor = 2 * time.Second
 	// rttResolution is the smallest difference between round trips that is not scheduling noise.

@@ -41,6 +41,7 @@ type Log struct {
 	history        peerHistory
 	snapshots      snapshotSchedule
 	snapshotWriter snapshotWriter
+	damage         damage
 	peers          peers
 	strays         strays
 	claim          atomic.Pointer[claim] // the latest

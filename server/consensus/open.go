@@ -71,13 +71,15 @@ func newLog(cfg Config, m Machine) *Log {
 	l.durable.OnSync(l.offerer.noteSynced)
 	l.barrier = barrier{env: e, offerer: &l.offerer, peers: &l.peers, answerRead: l.answerRead, wake: signal(), reached: signal(), overlapping: make(chan round, 2*roundsPerRTT)}
 	l.roster = roster{env: e, offerer: &l.offerer, machine: m, durable: &l.durable, guard: &l.guard, history: &l.history, changed: signal(), ended: make(chan error, 1)}
-	l.adapter = adapter{env: e, offerer: &l.offerer, durable: &l.durable, peers: &l.peers, roster: &l.roster, succession: &l.succession}
+	l.damage = damage{env: e}
+	l.durable.OnReadError(l.damage.note)
+	l.adapter = adapter{env: e, damage: &l.damage, offerer: &l.offerer, durable: &l.durable, peers: &l.peers, roster: &l.roster, succession: &l.succession}
 	l.locator = locator{env: e}
 	l.firstStart = firstStart{env: e}
 	l.guard = rollbackGuard{env: e, machine: m, durable: &l.durable, stop: l.roster.noteEnd, met: map[uint64]bool{}}
 	l.history = peerHistory{env: e, machine: m}
 	l.snapshots = snapshotSchedule{wake: signal(), every: cfg.SnapshotEntries}
-	l.snapshotWriter = snapshotWriter{env: e, snapshots: &l.snapshots}
+	l.snapshotWriter = snapshotWriter{env: e, snapshots: &l.snapshots, damage: &l.damage}
 	l.peers = peers{byID: map[uint64]*probedPeer{}}
 	return l
 }
@@ -197,6 +199,7 @@ func (l *Log) open() error {
 		AwaitDurable: l.durable.Await, Reads: &l.reads, ReadIndex: l.answerRead, Offers: &l.offerer.leader,
 		TakeEntry: l.submitter.takeEntry, TakePipelined: l.submitter.takePipelined,
 		HeartbeatOverdue: 2 * heartbeatTicks * l.cfg.Tick, RepeatHeartbeat: l.adapter.repeatHeartbeat, MayForward: l.submitter.mayForward,
+		CheckSnapshot: l.damage.checkSnapshot, Electable: l.pacer.electable,
 		Log: l.cfg.Log, Metrics: l.stats.set,
 	}
 	if l.founders == 1 {

@@ -100,3 +100,4 @@ func (p *pacer) recentElections() int {
 }
 
 func (p *pacer) diskBound() bool { return p.conditions.Load().DiskBound() }
+func (p *pacer) electable() bool { return p.conditions.Load().Electable() }

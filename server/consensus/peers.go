@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
+	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
@@ -66,14 +67,14 @@ func (p *peers) rtt(id uint64) time.Duration {
 	return 0
 }
 
-// applyLag returns the lag that a member last reported, or 0.
-func (p *peers) applyLag(id uint64) time.Duration {
+// info returns what a member last reported, or the zero value. It must not be modified.
+func (p *peers) info(id uint64) *peerquery.Info {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if peer := p.byID[id]; peer != nil && peer.last.Answer.Info != nil {
-		return peer.last.Answer.Info.ApplyLag
+		return peer.last.Answer.Info
 	}
-	return 0
+	return new(peerquery.Info)
 }
 
 // responding returns the members that responded recently, sorted by ID.
@@ -85,7 +86,7 @@ func (p *peers) responding(now time.Time) (all []timing.Peer) {
 			info := peer.last.Answer.Info
 			all = append(all, timing.Peer{
 				ID: id, RTT: peer.rtt.Value(), BaseRTT: peer.rtt.Min(), Floor: peer.floor.Value(),
-				Sync: info.Sync, Rank: info.LeaderRank, QuorumRTT: info.QuorumRTT,
+				Sync: info.Sync, Rank: info.LeaderRank, QuorumRTT: info.QuorumRTT, Unwilling: info.Unwilling,
 			})
 		}
 	}

@@ -21,12 +21,14 @@ const snapshotStallLimit = time.Minute
 type snapshotWriter struct {
 	*env
 	snapshots *snapshotSchedule
+	damage    *damage
 	transport *transport.Transport
 }
 
 func (w *snapshotWriter) task() *duty.Duty { return w.cfg.task("writing a snapshot") }
 
-// run writes one snapshot at a time, when it is due or would free space on a nearly full disk.
+// run writes one snapshot at a time, when it is due, would replace damaged data, or would free
+// space on a nearly full disk.
 func (w *snapshotWriter) run() {
 	ticker := time.NewTicker(snapshotCheckEvery)
 	defer ticker.Stop()
@@ -39,7 +41,7 @@ func (w *snapshotWriter) run() {
 		case <-w.snapshots.wake:
 		case <-ticker.C:
 		}
-		due, low := w.snapshots.due(), w.cfg.DiskLow()
+		due, low := w.damage.unrepaired.Load() || w.snapshots.due(), w.cfg.DiskLow()
 		if !due && !low {
 			w.task().Finish(nil)
 			retry = backoff{}
@@ -136,6 +138,7 @@ func (w *snapshotWriter) write(low bool) (bool, error) {
 	}
 	if result.Completed() {
 		w.stats.snapshotsCreated.Inc()
+		w.damage.unrepaired.Store(false)
 		w.snapshots.finish(w.cfg.snapshotBytes(), w.cfg.StateBytes())
 		w.cfg.Log.Debug().Uint64("index", result.SnapshotIndex()).Msg("snapshot written")
 		return true, nil

@@ -109,7 +109,7 @@ func (s *succession) keepsUp(ctx context.Context, v *view, follower uint64) (boo
 	began, last := time.Now(), s.durable.Load()
 	for time.Since(began) < s.pacer.electionTimeout() {
 		if s.transport.Acknowledged(follower, v.term) >= last && s.transport.LastHeard(follower).After(began) &&
-			s.peers.applyLag(follower) < s.pacer.electionTimeout() {
+			s.peers.info(follower).ApplyLag < s.pacer.electionTimeout() {
 			return true, nil
 		}
 		if changed, err := s.awaitChange(ctx, v, successionPoll); changed || err != nil {

@@ -11,6 +11,7 @@
 //	 commit skipping
 //	 stale tail
 //	 bounded reads
+//	 read errors
 //	 tan
 //	     └───────┬──────────┘
 //	         FileSystem                            tests inject power loss and errors here

@@ -22,6 +22,7 @@ type DurableIndex struct {
 
 	background *backgroundLogDB
 	synced     *func(entries []raftpb.Entry) // a pointer keeps the type comparable; may be nil
+	readFailed *func(error)                  // likewise
 }
 
 // OnSync makes the log store call f with the entries of each sync. It must precede the store's

@@ -42,7 +42,7 @@ func (f logDBFactory) Create(host config.NodeHostConfig, busy config.LogDBCallba
 	if err := checkKnowsSnapshot(db, f.newestSnapshot, home); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	f.index.db = newCommitSkippingLogDB(staleTailLogDB{boundedReadLogDB{db}}, home)
+	f.index.db = newCommitSkippingLogDB(staleTailLogDB{boundedReadLogDB{readErrorLogDB{db, home, f.index.readFailed}}}, home)
 	f.index.background = newBackgroundLogDB(durableIndexLogDB{f.index.db, f.index})
 	return &backlogLogDB{ILogDB: &membershipLogDB{backgroundLogDB: f.index.background, durable: f.index}, durable: f.index}, nil
 }

@@ -53,6 +53,8 @@ type Info struct {
 	// QuorumRTT is the server's round-trip time to the nearest majority. It is zero if the server
 	// has preferred leaders, or is currently not fit to lead.
 	QuorumRTT time.Duration `json:"quorum_rtt_ns,omitempty"`
+	// Unwilling is set if the server has reason to believe that it would lead badly.
+	Unwilling bool `json:"unwilling,omitempty"`
 	// ChosenTerm is the latest term whose leader an operator is known to have chosen.
 	ChosenTerm uint64 `json:"chosen_term,omitempty"`
 	// Report is the server's health report; see package health.

@@ -32,6 +32,7 @@ type contact struct {
 
 	mu           sync.Mutex
 	promise      peerquery.Promise
+	report       followerReport
 	term         uint64          // of acknowledged
 	acknowledged uint64          // the last entry that it has acknowledged
 	snapshot     uint64          // index of the latest snapshot sent to it
@@ -102,6 +103,7 @@ func (c *contacts) received(from *contact, self uint64, messages []raftpb.Messag
 	from.heard.Store(now)
 	for i := range messages {
 		m := &messages[i]
+		from.noteResponse(m)
 		if p := c.promiseIn(self, m); p.Term > 0 && m.From == from.replica {
 			from.mu.Lock()
 			from.promise.Add(p)

@@ -77,6 +77,12 @@ func (d *dataLane) congested() bool {
 	return d.window.draining && len(d.window.inFlight) > 0
 }
 
+func (d *dataLane) bytesInFlight() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.window.bytes
+}
+
 func (d *dataLane) setConn(conn net.Conn, _ error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -89,7 +95,7 @@ func (d *dataLane) setConn(conn net.Conn, _ error) {
 }
 
 // interrupt closes the connection. The data lane tolerates long stalls, so it relies on the
-// control lane to detect an outage.
+// control lane to detect an outage, and on [Transport.Reconnect].
 func (d *dataLane) interrupt() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

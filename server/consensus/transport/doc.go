@@ -46,7 +46,8 @@
 //
 // On Linux, control lanes have a TCP_USER_TIMEOUT of 2 seconds. Otherwise TCP's exponential backoff
 // would keep a connection silent after an outage for almost as long as the outage lasted. Data
-// lanes and snapshots may stall for 30 seconds, and have no deadline while they make progress.
+// lanes and snapshots may stall for 30 seconds, and have no deadline while they make progress. A
+// leader replaces a stalled data lane sooner if commits wait for it.
 //
 // # Non-goals
 //

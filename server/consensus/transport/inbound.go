@@ -27,6 +27,8 @@ func (t *Transport) accept() {
 				return
 			}
 			t.cfg.Log.Warn().Err(err).Dur("pause", pause).Msg("raft port temporarily cannot accept connections")
+			now := time.Now()
+			t.acceptFailed.Store(&now)
 			_ = sleep.For(t.context, pause)
 			pause = min(2*pause, acceptPauseMax)
 			continue
@@ -43,6 +45,12 @@ func (t *Transport) accept() {
 		t.running.Go(func() { t.serve(c) })
 		t.mu.Unlock()
 	}
+}
+
+// AcceptFailing reports whether the Raft port currently fails to accept connections.
+func (t *Transport) AcceptFailing() bool {
+	failed := t.acceptFailed.Load()
+	return failed != nil && time.Since(*failed) < 2*acceptPauseMax
 }
 
 // serve reads an accepted connection until it closes or violates the protocol.
@@ -115,7 +123,12 @@ type inboundConn struct {
 // receive handles frames in order. It returns nil if the peer closes between frames.
 func (c *inboundConn) receive() error {
 	frames := frameReader{r: bufio.NewReaderSize(c.conn, growBytes)}
-	frames.progress = func() { c.conn.SetReadDeadline(time.Now().Add(frameTimeout)) }
+	frames.progress = func() {
+		c.conn.SetReadDeadline(time.Now().Add(frameTimeout))
+		if len(frames.buf) > readStepBytes { // an earlier piece has arrived
+			c.t.bulkSteps.Add(1)
+		}
+	}
 	for wait := handshakeTimeout; ; wait = idleTimeout {
 		c.conn.SetReadDeadline(time.Now().Add(wait))
 		kind, payload, err := frames.next()

@@ -83,6 +83,7 @@ func (l *lane) refresh() bool {
 }
 
 func (l *lane) write(batch *raftpb.MessageBatch) bool {
+	batch.Requests = l.t.withoutResigned(batch.Requests)
 	if l.link != nil && l.filter != nil {
 		batch.Requests = l.filter(batch.Requests)
 	}

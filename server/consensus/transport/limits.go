@@ -40,6 +40,9 @@ const (
 	readStepBytes  = 32 << 10
 	writeStepBytes = 256 << 10
 
+	// paddingBytes precede each probe.
+	paddingBytes = 1500
+
 	// keepBytes is the largest buffer that a connection keeps for its next frame.
 	keepBytes = 1 << 20
 )

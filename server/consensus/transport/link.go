@@ -47,7 +47,7 @@ func (t *Transport) GetSnapshotConnection(ctx context.Context, target string) (r
 		return nil, err
 	}
 	l.allowStalls()
-	return &snapshotLink{link: l, contacts: &t.contacts}, nil
+	return &snapshotLink{link: l, contacts: &t.contacts, check: t.cfg.CheckSnapshot}, nil
 }
 
 // link connects to target. The connection closes with ctx, which Dragonboat cancels before it waits
@@ -116,7 +116,8 @@ func hungUp(err error) bool {
 type snapshotLink struct {
 	*link
 	contacts *contacts
-	finish   func() // set once this link is the member's one transfer
+	check    func(path string) error // may be nil
+	finish   func()                  // set once this link is the member's one transfer
 	skipped  bool
 }
 
@@ -136,6 +137,11 @@ func (l *snapshotLink) SendChunk(chunk raftpb.Chunk) error {
 	}
 	if l.skipped {
 		return nil
+	}
+	if chunk.ChunkId == 0 && l.check != nil {
+		if err := l.check(chunk.Filepath); err != nil {
+			return err
+		}
 	}
 	if err := l.send(frameChunk, chunk.Size(), &chunk); err != nil || !chunk.IsLastChunk() {
 		return err

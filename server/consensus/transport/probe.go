@@ -2,7 +2,10 @@ package transport
 
 import (
 	"context"
+	"strings"
 	"time"
+
+	"github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 )
@@ -36,7 +39,7 @@ func (t *Transport) Probe(ctx context.Context, id uint64, name string, report fu
 		if err != nil {
 			continue // the monitor reports members that are down
 		}
-		for ok := true; ok; ok = next() && l.addr == t.cfg.Book.Addr(name) {
+		for ok := l.pad(); ok; ok = l.pad() && next() && l.addr == t.cfg.Book.Addr(name) {
 			sample, err := l.probe(t.self)
 			if err != nil {
 				break
@@ -59,4 +62,13 @@ func (l *sideLink) probe(q peerquery.Question) (Sample, error) {
 		err = frameError("response without server information")
 	}
 	return Sample{Answer: answer, Sent: sent, RTT: time.Since(sent), Connected: l.used}, err
+}
+
+// padding is a keep-alive that fills an Ethernet packet.
+var padding = raftpb.MessageBatch{BinVer: keepAlive.BinVer, SourceAddress: strings.Repeat(" ", paddingBytes)}
+
+// pad makes the next probe fail on a path that drops large packets, which is useless for entries.
+// It is sent well ahead of that probe, so that it does not add to the round trip.
+func (l *sideLink) pad() (sent bool) {
+	return l.send(frameMessages, padding.SizeUpperLimit(), &padding) == nil
 }

@@ -70,6 +70,11 @@ type Config struct {
 	Running func() bool
 	// SpaceFor returns an error if an incoming snapshot does not fit on disk. Nil: all fit.
 	SpaceFor func(snapshotBytes uint64) error
+	// CheckSnapshot returns an error if a snapshot file must not be sent. Nil: all may be.
+	CheckSnapshot func(path string) error
+	// Electable reports whether this replica could win an election without its leader's vote. It must
+	// not block. Nil: it could.
+	Electable func() bool
 	// DurableIndex returns the highest commit index that may be sent. Nil: it is not capped.
 	DurableIndex func() uint64
 	// DurableTerm returns the term on disk. Entries of later terms are not sent. Nil: all are.
@@ -135,6 +140,10 @@ type Transport struct {
 	running  sync.WaitGroup // the accept loop, every connection's goroutine, and those of identify
 	released atomic.Bool    // messages reach Dragonboat
 	contacts contacts
+
+	bulkSteps    atomic.Uint64             // pieces of large frames received, of up to readStepBytes each
+	resigned     atomic.Uint64             // see Resign
+	acceptFailed atomic.Pointer[time.Time] // the latest failure; nil before the first
 
 	readHeartbeat atomic.Pointer[readHeartbeat] // the latest; nil before the first
 

@@ -24,6 +24,7 @@ type Peer struct {
 
 	Rank      uint          // as a preferred leader, from 1; 0 if it is not preferred or not fit to lead
 	QuorumRTT time.Duration // its own; 0 if it has preferred leaders, is not fit to lead or is too old to say
+	Unwilling bool          // it is impaired, or has just resigned
 }
 
 // Conditions is what one server has measured.

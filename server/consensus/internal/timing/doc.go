@@ -13,11 +13,20 @@
 // starvation, so repeated needless elections double the timeout, up to 16 times its minimum. Every
 // 30 quiet seconds halve it again.
 //
+// # Stuck work
+//
+// Work is stuck if it has not advanced for much longer than the other servers' measurements explain.
+// Duration alone proves nothing: every 32 KiB that reaches a follower counts as progress. A leader
+// with stuck work resigns if a majority of the others responds and can elect one of them. [Progress]
+// judges replication and the apply loop. A stuck save blocks Raft and its heartbeats, so there it is
+// enough to stop repeating them; see [Conditions.Stalled].
+//
 // # Leadership transfers
 //
 // A leader whose disk has been four times slower than a majority's for 5 s steps aside, if that
 // saves at least 20 ms per commit. The pause between its transfers doubles from a minute to an
 // hour, in case leading is what makes a disk slow. A transfer that fails is retried within seconds.
+// An impaired leader does the same; see [Relief].
 //
 // A leader also steps aside for a preferred server that has been ready and caught up for 5 s. That
 // pause doubles from 10 s to 10 minutes, in case the preferred server keeps failing. Each server

@@ -83,7 +83,7 @@ func betterLeader(c Conditions) (best uint64) {
 	}
 	limit := c.Sync - handoffGainMin
 	for _, p := range c.Peers {
-		if cost := p.RTT + p.Sync; p.Sync > 0 && slowFactor*p.Sync <= c.Sync && cost < limit {
+		if cost := p.RTT + p.Sync; !p.Unwilling && p.Sync > 0 && slowFactor*p.Sync <= c.Sync && cost < limit {
 			best, limit = p.ID, cost
 		}
 	}

@@ -1,0 +1,57 @@
+package consensus
+
+import (
+	"errors"
+	"io/fs"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/server/consensus/disk"
+)
+
+// damage tracks stored data that turns out to be unreadable when a follower needs it. The machine
+// is intact, so a new snapshot replaces both a damaged snapshot and damaged entries. It is safe for
+// concurrent use.
+type damage struct {
+	*env
+	found      atomic.Bool // since the start
+	unrepaired atomic.Bool // found since the latest snapshot was written
+
+	mu         sync.Mutex
+	verified   string // the latest snapshot file that was intact
+	verifiedAt time.Time
+}
+
+// note records a failed read. The problem stays until a restart, since the disk is suspect.
+func (d *damage) note(err error) {
+	var errno syscall.Errno
+	if errors.As(err, &errno) && errno.Temporary() { // such as a lack of file descriptors
+		return
+	}
+	d.found.Store(true)
+	d.unrepaired.Store(true)
+	d.cfg.Problems.Begin(health.Problem{
+		Code: health.DataDamaged, Server: d.cfg.ReplicaID, Since: time.Now(), What: err.Error(),
+		Do: "check its disk; once the other servers are ready, restart it, and replace it if it refuses to start",
+	})
+}
+
+// checkSnapshot implements [transport.Config].CheckSnapshot. A follower rejects a damaged snapshot
+// without giving a reason, and Raft would resend it for ever.
+func (d *damage) checkSnapshot(path string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if path == d.verified && time.Since(d.verifiedAt) < snapshotVerifiedFor {
+		return nil
+	}
+	err := disk.CheckSnapshot(path)
+	if err == nil {
+		d.verified, d.verifiedAt = path, time.Now()
+	} else if !errors.Is(err, fs.ErrNotExist) { // a newer snapshot may have replaced it
+		d.note(err)
+	}
+	return err
+}

@@ -1,0 +1,124 @@
+package timing
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+const judgeEvery = 100 * time.Millisecond
+
+// firstVerdict observes work for up to limit, and returns the first verdict and its delay.
+func firstVerdict(p *Progress, limit time.Duration, work func(elapsed time.Duration) Work) (Verdict, time.Duration) {
+	began := p.observed
+	for elapsed := judgeEvery; elapsed < limit; elapsed += judgeEvery {
+		if v := p.Judge(began.Add(elapsed), work(elapsed)); v.Resign || v.Reconnect != nil {
+			return v, elapsed
+		}
+	}
+	return Verdict{}, limit
+}
+
+// Each follower is down, stuck or slow. The leader must resign exactly if it cannot commit and the
+// followers can elect another.
+func TestProgressModel(t *testing.T) {
+	for seed := range uint64(500) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		voters, electable := 1+rng.IntN(7), rng.IntN(4) > 0
+		var followers []Follower
+		var stuck []uint64
+		for id := uint64(2); id <= uint64(voters); id++ {
+			f := Follower{ID: id, Replication: Task{Pending: true}, Electable: electable}
+			switch rng.IntN(4) {
+			case 0:
+				continue
+			case 1:
+				f.Round = time.Duration(1 + rng.Int64N(int64(2*time.Second)))
+			default:
+				stuck = append(stuck, id)
+			}
+			followers = append(followers, f)
+		}
+		got, after := firstVerdict(new(Progress), 20*time.Second, func(elapsed time.Duration) Work {
+			for i, f := range followers {
+				if f.Round > 0 {
+					followers[i].Replication.Position = uint64(elapsed / (time.Second + 3*f.Round))
+				}
+			}
+			return Work{Term: 1, Voters: voters, Followers: followers}
+		})
+		var want Verdict
+		if commits := 2*(1+len(followers)-len(stuck)) > voters; !commits {
+			want = Verdict{Reconnect: stuck, Resign: electable && 2*len(followers) > voters}
+		}
+		if got.Resign != want.Resign || !slices.Equal(got.Reconnect, want.Reconnect) || want.Resign && after > 2*time.Second {
+			t.Fatalf("seed %d: %+v after %v, want %+v", seed, got, after, want)
+		}
+	}
+}
+
+func threeVoters(apply Task, f Follower) Work {
+	f.ID, f.Electable = 2, true
+	other := f
+	other.ID = 3
+	return Work{Term: 1, Voters: 3, Apply: apply, Followers: []Follower{f, other}}
+}
+
+func TestProgressPatience(t *testing.T) {
+	const never = time.Minute
+	pending := Task{Pending: true}
+	for _, tc := range []struct {
+		name string
+		want time.Duration
+		work func(elapsed time.Duration) Work
+	}{
+		{"idle", never, func(time.Duration) Work { return threeVoters(Task{}, Follower{}) }},
+		{"own apply hangs", 3600 * time.Millisecond, func(time.Duration) Work { return threeVoters(pending, Follower{}) }},
+		{"apply hangs everywhere", never, func(d time.Duration) Work {
+			return threeVoters(pending, Follower{Replication: pending, ApplyLag: d})
+		}},
+		{"followers apply in a second", 7600 * time.Millisecond, func(d time.Duration) Work {
+			if d > time.Second {
+				d = 0
+			}
+			return threeVoters(pending, Follower{ApplyLag: d})
+		}},
+		{"followers' disks hang", never, func(d time.Duration) Work {
+			return threeVoters(Task{}, Follower{Replication: pending, Round: d})
+		}},
+		{"unreported transfer", 9600 * time.Millisecond, func(time.Duration) Work {
+			return threeVoters(Task{}, Follower{Replication: pending, Transfer: 8 * time.Second})
+		}},
+		{"short terms", never, func(d time.Duration) Work {
+			w := threeVoters(pending, Follower{Replication: pending})
+			w.Term = uint64(d / time.Second)
+			return w
+		}},
+		{"long election timeout", 10100 * time.Millisecond, func(time.Duration) Work {
+			w := threeVoters(Task{}, Follower{Replication: pending})
+			w.ElectionTimeout = 5 * time.Second
+			return w
+		}},
+	} {
+		if _, after := firstVerdict(new(Progress), never, tc.work); after != tc.want {
+			t.Errorf("%s: verdict after %v, want %v", tc.name, after, tc.want)
+		}
+	}
+}
+
+func TestProgressBacksOff(t *testing.T) {
+	stuck := func(time.Duration) Work { return threeVoters(Task{}, Follower{Replication: Task{Pending: true}}) }
+	var p Progress
+	for _, factor := range []time.Duration{1, 2, 4, 8, 8} {
+		if _, after := firstVerdict(&p, time.Minute, stuck); after != factor*patienceMin+judgeEvery {
+			t.Errorf("verdict after %v, want %d times the patience", after, int(factor))
+		}
+	}
+	if p.Judge(p.observed.Add(time.Hour), stuck(0)).Resign {
+		t.Error("the leader's own suspension counts as a stall")
+	}
+	if _, after := firstVerdict(&p, time.Minute, stuck); after > patienceMin {
+		t.Errorf("verdict after %v, an hour after the last one", after)
+	}
+}
