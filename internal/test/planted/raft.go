@@ -10,6 +10,12 @@ func simulatedLogFrom(seed, words string) Suite {
 		Args: []string{"-simulation.failfast", "-simulation.runs", "2000", "-simulation.seed", seed}, Words: words}
 }
 
+func simulatedHalfFailure(words string) Suite {
+	suite := simulatedLog(words)
+	suite.Run = "^TestHalfFailures$"
+	return suite
+}
+
 func inLog(file, before, after string) []overlay.Replacement {
 	return []overlay.Replacement{edit("server/consensus/"+file, before, after)}
 }
@@ -99,6 +105,18 @@ var raftBugs = []Bug{
 		Breaks: "any member can request a transfer: Raft does not forward an observer's request",
 		Edits:  inLog("transfer.go", "l.transport.RequestTransfer(v.leader, to)", "l.raft.transfer(to)"),
 		Suite:  simulatedLog(`P12: (leadership|server \d+) cannot`),
+	},
+	{
+		Name:   "stuck-leader-stays",
+		Breaks: "a leader that cannot replicate gives way: its heartbeats keep it in office",
+		Edits:  inLog("progress.go", "a.transport.Resign(term)", ""),
+		Suite:  simulatedHalfFailure(`L7: `),
+	},
+	{
+		Name:   "slow-leader-resigns",
+		Breaks: "a leader on a narrow link stays: a partly received entry does not count as progress",
+		Edits:  inLog("transport/inbound.go", "c.t.bulkSteps.Add(1)", ""),
+		Suite:  simulatedHalfFailure(`L8: `),
 	},
 	{
 		Name:   "slow-member-stops-writes",

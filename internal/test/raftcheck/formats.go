@@ -3,6 +3,7 @@ package raftcheck
 import (
 	"encoding/binary"
 	"math"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/lni/dragonboat/v4/raftpb"
@@ -82,9 +83,10 @@ func (s *Stream) Write(p []byte) {
 			break
 		}
 		if p[4] == frameMessages {
-			s.raft = true
 			var batch raftpb.MessageBatch
 			raftpb.MustUnmarshal(&batch, p[frameHeaderBytes:end])
+			padsProbe := len(batch.Requests) == 0 && strings.HasPrefix(batch.SourceAddress, " ")
+			s.raft = s.raft || !padsProbe
 			for i := range batch.Requests {
 				m := &batch.Requests[i]
 				s.entries = s.entries || m.Type == raftpb.Replicate && len(m.Entries) > 0

@@ -20,6 +20,8 @@ import (
 type Hooks struct {
 	// Sync blocks for the duration of a sync, and returns its result.
 	Sync func(path string) error
+	// Write, if set, blocks for the duration of a write.
+	Write func(path string)
 	// Open blocks while a file is opened for reading.
 	Open func(path string)
 	// Durable receives a file's durable content after each change, without a tail of zeros. It must

@@ -19,6 +19,9 @@ func (f *file) record(c change) { f.inode.pending = append(f.inode.pending, c) }
 var zeros [4096]byte
 
 func (f *file) WriteAt(p []byte, at int64) (int, error) {
+	if f.disk.hooks.Write != nil {
+		f.disk.hooks.Write(f.Name())
+	}
 	c := change{at: at, data: zeros[:min(len(p), len(zeros))]}
 	if c.fills = bytes.Equal(p, c.data); !c.fills {
 		c.data = bytes.Clone(p)

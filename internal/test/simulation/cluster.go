@@ -32,7 +32,8 @@ type cluster struct {
 	ignoresObservers    bool // offers continue beside them
 
 	peers     *network
-	nodes     []*node // by ID, from 1
+	conns     []*checkedConn // those of peers that their dialer has not closed
+	nodes     []*node        // by ID, from 1
 	founders  map[uint64]string
 	leader    *node // of the highest term; it may have stepped down
 	term      uint64

@@ -12,7 +12,7 @@
 // them, a standby of the standby, a cluster that is restored from a backup, and switch-overs.
 // [RunCatchUp] makes followers load snapshots while their clients stay connected, and then cuts off
 // clients until their sessions expire. [RunExpiry] and [RunLongTTL] time each kind of expiry with slow
-// links and disks.
+// links and disks. [RunHalfFailure] keeps one server or connection half broken.
 //
 // The faults include power loss, failing fsyncs, partitions, clock drift and preemption. Clusters
 // start with one to five voters. TestHistories runs 75% of its seeds at the newest feature level,
@@ -22,7 +22,7 @@
 // # Running
 //
 // make simulate needs Linux, and is fastest with TMPDIR on tmpfs. TESTS selects TestLog (the log
-// alone), TestHistories (servers and clients), TestCatchUp, TestStandby, TestSharedSession,
+// alone), TestHistories (servers and clients), TestCatchUp, TestStandby, TestSharedSession, TestHalfFailures,
 // TestExpiry (time bounds), or for a TTL of one hour TestLongTTLOnSlowLinks, TestLongTTLOnSlowDisks
 // and TestLongTTLWithStalls.
 // A campaign of 40 or more seeds also requires the situations in situations_test.go.
@@ -97,6 +97,11 @@
 //	L4  A follower or a new member catches up if its link is faster than the writes.
 //	L5  A server with a steady lag becomes ready.
 //	L6  A read does not wait for the transfer of a large command.
+//
+// RunHalfFailure checks two more:
+//
+//	L7  Writes resume within seconds if a healthy majority is connected, and then keep flowing.
+//	L8  A leader stays if it is only slow, or if nobody could replace it.
 //
 // # Offers
 //

@@ -74,6 +74,9 @@ func (w *witness) Apply(entries []consensus.Entry) {
 		c.raft.Applies(n.id, last)
 		n.running.checkAnswer()
 	}
+	for n.hungApply > 0 {
+		time.Sleep(pollEvery)
+	}
 	time.Sleep(n.applyTime + time.Duration(len(entries))*n.commandTime)
 	if position, known := c.ledger.positions[last]; known && n.lag > 0 {
 		time.Sleep(time.Until(c.ledger.appliedAt[position].Add(n.lag)))

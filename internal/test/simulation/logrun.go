@@ -13,15 +13,16 @@ import (
 // logRun is a run of the log alone.
 type logRun struct {
 	*cluster
-	packLevel uint64
-	think     time.Duration // mean pause between a replica's operations
-	padding   []byte        // added to each snapshot
+	packLevel  uint64
+	queueBytes uint64        // 0: as shipped
+	think      time.Duration // mean pause between a replica's operations
+	padding    []byte        // added to each snapshot
 }
 
 // RunLog runs the replicated log without servers or clients. See [RunServers] for the requirements.
 func RunLog(t *testing.T, cfg Config) *Result {
 	return simulate(t, cfg, func(_ *testing.T, c *cluster) {
-		r := &logRun{cluster: c, packLevel: oneOf[uint64](c.rng, 0, 1, 1, 1)}
+		r := &logRun{cluster: c, packLevel: oneOf[uint64](c.rng, 0, 1, 1, 1), queueBytes: queueBytes}
 		r.think = oneOf(c.rng, 40*time.Millisecond, 150*time.Millisecond, 500*time.Millisecond)
 		c.launch = r.launch
 		if c.rng.IntN(5) == 0 {

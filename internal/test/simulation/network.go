@@ -130,7 +130,9 @@ func (c *cluster) dialPeer(from *instance) func(ctx context.Context, network, ad
 		if err != nil || c.restored {
 			return conn, err
 		}
-		return checkedConn{conn.(halfCloser), c.raft.NewStream(), from, c.nodes[i]}, nil
+		checked := &checkedConn{halfCloser: conn.(halfCloser), stream: c.raft.NewStream(), from: from, to: c.nodes[i]}
+		c.conns = append(c.conns, checked)
+		return checked, nil
 	}
 }
 
@@ -141,12 +143,20 @@ type halfCloser interface {
 
 type checkedConn struct {
 	halfCloser
-	stream *raftcheck.Stream
-	from   *instance
-	to     *node
+	stream  *raftcheck.Stream
+	from    *instance
+	to      *node
+	stalled bool // nothing more arrives; see stall
 }
 
-func (c checkedConn) Write(p []byte) (int, error) {
+func (c *checkedConn) Close() error {
+	c.stalled = false // so that writes fail
+	cluster := c.to.cluster
+	cluster.conns = slices.DeleteFunc(cluster.conns, func(other *checkedConn) bool { return other == c })
+	return c.halfCloser.Close()
+}
+
+func (c *checkedConn) Write(p []byte) (int, error) {
 	c.stream.Write(p)
 	if c.stream.CarriesRaft() {
 		c.from.checkAnswer()
@@ -157,10 +167,16 @@ func (c checkedConn) Write(p []byte) (int, error) {
 	for c.held() {
 		time.Sleep(pollEvery)
 	}
+	if len(p) > largePacketBytes && c.from.node.dropsLarge+c.to.dropsLarge > 0 {
+		c.stall()
+	}
+	if c.stalled {
+		return len(p), nil
+	}
 	return c.halfCloser.Write(p)
 }
 
-func (c checkedConn) held() bool {
+func (c *checkedConn) held() bool {
 	if !c.stream.CarriesRaft() {
 		return c.from.node.unheard > 0
 	}

@@ -54,6 +54,9 @@ type node struct {
 	starved     int           // if positive, appends are held back on their way to it
 	unheard     int           // if positive, its read queries and forwarded commands are held back
 	unreachable int           // if positive, its peers cannot connect to it
+	dropsLarge  int           // if positive, its links to the other servers drop large packets
+	hungWrites  int           // if positive, its log writes block
+	hungApply   int           // if positive, Apply blocks
 	stutters    int           // if positive, its goroutines are preempted often
 }
 
@@ -103,7 +106,7 @@ func (c *cluster) newNode(joins bool) *node {
 
 // mount gives the node a disk on which the files in its data directory are durable.
 func (n *node) mount() {
-	n.disk = simdisk.New(n.dataDir(), simdisk.Hooks{Sync: n.sync, Open: n.open, Durable: func(path string, data []byte) {
+	n.disk = simdisk.New(n.dataDir(), simdisk.Hooks{Sync: n.sync, Write: n.write, Open: n.open, Durable: func(path string, data []byte) {
 		if isLogFile(path) && int64(len(data)) >= n.cluster.logFileBytes {
 			n.cluster.count("log file full")
 		}
@@ -132,6 +135,12 @@ func (n *node) sync(path string) error {
 	c.note("sync failed", n.id)
 	n.running.syncFailed = true
 	return &os.PathError{Op: "sync", Path: path, Err: syscall.EIO}
+}
+
+func (n *node) write(path string) {
+	for n.hungWrites > 0 && isLogFile(path) {
+		time.Sleep(pollEvery)
+	}
 }
 
 // open lets other goroutines run while Raft reads its log.

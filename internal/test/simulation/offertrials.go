@@ -319,7 +319,7 @@ func (r *logRun) sendAndPause(leader *node, padding int) {
 
 // readDuringTransfer fails the run unless the leader completes a read while a transfer is stalled.
 func (r *logRun) readDuringTransfer(leader *node, situation string) {
-	const transfer = 2 * time.Second
+	const transfer = 800 * time.Millisecond // the leader resigns after a longer stall
 	ctx, cancel := context.WithTimeout(context.Background(), transfer)
 	defer cancel()
 	err := leader.do(func(in *instance) error { return replicaOf(in).read(ctx) })

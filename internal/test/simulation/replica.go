@@ -37,7 +37,7 @@ func (r *logRun) launch(in *instance) (service, error) {
 	var err error
 	p.Log, err = in.openLog(consensus.Config{
 		DataDir: n.dataDir(), ReplicaID: n.id, RaftAddr: n.raftAddr(), Members: r.founders, Join: n.joins,
-		PackLevel: r.packLevel, OfferLevel: 1, QueueBytes: queueBytes, Fatal: in.crash,
+		PackLevel: r.packLevel, OfferLevel: 1, QueueBytes: r.queueBytes, Fatal: in.crash,
 		Observes: func(id uint64) bool { return p.state.Observers[id] }, SetObserves: p.setObserves,
 	}, p)
 	if err != nil {

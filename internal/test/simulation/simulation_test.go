@@ -44,6 +44,11 @@ func TestLog(t *testing.T) {
 	overSeeds(t, *runs, RunLog, logSituations...)
 }
 
+// TestHalfFailures requires progress while one server or connection is half broken.
+func TestHalfFailures(t *testing.T) {
+	overSeeds(t, *runs, RunHalfFailure)
+}
+
 // TestHistories runs whole servers and checks what their clients observe.
 func TestHistories(t *testing.T) {
 	overSeeds(t, *runs, RunServers, serverSituations...)
