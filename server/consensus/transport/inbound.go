@@ -61,6 +61,7 @@ func (t *Transport) serve(raw net.Conn) {
 		t.mu.Unlock()
 		raw.Close()
 	}()
+	retransmitSteadily(raw)
 	c, secure := raw, t.cfg.Credentials != nil
 	if secure && t.cfg.Plaintext {
 		raw.SetReadDeadline(time.Now().Add(handshakeTimeout))

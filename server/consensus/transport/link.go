@@ -69,7 +69,11 @@ func (t *Transport) link(ctx context.Context, target string) (*link, error) {
 
 // dialTCP connects to one address of a member, unless [Config].Dial is set.
 func dialTCP(ctx context.Context, network, addr string) (net.Conn, error) {
-	return (&net.Dialer{KeepAlive: keepAliveEvery, Control: limitUnacknowledged}).DialContext(ctx, network, addr)
+	conn, err := (&net.Dialer{KeepAlive: keepAliveEvery, Control: limitUnacknowledged}).DialContext(ctx, network, addr)
+	if err == nil {
+		retransmitSteadily(conn)
+	}
+	return conn, err
 }
 
 // dial connects to target's Raft port. It aborts if ctx is cancelled or the transport closes.

@@ -16,9 +16,18 @@ func limitUnacknowledged(_, _ string, socket syscall.RawConn) error {
 
 // resetUserTimeout replaces that limit on one connection.
 func resetUserTimeout(conn net.Conn, limit time.Duration) {
+	withSocket(conn, func(socket syscall.RawConn) { setUserTimeout(socket, limit) })
+}
+
+// retransmitSteadily keeps TCP from doubling its first six retransmission timeouts while few packets
+// are in flight. Three losses in a row then cost 0.6 s instead of 1.4 s. It works only on Linux.
+func retransmitSteadily(conn net.Conn) { withSocket(conn, setLinearTimeouts) }
+
+// withSocket calls f if conn has a socket.
+func withSocket(conn net.Conn, f func(syscall.RawConn)) {
 	if c, ok := socketOf(conn).(syscall.Conn); ok {
 		if socket, err := c.SyscallConn(); err == nil {
-			setUserTimeout(socket, limit)
+			f(socket)
 		}
 	}
 }

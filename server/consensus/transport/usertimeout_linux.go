@@ -13,3 +13,10 @@ func setUserTimeout(socket syscall.RawConn, limit time.Duration) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds()))
 	})
 }
+
+// setLinearTimeouts sets TCP_THIN_LINEAR_TIMEOUTS.
+func setLinearTimeouts(socket syscall.RawConn) {
+	_ = socket.Control(func(fd uintptr) { // after an error the kernel backs off as usual
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_THIN_LINEAR_TIMEOUTS, 1)
+	})
+}

@@ -14,7 +14,9 @@ import (
 )
 
 // userTimeout is the TCP_USER_TIMEOUT of a connection in milliseconds.
-func userTimeout(t *testing.T, conn net.Conn) (ms int) {
+func userTimeout(t *testing.T, conn net.Conn) int { return tcpOption(t, conn, unix.TCP_USER_TIMEOUT) }
+
+func tcpOption(t *testing.T, conn net.Conn, option int) (value int) {
 	t.Helper()
 	if secured, ok := conn.(*tls.Conn); ok {
 		conn = secured.NetConn()
@@ -24,11 +26,11 @@ func userTimeout(t *testing.T, conn net.Conn) (ms int) {
 		t.Fatal(err)
 	}
 	var failed error
-	err = socket.Control(func(fd uintptr) { ms, failed = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT) })
+	err = socket.Control(func(fd uintptr) { value, failed = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, option) })
 	if err != nil || failed != nil {
 		t.Fatal(err, failed)
 	}
-	return ms
+	return value
 }
 
 // A network that is back after a minute is used at once, not when TCP tries again after another one.
@@ -50,6 +52,9 @@ func TestTheNetworkMayBeSilentForTwoSeconds(t *testing.T) {
 			defer messages.Close()
 			if ms := userTimeout(t, messages.(*messageLink).control.lane.link.conn); ms != 2000 {
 				t.Errorf("a connection for messages is given up after %d ms without an acknowledgement", ms)
+			}
+			if tcpOption(t, messages.(*messageLink).control.lane.link.conn, unix.TCP_THIN_LINEAR_TIMEOUTS) != 1 {
+				t.Error("a connection for messages backs off after each lost packet")
 			}
 			snapshot, err := from.GetSnapshotConnection(t.Context(), addr)
 			if err != nil {

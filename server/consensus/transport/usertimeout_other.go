@@ -9,3 +9,5 @@ import (
 
 // setUserTimeout does nothing: only Linux has the option.
 func setUserTimeout(syscall.RawConn, time.Duration) {}
+
+func setLinearTimeouts(syscall.RawConn) {}
