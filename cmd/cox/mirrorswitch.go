@@ -72,11 +72,9 @@ func (c *call) promoteMirror(path string) (err error) {
 	}
 	// A successor has newer writes, so --force alone does not overrule one that responds.
 	forced := c.Has("force") && known && !before.Outgoing()
-	if withSource != nil && forced && before.Phase == wire.MirrorStandby {
-		if err := withSource.CheckSource(c.ctx, before); err != nil {
-			c.shell.hint = "check the path and the --from options; omit those to promote this copy and leave its source writable"
-			return fmt.Errorf("nothing was promoted: %w", err)
-		}
+	if withSource != nil && forced && before.Phase == wire.MirrorStandby && withSource.Source.Path != before.SourcePath {
+		c.shell.hint = "check --from-path"
+		return fmt.Errorf("nothing was promoted: %s is a standby of %s, not of %s", before.Path, before.SourcePath, withSource.Source.Path)
 	}
 	if withSource != nil && !forced {
 		can, err := withSource.CanSwitch(c.ctx)

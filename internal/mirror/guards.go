@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -36,41 +34,6 @@ func (l *link) checkSourceCurrent(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// sourceCheckMax is how long an unresponsive source can delay a forced promotion.
-const sourceCheckMax = time.Second
-
-// CheckSource fails if there is evidence that m.Source is not the source of the standby with the given
-// record. It serves forced promotions, so a source that cannot be read in time passes.
-func (m *Mirror) CheckSource(ctx context.Context, record wire.MirrorState) error {
-	if m.Source.Path != record.SourcePath {
-		return fmt.Errorf("%s is a standby of %s, not of %s", record.Path, record.SourcePath, m.Source.Path)
-	}
-	if m.sourceIsForeign(ctx, record) {
-		return fmt.Errorf("%s is a standby of cluster %v, but %s belongs to another", record.Path, record.Source, m.Source.Address)
-	}
-	return nil
-}
-
-// sourceIsForeign reports whether m.Source is an unrelated cluster. A source that has lost its disks
-// has a new identity too, but no node from before the standby last heard from it.
-func (m *Mirror) sourceIsForeign(ctx context.Context, record wire.MirrorState) bool {
-	ctx, cancel := context.WithTimeout(ctx, sourceCheckMax)
-	defer cancel()
-	source, err := m.Source.Dial(ctx)
-	if err != nil {
-		return false
-	}
-	defer source.Close(ctx)
-	b, err := source.MirrorBatch(ctx, m.Source.Path, wire.Cluster{}, wire.Checkpoint{Zxid: source.LastZxid()})
-	if err != nil || b.Source.Related(record.Source) {
-		return false
-	}
-	top, err := source.ChildrenPage(ctx, "/", "", 0, client.WithStats())
-	return err == nil && slices.ContainsFunc(top.Children, func(child client.Child) bool {
-		return child.Stat.CtimeMS > 0 && child.Stat.CtimeMS < record.SyncedMS
-	})
 }
 
 // CanSwitch asks the source before a promotion, and reports whether [Mirror.Switch] can make the target

@@ -322,29 +322,3 @@ func TestResetWaitsForResynchronizingSource(t *testing.T) {
 		create(t, p.to, root+"/writable")
 	})
 }
-
-func TestCheckSourceRejectsOnlyAForeignCluster(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		another := func() Side {
-			time.Sleep(time.Second) // virtual
-			c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
-			create(t, c.Client(t), root)
-			time.Sleep(time.Second)
-			return sideOf(configOf(c))
-		}
-		p, foreign := newPair(t), another()
-		p.start(t).await(t, "following")
-		record, _ := stateOf(t, p.to)
-		silent := Side{Path: root, Dial: func(ctx context.Context) (*client.Client, error) {
-			<-ctx.Done()
-			return nil, ctx.Err()
-		}}
-		sources := map[string]Side{"real": sideOf(configOf(p.source)), "foreign": foreign, "restarted empty": another(), "silent": silent}
-		for name, source := range sources {
-			m, began := &Mirror{Source: source}, time.Now()
-			if err := m.CheckSource(t.Context(), record); (err != nil) != (name == "foreign") || time.Since(began) > time.Second {
-				t.Errorf("%s: got %v after %v", name, err, time.Since(began))
-			}
-		}
-	})
-}
