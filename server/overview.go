@@ -88,13 +88,19 @@ func (m *monitor) pollCluster(ctx context.Context) health.Cluster {
 // pollMembers queries all members. A query needs a new connection, so if it fails, a recent response
 // to a probe takes its place, unless the member has closed its port since.
 func (m *monitor) pollMembers(ctx context.Context) []consensus.MemberLevel {
+	raft, ok := m.raft.Log.(probingLog)
+	if !ok {
+		return m.raft.process.MemberLevels(ctx)
+	}
+	before := raft.Probed(time.Now().Add(-overviewAge))
 	members := m.raft.process.MemberLevels(ctx)
-	if raft, ok := m.raft.Log.(probingLog); ok {
-		probed := raft.Probed(time.Now().Add(-overviewAge))
-		for i, member := range members {
-			if response, ok := probed[member.ID]; ok && member.Err != nil && member.Err.Error() != syscall.ECONNREFUSED.Error() {
-				members[i] = response
-			}
+	after := raft.Probed(time.Now().Add(-overviewAge))
+	for i, member := range members {
+		if member.Err == nil || member.Err.Error() == syscall.ECONNREFUSED.Error() {
+			continue
+		}
+		if before[member.ID].Report != nil && after[member.ID].Report != nil {
+			members[i] = before[member.ID] // the later one would make the others seem to lag
 		}
 	}
 	return members

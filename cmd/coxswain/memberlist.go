@@ -24,7 +24,7 @@ type row struct {
 	Release string `json:"release,omitempty"`
 	Newest  uint64 `json:"newest_level,omitempty"`
 
-	// Whether the server answers the one that was asked, and when it was last heard if it does not; absent if that is not known.
+	// Whether the server answers, directly or through another, and when it was last heard if it does not; absent if that is not known.
 	Answers     *bool      `json:"answers,omitempty"`
 	SilentSince *time.Time `json:"silent_since,omitempty"`
 }
