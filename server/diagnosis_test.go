@@ -48,6 +48,8 @@ func TestStatusNamesTheFaultyServerOrLink(t *testing.T) {
 			c.breakOperation(victim, newConnections)
 			c.cutLink(victim, peer)
 		}},
+		{name: "large packets dropped", want: health.LinkBroken, inject: breaking(largePackets)},
+		{name: "hung log write", want: health.DiskStalled, realTime: true, inject: breaking(logWrite)},
 		{name: "hung log sync", want: health.DiskStalled, realTime: true, inject: breaking(logSync)},
 		{name: "stuck apply", want: health.CommitsStalled, realTime: true, inject: breaking(applying)},
 		{name: "hung stat", want: health.TaskFailing, inject: breaking(dataStat)},
