@@ -13,8 +13,8 @@ import (
 )
 
 // damage tracks stored data that turns out to be unreadable when a follower needs it. The machine
-// is intact, so a new snapshot replaces both a damaged snapshot and damaged entries. It is safe for
-// concurrent use.
+// is intact, so the follower can use a new snapshot instead. A damaged log file stays on disk until
+// it is compacted. It is safe for concurrent use.
 type damage struct {
 	*env
 	found      atomic.Bool // since the start
@@ -28,14 +28,14 @@ type damage struct {
 // note records a failed read. The problem stays until a restart, since the disk is suspect.
 func (d *damage) note(err error) {
 	var errno syscall.Errno
-	if errors.As(err, &errno) && errno.Temporary() { // such as a lack of file descriptors
+	if errors.As(err, &errno) && (errno.Temporary() || errno == syscall.ENOMEM) { // a lack of resources
 		return
 	}
 	d.found.Store(true)
 	d.unrepaired.Store(true)
 	d.cfg.Problems.Begin(health.Problem{
 		Code: health.DataDamaged, Server: d.cfg.ReplicaID, Since: time.Now(), What: err.Error(),
-		Do: "check its disk; once the other servers are ready, restart it, and replace it if it refuses to start",
+		Do: "check its disk; once the other servers are ready, replace it, or restart it if only a snapshot was damaged",
 	})
 }
 

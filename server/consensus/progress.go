@@ -7,21 +7,19 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
+	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
 // judgeProgress acts on a leader's stuck work.
 func (a *adapter) judgeProgress(now time.Time, term uint64, voters map[uint64]string) {
 	verdict := a.progress.Judge(now, a.work(now, term, voters))
-	cause := "this server is not applying committed entries"
 	if len(verdict.Reconnect) > 0 {
-		cause = "heartbeats reach " + usertext.Servers(verdict.Reconnect) + ", but log entries do not; check the MTU and firewalls"
+		a.cfg.Log.Warn().Msgf("reconnecting: heartbeats reach %s, but log entries do not; check the MTU and firewalls", usertext.Servers(verdict.Reconnect))
 	}
 	if verdict.Resign {
 		a.transport.Resign(term)
 		a.resignedAt.Store(&now)
-		a.cfg.Log.Warn().Msg("giving up leadership: " + cause)
-	} else if len(verdict.Reconnect) > 0 {
-		a.cfg.Log.Warn().Msg("reconnecting: " + cause)
+		a.cfg.Log.Warn().Dur("apply_lag", a.durable.ApplyLag()).Msg("giving up leadership: this server cannot replicate or apply its log")
 	}
 	for _, id := range verdict.Reconnect {
 		a.transport.Reconnect(id)
@@ -34,21 +32,37 @@ func (a *adapter) work(now time.Time, term uint64, voters map[uint64]string) tim
 		Term: term, Voters: len(voters), ElectionTimeout: a.pacer.electionTimeout(),
 		Apply: timing.Task{Pending: a.durable.ApplyLag() > 0, Position: a.applied.Load()},
 	}
-	for _, id := range slices.Sorted(maps.Keys(voters)) {
-		r := a.transport.Replication(id, term)
-		if now.Sub(r.Heard) > 2*w.ElectionTimeout { // a silent follower, or this replica
-			continue
+	heard := map[uint64]transport.Replication{}
+	for id := range voters {
+		if r := a.transport.Replication(id, term); now.Sub(r.Heard) < 2*w.ElectionTimeout {
+			heard[id] = r
 		}
-		w.Followers = append(w.Followers, timing.Follower{
+	}
+	for _, id := range slices.Sorted(maps.Keys(heard)) {
+		r, info := heard[id], a.peers.info(id)
+		f := timing.Follower{
 			ID:          id,
 			Replication: timing.Task{Pending: a.transport.Acknowledged(id, term) < a.durable.Load(), Position: r.Position},
-			Round:       a.peers.rtt(id) + a.peers.info(id).Sync,
-			ApplyLag:    a.peers.info(id).ApplyLag,
-			Transfer:    time.Duration(r.Unreported) * time.Second / bandwidthMin,
+			Round:       a.peers.rtt(id) + info.Sync,
+			ApplyLag:    info.ApplyLag,
 			Electable:   r.Electable,
-		})
+		}
+		if !r.Annotated {
+			f.Electable = len(heard) > len(voters)/2
+			f.Transfer = a.transferTime(now, id, r.InFlight)
+		}
+		w.Followers = append(w.Followers, f)
 	}
 	return w
+}
+
+// transferTime returns the time to allow for sending bytes to a follower that reports no progress
+// meanwhile. It is generous as long as the probes, which are large packets too, get through.
+func (a *adapter) transferTime(now time.Time, id uint64, bytes int) time.Duration {
+	if !slices.ContainsFunc(a.peers.responding(now), func(p timing.Peer) bool { return p.ID == id }) {
+		return 0
+	}
+	return 4 * time.Duration(bytes) * time.Second / bandwidthMin
 }
 
 // impairment returns why this replica can commit but cannot bring a member up to date, or "".

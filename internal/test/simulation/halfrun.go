@@ -14,11 +14,12 @@ const (
 	halfFailurePauseMax = 3 * time.Second
 )
 
-// halfTrials take turns.
+// halfTrials take turns. The quick tier runs the second to the seventh.
 var halfTrials = []struct {
 	name string
 	run  func(r *logRun)
 }{
+	{"successor that the leader cannot hear", (*logRun).replaceUnheard},
 	{"leader drops large packets", func(r *logRun) { r.replaces(dropLarge) }},
 	{"leader's write hangs", func(r *logRun) { r.replaces(hangWrites) }},
 	{"leader's apply hangs", func(r *logRun) { r.replaces(hangApply) }},
@@ -92,7 +93,13 @@ func (r *logRun) survives(fault halfFault, victim *node) {
 // replaces gives the leader a fault, and checks that another takes over for good.
 func (r *logRun) replaces(fault halfFault) {
 	victim, elections := r.leader, r.result.Counts["elected"]
+	defer fault(victim)() // until all others have written
 	r.survives(fault, victim)
+	for _, n := range r.members() {
+		if n != victim {
+			r.commit(n, 2*largePacketBytes)
+		}
+	}
 	if elections = r.result.Counts["elected"] - elections; r.leader == victim || elections != 1 {
 		r.fail("L7: server %d leads after %d elections, and server %d is stuck", r.leader.id, elections, victim.id)
 	}
@@ -135,4 +142,21 @@ func (r *logRun) stickWithoutSuccessor() {
 	defer dropLarge(r.leader)()
 	defer r.load(r.leader, time.Second, 2*largePacketBytes)()
 	time.Sleep(halfFailureLasts)
+}
+
+// replaceUnheard cuts half of the leader's links, and drops large packets on the others.
+func (r *logRun) replaceUnheard() {
+	victim := r.leader
+	followers := slices.DeleteFunc(r.members(), func(n *node) bool { return n == victim })
+	defer r.partition(bothWays(hosts(victim), hosts(followers[len(followers)/2:]...))...)()
+	defer dropLarge(victim)()
+	defer r.load(victim, time.Second/4, 2*largePacketBytes)()
+	began := time.Now()
+	r.awaitSuccessor(victim)
+	if took := time.Since(began); took > halfFailurePauseMax+time.Second {
+		r.fail("L7: server %d was replaced only after %v", victim.id, took)
+	}
+	for _, n := range followers {
+		r.commit(n, 2*largePacketBytes)
+	}
 }

@@ -14,8 +14,9 @@ type Replication struct {
 	// Position changes whenever the follower acknowledges more entries, receives more of a large
 	// frame, or narrows the search for the end of its log.
 	Position uint64
-	// Unreported is the number of bytes in flight, if its release does not report partial frames.
-	Unreported int
+	// Annotated is false for releases up to 0.7.0, which report neither Electable nor partial frames.
+	Annotated bool
+	InFlight  int // bytes of entries that it has not acknowledged
 }
 
 // followerReport accumulates a follower's responses within one term.
@@ -51,7 +52,9 @@ func (c *contact) noteResponse(m *raftpb.Message) {
 	case m.Term < r.term:
 	case !rejection:
 		r.heard, r.bulkSteps, r.electable = time.Now(), m.LogIndex, !m.Reject
-	case r.rejections == 0 || m.LogIndex < r.rejected:
+	case r.rejected == 0: // any reconnection causes one
+		r.rejected = m.LogIndex
+	case m.LogIndex < r.rejected:
 		r.rejected = m.LogIndex
 		r.rejections++
 	}
@@ -67,11 +70,11 @@ func (t *Transport) Replication(follower, term uint64) Replication {
 		return Replication{}
 	}
 	r := Replication{
-		Heard: report.heard, Electable: report.electable,
+		Heard: report.heard, Electable: report.electable, Annotated: report.bulkSteps > 0,
 		Position: t.Acknowledged(follower, term) + report.bulkSteps + report.rejections,
 	}
-	if p := t.peerOf(follower); p != nil && report.bulkSteps == 0 {
-		r.Unreported = p.data.bytesInFlight()
+	if p := t.peerOf(follower); p != nil {
+		r.InFlight = p.data.bytesInFlight()
 	}
 	return r
 }

@@ -17,7 +17,7 @@
 //
 // Work is stuck if it has not advanced for much longer than the other servers' measurements explain.
 // Duration alone proves nothing: every 32 KiB that reaches a follower counts as progress. A leader
-// with stuck work resigns if a majority of the others responds and can elect one of them. [Progress]
+// with stuck work resigns if a follower reports that it reaches a majority without it. [Progress]
 // judges replication and the apply loop. A stuck save blocks Raft and its heartbeats, so there it is
 // enough to stop repeating them; see [Conditions.Stalled].
 //

@@ -1,6 +1,9 @@
 package timing
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	// patienceMin is how long work may make no progress on a fast cluster. An election must still
@@ -9,8 +12,10 @@ const (
 	// applyPatience is added for the leader's own apply loop. A large transaction takes longest on
 	// the server with the most watchers, and the followers keep serving meanwhile.
 	applyPatience = 2 * time.Second
-	// Each verdict doubles the patience, up to doublingsMax times, in case the work was only slow.
-	// That is forgotten after quietPeriod without a verdict.
+	// hearsayPatience is added if the leader does not hear a majority of followers itself. One that
+	// claims to reach the others may not have noticed their failure yet.
+	hearsayPatience = time.Second
+	// doublingsMax bounds a remedy's backoff.
 	doublingsMax = 3
 	// stepMax bounds the time that one observation counts for. A leader that is short of CPU time
 	// has not read its followers' responses either.
@@ -55,8 +60,27 @@ type Progress struct {
 	apply       stall
 	replication map[uint64]stall // by follower
 
+	reconnect, resign remedy
+}
+
+// remedy doubles the patience after each use, in case the work was only slow. It forgets that after
+// quietPeriod.
+type remedy struct {
 	doublings int
-	judged    time.Time // of the latest verdict
+	used      time.Time
+}
+
+// due reports whether to use the remedy for work that is overdue by the given time.
+func (r *remedy) due(now time.Time, overdue, patience time.Duration) bool {
+	if now.Sub(r.used) > quietPeriod {
+		r.doublings = 0
+	}
+	if min(overdue, now.Sub(r.used)) <= patience<<r.doublings {
+		return false
+	}
+	r.doublings = min(r.doublings+1, doublingsMax)
+	r.used = now
+	return true
 }
 
 // stall measures how long a task has not advanced.
@@ -73,44 +97,53 @@ func (s stall) observe(t Task, step, excused time.Duration) stall {
 	return stall{position: t.Position, waited: s.waited + step, excused: max(s.excused, excused)}
 }
 
-func (s stall) exceeds(patience time.Duration) bool { return s.waited > patience+s.excused }
+func (s stall) overdue() time.Duration { return s.waited - s.excused }
 
 // Judge records an observation. The leader calls it several times per second.
-func (p *Progress) Judge(now time.Time, w Work) Verdict {
+func (p *Progress) Judge(now time.Time, w Work) (v Verdict) {
 	p.observe(now, w)
-	patience := max(patienceMin, 2*w.ElectionTimeout) << p.doublings
-	quorum := w.Voters/2 + 1
+	patience := max(patienceMin, 2*w.ElectionTimeout)
 
-	var starved []uint64
-	electable := false
-	for _, f := range w.Followers {
-		if p.replication[f.ID].exceeds(patience) {
-			starved = append(starved, f.ID)
+	commit := p.commitOverdue(w)
+	if p.reconnect.due(now, commit, patience) {
+		for _, f := range w.Followers {
+			if p.followerOverdue(f) >= commit {
+				v.Reconnect = append(v.Reconnect, f.ID)
+			}
 		}
-		electable = electable || f.Electable
 	}
-	var v Verdict
-	if replicas := 1 + len(w.Followers) - len(starved); replicas < quorum {
-		v.Reconnect = starved
-	}
-	stuck := len(v.Reconnect) > 0 || p.apply.exceeds(patience+applyPatience)
-	v.Resign = stuck && electable && len(w.Followers) >= quorum
 
-	if v.Resign || len(v.Reconnect) > 0 {
-		p.forgetStalls()
-		p.doublings = min(p.doublings+1, doublingsMax)
-		p.judged = now
+	overdue := max(commit, p.apply.overdue()-applyPatience)
+	if len(w.Followers) <= w.Voters/2 {
+		overdue -= hearsayPatience
 	}
+	replaceable := slices.ContainsFunc(w.Followers, func(f Follower) bool { return f.Electable })
+	v.Resign = replaceable && p.resign.due(now, overdue, patience)
 	return v
+}
+
+// commitOverdue judges the slowest follower of the fastest majority. Without a majority it returns
+// 0, because Raft steps down by itself.
+func (p *Progress) commitOverdue(w Work) time.Duration {
+	needed := w.Voters / 2
+	if needed == 0 || len(w.Followers) < needed {
+		return 0
+	}
+	var overdue []time.Duration
+	for _, f := range w.Followers {
+		overdue = append(overdue, p.followerOverdue(f))
+	}
+	slices.Sort(overdue)
+	return overdue[needed-1]
+}
+
+func (p *Progress) followerOverdue(f Follower) time.Duration {
+	return p.replication[f.ID].overdue() - f.Transfer
 }
 
 func (p *Progress) observe(now time.Time, w Work) {
 	if w.Term != p.term {
-		p.term = w.Term
-		p.forgetStalls()
-	}
-	if now.Sub(p.judged) > quietPeriod {
-		p.doublings = 0
+		p.term, p.apply, p.replication = w.Term, stall{}, nil
 	}
 	step := min(now.Sub(p.observed), stepMax)
 	p.observed = now
@@ -118,15 +151,13 @@ func (p *Progress) observe(now time.Time, w Work) {
 	var othersLag time.Duration
 	replication := make(map[uint64]stall, len(w.Followers))
 	for _, f := range w.Followers {
-		excused := slowFactor*(f.Round+f.ApplyLag) + f.Transfer
+		excused := slowFactor * (f.Round + f.ApplyLag)
 		replication[f.ID] = p.replication[f.ID].observe(f.Replication, step, excused)
 		othersLag = max(othersLag, f.ApplyLag)
 	}
 	p.replication = replication
 	p.apply = p.apply.observe(w.Apply, step, slowFactor*othersLag)
 }
-
-func (p *Progress) forgetStalls() { p.apply, p.replication = stall{}, nil }
 
 // Electable reports whether this server, if it votes, is in contact with a majority that excludes
 // the leader.

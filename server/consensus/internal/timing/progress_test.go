@@ -1,6 +1,7 @@
 package timing
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -11,7 +12,7 @@ const judgeEvery = 100 * time.Millisecond
 
 // firstVerdict observes work for up to limit, and returns the first verdict and its delay.
 func firstVerdict(p *Progress, limit time.Duration, work func(elapsed time.Duration) Work) (Verdict, time.Duration) {
-	began := p.observed
+	began := cmp.Or(p.observed, epoch)
 	for elapsed := judgeEvery; elapsed < limit; elapsed += judgeEvery {
 		if v := p.Judge(began.Add(elapsed), work(elapsed)); v.Resign || v.Reconnect != nil {
 			return v, elapsed
@@ -20,7 +21,7 @@ func firstVerdict(p *Progress, limit time.Duration, work func(elapsed time.Durat
 	return Verdict{}, limit
 }
 
-// Each follower is down, stuck or slow. The leader must resign exactly if it cannot commit and the
+// Each follower is silent, stuck or slow. The leader must resign exactly if it cannot commit and the
 // followers can elect another.
 func TestProgressModel(t *testing.T) {
 	for seed := range uint64(500) {
@@ -40,20 +41,30 @@ func TestProgressModel(t *testing.T) {
 			}
 			followers = append(followers, f)
 		}
-		got, after := firstVerdict(new(Progress), 20*time.Second, func(elapsed time.Duration) Work {
+		var p Progress
+		var got Verdict
+		for elapsed := judgeEvery; elapsed < 20*time.Second; elapsed += judgeEvery {
 			for i, f := range followers {
 				if f.Round > 0 {
 					followers[i].Replication.Position = uint64(elapsed / (time.Second + 3*f.Round))
 				}
 			}
-			return Work{Term: 1, Voters: voters, Followers: followers}
-		})
-		var want Verdict
-		if commits := 2*(1+len(followers)-len(stuck)) > voters; !commits {
-			want = Verdict{Reconnect: stuck, Resign: electable && 2*len(followers) > voters}
+			v := p.Judge(epoch.Add(elapsed), Work{Term: 1, Voters: voters, Followers: followers})
+			if v.Resign && !got.Resign && elapsed > 2600*time.Millisecond {
+				t.Fatalf("seed %d: resigns only after %v", seed, elapsed)
+			}
+			got.Resign = got.Resign || v.Resign
+			if v.Reconnect != nil {
+				got.Reconnect = v.Reconnect
+			}
 		}
-		if got.Resign != want.Resign || !slices.Equal(got.Reconnect, want.Reconnect) || want.Resign && after > 2*time.Second {
-			t.Fatalf("seed %d: %+v after %v, want %+v", seed, got, after, want)
+		var want Verdict
+		leads, commits := 2*(1+len(followers)) > voters, 2*(1+len(followers)-len(stuck)) > voters
+		if leads && !commits {
+			want = Verdict{Reconnect: stuck, Resign: electable}
+		}
+		if got.Resign != want.Resign || !slices.Equal(got.Reconnect, want.Reconnect) {
+			t.Fatalf("seed %d: got %+v, want %+v", seed, got, want)
 		}
 	}
 }
@@ -101,7 +112,7 @@ func TestProgressPatience(t *testing.T) {
 			return w
 		}},
 	} {
-		if _, after := firstVerdict(new(Progress), never, tc.work); after != tc.want {
+		if _, after := firstVerdict(new(Progress), never, tc.work); (after - tc.want).Abs() > judgeEvery {
 			t.Errorf("%s: verdict after %v, want %v", tc.name, after, tc.want)
 		}
 	}
@@ -111,10 +122,11 @@ func TestProgressBacksOff(t *testing.T) {
 	stuck := func(time.Duration) Work { return threeVoters(Task{}, Follower{Replication: Task{Pending: true}}) }
 	var p Progress
 	for _, factor := range []time.Duration{1, 2, 4, 8, 8} {
-		if _, after := firstVerdict(&p, time.Minute, stuck); after != factor*patienceMin+judgeEvery {
+		if _, after := firstVerdict(&p, time.Minute, stuck); (after - factor*patienceMin).Abs() > judgeEvery {
 			t.Errorf("verdict after %v, want %d times the patience", after, int(factor))
 		}
 	}
+	p.Judge(p.observed, threeVoters(Task{}, Follower{}))
 	if p.Judge(p.observed.Add(time.Hour), stuck(0)).Resign {
 		t.Error("the leader's own suspension counts as a stall")
 	}
