@@ -270,13 +270,9 @@ func serveUntil(s *server.Server, awaitReady func(context.Context) error, stop c
 			notify(log, daemon.SdNotifyStopping, "STATUS=moving clients to other servers")
 			drain, cancel := context.WithTimeout(context.Background(), drainMax)
 			defer cancel()
-			go func() {
-				select {
-				case <-stop:
-					cancel() // the second signal
-				case <-drain.Done():
-				}
-			}()
+			stopped := make(chan struct{})
+			defer close(stopped)
+			go hurryOnSignal(log, stop, stopped, cancel)
 			gateways.close(drain)
 			if err := s.Drain(drain); err != nil {
 				log.Warn().Err(err).Msg("stopping before the drain was complete")
@@ -287,6 +283,26 @@ func serveUntil(s *server.Server, awaitReady func(context.Context) error, stop c
 			log.Info().Msg("stopped")
 			return nil
 		}
+	}
+}
+
+// hurriedStopMax is how long closing the files may take after a second signal.
+const hurriedStopMax = 10 * time.Second
+
+// hurryOnSignal ends the drain at a second signal, and then the process if a hung file keeps the
+// server from stopping.
+func hurryOnSignal(log zerolog.Logger, signals <-chan os.Signal, stopped <-chan struct{}, endDrain func()) {
+	select {
+	case <-signals:
+		log.Info().Msgf("second signal: exiting within %v, even if files cannot be closed", hurriedStopMax)
+		endDrain()
+	case <-stopped:
+		return
+	}
+	select {
+	case <-time.After(hurriedStopMax):
+		os.Exit(1)
+	case <-stopped:
 	}
 }
 
