@@ -34,7 +34,7 @@ type Server struct {
 	Role        string     `json:"role"` // leader, voter, joining or observer
 	Answers     bool       `json:"answers"`
 	SilentSince *time.Time `json:"silent_since,omitempty"` // when a member that does not answer was last heard, as far as that is known
-	Error       string     `json:"error,omitempty"`        // why it does not answer
+	Error       string     `json:"error,omitempty"`        // why it does not answer, or only on older connections
 	Release     string     `json:"release,omitempty"`
 	Behind      uint64     `json:"behind"`           // entries of the log that it lacks, compared with the server that has most
 	Report      *Report    `json:"report,omitempty"` // absent if its release does not have one
@@ -164,15 +164,13 @@ func (c *Cluster) Complete() {
 func (c *Cluster) addSilent(now time.Time) {
 	for i := range c.Servers {
 		s := &c.Servers[i]
-		if s.Answers || s.Error == "" || slices.ContainsFunc(c.Problems, func(p Problem) bool {
+		if s.Error == "" || slices.ContainsFunc(c.Problems, func(p Problem) bool {
 			return p.Code == NoQuorum || p.Code == MemberSilent && p.Server == s.ID
 		}) {
 			continue
 		}
-		p, valid := c.reconcileSilence(c.Asked, Problem{
-			Code: MemberSilent, Server: s.ID, Since: now, What: fmt.Sprintf("server %d does not answer", s.ID),
-			Do: fmt.Sprintf("start it or check its network; it should be at %s (%s)", s.RaftAddr, s.Error),
-		})
+		p, valid := c.failedQuery(s)
+		p.Since = now
 		if valid {
 			c.Problems = append(c.Problems, p)
 		}

@@ -31,8 +31,8 @@ func (c *Cluster) server(id uint64) *Server {
 
 func (s *Server) votes() bool { return s.Role == "leader" || s.Role == "voter" }
 
-func (s *Server) diskStalled() bool {
-	return s.Report != nil && slices.ContainsFunc(s.Report.Problems, func(p Problem) bool { return p.Code == DiskStalled })
+func (s *Server) has(code Code) bool {
+	return s.Report != nil && slices.ContainsFunc(s.Report.Problems, func(p Problem) bool { return p.Code == code })
 }
 
 // adoptRelayed fills in the servers that responded only to others.
@@ -88,7 +88,7 @@ func (c *Cluster) reconcile(from uint64, p Problem) (Problem, bool) {
 	case LinkBroken:
 		return p, false // see addBrokenLinks
 	case MemberSilent:
-		if c.responded(p.Server) && (from != c.Leader || c.server(from).diskStalled()) {
+		if c.responded(p.Server) && (from != c.Leader || c.server(from).has(DiskStalled)) {
 			return p, false
 		}
 		return c.reconcileSilence(from, p)
@@ -108,14 +108,35 @@ func (c *Cluster) reconcile(from uint64, p Problem) (Problem, bool) {
 // reconcileSilence is reconcile for a member that does not answer server from.
 func (c *Cluster) reconcileSilence(from uint64, p Problem) (Problem, bool) {
 	s := c.server(p.Server)
-	if c.hasBrokenLink(p.Server) || s.diskStalled() {
+	if c.hasBrokenLink(p.Server) || s.has(DiskStalled) {
 		return p, false
+	}
+	if s.Report != nil && !s.Report.Ready && s.Report.Leader == 0 {
+		return p, false // its own report says so: it is starting, or has no quorum
 	}
 	if s.Answers {
 		p.What = fmt.Sprintf("server %d is running, but its Raft messages do not reach server %d", p.Server, from)
 	}
 	if c.responded(p.Server) {
-		p.Do = fmt.Sprintf("it responded moments ago at %s; check its log and its connection to server %d", s.RaftAddr, from)
+		p.Do = fmt.Sprintf("it responded moments ago at %s; check that it still runs and reaches server %d", s.RaftAddr, from)
 	}
 	return p, true
+}
+
+// failedQuery describes the asked server's failure to query s, unless another problem explains it.
+func (c *Cluster) failedQuery(s *Server) (Problem, bool) {
+	p := Problem{
+		Code: MemberSilent, Server: s.ID, What: fmt.Sprintf("server %d does not answer", s.ID),
+		Do: fmt.Sprintf("check that it runs, and that server %d can reach it at %s (%s)", c.Asked, s.RaftAddr, s.Error),
+	}
+	if s.Answers {
+		p.What = fmt.Sprintf("server %d accepts no new connections from server %d", s.ID, c.Asked)
+		p.Do = fmt.Sprintf("check firewalls, DNS and certificates for %s (%s)", s.RaftAddr, s.Error)
+		explains := func(s *Server) bool { return s.has(DescriptorsExhausted) || c.hasBrokenLink(s.ID) }
+		return p, !explains(s) && !explains(c.server(c.Asked))
+	}
+	if strings.Contains(s.Error, "connection refused") { // a timeout may be the asked server's fault
+		p.Do = fmt.Sprintf("start it or check its network; it should be at %s (%s)", s.RaftAddr, s.Error)
+	}
+	return c.reconcileSilence(c.Asked, p)
 }

@@ -48,3 +48,18 @@ func TestCompleteCorrectsOlderServers(t *testing.T) {
 		}
 	}
 }
+
+func TestCompleteReportsFailedQueries(t *testing.T) {
+	ready := &health.Report{Ready: true, Leader: 1}
+	for want, second := range map[string]health.Server{
+		"server 2 accepts no new connections from server 1": {Answers: true, Report: ready},
+		"server 2 does not answer":                          {},
+	} {
+		second.ID, second.Role, second.Error = 2, "voter", "timed out"
+		c := health.Cluster{Asked: 1, Leader: 1, Servers: []health.Server{{ID: 1, Role: "leader", Answers: true, Report: ready}, second}}
+		c.Complete()
+		if len(c.Problems) != 1 || c.Problems[0].What != want || strings.Contains(c.Problems[0].Do, "start") {
+			t.Errorf("got %+v, want %q", c.Problems, want)
+		}
+	}
+}

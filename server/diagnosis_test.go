@@ -117,6 +117,9 @@ func (test diagnosisCase) check(status health.Cluster, victim, peer uint64) erro
 	if link := fmt.Sprintf("server %d cannot reach server %d", min(victim, peer), max(victim, peer)); test.link && status.Problems[0].What != link {
 		return fmt.Errorf("the first problem is not %q", link)
 	}
+	if want == health.NoQuorum {
+		status.Problems = status.Problems[:1] // to an isolated server, the others may be switched off
+	}
 	for _, p := range status.Problems {
 		if !slices.Contains(faulty, p.Server) {
 			return fmt.Errorf("healthy server %d is blamed", p.Server)

@@ -68,10 +68,11 @@ func (m *monitor) pollCluster(ctx context.Context) health.Cluster {
 			if server == nil {
 				continue // it has just been removed
 			}
-			server.Answers, server.Release = peer.Err == nil, peer.Release
+			server.Answers, server.Release = peer.Err == nil || peer.Report != nil, peer.Release
 			if peer.Err != nil {
 				server.Error = peer.Err.Error()
-			} else if report, err := health.UnmarshalReport(peer.Report); err == nil {
+			}
+			if report, err := health.UnmarshalReport(peer.Report); err == nil {
 				server.Report = report
 			}
 		}
@@ -86,7 +87,7 @@ func (m *monitor) pollCluster(ctx context.Context) health.Cluster {
 }
 
 // pollMembers queries all members. A query needs a new connection, so if it fails, a recent response
-// to a probe takes its place, unless the member has closed its port since.
+// to a probe accompanies the error, unless the member has closed its port since.
 func (m *monitor) pollMembers(ctx context.Context) []consensus.MemberLevel {
 	raft, ok := m.raft.Log.(probingLog)
 	if !ok {
@@ -101,6 +102,7 @@ func (m *monitor) pollMembers(ctx context.Context) []consensus.MemberLevel {
 		}
 		if before[member.ID].Report != nil && after[member.ID].Report != nil {
 			members[i] = before[member.ID] // the later one would make the others seem to lag
+			members[i].Err = member.Err
 		}
 	}
 	return members

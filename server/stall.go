@@ -46,7 +46,7 @@ func (m *monitor) checkStalls(now time.Time) {
 	d, disk := &m.stalls, m.raft.diskStalled()
 	m.problems.Set(now, disk, health.Problem{
 		Code: health.DiskStalled, Server: uint64(m.me),
-		What: "a log sync is hanging, so clients are sent to other servers",
+		What: "a log write or sync is hanging, so clients are sent to other servers",
 		Do:   "check the disk and its I/O limits",
 	}, "the disk responds again")
 

@@ -176,11 +176,12 @@ func (m *monitor) reportQuorum(now time.Time, s observation) {
 	var reasons []string
 	voters, electing, cutOff := len(others)+1, 1, true
 	for _, id := range others {
-		heard := s.heard(id).After(m.since)
+		_, responds := s.rtts[id]
+		heard := s.heard(id).After(m.since) && (responds || now.Sub(s.heard(id)) < quorumReportAfter)
 		if heard {
 			electing++
 		}
-		if _, responds := s.rtts[id]; heard || responds {
+		if heard || responds {
 			m.problems.End(now, health.MemberSilent, id, fmt.Sprintf("server %d answers again", id))
 			continue
 		}
@@ -207,8 +208,10 @@ func (m *monitor) reportQuorum(now time.Time, s observation) {
 			verb = "does"
 		}
 		report("start "+strings.Join(reasons, ", "), "no quorum: %s %s not answer; reads and writes are rejected", usertext.Servers(down), verb)
+	}
+	if voters-len(down) <= voters/2 {
 		for _, id := range down {
-			m.problems.Follow(m.silence(id, m.since, s))
+			m.problems.Follow(m.silence(id, cmp.Or(m.silent[id], m.since), s))
 		}
 	}
 }

@@ -159,3 +159,21 @@ func TestWhatTheLogSaysOfTheCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestMonitorNamesServersThatFailDuringAnOutage(t *testing.T) {
+	problems := problem.New(zerolog.Nop())
+	m := newMonitor(zerolog.Nop(), problems, 1)
+	began := m.since
+	s := observation{
+		votes: true, others: map[uint64]string{2: "b:1", 3: "c:1"},
+		heard:   func(uint64) time.Time { return began.Add(time.Second) },
+		failure: func(uint64) error { return &net.OpError{Op: "dial", Err: syscall.ETIMEDOUT} },
+	}
+	for elapsed := time.Second; elapsed < time.Minute; elapsed += time.Second {
+		m.observe(began.Add(elapsed), s)
+	}
+	got := problems.Current()
+	if len(got) != 3 || !strings.Contains(got[0].What, "cannot reach servers 2 and 3") || got[2].What != "server 3 does not answer" {
+		t.Errorf("problems: %+v", got)
+	}
+}
