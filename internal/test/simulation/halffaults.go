@@ -11,12 +11,10 @@ const largePacketBytes = 1400
 // A halfFault breaks one part of a server that keeps running, until heal is called.
 type halfFault func(n *node) (heal func())
 
-// briefly makes a halfFault one of the nemesis's faults. It lasts long enough for some leaders to resign.
-func briefly(begin halfFault) func(*nemesis, *node) {
-	return func(m *nemesis, n *node) {
-		defer begin(n)()
-		m.hold(2 * faultLasts)
-	}
+// briefly inflicts a halfFault for long enough that some leaders resign.
+func (m *nemesis) briefly(begin halfFault, n *node) {
+	defer begin(n)()
+	m.hold(2 * faultLasts)
 }
 
 func hangWrites(n *node) (heal func()) { return raise(func(n *node) *int { return &n.hungWrites }, n) }
