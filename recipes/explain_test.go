@@ -124,6 +124,12 @@ func TestExplainWhatRecipesMake(t *testing.T) {
 		}
 	}
 
+	// The queue is persistent, because an empty container could be deleted and restart its numbering.
+	for _, path := range []string{"/s", "/s/queue"} {
+		if _, _, err := c.Create(within(t), path, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
 	semaphore := recipes.NewSemaphore(c, "/s", 3)
 	if _, err := semaphore.Acquire(within(t), 2); err != nil {
 		t.Fatal(err)
