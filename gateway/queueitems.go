@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -193,6 +194,7 @@ func getItems(r *request) error {
 	var ready []recipes.ItemInfo
 	answer := itemsJSON{Queue: path, Items: []listedItemJSON{}, Next: map[string]string{}}
 	listed, after := map[recipes.ItemState][]recipes.ItemInfo{}, r.query.Get("after")
+	order := orderAfter(after)
 	for item, err := range recipes.NewQueue(r.client, path).Items(r.ctx) {
 		if errors.Is(err, client.ErrNoAuth) && answer.Counts != (itemCountsJSON{}) {
 			answer.Partial = true
@@ -208,8 +210,8 @@ func getItems(r *request) error {
 			if rank[item.Name] > rank[after] {
 				ready = append(ready, item)
 			}
-		} else if itemCursor(item) > after {
-			listed[item.State] = addToPage(listed[item.State], item)
+		} else if order.cursor(item) > after {
+			listed[item.State] = order.addToPage(listed[item.State], item)
 		}
 	}
 	slices.SortFunc(ready, func(a, b recipes.ItemInfo) int { return cmp.Compare(rank[a.Name], rank[b.Name]) })
@@ -218,7 +220,7 @@ func getItems(r *request) error {
 		page := listed[state]
 		if len(page) > itemsPerState {
 			page = page[:itemsPerState]
-			answer.Next[string(state)] = itemCursor(page[itemsPerState-1])
+			answer.Next[string(state)] = order.cursor(page[itemsPerState-1])
 		}
 		for _, item := range page {
 			answer.Items = append(answer.Items, newListedItem(item))
@@ -230,18 +232,28 @@ func getItems(r *request) error {
 	return r.reply(http.StatusOK, answer)
 }
 
-// itemCursor returns the cursor for the items after item. Delayed items sort by when they are due.
-func itemCursor(item recipes.ItemInfo) string {
-	if item.State == recipes.ItemDelayed {
+// itemOrder sorts items by name, and optionally the delayed ones by when they are due.
+type itemOrder struct{ byDue bool }
+
+var dueCursor = regexp.MustCompile(`^\d{15}-`)
+
+// orderAfter returns the order of the listing that cursor continues. Release 0.7.0 lists by name.
+func orderAfter(cursor string) itemOrder {
+	return itemOrder{byDue: cursor == "" || dueCursor.MatchString(cursor)}
+}
+
+// cursor returns the cursor for the items after item.
+func (o itemOrder) cursor(item recipes.ItemInfo) string {
+	if o.byDue && item.State == recipes.ItemDelayed {
 		return fmt.Sprintf("%015d-%s", item.Due.UnixMilli(), item.Name)
 	}
 	return item.Name
 }
 
 // addToPage inserts item in cursor order. It keeps one item too many, to show that there are more.
-func addToPage(page []recipes.ItemInfo, item recipes.ItemInfo) []recipes.ItemInfo {
-	at, _ := slices.BinarySearchFunc(page, itemCursor(item), func(other recipes.ItemInfo, cursor string) int {
-		return cmp.Compare(itemCursor(other), cursor)
+func (o itemOrder) addToPage(page []recipes.ItemInfo, item recipes.ItemInfo) []recipes.ItemInfo {
+	at, _ := slices.BinarySearchFunc(page, o.cursor(item), func(other recipes.ItemInfo, cursor string) int {
+		return cmp.Compare(o.cursor(other), cursor)
 	})
 	page = slices.Insert(page, at, item)
 	return page[:min(len(page), itemsPerState+1)]
