@@ -14,7 +14,7 @@ type foreign struct {
 }
 
 var (
-	speaksHTTP = foreign{"HTTP", "health, status and metrics are served on --admin-addr", func(text string) string {
+	speaksHTTP = foreign{"HTTP", "the HTTP API is served on --http-addr, and health, status and metrics on --admin-addr", func(text string) string {
 		return fmt.Sprintf("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", len(text), text)
 	}}
 	speaksTLS       = foreign{"TLS", "TLS is off; enable it with --tls-cert and --tls-key", nil}
