@@ -77,11 +77,10 @@ func (r *logRun) keepsLeader() (check func()) {
 
 // survives gives victim a fault, and checks that the others keep writing.
 func (r *logRun) survives(fault halfFault, victim *node) {
-	healthy := slices.DeleteFunc(r.members(), func(n *node) bool { return n == victim || n.running == nil })
+	running := slices.DeleteFunc(r.members(), func(n *node) bool { return n.running == nil })
 	defer fault(victim)()
 	began := time.Now()
-	defer r.load(victim, time.Second, 2*largePacketBytes)()
-	for _, n := range healthy {
+	for _, n := range running { // a leader cannot notice writes that never reach it
 		defer r.load(n, time.Second/4, 2*largePacketBytes)()
 	}
 	time.Sleep(halfFailureLasts)
