@@ -123,11 +123,22 @@ func (c *comparison) oneByOne(ctx context.Context, g group) error {
 
 func (c *comparison) onOneCluster(ctx context.Context, g group, steps []step) error {
 	s := c.systems[slices.IndexFunc(c.systems, func(s system) bool { return s.name == steps[0].system })]
-	cluster, err := s.start(ctx, new(site), g.servers)
+	at := new(site)
+	if steps[0].row.fault != nil {
+		var err error
+		if at, err = openSite(g.servers); err != nil {
+			return c.failed(ctx, steps, err)
+		}
+		defer at.network.Close()
+	}
+	cluster, err := s.start(ctx, at, g.servers)
 	if err != nil {
 		return c.failed(ctx, steps, err)
 	}
 	defer c.end(s.name, cluster)
+	if at.network != nil {
+		cluster = networked{cluster, at.network}
+	}
 	for _, st := range steps {
 		if err := c.make(ctx, cluster, st); err != nil || ctx.Err() != nil {
 			return err
@@ -172,6 +183,9 @@ func (c *comparison) make(ctx context.Context, cluster load.Cluster, s step) err
 
 // measure makes one measurement.
 func (c *comparison) measure(ctx context.Context, cluster load.Cluster, r row) (load.Result, error) {
+	if r.fault != nil {
+		return r.fault.measure(ctx, cluster.(networked))
+	}
 	if r.recipe != nil {
 		return c.measureRecipe(ctx, cluster, r)
 	}

@@ -134,7 +134,7 @@ func TestEveryRowIsAWorkload(t *testing.T) {
 			switch {
 			case len(r.bars) == 0:
 				t.Errorf("%s has no bar", r.name)
-			case r.stall != nil, r.recipe != nil:
+			case r.stall != nil, r.recipe != nil, r.fault != nil:
 			case len(r.streams) > 0: // an open loop
 				if slices.ContainsFunc(r.streams, func(name string) bool { return !known[name] }) {
 					t.Errorf("%s: unknown workload in %v", r.name, r.streams)

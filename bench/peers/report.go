@@ -46,8 +46,8 @@ func report(j *journal) string {
 		"| workload | clients | coxswain | ZooKeeper | etcd | ratio |\n|---|---:|---:|---:|---:|---:|\n")
 	eachRow(j, func(r row) bool { return r.throughput() && !r.injected() }, func(r row) { throughputLine(&b, j, r) })
 	b.WriteString("\n## Capacity and recovery\n\n| what | coxswain | ZooKeeper | etcd | ratio |\n|---|---:|---:|---:|---:|\n")
-	eachRow(j, func(r row) bool { return !r.throughput() && !r.injected() && r.stall == nil }, func(r row) { capacityLines(&b, j, r) })
-	b.WriteString(notes + stallReport(j) + profileReport(j) + recipeReport(j))
+	eachRow(j, func(r row) bool { return !r.throughput() && !r.injected() && r.stall == nil && r.fault == nil }, func(r row) { capacityLines(&b, j, r) })
+	b.WriteString(notes + stallReport(j) + networkFaultReport(j) + profileReport(j) + recipeReport(j))
 	if failures := j.failures(); len(failures) > 0 {
 		b.WriteString("\n## What failed\n\n")
 		for _, f := range failures {

@@ -24,6 +24,7 @@ type row struct {
 	client   string            // the peer whose client is used for our cluster too, if any
 	stall    *stall            // instead of a workload
 	recipe   *recipe           // likewise
+	fault    networkFault      // likewise
 	bars     []bar
 
 	profile profile  // zero: loopback and the real disk
@@ -54,9 +55,9 @@ var (
 )
 
 // groups are all rows, in the order in which they are measured and told. Which bars there are was decided before anything was
-// measured; a bar is changed only together with its reason.
-var groups = slices.Concat(loopbackGroups, stallGroups(), []group{
-	// Last, because fsync stays intercepted for the rest of the process.
+// measured; a bar is changed only together with its reason. Groups in network namespaces come
+// last, because fsync then stays intercepted for the rest of the process.
+var groups = slices.Concat(loopbackGroups, stallGroups(), networkFaultGroups(), []group{
 	{servers: 3, together: true, rows: profileRows()},
 	{servers: 3, together: true, rows: recipeRows()},
 })

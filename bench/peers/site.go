@@ -20,7 +20,7 @@ type site struct {
 func openSite(n int) (*site, error) {
 	network, err := chaos.OpenNetwork(n, 0)
 	if err != nil {
-		return nil, fmt.Errorf("the zone and region profiles need root: %w", err)
+		return nil, fmt.Errorf("the network, zone and region rows need root: %w", err)
 	}
 	s := &site{network: network, port: 7000}
 	if err := s.impose(profile{}); err != nil {
