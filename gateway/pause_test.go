@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/gateway"
@@ -70,6 +71,7 @@ func serveNarrow(t *testing.T, connections int) *site {
 	cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
 	s := serveOn(t, gateway.Serve(socket, connections, nil), host.Dial, cluster.Server(0), nil)
 	s.expect(t, 201, "PUT /v1/nodes/large", megabyte)
+	synctest.Wait() // until that connection is idle, so that another can replace it
 	return s
 }
 
