@@ -112,7 +112,7 @@ const (
 	electionTimeoutMax = time.Minute
 	// adaptEvery is the interval between updates of the election timeout: half its minimum.
 	adaptEvery = 100 * time.Millisecond
-	// reluctantFor is how long a leader that has resigned does not seek office. If nobody else is
+	// reluctantFor is how long a server delays its campaigns after resigning. If no other server is
 	// elected, it campaigns reluctantBy after the others, whose timeouts may be longer than its own.
 	reluctantFor = 30 * time.Second
 	reluctantBy  = time.Second

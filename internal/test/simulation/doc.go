@@ -101,7 +101,7 @@
 // RunHalfFailure checks two more:
 //
 //	L7  Writes resume within seconds if a healthy majority is connected, and then keep flowing.
-//	L8  A leader stays if it is only slow, or if nobody could replace it.
+//	L8  A leader stays if it is only slow, or if no other server can be elected.
 //
 // # Offers
 //
