@@ -103,6 +103,10 @@ func (e *etcd) Leader(ctx context.Context) (int, error) {
 	})
 }
 
+// newEtcdClient turns keep-alives on. Without them, the client keeps calling a silent server.
 func newEtcdClient(urls []string) (*clientv3.Client, error) {
-	return clientv3.New(clientv3.Config{Endpoints: urls, DialTimeout: dialMax, Logger: zap.NewNop()})
+	return clientv3.New(clientv3.Config{
+		Endpoints: urls, DialTimeout: dialMax, Logger: zap.NewNop(),
+		DialKeepAliveTime: sessionTimeout, DialKeepAliveTimeout: faultWriteMax,
+	})
 }

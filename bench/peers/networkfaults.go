@@ -148,7 +148,7 @@ const networkFaultMethod = `
 
 Each fault lasts %v, on a fresh cluster in network namespaces with its data in memory. %d clients that know all
 servers each write every %v, and give a write %v. A pause as long as the fault means that writes did not resume.
-etcd's client keeps its defaults, so it continues to spread calls over servers that do not respond.
+etcd's client has keep-alives turned on. It spreads calls over all servers that it can reach, even one without a leader.
 
 | fault | coxswain | ZooKeeper | etcd | ratio |
 |---|---:|---:|---:|---:|
