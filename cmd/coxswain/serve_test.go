@@ -12,6 +12,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+
+	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
@@ -183,5 +186,24 @@ func TestABackupOfAStoppedServer(t *testing.T) {
 	_ = pair[0].cmd.Wait() // killed
 	if status, text := runProgram(t, "backup", file, "--data-dir", pair[0].dir); status != 1 || !strings.Contains(text, "may have newer data. If it is the only data left, coxswain members recover") {
 		t.Errorf("one of two: status %d, %s", status, text)
+	}
+}
+
+// The test runs itself in a child process, in which the server never stops.
+func TestSecondSignalEndsHungShutdown(t *testing.T) {
+	const child = "TEST_HUNG_SHUTDOWN"
+	if os.Getenv(child) != "" {
+		synctest.Test(t, func(*testing.T) {
+			signals := make(chan os.Signal, 1)
+			signals <- syscall.SIGTERM
+			hurryOnSignal(zerolog.Nop(), signals, nil, func() { os.Stdout.WriteString("drain ended") })
+		})
+		return
+	}
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+	cmd.Env = append(os.Environ(), child+"=1")
+	out, err := cmd.Output()
+	if string(out) != "drain ended" || cmd.ProcessState.ExitCode() != 1 {
+		t.Errorf("the child printed %q and returned %v; want it to end the drain and exit with 1", out, err)
 	}
 }
