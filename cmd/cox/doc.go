@@ -76,7 +76,7 @@
 //	elect                 {"path", "node", "fence", "value"}, likewise
 //	observe               {"term", "session", "node", "at", "missed", "data", "encoding"} for each; without a term nobody leads
 //	barrier               {"path", "raised"}
-//	queue                 put {"path"}; length {"path", "length"}; take {"path", "attempt", "data", "encoding"};
+//	queue                 put {"path"}; length {"path", "length"}; take {"id", "path", "attempt", "data", "encoding"};
 //	                      list {"queues": [{"name", "path", "length", "waiting"}, …]}
 //	group                 join {"path", "member", "session"}; list {"path", "members": [MEMBER, …]}; watch {"event", "member":
 //	                      MEMBER}, event being Joined, Changed or Left, a MEMBER {"name", "session", "joined", "data",
@@ -100,7 +100,7 @@
 //	                      no user is logged in; the last two are absent if empty
 //	login                 as session
 //	user                  add, role, password {"user", "roles", "password", "tokens": [{"name", "end_ms"}, …]}; list {"users"};
-//	                      token {"user", "name", "token"}; rotate {"token"}; delete {"user", "deleted"}
+//	                      token {"user", "name", "token"}; rotate {"token", "end_ms"}; delete {"user", "deleted"}
 //	role                  set {"role", "grants"}; list {"roles"}; delete {"role", "deleted"}
 //	mirror                status, reset, promote {"mirrors": [{"path", "state", "source_cluster", "source_path",
 //	                      "source_zxid", "lag_ms", "resynchronizations", "problem", "fence", "direct_writes",
