@@ -50,12 +50,22 @@ func ExplainTreeUpTo(ctx context.Context, c *client.Client, path string, limit i
 func explainUsed(tree []client.Entry, missing missingChildren, zxid client.Zxid) []Explanation {
 	all, rest := explainEtcdLocks(tree, missing, zxid)
 	for _, e := range explainTree(rest, missing, zxid) {
-		if e.Purpose != PurposeNode && e.Purpose != PurposeIdle && e.Purpose != PurposeConfig && !isItemDelay(e.Path) {
+		if mayBeInUse(e) {
 			all = append(all, e)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Explanation) int { return nodepath.Compare(a.Path, b.Path) })
 	return all
+}
+
+func mayBeInUse(e Explanation) bool {
+	switch e.Purpose {
+	case PurposeNode, PurposeIdle, PurposeConfig:
+		return false
+	case PurposeLease: // other recipes make TTL nodes too, which nobody holds
+		return !isItemDelay(e.Path) && !isOnceResult(e.Path)
+	}
+	return true
 }
 
 // findLockMax limits the nodes that are read to explain one lock.

@@ -2,6 +2,7 @@ package recipes_test
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -92,6 +93,31 @@ func TestExplainTreeIsTheSameAtAnySize(t *testing.T) {
 
 		if _, err := recipes.ExplainTree(ctx, bob, "/pool"); !errors.Is(err, client.ErrNoAuth) {
 			t.Errorf("outside the grants: %v", err)
+		}
+	})
+}
+
+func TestExplainTreeOmitsOnceResults(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, c := startWithRoot(t)
+		ctx := within(t)
+		createNumbered(t, c, "/leases/key-%d", 1, client.TTL(time.Hour))
+		createNumbered(t, c, "/results/%d", 1, client.TTL(time.Hour))
+		once := recipes.NewOnce(c, "/once", time.Hour)
+		_, _, err := once.Do(ctx, "done", func(context.Context, *recipes.Hold) ([]byte, []client.Op, error) { return nil, nil, nil })
+		must(t, err)
+
+		var got []string
+		_, _, err = once.Do(ctx, "running", func(ctx context.Context, _ *recipes.Hold) ([]byte, []client.Op, error) {
+			all, err := recipes.ExplainTree(ctx, c, "/")
+			for _, e := range all {
+				got = append(got, fmt.Sprint(e.Path, " ", e.Purpose))
+			}
+			return nil, nil, err
+		})
+		want := []string{"/leases/key-0 lease", "/once/locks/key-running lock", "/results/0 lease"}
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	})
 }

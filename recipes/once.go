@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -131,6 +132,11 @@ func (o *Once) run(ctx context.Context, path string, lock *Lock, step Step) (res
 		return nil, false, err
 	}
 	return result, true, nil
+}
+
+// isOnceResult reports whether the TTL node at path is the result of a key.
+func isOnceResult(path string) bool {
+	return strings.HasPrefix(nodepath.Name(path), layout.OnceKeyPrefix) && nodepath.Name(nodepath.Parent(path)) == layout.OnceResultsName
 }
 
 func atLimit(err error) bool { return isFull(err) || errors.Is(err, client.ErrThrottled) }
