@@ -10,6 +10,7 @@ ELECTIONS ?= 200
 LOCKS ?= 200
 JOBS ?= 10000
 PEER_ROUNDS ?= 5
+PEER_DURATION ?= 5s
 PEER_ROWS ?=
 AGAINST ?= coxswain
 SUITES ?=
@@ -183,10 +184,10 @@ migration-bench: ## measure a switch and a hand-back of 1,000,000 nodes beside a
 bench: build ## measure three servers on loopback
 	@bin/coxbench --local 3
 
-bench-peers: build ## compare with ZooKeeper and etcd over PEER_ROUNDS=5; PEER_ROWS=set-64,mix selects rows
+bench-peers: build ## compare with ZooKeeper and etcd in PEER_ROUNDS=5 of PEER_DURATION=5s; PEER_ROWS=set-64,mix selects rows
 	@cd bench/peers/etcd && $(GO) build -trimpath -o ../../../bin/peers-etcd tool
 	@cd bench/peers && $(GO) build -trimpath -o ../../bin/coxpeers .
-	@bin/coxpeers --rounds $(PEER_ROUNDS) $(if $(PEER_ROWS),--only "$(PEER_ROWS)" --out bin/peers.md --json bin/peers-some.jsonl)
+	@bin/coxpeers --rounds $(PEER_ROUNDS) --duration $(PEER_DURATION) $(if $(PEER_ROWS),--only "$(PEER_ROWS)" --out bin/peers.md --json bin/peers-some.jsonl)
 
 bench-etcd: ## measure the etcd port's memory with many leases and large puts
 	$(GO) test -tags interop ./internal/test/etcdpeer -run '^$$' -bench . -benchtime 1x

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -144,8 +143,6 @@ func longestPause(sorted []time.Duration) (longest time.Duration) {
 }
 
 const networkFaultMethod = `
-## Network faults
-
 Each fault lasts %v, on a fresh cluster in network namespaces with its data in memory. %d clients that know all
 servers each write every %v, and give a write %v. A pause as long as the fault means that writes did not resume.
 etcd's client has keep-alives turned on. It spreads calls over all servers that it can reach, even one without a leader.
@@ -154,12 +151,7 @@ etcd's client has keep-alives turned on. It spreads calls over all servers that 
 |---|---:|---:|---:|---:|
 `
 
-// networkFaultReport returns the report's section on network faults, or "" if none was measured.
 func networkFaultReport(j *journal) string {
-	var b strings.Builder
-	eachRow(j, func(r row) bool { return r.fault != nil }, func(r row) { capacityLines(&b, j, r) })
-	if b.Len() == 0 {
-		return ""
-	}
-	return fmt.Sprintf(networkFaultMethod, faultLasts, faultWriters, faultWriteEvery, faultWriteMax) + b.String()
+	introduction := fmt.Sprintf(networkFaultMethod, faultLasts, faultWriters, faultWriteEvery, faultWriteMax)
+	return section(j, "Network faults", introduction, func(r row) bool { return r.fault != nil }, capacityLines)
 }

@@ -171,10 +171,6 @@ func (c *comparison) measureProfile(ctx context.Context, cluster load.Cluster, r
 }
 
 const profileMethod = `
-## Zones and regions
-
-Measured on %[5]s: %[6]s.
-
 Servers run in network namespaces with delayed IP packets, and keep their data in memory with a delay
 added to each fsync. Clients have no delay to their server. Every server receives Poisson arrivals:
 50 writes and 50 linearizable reads per second of 100 B, or 10 writes of 100 KB. The 64 writers are
@@ -190,40 +186,37 @@ floor counts one round trip, and one fsync for a write. ZooKeeper's read is sync
 |---:|---:|---|---:|---:|---:|---:|---:|
 `
 
-// profileReport returns the report's section on profiles, or "" if none was measured.
 func profileReport(j *journal) string {
-	var b strings.Builder
-	eachRow(j, row.injected, func(r row) {
-		line := func(request string, floor float64, ratio string, figures ...figure) {
-			fmt.Fprintf(&b, "| %d | %d | %s, %s | %s |", r.profile.rtt.Milliseconds(), r.profile.fsync.Milliseconds(), r.title, request, boundText(floor))
-			for _, system := range systemNames {
-				var cells []string
-				for _, f := range figures {
-					cells = append(cells, numberOrDash(j.all(r.name, f)[system].median()))
-				}
-				fmt.Fprintf(&b, " %s |", strings.Join(cells, " / "))
+	introduction := fmt.Sprintf(profileMethod, openLoopStretch, j.setting.Duration, closedLoopStretch, j.setting.Rounds)
+	return section(j, "Zones and regions", introduction, row.injected, profileLines)
+}
+
+func profileLines(b *strings.Builder, j *journal, r row) {
+	line := func(request string, floor float64, ratio string, figures ...figure) {
+		fmt.Fprintf(b, "| %d | %d | %s, %s | %s |", r.profile.rtt.Milliseconds(), r.profile.fsync.Milliseconds(), r.title, request, boundText(floor))
+		for _, system := range systemNames {
+			var cells []string
+			for _, f := range figures {
+				cells = append(cells, numberOrDash(j.all(r.name, f)[system].median()))
 			}
-			fmt.Fprintf(&b, " %s |\n", ratio)
+			fmt.Fprintf(b, " %s |", strings.Join(cells, " / "))
 		}
-		toPeer := func(goal bar) string { return numberOrDash(goal.judge(j.all(r.name, goal.figure)).ratio) }
-		if r.place == onFollower {
-			line(r.workload+" on follower", r.profile.floor(r.workload), toPeer(r.bars[0]), p50)
-		} else if r.throughput() {
-			limit := 1000 * float64(r.clients) / r.profile.floor("set")
-			line(fmt.Sprintf("%d writers, per second", r.clients), limit, toPeer(r.bars[0]), throughput)
-		}
-		r.eachStream(func(workload string, at place, median, tail figure) {
-			floor, ratio := r.profile.floor(workload), toPeer(atMost(1, median))+" / "+toPeer(atMost(1, tail))
-			if workload == "get" {
-				ratio = numberOrDash(j.all(r.name, median)[ours].median()/floor) + " × floor"
-			}
-			line(fmt.Sprint(workload, " on ", at), floor, ratio, median, tail)
-		})
-	})
-	if b.Len() == 0 {
-		return ""
+		fmt.Fprintf(b, " %s |\n", ratio)
 	}
-	return fmt.Sprintf(profileMethod, openLoopStretch, j.setting.Duration, closedLoopStretch, j.setting.Rounds, j.setting.Date, j.setting.Machine) + b.String()
+	toPeer := func(goal bar) string { return numberOrDash(goal.judge(j.all(r.name, goal.figure)).ratio) }
+	if r.place == onFollower {
+		line(r.workload+" on follower", r.profile.floor(r.workload), toPeer(r.bars[0]), p50)
+	} else if r.throughput() {
+		limit := 1000 * float64(r.clients) / r.profile.floor("set")
+		line(fmt.Sprintf("%d writers, per second", r.clients), limit, toPeer(r.bars[0]), throughput)
+	}
+	r.eachStream(func(workload string, at place, median, tail figure) {
+		floor, ratio := r.profile.floor(workload), toPeer(atMost(1, median))+" / "+toPeer(atMost(1, tail))
+		if workload == "get" {
+			ratio = numberOrDash(j.all(r.name, median)[ours].median()/floor) + " × floor"
+		}
+		line(fmt.Sprint(workload, " on ", at), floor, ratio, median, tail)
+	})
 }
 
 func numberOrDash(v float64) string {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"strings"
 	"time"
 )
 
@@ -36,8 +35,6 @@ func recipeRows() (rows []row) {
 }
 
 const recipeMethod = `
-## Recipes
-
 The servers are set up as for zones and regions, with 1 ms fsyncs. Participants have their own sessions, are
 spread over the servers, and repeat one step. ZooKeeper's are threads of a warm JVM with Curator. A queue
 holds four jobs per worker, delivers at least once, and gets a new job for each one done. A semaphore has
@@ -48,12 +45,7 @@ permits for half of its participants. A barrier's step is one member entering an
 |---|---:|---:|---:|---:|
 `
 
-// recipeReport returns the report's section on recipes, or "" if none was measured.
 func recipeReport(j *journal) string {
-	var b strings.Builder
-	eachRow(j, func(r row) bool { return r.recipe != nil }, func(r row) { capacityLines(&b, j, r) })
-	if b.Len() == 0 {
-		return ""
-	}
-	return fmt.Sprintf(recipeMethod, closedLoopStretch, j.setting.Duration, farRecipeStretch) + b.String()
+	introduction := fmt.Sprintf(recipeMethod, closedLoopStretch, j.setting.Duration, farRecipeStretch)
+	return section(j, "Recipes", introduction, func(r row) bool { return r.recipe != nil }, capacityLines)
 }

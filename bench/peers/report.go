@@ -45,9 +45,7 @@ func report(j *journal) string {
 	b.WriteString("## Throughput and latency\n\n" +
 		"| workload | clients | coxswain | ZooKeeper | etcd | ratio |\n|---|---:|---:|---:|---:|---:|\n")
 	eachRow(j, func(r row) bool { return r.throughput() && !r.injected() }, func(r row) { throughputLine(&b, j, r) })
-	b.WriteString("\n## Capacity and recovery\n\n| what | coxswain | ZooKeeper | etcd | ratio |\n|---|---:|---:|---:|---:|\n")
-	eachRow(j, func(r row) bool { return !r.throughput() && !r.injected() && r.stall == nil && r.fault == nil }, func(r row) { capacityLines(&b, j, r) })
-	b.WriteString(notes + stallReport(j) + networkFaultReport(j) + profileReport(j) + recipeReport(j))
+	b.WriteString(capacityReport(j) + notes + stallReport(j) + networkFaultReport(j) + profileReport(j) + recipeReport(j))
 	if failures := j.failures(); len(failures) > 0 {
 		b.WriteString("\n## What failed\n\n")
 		for _, f := range failures {
@@ -55,6 +53,28 @@ func report(j *journal) string {
 		}
 	}
 	return b.String()
+}
+
+// section returns a heading, an introduction and the lines of each row of a kind, or "" if none was
+// measured. It names its own run, so that a partial run can replace one section of a report.
+func section(j *journal, title, introduction string, kind func(row) bool, lines func(*strings.Builder, *journal, row)) string {
+	var table strings.Builder
+	eachRow(j, kind, func(r row) { lines(&table, j, r) })
+	if table.Len() == 0 {
+		return ""
+	}
+	s := j.setting
+	return fmt.Sprintf("\n## %s\n\nMeasured on %s: %s; %s.\n", title, s.Date, s.Machine, s.Versions[0]) + introduction + table.String()
+}
+
+const capacityHeader = `
+| what | coxswain | ZooKeeper | etcd | ratio |
+|---|---:|---:|---:|---:|
+`
+
+func capacityReport(j *journal) string {
+	isCapacity := func(r row) bool { return !r.throughput() && !r.injected() && r.stall == nil && r.fault == nil }
+	return section(j, "Capacity and recovery", capacityHeader, isCapacity, capacityLines)
 }
 
 // eachRow visits the rows of a kind that were measured.

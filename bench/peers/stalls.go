@@ -114,8 +114,6 @@ func settle(pid int) error {
 type addressed interface{ addr(i int) string }
 
 const stallMethod = `
-## Pauses beside heavy operations
-
 A bystander in its own process writes through the leader every 2 ms and holds a 2 s lease (a 4 s session on
 ZooKeeper). Each cell has its slowest write, and in brackets the duration of the operation, both in ms, from one
 run on a fresh cluster, or as the medians of several. A lost lease is listed as a failure. The pauses
@@ -125,28 +123,24 @@ include waiting for a core. ZooKeeper deletes in transactions of 500 nodes, and 
 |---|---:|---:|---:|
 `
 
-// stallReport returns the report's section on stalls, or "" if none was measured.
 func stallReport(j *journal) string {
-	var b strings.Builder
-	eachRow(j, func(r row) bool { return r.stall != nil }, func(r row) {
-		if runs := len(j.all(r.name, slowestWrite)[ours].measured()); runs > 1 {
-			r.title += fmt.Sprintf(" (%d runs)", runs)
-		}
-		fmt.Fprintf(&b, "| %s |", r.title)
-		for _, system := range systemNames {
-			switch slowest := j.all(r.name, slowestWrite)[system].median(); {
-			case slowest > 0:
-				fmt.Fprintf(&b, " %s [%s] |", number(slowest), number(j.all(r.name, stallTime)[system].median()))
-			case slices.ContainsFunc(j.failures(), func(f record) bool { return f.Row == r.name && f.System == system }):
-				b.WriteString(" failed |")
-			default:
-				b.WriteString(" – |")
-			}
-		}
-		b.WriteString("\n")
-	})
-	if b.Len() == 0 {
-		return ""
+	return section(j, "Pauses beside heavy operations", stallMethod, func(r row) bool { return r.stall != nil }, stallLine)
+}
+
+func stallLine(b *strings.Builder, j *journal, r row) {
+	if runs := len(j.all(r.name, slowestWrite)[ours].measured()); runs > 1 {
+		r.title += fmt.Sprintf(" (%d runs)", runs)
 	}
-	return stallMethod + b.String()
+	fmt.Fprintf(b, "| %s |", r.title)
+	for _, system := range systemNames {
+		switch slowest := j.all(r.name, slowestWrite)[system].median(); {
+		case slowest > 0:
+			fmt.Fprintf(b, " %s [%s] |", number(slowest), number(j.all(r.name, stallTime)[system].median()))
+		case slices.ContainsFunc(j.failures(), func(f record) bool { return f.Row == r.name && f.System == system }):
+			b.WriteString(" failed |")
+		default:
+			b.WriteString(" – |")
+		}
+	}
+	b.WriteString("\n")
 }
