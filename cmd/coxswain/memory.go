@@ -13,27 +13,21 @@ import (
 	"github.com/coxswain-io/coxswain/server/overload"
 )
 
-// Memory that the Go runtime does not count or control.
-const (
-	programBytes   = 32 << 20 // the resident part of the executable
-	uncountedBytes = 64 << 20 // that, and allocations during a collection
-)
+// uncountedBytes covers what the Go runtime does not count or control: the mapped program, and
+// allocations during a collection.
+const uncountedBytes = 64 << 20
 
-// limitHeap makes the garbage collector keep the process within limit, unless that is 0.
+// limitHeap makes the garbage collector keep the process within limit, unless that is 0. A tenth of
+// the limit, or up to a fifth of a small one, is reserved for uncountedBytes.
 func limitHeap(limit uint64) {
-	if _, chosen := os.LookupEnv("GOMEMLIMIT"); !chosen {
-		debug.SetMemoryLimit(heapLimit(limit))
+	if _, chosen := os.LookupEnv("GOMEMLIMIT"); chosen {
+		return
 	}
-}
-
-// heapLimit returns the runtime's share of limit. A smaller limit reserves a larger fraction, but
-// never more than a quarter, because data may take two thirds.
-func heapLimit(limit uint64) int64 {
-	if limit == 0 {
-		return math.MaxInt64
+	heap := int64(math.MaxInt64)
+	if limit > 0 {
+		heap = int64(min(limit-max(limit/10, min(limit/5, uncountedBytes)), math.MaxInt64))
 	}
-	reserve := max(limit/10, min(limit/5, uncountedBytes), min(limit/4, programBytes))
-	return int64(min(limit-reserve, math.MaxInt64))
+	debug.SetMemoryLimit(heap)
 }
 
 // memoryLimit parses how much memory the server may use; 0 is no limit.

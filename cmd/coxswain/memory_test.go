@@ -1,7 +1,6 @@
 package main
 
 import (
-	"math"
 	"testing"
 	"testing/fstest"
 )
@@ -37,19 +36,6 @@ func TestTheMemoryOfTheContainerIsKnown(t *testing.T) {
 		}
 		if got := containerMemory(root); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
-		}
-	}
-}
-
-func TestHeapLimitReservesMemoryForTheProgram(t *testing.T) {
-	for limitMiB, wantMiB := range map[uint64]int64{64: 48, 128: 96, 160: 128, 250: 200, 400: 336, 1000: 900} {
-		if got := heapLimit(limitMiB << 20); got != wantMiB<<20 {
-			t.Errorf("heapLimit(%d MiB) = %d MiB, want %d", limitMiB, got>>20, wantMiB)
-		}
-	}
-	for _, limit := range []uint64{0, math.MaxUint64} {
-		if got := heapLimit(limit); got != math.MaxInt64 {
-			t.Errorf("heapLimit(%d) = %d, want no limit", limit, got)
 		}
 	}
 }

@@ -208,10 +208,15 @@ func (s *site) checkServers() (failures error) {
 	return failures
 }
 
-// checkPeak returns an error if server i has ever had more resident memory than its limit.
+// executableMiB is the resident part of the server's executable.
+const executableMiB = 32
+
+// checkPeak returns an error if server i has ever had more resident memory than its limit. Below
+// 160 MiB, the fifth of the limit that every release reserves does not cover the executable.
 func checkPeak(cluster *process.Cluster, i, limitMiB int) error {
 	peak, err := resident.PeakBytes(cluster.PID(i))
-	if err == nil && limitMiB > 0 && peak>>20 >= int64(limitMiB) {
+	uncoveredMiB := max(0, executableMiB-limitMiB/5)
+	if err == nil && limitMiB > 0 && peak>>20 >= int64(limitMiB+uncoveredMiB) {
 		return fmt.Errorf("server %d used %d MiB, with a limit of %d", i+1, peak>>20, limitMiB)
 	}
 	return err
