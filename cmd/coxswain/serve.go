@@ -50,9 +50,9 @@ The admin port serves /livez (200 while the process is running), /readyz
 
 On SIGTERM or Ctrl-C, the server moves its clients to other servers,
 transfers leadership and exits with status 0. After a second signal it stops
-waiting for clients, and exits within 10 s. SIGHUP reloads the settings and TLS
-files, like coxswain reload, unless the server's terminal was closed, in which
-case it stops.
+waiting for clients, and exits within 10 s. SIGHUP reloads the settings and
+TLS files, like coxswain reload, unless the server's terminal was closed, in
+which case it stops.
 
 Set OTEL_EXPORTER_OTLP_ENDPOINT to send spans for traced client requests to
 an OpenTelemetry collector.
