@@ -188,8 +188,11 @@ func TestRateLimiterPassesFrozenReservation(t *testing.T) {
 			must(t, wait(within(t)))
 			longest = max(longest, time.Since(began))
 		}
-		if longest < time.Second || longest > 4*time.Second {
-			t.Errorf("the longest wait took %v, want about the reservation's two seconds", longest)
+		// A waiter that last saw the reservation just before it expired sleeps for the refill of all
+		// eleven tokens, and at random for up to half as long as it has waited.
+		const lasts, refill = 2500 * time.Millisecond, 1200 * time.Millisecond
+		if longest < time.Second || longest > lasts+refill+lasts/2 {
+			t.Errorf("the longest wait took %v, want the reservation's two seconds and one pause", longest)
 		}
 		must(t, outcome(t, "the reservation", froze))
 		cluster.ReleaseSession(frozen.Session().ID)
