@@ -17,6 +17,7 @@ import (
 // deadlocks. The cost does not grow with the number of other nodes. The caller needs read
 // permission somewhere in the subtree; [PurposeUnreadable] and [PurposeTruncated] mark omissions.
 //
+// A TTL node named results/key-… counts as the result of a [Once], not as a lease, and is omitted.
 // Above 10,000 nodes, ExplainTree skips TTL nodes that have children, which no recipe creates.
 //
 // It fails with [client.ErrNoNode], [client.ErrTooMany] above 10,000 nodes if the server predates
