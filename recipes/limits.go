@@ -186,6 +186,10 @@ const (
 	// it reserves them. Each reservation costs a write, and wastes tokens if the burst is small.
 	starvingAfter = 2 * time.Second
 
+	// patienceShare makes a call that loses races reserve after an eighth of its timeout instead. It
+	// then needs several round trips and another refill.
+	patienceShare = 8
+
 	// reservationTTL is how long a frozen or dead process's reservation delays the others. It
 	// allows for a slow commit between renewals.
 	reservationTTL     = 2 * time.Second

@@ -32,11 +32,11 @@ import (
 // burst. Client wall clocks do not matter.
 //
 // Calls on one RateLimiter are served in order. Processes race for tokens, so their shares are not
-// equal. One that has waited two seconds longer than its tokens take to refill reserves them, so
-// that neither a distant process nor a large request starves. Processes with a backlog yield to a
-// reservation; Allow and occasional waits yield only if that has not sufficed. The reservation of a
-// frozen or dead process expires after two seconds. Reserving needs permission to create and delete
-// a node below the bucket.
+// equal. One that has waited two seconds longer than its tokens take to refill, or for an eighth of
+// the time to its deadline, reserves them, so that neither a distant process nor a large request
+// starves. Processes with a backlog yield to a reservation; Allow and occasional waits yield only if
+// that has not sufficed. The reservation of a frozen or dead process expires after two seconds.
+// Reserving needs permission to create and delete a node below the bucket.
 //
 // Taking tokens costs one write, which concurrent calls share. The first request, each denial and
 // each wait also cost a read. At most burst tokens are taken per commit, so choose a burst of at
@@ -78,6 +78,12 @@ type tokenRequest struct {
 	decided bool
 	err     error
 	done    chan struct{}
+}
+
+// isUrgent reports whether the call has too little time left to keep racing for its tokens.
+func (r *tokenRequest) isUrgent() bool {
+	deadline, limited := r.ctx.Deadline()
+	return limited && time.Since(r.began) > deadline.Sub(r.began)/patienceShare
 }
 
 // NewRateLimiter returns the limiter at path, which need not exist. It does not contact the

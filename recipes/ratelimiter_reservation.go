@@ -24,6 +24,8 @@ type reservation struct {
 	// At first only processes with a backlog leave the tokens, so that occasional calls are not
 	// affected. Strict means that this was not enough, and all must.
 	Strict bool `json:"strict,omitempty"`
+
+	czxid client.Zxid
 }
 
 // A reserver makes one process's reservations, and tracks those of the others.
@@ -38,6 +40,7 @@ type reserver struct {
 	own       *node     // its reservation, or nil
 	nextWrite time.Time // when it may next make or renew one
 	other     reservation
+	yieldedTo client.Zxid // the czxid of the latest reservation for which it left tokens
 }
 
 func newReserver(c *client.Client, bucket string) reserver {
@@ -53,16 +56,28 @@ func (r *reserver) read(ctx context.Context, bucket content) {
 	n, err := r.c.Get(ctx, r.path, local)
 	var found reservation
 	if err == nil && json.Unmarshal(n.Data, &found) == nil && found.Tokens > 0 {
+		found.czxid = n.Stat.Czxid
 		r.other = found
 	}
 }
 
 // toLeave returns the tokens that the process must leave in the bucket.
 func (r *reserver) toLeave() int {
-	if r.other.Strict || r.waitedBefore && !r.waitingSince.IsZero() {
+	hasBacklog := r.waitedBefore && !r.waitingSince.IsZero()
+	if r.other.Strict || hasBacklog || r.yieldedTo == r.other.czxid {
 		return r.other.Tokens
 	}
 	return 0
+}
+
+// took records that the process has taken tokens. If it left some for a reservation, it keeps
+// yielding to that one, or its next call would take them.
+func (r *reserver) took() {
+	if r.toLeave() > 0 {
+		r.yieldedTo = r.other.czxid
+	}
+	r.endWait()
+	r.other = reservation{} // the next call looks again if the bucket has a child
 }
 
 // endWait records that the process has its tokens, or no longer waits for them.
@@ -71,15 +86,16 @@ func (r *reserver) endWait() {
 	r.waitingSince, r.firstMade = time.Time{}, time.Time{}
 }
 
-// wait records that the process lacks n tokens, and reserves them if it is starving. Permissions or
-// a quota may prevent that, which fails no call.
-func (r *reserver) wait(ctx context.Context, n int, limit bucketState) {
+// wait records that the process lacks n tokens, and reserves them if it is starving or the call is
+// urgent. Permissions or a quota may prevent that, which fails no call.
+func (r *reserver) wait(ctx context.Context, n int, urgent bool, limit bucketState) {
 	now := time.Now()
 	if r.waitingSince.IsZero() {
 		r.waitingSince = now
 	}
 	refill := limit.timeToEarn(float64(n))
-	if now.Sub(r.waitingSince) < refill+starvingAfter || now.Before(r.nextWrite) || r.other.Tokens > 0 {
+	starving := urgent || now.Sub(r.waitingSince) >= refill+starvingAfter
+	if !starving || now.Before(r.nextWrite) || r.other.Tokens > 0 {
 		return
 	}
 	strict := !r.firstMade.IsZero() && now.Sub(r.firstMade) > refill+max(refill, starvingAfter)

@@ -115,8 +115,7 @@ func (l *RateLimiter) take(ctx context.Context, n int, draws bool) error {
 		return err
 	}
 	l.reserver.released(nil)
-	l.reserver.endWait()
-	l.reserver.other = reservation{} // the next call looks again if the bucket has a child
+	l.reserver.took()
 	written := results[len(ops)-1]
 	if draws && !bytes.Equal(written.Data, next) {
 		return l.observe(contentOf(written.Data, written.Stat))
@@ -134,7 +133,8 @@ func (l *RateLimiter) prepareWait(ctx context.Context, batch []*tokenRequest, pa
 		return 0
 	}
 	n, began := batch[first].n, time.Now()
-	l.reserver.wait(ctx, n, l.bucket.state)
+	urgent := batch[first].isUrgent() && l.overtakenAt.After(batch[first].began)
+	l.reserver.wait(ctx, n, urgent, l.bucket.state)
 	if l.reserver.own != nil {
 		// Time is credited only from when the last taking was seen, so look several times.
 		look := l.bucket.state.timeToEarn(float64(n)) / reservationLooks
