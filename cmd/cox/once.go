@@ -46,7 +46,8 @@ In a crontab, write each % as \%, because cron ends the command at a bare one:
 Elsewhere:
 
   cox once --keep 1000h invoices "$(date -u +%Y-%m)" -- ./invoices.sh
-  why -r /once/backup        show the current run and the records`,
+  why -r /once/backup        show the current run
+  ls /once/backup/results    list the records`,
 		run: runOnce,
 	}
 }
