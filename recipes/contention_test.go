@@ -142,12 +142,12 @@ func sumOf(counts []int) (total int) {
 
 func TestRateLimiterSharesItsRate(t *testing.T) {
 	const processes, seconds = 6, 10
-	for _, limit := range []struct{ rate, burst, least int }{{50, 50, 25}, {50, 12, 25}, {5, 5, 1}} {
+	for _, limit := range []struct{ rate, burst int }{{50, 50}, {50, 12}, {5, 5}} {
 		t.Run(fmt.Sprint(limit), func(t *testing.T) {
 			onDistantServers(t, func(t *testing.T, d *distant) {
 				counts := d.compete(processes, waitingForTokens(float64(limit.rate), limit.burst, 1), sleeping(seconds*time.Second))
 				earned := limit.rate * seconds
-				if total := sumOf(counts); total < earned*9/10 || total > earned+limit.burst || slices.Min(counts) < limit.least {
+				if total := sumOf(counts); total < earned*9/10 || total > earned+limit.burst || slices.Min(counts) < earned/processes/2 {
 					t.Errorf("tokens in %d s: %v", seconds, counts)
 				}
 			})
@@ -160,47 +160,24 @@ func TestRateLimiterDoesNotStarveLargeRequest(t *testing.T) {
 		const rate, burst = 10, 10
 		d.compete(3, waitingForTokens(rate, burst, 1), func() {
 			time.Sleep(2 * time.Second)
-			d.takes(0, 15*time.Second, waitingForTokens(rate, burst, burst)(d.dial()))
+			d.takes(0, 3*time.Second, waitingForTokens(rate, burst, burst)(d.dial()))
 		})
 	})
 }
 
-func TestRateLimiterPassesFrozenReservation(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
-		c, frozen := cluster.Client(t), cluster.Client(t)
-		wait := waitingForTokens(10, 10, 1)(c)
-		must(t, wait(within(t)))
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		starving := background(func() error { return waitingForTokens(10, 10, 10)(frozen)(ctx) })
-		var reserved *client.Watch
-		_, _, err := c.Exists(within(t), "/r/reserved", client.WithWatch(&reserved))
-		must(t, err)
-		froze := background(func() error {
-			<-reserved.C()
-			cluster.HoldSession(frozen.Session().ID)
-			return nil
-		})
-		var longest time.Duration
-		for range 100 {
-			began := time.Now()
-			must(t, wait(within(t)))
-			longest = max(longest, time.Since(began))
-		}
-		// A waiter that last saw the reservation just before it expired sleeps for the refill of all
-		// eleven tokens, and at random for up to half as long as it has waited.
-		const lasts, refill = 2500 * time.Millisecond, 1200 * time.Millisecond
-		if longest < time.Second || longest > lasts+refill+lasts/2 {
-			t.Errorf("the longest wait took %v, want the reservation's two seconds and one pause", longest)
-		}
-		must(t, outcome(t, "the reservation", froze))
-		cluster.ReleaseSession(frozen.Session().ID)
-		must(t, outcome(t, "the thawed waiter", starving))
+func TestRateLimiterPassesDeadWaiters(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		c := d.dial()
+		must(t, recipes.NewRateLimiter(c, "/r", 5, 1).SetLimit(within(t), 5, 1))
+		dead := client.CreateOp("/r/turn-", []byte("1"), client.Ephemeral(), client.Sequential())
+		must(t, errorOf(c.Multi(within(t), slices.Repeat([]client.Op{dead}, 40)...)))
+		wait := waitingForTokens(5, 1, 1)(d.dial())
+		d.takes(0, slowCommit, wait)
+		d.takes(time.Second, 2*time.Second+2*slowCommit, wait)
+		d.takes(0, 200*time.Millisecond+slowCommit, wait)
 	})
 }
 
-// Callers that never wait have no backlog, and so yield only to a strict reservation.
 func TestRateLimiterAllowDoesNotStarveWaiter(t *testing.T) {
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		d.compete(1, func(c *client.Client) workStep {
@@ -211,7 +188,7 @@ func TestRateLimiterAllowDoesNotStarveWaiter(t *testing.T) {
 			}
 		}, func() {
 			time.Sleep(time.Second)
-			d.takes(5*time.Second, 12*time.Second, waitingForTokens(5, 5, 5)(d.dial()))
+			d.takes(0, 12*time.Second, waitingForTokens(5, 5, 5)(d.dial()))
 		})
 	})
 }
@@ -255,7 +232,8 @@ func TestRateLimiterDeliversItsRateWithBurstOfOne(t *testing.T) {
 			})
 		}
 		running.Wait()
-		if sumOf(counts) < rate*seconds*9/10 || slices.Min(counts) < 2 {
+		// The bucket is full during the three round trips of each turn.
+		if sumOf(counts) < rate*seconds*8/10 || slices.Min(counts) < rate*seconds/4 {
 			t.Errorf("tokens: %v", counts)
 		}
 	})
@@ -290,7 +268,6 @@ func TestRateLimiterDeliversWholeBurstsBesideAllow(t *testing.T) {
 	})
 }
 
-// Clients of 0.7.0 queue below the bucket.
 func TestRateLimiterAllowsIdleProcessPastDeadWaiter(t *testing.T) {
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		c := d.dial()
@@ -344,7 +321,7 @@ func TestRateLimiterLetsComparingWritersIn(t *testing.T) {
 	})
 }
 
-// A process that cannot create or delete a reservation must still get its tokens.
+// A process that cannot join or leave the line must still get its tokens.
 func TestRateLimiterNeedsOnlyReadAndWrite(t *testing.T) {
 	for _, perms := range []access.Perms{access.Read | access.Write, access.Read | access.Write | access.Create} {
 		t.Run(perms.String(), func(t *testing.T) {

@@ -182,29 +182,20 @@ const (
 	// on measuring the idle time. Frequent callers measure time locally.
 	bucketIdleMin = time.Second
 
-	// starvingAfter is how much longer than the refill of its tokens a [RateLimiter] waits before
-	// it reserves them. Each reservation costs a write, and wastes tokens if the burst is small.
-	starvingAfter = 2 * time.Second
+	// tokenTurnMax is how long the first waiter of a [RateLimiter] may leave its tokens before the
+	// others pass it. Those near it read the line at least that often, and at most every tokenLinePause.
+	tokenTurnMax   = time.Second
+	tokenLinePause = 5 * time.Millisecond
 
-	// patienceShare makes a call that loses races reserve after an eighth of its timeout instead. It
-	// then needs several round trips and another refill.
-	patienceShare = 8
-
-	// reservationTTL is how long a frozen or dead process's reservation delays the others. It
-	// allows for a slow commit between renewals.
-	reservationTTL     = 2 * time.Second
-	reservationRenewal = reservationTTL / 4
-
-	// reservationLooks is how often a reservation's owner reads the bucket while its tokens refill.
-	reservationLooks = 8
-
-	// A competing [RateLimiter] pauses longer at random, for up to the refill of spreadRequests
-	// requests after a win, and never for more than spreadMax.
-	spreadRequests = 8
-	spreadMax      = 2 * time.Second
+	// tokenLinePage is the number of waiters whose needs are read. The others count as one token each.
+	tokenLinePage = 4
 
 	// olderClientMemory is how long after its last write an older client is assumed to use a bucket.
 	olderClientMemory = 5 * time.Minute
+
+	// tokenPatience is how many times longer a process goes without tokens than its turn in the line
+	// would leave them unused, before it joins the line.
+	tokenPatience = 10
 
 	// drawsMax is how often [RateLimiter.Allow] draws in vain before it gives up. The first draw
 	// may rest on an old reading.

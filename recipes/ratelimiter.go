@@ -16,8 +16,8 @@ import (
 // bucket, as in golang.org/x/time/rate: it refills at the given rate up to burst tokens, and each
 // action takes one or more. The bucket is a persistent node, created with its parents:
 //
-//	/limits/mail           {"rate":10,"burst":20,"limit":0,"draws_ms":1,"tokens":3.5,"taken":1042}
-//	/limits/mail/reserved  TTL: the tokens that a starving process needs
+//	/limits/mail                  {"rate":10,"burst":20,"limit":0,"draws_ms":1,"tokens":3.5,"taken":1042}
+//	/limits/mail/turn-0000000007  ephemeral: a process that waits, while several compete
 //
 // The first process stores its limit with a full bucket. All processes use the stored limit
 // regardless of their own settings; [RateLimiter.SetLimit] changes it.
@@ -31,16 +31,17 @@ import (
 // agree within 100 ms. A larger error adds at most rate × error tokens per measurement, up to the
 // burst. Client wall clocks do not matter.
 //
-// Calls on one RateLimiter are served in order. Processes race for tokens, so their shares are not
-// equal. One that has waited two seconds longer than its tokens take to refill, or for an eighth of
-// the time to its deadline, reserves them, so that neither a distant process nor a large request
-// starves. Processes with a backlog yield to a reservation; Allow and occasional waits yield only if
-// that has not sufficed. The reservation of a frozen or dead process expires after two seconds.
-// Reserving needs permission to create and delete a node below the bucket.
+// Calls on one RateLimiter are served in order. Processes that compete for too few tokens queue, and
+// leave enough for those ahead, so neither a distant process nor a large request starves. One that
+// hangs or dies in the queue delays the others by up to two seconds. A process that may not create
+// nodes below the bucket does not queue.
 //
-// Taking tokens costs one write, which concurrent calls share. The first request, each denial and
-// each wait also cost a read. At most burst tokens are taken per commit, so choose a burst of at
-// least three commits' worth: 12 for 50 tokens per second at 80 ms.
+// Allow, and a Wait whose deadline is before its turn, may pass a larger request at the front of the
+// queue, so that batch workers do not shut them out. That can double the time of its turn.
+//
+// Taking tokens costs one write, and queuing another. Concurrent calls share a write. The first
+// request, each denial and each wait also cost a read. At most burst tokens are taken per commit, so
+// choose a burst of at least three commits' worth: 12 for 50 tokens per second at 80 ms.
 //
 // Below feature level 13, and for five minutes after a client of an earlier release has taken tokens,
 // the writes of different processes conflict, and one succeeds per commit.
@@ -63,9 +64,10 @@ type RateLimiter struct {
 	seen   content // the content that bucket.state comes from
 	known  bool    // seen is the newest content, as far as is known
 
-	reserver     reserver
-	overtakenAt  time.Time // when it last saw that another process had taken tokens
-	compareUntil time.Time // the cluster could not draw a short time ago
+	others       tokenLine
+	overtaken    bool          // another process has taken tokens since this one did
+	latency      time.Duration // of its latest attempt to take tokens
+	compareUntil time.Time     // the cluster could not draw a short time ago
 }
 
 // tokenRequest is a call that takes tokens.
@@ -80,12 +82,6 @@ type tokenRequest struct {
 	done    chan struct{}
 }
 
-// isUrgent reports whether the call has too little time left to keep racing for its tokens.
-func (r *tokenRequest) isUrgent() bool {
-	deadline, limited := r.ctx.Deadline()
-	return limited && time.Since(r.began) > deadline.Sub(r.began)/patienceShare
-}
-
 // NewRateLimiter returns the limiter at path, which need not exist. It does not contact the
 // service. rate, in tokens per second, and burst must be positive. Share one RateLimiter per path
 // within a process, because it tracks refill time locally.
@@ -94,13 +90,12 @@ func NewRateLimiter(c *client.Client, path string, rate float64, burst int) *Rat
 		node: atomicNode{c: c, path: path},
 		new:  bucketState{Rate: rate, Burst: burst, DrawsMS: 1, Tokens: float64(burst)},
 		wake: make(chan struct{}, 1),
-
-		reserver: newReserver(c, path),
 	}
 }
 
-// Allow takes n tokens if they are available now and reports whether it did. Calls that wait on the
-// same RateLimiter take priority. If ctx is done first, the tokens may still be taken.
+// Allow takes n tokens if they are available now and reports whether it did. Waiters on the same
+// RateLimiter take priority, as do other processes that wait for n tokens or fewer. If ctx is done
+// first, the tokens may still be taken.
 //
 // Allow fails with [client.ErrBadArguments] if n exceeds the burst or the limit is invalid,
 // [ErrInvalid] if another program overwrote the node, or an error from [client.Client.Get],
@@ -236,9 +231,9 @@ func (l *RateLimiter) serve() {
 			}
 			continue
 		}
-		if len(l.line) == 0 && l.reserver.own != nil {
+		if len(l.line) == 0 && l.others.place != nil {
 			l.mu.Unlock()
-			l.reserver.release()
+			l.others.leave(l.node.c)
 			continue
 		}
 		batch := slices.Clone(l.line)
@@ -270,7 +265,13 @@ func (l *RateLimiter) serve() {
 func (l *RateLimiter) sleep(pause time.Duration) {
 	timer := time.NewTimer(min(max(pause, time.Millisecond), bucketPauseMax))
 	defer timer.Stop()
-	for {
+	previous, gone := l.others.watchPrevious(l.node)
+	var passed <-chan client.Event
+	if previous != nil {
+		defer previous.Close()
+		passed = previous.C()
+	}
+	for !gone {
 		state, changed := l.node.c.State()
 		if state.Final() {
 			break
@@ -279,6 +280,7 @@ func (l *RateLimiter) sleep(pause time.Duration) {
 		case <-changed:
 			continue
 		case <-timer.C:
+		case <-passed:
 		case <-l.wake:
 		}
 		break

@@ -62,7 +62,7 @@ func TestRateLimiterServesDeadlinesBesideBacklog(t *testing.T) {
 				share := float64(tokens.Load()) / time.Since(began).Seconds() / float64(test.rate)
 				stop()
 				workers.Wait()
-				if served < calls*2/3 || share < 0.8 {
+				if served < calls*9/10 || share < 0.8 {
 					t.Errorf("%d of %d calls were served, and %.0f%% of the rate was delivered", served, calls, 100*share)
 				}
 			})

@@ -19,16 +19,14 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 	// A new or infrequent caller cannot tell how long ago others took their tokens.
 	mayProbe, taken := time.Since(l.bucket.at) > bucketIdleMin, l.bucket.state.Taken
 	isNew := l.bucket.at.IsZero()
-	if batch[0].began.Sub(l.bucket.at) > bucketIdleMin || !batch[0].waits {
-		l.reserver.endWait() // otherwise the call continues a wait that timed out
-	}
+	infrequent := mayProbe && batch[0].began.After(l.bucket.at)
 	var (
 		retry  = newBackoff()
 		looked bool // the bucket was read for this batch
 		fresh  bool // and that reading is not older than the requests
 		lost   int  // draws that came too late
 	)
-	if l.seen.children > 0 && l.reserver.own == nil { // another process may have a reservation
+	if l.seen.children > 0 && !l.others.isFirst() { // the line has probably changed
 		l.known = false
 	}
 	for {
@@ -39,8 +37,13 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 			looked = true
 		}
 		l.bucket.refill(time.Now())
-		total, pause := l.bucket.allot(batch, min(l.reserver.toLeave(), l.bucket.state.Burst), lost >= drawsMax)
+		if infrequent && l.bucket.level >= float64(l.bucket.state.Burst) {
+			l.others.ahead = 0 // one call cannot find out whether the waiters are dead
+		}
+		total, pause := l.bucket.allot(batch, l.others.reserved(), l.others.mayPass(l.bucket.state), lost >= drawsMax)
 		rejects := slices.ContainsFunc(batch, func(r *tokenRequest) bool { return r.err != nil })
+		waiter := slices.IndexFunc(batch, func(r *tokenRequest) bool { return r.waits && r.err == nil })
+		competes := lost > 0 || total == 0 && (l.overtaken || l.others.ahead > 0)
 		var err error
 		switch {
 		case total == 0 && rejects && !fresh:
@@ -50,12 +53,16 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 		case total == 0 && mayProbe && l.bucket.level < float64(l.bucket.state.Burst) && (isNew || l.bucket.state.Taken != taken):
 			mayProbe = false
 			err = l.probe(ctx)
+		case waiter >= 0 && competes && l.others.mayJoin() && l.hasWaitedEnough(batch[waiter]):
+			l.others.join(ctx, l.node, batch[waiter].n)
+		case total == 0 && pause > 0 && lost > 0 && l.others.place == nil:
+			return pause + spread(batch, pause), nil
 		case total == 0:
-			return l.prepareWait(ctx, batch, pause), nil
+			return l.others.adjust(pause), nil
 		default:
 			draws := l.canDraw()
 			if err = l.take(ctx, total, draws); err == nil {
-				return l.prepareWait(ctx, batch, pause), nil
+				return pause, nil
 			}
 			fresh = true
 			switch {
@@ -76,14 +83,17 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 	}
 }
 
-// look reads the bucket and its reservation from the connected server.
+// look reads the bucket and its line from the connected server.
 func (l *RateLimiter) look(ctx context.Context) error {
 	now, err := l.node.read(ctx, local)
 	if err == nil {
 		err = l.observe(now)
 	}
-	l.reserver.read(ctx, now)
-	return err
+	l.others.ahead = 0
+	if err != nil || now.children == 0 {
+		return err
+	}
+	return l.others.read(ctx, l.node, &l.bucket)
 }
 
 // canDraw reports whether the service can draw from the bucket. It cannot if the node is missing or
@@ -95,7 +105,7 @@ func (l *RateLimiter) canDraw() bool {
 	return agreed && inRange && bytes.Equal(state.encode(), l.seen.data) && !time.Now().Before(l.compareUntil)
 }
 
-// take takes n tokens and ends its reservation. Unless it draws, any other write makes it conflict.
+// take takes n tokens and leaves the line. Unless it draws, any other write makes it conflict.
 func (l *RateLimiter) take(ctx context.Context, n int, draws bool) error {
 	path, next := l.node.path, l.bucket.afterTaking(n).encode()
 	write := client.SetOp(path, next, client.IfMzxid(l.seen.mzxid))
@@ -104,68 +114,52 @@ func (l *RateLimiter) take(ctx context.Context, n int, draws bool) error {
 	} else if l.seen.mzxid == 0 {
 		write = client.CreateOp(path, next, client.Parents())
 	}
-	ops := append(l.reserver.releaseOps(), write)
+	ops := append(l.others.leaveOps(), write)
+	began := time.Now()
 	results, err := l.node.c.Multi(droppable(ctx), ops...)
-	if refused, ok := errors.AsType[*client.Error](err); ok && len(ops) > 1 && refused.Index == 0 &&
-		(isConflict(err) || errors.Is(err, client.ErrNoAuth)) {
-		l.reserver.released(err)
+	l.latency = min(time.Since(began), tokenTurnMax) // an outage says nothing about the next write
+	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Index < len(ops)-1 && l.others.forget(err) {
 		return l.take(ctx, n, draws)
 	}
 	if err != nil {
 		return err
 	}
-	l.reserver.released(nil)
-	l.reserver.took()
+	l.others.place, l.others.ahead, l.others.unseen = nil, 0, 0
 	written := results[len(ops)-1]
 	if draws && !bytes.Equal(written.Data, next) {
-		return l.observe(contentOf(written.Data, written.Stat))
+		expected := l.bucket.state.Taken + int64(n)
+		err = l.observe(contentOf(written.Data, written.Stat))
+		l.others.unseen = int(min(l.bucket.state.Taken-expected, int64(l.bucket.state.Burst/2)))
+		return err
 	}
 	l.bucket.take(n)
-	l.seen = contentOf(next, written.Stat)
+	l.seen, l.overtaken = contentOf(next, written.Stat), false
 	return nil
 }
 
-// prepareWait returns when to look at the bucket again, if the first waiting request of batch
-// expects its tokens after pause. It reserves them if the process is starving.
-func (l *RateLimiter) prepareWait(ctx context.Context, batch []*tokenRequest, pause time.Duration) time.Duration {
-	first := slices.IndexFunc(batch, func(r *tokenRequest) bool { return !r.decided })
-	if first < 0 {
-		return 0
-	}
-	n, began := batch[first].n, time.Now()
-	urgent := batch[first].isUrgent() && l.overtakenAt.After(batch[first].began)
-	l.reserver.wait(ctx, n, urgent, l.bucket.state)
-	if l.reserver.own != nil {
-		// Time is credited only from when the last taking was seen, so look several times.
-		look := l.bucket.state.timeToEarn(float64(n)) / reservationLooks
-		return max(min(pause, look, reservationRenewal)-time.Since(began), time.Millisecond)
-	}
-	// A winner pauses longer too, or it would win every race. The bucket must not overflow meanwhile.
-	var window time.Duration
-	if l.reserver.waitedBefore && time.Since(l.overtakenAt) < bucketPauseMax {
-		spare := float64(l.bucket.state.Burst-n) / 2
-		window = l.bucket.state.timeToEarn(min(spare, spreadRequests*float64(n)))
-	}
-	// Losers back off, or each of them would write for every token. A larger request has not lost
-	// when others take a few tokens, and the bucket would overflow while it paused.
-	if n == 1 && l.overtakenAt.After(l.reserver.waitingSince) || l.reserver.toLeave() > 0 {
-		window = max(window, time.Since(batch[first].began)/2)
-	}
-	if window > 0 {
-		l.known = false
-	}
-	return pause + spread(batch, pause, window)
+// hasWaitedEnough reports whether r justifies a place in the line. A turn takes about two writes,
+// during which a small bucket overflows, so a slow process must not get one for every token.
+func (l *RateLimiter) hasWaitedEnough(r *tokenRequest) bool {
+	unused := 2*l.latency.Seconds() - float64(l.bucket.state.Burst-r.n)/l.bucket.state.Rate
+	return time.Since(r.began).Seconds() >= tokenPatience*unused
 }
 
-// spread returns a random addition to pause, within window. It leaves half of the time to a deadline.
-func spread(batch []*tokenRequest, pause, window time.Duration) time.Duration {
-	window = min(window, spreadMax)
+// spread returns a random addition to the pause of a process that has lost tokens outside the line.
+// Without it every waiter would write for every token. It adds at most half of the wait so far,
+// and leaves half of the time to a deadline.
+func spread(batch []*tokenRequest, pause time.Duration) time.Duration {
+	var waited time.Duration
+	most := bucketPauseMax
 	for _, r := range batch {
-		if deadline, limited := r.ctx.Deadline(); limited && !r.decided {
-			window = min(window, time.Until(deadline)/2-pause)
+		if r.decided {
+			continue
+		}
+		waited = max(waited, time.Since(r.began))
+		if deadline, limited := r.ctx.Deadline(); limited {
+			most = min(most, time.Until(deadline)/2-pause)
 		}
 	}
-	return rand.N(max(window, 1))
+	return rand.N(max(min(waited/2, most), 1))
 }
 
 // probe rewrites the node without taking tokens. The new mtime shows how long the bucket was idle.
@@ -191,7 +185,7 @@ func (l *RateLimiter) observe(now content) error {
 		return err
 	}
 	if now.czxid == l.seen.czxid && state.Taken != l.bucket.state.Taken {
-		l.overtakenAt = time.Now()
+		l.overtaken = true
 	}
 	l.bucket.observe(state.credited(now.mtimeMS), now.czxid == l.seen.czxid, time.Now())
 	l.seen = now
@@ -200,14 +194,18 @@ func (l *RateLimiter) observe(now content) error {
 
 // allot grants tokens to requests in order, and returns the total granted and the delay for the
 // first waiting request. It rejects requests that cannot be served in time. No request overtakes a
-// waiting one, and reserved tokens are left for other processes. If scarce is set, only requests that
-// may wait are served.
-func (b *bucket) allot(batch []*tokenRequest, reserved int, scarce bool) (total int, pause time.Duration) {
+// waiting one. Reserved tokens are left for other processes, except that requests that cannot wait
+// for them may take up to passing tokens. If scarce is set, only requests that may wait are served.
+func (b *bucket) allot(batch []*tokenRequest, reserved, passing int, scarce bool) (total int, pause time.Duration) {
 	asked := 0 // by the requests that are served and those that wait
 	for _, r := range batch {
 		r.decided, r.err = true, nil
 		wait := b.timeUntil(reserved + asked + r.n)
 		deadline, limited := r.ctx.Deadline()
+		cannotQueue := !r.waits || limited && b.at.Add(wait).After(deadline)
+		if cannotQueue && asked+r.n <= passing {
+			wait = b.timeUntil(asked + r.n)
+		}
 		switch {
 		case r.ctx.Err() != nil:
 			r.err = contextError(r.ctx)
