@@ -193,6 +193,22 @@ func TestRateLimiterAllowDoesNotStarveWaiter(t *testing.T) {
 	})
 }
 
+func TestRateLimiterNewLimitersDoNotStarveWaiter(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		d.compete(1, func(c *client.Client) workStep {
+			return func(ctx context.Context) error {
+				time.Sleep(50 * time.Millisecond)
+				return errorOf(recipes.NewRateLimiter(c, "/r", 2, 5).Allow(ctx, 1))
+			}
+		}, func() {
+			wait := waitingForTokens(2, 5, 5)(d.dial())
+			for range 4 {
+				d.takes(0, 8*time.Second, wait)
+			}
+		})
+	})
+}
+
 func TestRateLimiterAllowsBesideBatchWorkers(t *testing.T) {
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		const calls = 30

@@ -37,7 +37,8 @@ import (
 // nodes below the bucket does not queue.
 //
 // Allow, and a Wait whose deadline is before its turn, may pass a larger request at the front of the
-// queue, so that batch workers do not shut them out. That can double the time of its turn.
+// queue, so that batch workers do not shut them out. That can double the waits in the queue. A new
+// RateLimiter does not pass the request that it finds at the front.
 //
 // Taking tokens costs one write, and queuing another. Concurrent calls share a write. The first
 // request, each denial and each wait also cost a read. At most burst tokens are taken per commit, so
@@ -94,8 +95,8 @@ func NewRateLimiter(c *client.Client, path string, rate float64, burst int) *Rat
 }
 
 // Allow takes n tokens if they are available now and reports whether it did. Waiters on the same
-// RateLimiter take priority, as do other processes that wait for n tokens or fewer. If ctx is done
-// first, the tokens may still be taken.
+// RateLimiter take priority, as do other processes unless the first of them waits for more than n
+// tokens. If ctx is done first, the tokens may still be taken.
 //
 // Allow fails with [client.ErrBadArguments] if n exceeds the burst or the limit is invalid,
 // [ErrInvalid] if another program overwrote the node, or an error from [client.Client.Get],

@@ -24,7 +24,7 @@ type tokenLine struct {
 
 	first       string    // the waiter at the front
 	firstNeeds  int       // its tokens
-	firstSeen   time.Time // when it was first seen there
+	firstSeen   time.Time // when it was first seen there; zero if it preceded this RateLimiter
 	moves       bool      // the previous read saw another one there
 	turnBegan   time.Time // since when there have been enough tokens for it; zero until then
 	stalled     int64     // waiters with lower sequence numbers are ignored
@@ -135,8 +135,8 @@ func (t *tokenLine) reserved() int {
 func (t *tokenLine) isFirst() bool { return t.place != nil && t.ahead == 0 }
 
 // mayPass returns the largest request that may pass the line if it cannot wait for its turn. It must
-// be smaller than the first waiter's. Passing ends after the refill time of that waiter's tokens, so
-// that its turn takes at most twice as long.
+// be smaller than the first waiter's. A process passes it only for the refill time of its tokens, and
+// only if the process is older than its turn, so that no stream of callers can starve it.
 func (t *tokenLine) mayPass(limit bucketState) int {
 	if time.Since(t.firstSeen) > limit.timeToEarn(float64(t.firstNeeds)) {
 		return 0

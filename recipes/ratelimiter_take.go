@@ -40,6 +40,9 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 		if infrequent && l.bucket.level >= float64(l.bucket.state.Burst) {
 			l.others.ahead = 0 // one call cannot find out whether the waiters are dead
 		}
+		if isNew {
+			l.others.firstSeen = time.Time{}
+		}
 		total, pause := l.bucket.allot(batch, l.others.reserved(), l.others.mayPass(l.bucket.state), lost >= drawsMax)
 		rejects := slices.ContainsFunc(batch, func(r *tokenRequest) bool { return r.err != nil })
 		waiter := slices.IndexFunc(batch, func(r *tokenRequest) bool { return r.waits && r.err == nil })
