@@ -63,7 +63,7 @@ func mayBeInUse(e Explanation) bool {
 	switch e.Purpose {
 	case PurposeNode, PurposeIdle, PurposeConfig:
 		return false
-	case PurposeLease: // other recipes make TTL nodes too, which nobody holds
+	case PurposeLease: // queue delays and Once results are TTL nodes, but not leases
 		return !isItemDelay(e.Path) && !isOnceResult(e.Path)
 	}
 	return true
