@@ -209,23 +209,25 @@ func TestRateLimiterNewLimitersDoNotStarveWaiter(t *testing.T) {
 	})
 }
 
-func TestRateLimiterAllowsBesideBatchWorkers(t *testing.T) {
+// Together, the callers ask for more than the rate, but each rarely sees the line.
+func TestRateLimiterInfrequentCallersDoNotStarveWaiter(t *testing.T) {
 	onDistantServers(t, func(t *testing.T, d *distant) {
-		const calls = 30
-		l, allowed := recipes.NewRateLimiter(d.dial(), "/r", 100, 100), 0
-		d.compete(8, waitingForTokens(100, 100, 50), func() {
-			for range calls {
-				time.Sleep(170 * time.Millisecond)
-				ok, err := l.Allow(within(t), 1)
-				must(t, err)
-				if ok {
-					allowed++
-				}
+		const callers, gap = 200, 100 * time.Millisecond
+		d.compete(1, func(c *client.Client) workStep {
+			var limiters []*recipes.RateLimiter
+			for range callers {
+				limiters = append(limiters, recipes.NewRateLimiter(c, "/r", 2, 5))
 			}
+			calls := 0
+			return func(ctx context.Context) error {
+				time.Sleep(gap)
+				calls++
+				return errorOf(limiters[calls%callers].Allow(ctx, 1))
+			}
+		}, func() {
+			time.Sleep(callers * (gap + 3*slowCommit))
+			d.takes(0, 8*time.Second, waitingForTokens(2, 5, 5)(d.dial()))
 		})
-		if allowed < calls*2/3 {
-			t.Errorf("%d of %d calls were allowed", allowed, calls)
-		}
 	})
 }
 

@@ -33,12 +33,11 @@ import (
 //
 // Calls on one RateLimiter are served in order. Processes that compete for too few tokens queue, and
 // leave enough for those ahead, so neither a distant process nor a large request starves. One that
-// hangs or dies in the queue delays the others by up to two seconds. A process that may not create
-// nodes below the bucket does not queue.
+// hangs or dies in the queue delays the others by up to two seconds, or until its session expires if
+// it asked for the whole burst. A process that may not create nodes below the bucket does not queue.
 //
-// Allow, and a Wait whose deadline is before its turn, may pass a larger request at the front of the
-// queue, so that batch workers do not shut them out. That can double the waits in the queue. A new
-// RateLimiter does not pass the request that it finds at the front.
+// Allow never passes the queue, and two processes that wait in a loop keep the queue from emptying.
+// If Allow must succeed beside such workers, divide the rate between two limiters.
 //
 // Taking tokens costs one write, and queuing another. Concurrent calls share a write. The first
 // request, each denial and each wait also cost a read. At most burst tokens are taken per commit, so
@@ -94,9 +93,8 @@ func NewRateLimiter(c *client.Client, path string, rate float64, burst int) *Rat
 	}
 }
 
-// Allow takes n tokens if they are available now and reports whether it did. Waiters on the same
-// RateLimiter take priority, as do other processes unless the first of them waits for more than n
-// tokens. If ctx is done first, the tokens may still be taken.
+// Allow takes n tokens if they are available now and reports whether it did. Waiters take
+// priority. If ctx is done first, the tokens may still be taken.
 //
 // Allow fails with [client.ErrBadArguments] if n exceeds the burst or the limit is invalid,
 // [ErrInvalid] if another program overwrote the node, or an error from [client.Client.Get],

@@ -101,11 +101,8 @@ func (b *bucket) take(n int) {
 }
 
 // timeUntil returns the time until n tokens are available, assuming none are taken.
-func (b *bucket) timeUntil(n int) time.Duration { return b.state.timeToEarn(float64(n) - b.level) }
-
-// timeToEarn returns the time in which the given tokens are added.
-func (s bucketState) timeToEarn(tokens float64) time.Duration {
-	seconds := tokens / s.fillRate()
+func (b *bucket) timeUntil(n int) time.Duration {
+	seconds := (float64(n) - b.level) / b.state.fillRate()
 	return time.Duration(min(math.Ceil(seconds*float64(time.Second)), math.MaxInt64/2))
 }
 

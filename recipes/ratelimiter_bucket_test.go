@@ -94,7 +94,7 @@ func (p *process) attempt() {
 	p.bucket.refill(p.clock())
 	total, pause := 0, time.Duration(0)
 	if p.version > 0 {
-		total, pause = p.bucket.allot([]*tokenRequest{{ctx: context.Background(), n: p.asked, waits: true}}, 0, 0, false)
+		total, pause = p.bucket.allot([]*tokenRequest{{ctx: context.Background(), n: p.asked, waits: true}}, 0, false)
 	}
 	if pause > 0 && p.patient {
 		w.after(time.Duration(float64(pause)/p.rate)+time.Millisecond, p.attempt)

@@ -23,8 +23,6 @@ type tokenLine struct {
 	previous string     // the name of the waiter directly ahead, if known
 
 	first       string    // the waiter at the front
-	firstNeeds  int       // its tokens
-	firstSeen   time.Time // when it was first seen there; zero if it preceded this RateLimiter
 	moves       bool      // the previous read saw another one there
 	turnBegan   time.Time // since when there have been enough tokens for it; zero until then
 	stalled     int64     // waiters with lower sequence numbers are ignored
@@ -58,7 +56,6 @@ func (t *tokenLine) read(ctx context.Context, x atomicNode, b *bucket) error {
 		n := min(permitsOf(waiter.Data), b.state.Burst)
 		if i == 0 {
 			first, hasTurn = waiter.Name, b.level >= float64(n)
-			t.firstNeeds = n
 		}
 		t.previous = waiter.Name
 		t.ahead += n
@@ -80,9 +77,6 @@ func (t *tokenLine) isStalled(first string, hasTurn bool) bool {
 	}
 	if hasTurn && t.turnBegan.IsZero() {
 		t.turnBegan = time.Now()
-	}
-	if first != t.first {
-		t.firstSeen = time.Now()
 	}
 	t.moves = t.first != "" && first != t.first
 	t.first = first
@@ -133,16 +127,6 @@ func (t *tokenLine) reserved() int {
 
 // isFirst reports whether the process is at the front of the line, where it stays until it leaves.
 func (t *tokenLine) isFirst() bool { return t.place != nil && t.ahead == 0 }
-
-// mayPass returns the largest request that may pass the line if it cannot wait for its turn. It must
-// be smaller than the first waiter's. A process passes it only for the refill time of its tokens, and
-// only if the process is older than its turn, so that no stream of callers can starve it.
-func (t *tokenLine) mayPass(limit bucketState) int {
-	if time.Since(t.firstSeen) > limit.timeToEarn(float64(t.firstNeeds)) {
-		return 0
-	}
-	return t.firstNeeds - 1
-}
 
 // mayJoin reports whether the process has no place, and could get one.
 func (t *tokenLine) mayJoin() bool { return t.place == nil && !time.Now().Before(t.rejoinAfter) }

@@ -40,10 +40,7 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 		if infrequent && l.bucket.level >= float64(l.bucket.state.Burst) {
 			l.others.ahead = 0 // one call cannot find out whether the waiters are dead
 		}
-		if isNew {
-			l.others.firstSeen = time.Time{}
-		}
-		total, pause := l.bucket.allot(batch, l.others.reserved(), l.others.mayPass(l.bucket.state), lost >= drawsMax)
+		total, pause := l.bucket.allot(batch, l.others.reserved(), lost >= drawsMax)
 		rejects := slices.ContainsFunc(batch, func(r *tokenRequest) bool { return r.err != nil })
 		waiter := slices.IndexFunc(batch, func(r *tokenRequest) bool { return r.waits && r.err == nil })
 		competes := lost > 0 || total == 0 && (l.overtaken || l.others.ahead > 0)
@@ -197,18 +194,14 @@ func (l *RateLimiter) observe(now content) error {
 
 // allot grants tokens to requests in order, and returns the total granted and the delay for the
 // first waiting request. It rejects requests that cannot be served in time. No request overtakes a
-// waiting one. Reserved tokens are left for other processes, except that requests that cannot wait
-// for them may take up to passing tokens. If scarce is set, only requests that may wait are served.
-func (b *bucket) allot(batch []*tokenRequest, reserved, passing int, scarce bool) (total int, pause time.Duration) {
+// waiting one, and reserved tokens are left for other processes. If scarce is set, only requests that
+// may wait are served.
+func (b *bucket) allot(batch []*tokenRequest, reserved int, scarce bool) (total int, pause time.Duration) {
 	asked := 0 // by the requests that are served and those that wait
 	for _, r := range batch {
 		r.decided, r.err = true, nil
 		wait := b.timeUntil(reserved + asked + r.n)
 		deadline, limited := r.ctx.Deadline()
-		cannotQueue := !r.waits || limited && b.at.Add(wait).After(deadline)
-		if cannotQueue && asked+r.n <= passing {
-			wait = b.timeUntil(asked + r.n)
-		}
 		switch {
 		case r.ctx.Err() != nil:
 			r.err = contextError(r.ctx)
