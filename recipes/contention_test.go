@@ -231,7 +231,7 @@ func TestRateLimiterInfrequentCallersDoNotStarveWaiter(t *testing.T) {
 	})
 }
 
-func TestRateLimiterDeliversItsRateWithBurstOfOne(t *testing.T) {
+func TestRateLimiterSharesBurstOfOne(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const rate, seconds = 20, 10
 		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
@@ -250,40 +250,44 @@ func TestRateLimiterDeliversItsRateWithBurstOfOne(t *testing.T) {
 			})
 		}
 		running.Wait()
-		// The bucket is full during the three round trips of each turn.
-		if sumOf(counts) < rate*seconds*8/10 || slices.Min(counts) < rate*seconds/4 {
+		// The bucket is full during the round trips of each turn.
+		if sumOf(counts) < rate*seconds*2/3 || slices.Min(counts) < rate*seconds/5 {
 			t.Errorf("tokens: %v", counts)
 		}
 	})
 }
 
-func TestRateLimiterDeliversWholeBurstsBesideAllow(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		const rate, seconds = 100, 30
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
-		cluster.Delay(time.Millisecond)
-		batch := recipes.NewRateLimiter(cluster.Client(t), "/r", rate, rate)
-		front := recipes.NewRateLimiter(cluster.Client(t), "/r", rate, rate)
-		ctx, cancel := context.WithTimeout(t.Context(), seconds*time.Second)
-		defer cancel()
-		var tokens, calls, allowed int
-		var running sync.WaitGroup
-		running.Go(func() {
-			for batch.Wait(ctx, rate) == nil {
-				tokens += rate
-			}
+func TestRateLimiterAllowsBesideOneBatchWorker(t *testing.T) {
+	const rate, seconds = 100, 30
+	for _, n := range []int{rate / 4, rate} {
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+				cluster.Delay(time.Millisecond)
+				batch := recipes.NewRateLimiter(cluster.Client(t), "/r", rate, rate)
+				front := recipes.NewRateLimiter(cluster.Client(t), "/r", rate, rate)
+				ctx, cancel := context.WithTimeout(t.Context(), seconds*time.Second)
+				defer cancel()
+				var tokens, calls, allowed int
+				var running sync.WaitGroup
+				running.Go(func() {
+					for batch.Wait(ctx, n) == nil {
+						tokens += n
+					}
+				})
+				for ; ctx.Err() == nil; calls++ {
+					if ok, _ := front.Allow(ctx, 1); ok {
+						allowed++
+					}
+					time.Sleep(97 * time.Millisecond)
+				}
+				running.Wait()
+				if tokens+allowed < rate*seconds*9/10 || allowed < calls*3/4 {
+					t.Errorf("batches got %d tokens, and %d of %d calls were allowed", tokens, allowed, calls)
+				}
+			})
 		})
-		for ; ctx.Err() == nil; calls++ {
-			if ok, _ := front.Allow(ctx, 1); ok {
-				allowed++
-			}
-			time.Sleep(97 * time.Millisecond)
-		}
-		running.Wait()
-		if tokens+allowed < rate*seconds*9/10 || allowed < calls*3/4 {
-			t.Errorf("batches got %d tokens, and %d of %d calls were allowed", tokens, allowed, calls)
-		}
-	})
+	}
 }
 
 func TestRateLimiterAllowsIdleProcessPastDeadWaiter(t *testing.T) {

@@ -33,18 +33,20 @@ import (
 //
 // Calls on one RateLimiter are served in order. Processes that compete for too few tokens queue, and
 // leave enough for those ahead, so neither a distant process nor a large request starves. One that
-// hangs or dies in the queue delays the others by up to two seconds, or until its session expires if
-// it asked for the whole burst. A process that may not create nodes below the bucket does not queue.
+// hangs or dies in the queue delays the others until its tokens have refilled, plus two seconds. If it
+// asked for several, it can block some of the others until its session expires. A process that may
+// not create nodes below the bucket does not queue.
 //
-// Allow never passes the queue, and two processes that wait in a loop keep the queue from emptying.
-// If Allow must succeed beside such workers, divide the rate between two limiters.
+// Allow leaves the tokens that queued processes need, so it can keep failing while they use the whole
+// rate. If it must succeed beside such workers, divide the rate between two limiters.
 //
 // Taking tokens costs one write, and queuing another. Concurrent calls share a write. The first
 // request, each denial and each wait also cost a read. At most burst tokens are taken per commit, so
 // choose a burst of at least three commits' worth: 12 for 50 tokens per second at 80 ms.
 //
 // Below feature level 13, and for five minutes after a client of an earlier release has taken tokens,
-// the writes of different processes conflict, and one succeeds per commit.
+// the writes of different processes conflict, and one succeeds per commit. A distant process can then
+// starve.
 //
 // A RateLimiter is safe for concurrent use. It runs a goroutine until shortly after the last call
 // completes or is canceled. It corresponds to scripted Redis token buckets, which use the Redis

@@ -125,9 +125,6 @@ func (t *tokenLine) reserved() int {
 	return t.ahead
 }
 
-// isFirst reports whether the process is at the front of the line, where it stays until it leaves.
-func (t *tokenLine) isFirst() bool { return t.place != nil && t.ahead == 0 }
-
 // mayJoin reports whether the process has no place, and could get one.
 func (t *tokenLine) mayJoin() bool { return t.place == nil && !time.Now().Before(t.rejoinAfter) }
 

@@ -26,7 +26,7 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 		fresh  bool // and that reading is not older than the requests
 		lost   int  // draws that came too late
 	)
-	if l.seen.children > 0 && !l.others.isFirst() { // the line has probably changed
+	if l.seen.children > 0 { // the line has probably changed
 		l.known = false
 	}
 	for {
