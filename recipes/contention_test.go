@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -175,6 +176,31 @@ func TestRateLimiterPassesDeadWaiters(t *testing.T) {
 		d.takes(0, slowCommit, wait)
 		d.takes(time.Second, 2*time.Second+2*slowCommit, wait)
 		d.takes(0, 200*time.Millisecond+slowCommit, wait)
+	})
+}
+
+func TestRateLimiterServesWaiterThatWasPassed(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		const rate, burst = 10, 10
+		observer := d.dial()
+		frozen := d.Client(t, func(c *client.Config) { c.SessionTimeout = time.Minute })
+		isQueued := func() bool {
+			page, err := observer.ChildrenPage(within(t), "/r", "", 10, client.WithStats())
+			must(t, err)
+			return slices.ContainsFunc(page.Children, func(child client.Child) bool {
+				return child.Stat.Owner == uint64(frozen.Session().ID)
+			})
+		}
+		d.compete(1, waitingForTokens(rate, burst, 1), func() {
+			time.Sleep(2 * time.Second)
+			result := make(chan error, 1)
+			go func() { result <- waitingForTokens(rate, burst, 8)(frozen)(within(t)) }()
+			poll.Eventually(t, "the waiter has a place", isQueued)
+			d.HoldSession(frozen.Session().ID)
+			time.Sleep(4 * time.Second)
+			d.ReleaseSession(frozen.Session().ID)
+			d.takes(0, 5*time.Second, func(context.Context) error { return <-result })
+		})
 	})
 }
 
