@@ -32,10 +32,13 @@ import (
 // burst. Client wall clocks do not matter.
 //
 // Calls on one RateLimiter are served in order. Processes that compete for too few tokens queue, and
-// leave enough for those ahead, so neither a distant process nor a large request starves. One that
-// hangs or dies in the queue delays the others until its tokens have refilled, plus two seconds. If it
-// asked for several, it can block some of the others until its session expires. A process that may
-// not create nodes below the bucket does not queue.
+// leave enough for those ahead, so that distant processes and large requests get their turn. Queuing
+// needs permission to create and delete nodes below the bucket.
+//
+// A process that hangs or dies in the queue delays the others until its tokens have refilled, plus up
+// to two seconds. If it asked for several, it can block some of the others until its session expires.
+// A process that was passed, because it hung or needs a second for its turn, can starve for as long as
+// the others use the whole rate. Give Wait a deadline, and retry after a pause to get a new place.
 //
 // Allow leaves the tokens that queued processes need, so it can keep failing while they use the whole
 // rate. If it must succeed beside such workers, divide the rate between two limiters.
@@ -118,10 +121,10 @@ func (l *RateLimiter) Wait(ctx context.Context, n int) error {
 }
 
 // SetLimit changes the rate and burst for all processes, effective at their next request or within
-// ten seconds for waiters. Existing tokens are kept up to the new burst. A bucket that is written
-// constantly, or that another program overwrote, restarts empty. SetLimit fails with
-// [client.ErrBadArguments] or an error from [client.Client.Get],
-// [client.Client.Set] or [client.Client.Create].
+// ten seconds for waiters. Stored tokens are kept up to the new burst, but those refilled since the
+// last write are lost, so call it only when the limit changes. A bucket that is written constantly, or
+// that another program overwrote, restarts empty. SetLimit fails with [client.ErrBadArguments] or an
+// error from [client.Client.Get], [client.Client.Set] or [client.Client.Create].
 func (l *RateLimiter) SetLimit(ctx context.Context, rate float64, burst int) error {
 	return failed("limit", l.node.path, l.setLimit(ctx, bucketState{Rate: rate, Burst: burst, DrawsMS: 1}))
 }

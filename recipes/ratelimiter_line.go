@@ -21,7 +21,6 @@ type tokenLine struct {
 	ahead    int        // the tokens that processes ahead of it need
 	unseen   int        // the tokens that others took during its latest write
 	previous string     // the name of the waiter directly ahead, if known
-	atFront  time.Time  // since when this process has been first; zero until then
 
 	first       string    // the waiter at the front
 	moves       bool      // the previous read saw another one there
@@ -68,19 +67,7 @@ func (t *tokenLine) read(ctx context.Context, x atomicNode, b *bucket) error {
 	if t.isStalled(first, hasTurn) { // it may be dead, and so may any number behind it
 		t.stalled, t.ahead = own, 0
 	}
-	if t.place != nil && t.ahead == 0 && t.atFront.IsZero() {
-		t.atFront = time.Now()
-	}
 	return nil
-}
-
-// wasPassed reports whether the process has been first for longer than n tokens take to refill.
-// Those that took it for stalled ignore its place for good, so it needs a new one.
-func (t *tokenLine) wasPassed(n int, limit bucketState) bool {
-	if t.place == nil || t.atFront.IsZero() {
-		return false
-	}
-	return (time.Since(t.atFront) - tokenTurnMax).Seconds() > float64(n)/limit.fillRate()
 }
 
 // isStalled notes the first waiter, and reports whether it has left its tokens for too long.
@@ -149,7 +136,6 @@ func (t *tokenLine) join(ctx context.Context, x atomicNode, n int) {
 		return
 	}
 	t.place = new(newContender(x.path, client.Result{Path: path, Stat: stat}))
-	t.atFront = time.Time{}
 }
 
 // leaveOps returns the operations that give up the place, if there is one.

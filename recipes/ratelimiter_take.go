@@ -53,8 +53,6 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 		case total == 0 && mayProbe && l.bucket.level < float64(l.bucket.state.Burst) && (isNew || l.bucket.state.Taken != taken):
 			mayProbe = false
 			err = l.probe(ctx)
-		case total == 0 && waiter >= 0 && l.others.wasPassed(batch[waiter].n, l.bucket.state):
-			l.others.leave(l.node.c)
 		case waiter >= 0 && competes && l.others.mayJoin() && l.hasWaitedEnough(batch[waiter]):
 			l.others.join(ctx, l.node, batch[waiter].n)
 		case total == 0 && pause > 0 && lost > 0 && l.others.place == nil:
