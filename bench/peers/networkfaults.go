@@ -146,6 +146,7 @@ const networkFaultMethod = `
 Each fault lasts %v, on a fresh cluster in network namespaces with its data in memory. %d clients that know all
 servers each write every %v, and give a write %v. A pause as long as the fault means that writes did not resume.
 etcd's client has keep-alives turned on. It spreads calls over all servers that it can reach, even one without a leader.
+With a lossy leader, one writer's longest pause varies too much between rounds to rank the systems.
 
 | fault | coxswain | ZooKeeper | etcd | ratio |
 |---|---:|---:|---:|---:|

@@ -16,12 +16,12 @@ Each system runs three servers on loopback with its default durability: an fsync
 its own Go client, %s sessions and %d-byte values. The load generator shares the servers' cores.
 
 - **Throughput, latency, watches and lists**: all clusters stay up, with one under load at a time. They are warmed first,
-  ZooKeeper until its CPU time per operation is stable, since a cold JVM needs two to three times as much. Each row is then
+  ZooKeeper until its CPU time per operation is stable, since a cold JVM needs two to three times as much. Each throughput row is then
   measured for %s after a %s warm-up, in %d rounds that rotate the order of the systems.
 - **Single clients** are measured on the leader and on a follower, for at least 10,000 sets. Larger groups connect wherever
   their library chooses.
-- **Watches**: one-shot watches are compared with ZooKeeper, and persistent ones with etcd.
-- **Lists** begin a second after the children are created, to let a snapshot of them finish.
+- **Watches**: one-shot watches are compared with ZooKeeper, and persistent ones with etcd. They take two rounds of 30 changes.
+- **Lists** take one round. They begin a second after the children are created, to let a snapshot of them finish.
 - **Failures, restarts, memory, growth and idle servers** use a fresh cluster with no other running, in one round with several
   kills or starts, unless a range is shown. The large tree is measured for 20 s per operation, to include several garbage collections.
 - Figures are medians of the rounds, with the range in brackets. A ratio is the median of coxswain's figure divided by the

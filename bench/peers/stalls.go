@@ -117,7 +117,8 @@ const stallMethod = `
 A bystander in its own process writes through the leader every 2 ms and holds a 2 s lease (a 4 s session on
 ZooKeeper). Each cell has its slowest write, and in brackets the duration of the operation, both in ms, from one
 run on a fresh cluster, or as the medians of several. A lost lease is listed as a failure. The pauses
-include waiting for a core. ZooKeeper deletes in transactions of 500 nodes, and the others in one.
+include waiting for a core, so single runs can differ tenfold. ZooKeeper deletes in transactions of
+500 nodes, and the others in one.
 
 | operation | coxswain | ZooKeeper | etcd |
 |---|---:|---:|---:|
