@@ -201,8 +201,10 @@ async def repeat(call: Callable[[str], object], name: str, count: int) -> None:
         await asyncio.sleep(0)  # lets the loop drop cancelled timers
 
 
-def usage() -> tuple[int, int]:
+def usage(c: aio.Client | coxswain.Client) -> tuple[int, int]:
     """Return the bytes in use, and the number of tasks, threads and sockets."""
+    if isinstance(c, coxswain.Client):
+        c._runner.run(asyncio.sleep(0))  # its thread closes a call's socket after the call returns
     sys._clear_type_cache()  # it keeps the names of recently used attributes
     gc.collect()
     tasks = sum(isinstance(each, asyncio.Task) for each in gc.get_objects())
@@ -224,14 +226,15 @@ def test_call_is_flat(address: str, rival: coxswain.Client, kind: Any, title: st
             await scene.open(stack)
             call = functools.partial(CALLS[title], scene)
             await repeat(call, name, 8)
+            before = usage(scene.c)
             for _ in range(ROUNDS_MAX):
-                before = usage()
                 await repeat(call, name, REPEATS)
-                after = usage()
+                after = usage(scene.c)
                 each, handles = (after[0] - before[0]) / REPEATS, after[1] - before[1]
                 print(f"{title}: {each:.0f} bytes per call, and {handles} tasks, threads and sockets")
                 if each <= BYTES_PER_CALL_MAX and handles <= 0:
                     return
+                before = after  # a new sample could count the same temporary objects in every round
             pytest.fail("the process grew in every round")
 
     asyncio.run(run())

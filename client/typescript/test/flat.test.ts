@@ -151,15 +151,16 @@ for (const [title, call] of Object.entries(calls)) {
   test(`flat: ${title}`, async (t) => {
     const name = `n${names++}`;
     await repeat(call, name, 20);
+    let before = await usage();
     for (let round = 1; ; round++) {
-      const before = await usage();
       await repeat(call, name, repeats);
-      const { bytes, handles } = await usage();
-      const each = Math.round((bytes - before.bytes) / repeats);
-      const growth = `${title}: ${each} bytes per call, and ${handles - before.handles} sockets and timers`;
+      const now = await usage();
+      const each = Math.round((now.bytes - before.bytes) / repeats);
+      const growth = `${title}: ${each} bytes per call, and ${now.handles - before.handles} sockets and timers`;
       if (process.env.FLAT_CALLS) t.diagnostic(growth);
-      if (each <= bytesPerCallMax && handles <= before.handles) break;
+      if (each <= bytesPerCallMax && now.handles <= before.handles) break;
       assert.ok(round < roundsMax, growth);
+      before = now; // a new sample could count the same temporary objects in every round
     }
     for (const signal of [lasting, held.signal]) assert.deepEqual(getEventListeners(signal, "abort"), []);
   });
