@@ -64,14 +64,13 @@ type bucket struct {
 }
 
 // observe updates the bucket with a state read before now. The previous level is used only if the
-// node and limit are unchanged.
+// node is the same and SetLimit has not been called.
 func (b *bucket) observe(s bucketState, same bool, now time.Time) {
 	b.refill(now)
 	level := min(s.Tokens, float64(s.Burst))
-	// An edit by hand changes the limit without counting the change, and may reset Taken.
-	sameLimit := s.Limit == b.state.Limit && s.Rate == b.state.Rate && s.Burst == b.state.Burst
-	if same && sameLimit && s.Taken >= b.state.Taken {
-		level = max(level, b.level-float64(s.Taken-b.state.Taken))
+	// An edit by hand does not increment Limit, but may lower the burst or reset Taken.
+	if same && s.Limit == b.state.Limit && s.Taken >= b.state.Taken {
+		level = max(level, min(b.level, float64(s.Burst))-float64(s.Taken-b.state.Taken))
 	}
 	b.state, b.level, b.at = s, level, now
 }
