@@ -36,9 +36,10 @@ import (
 // needs permission to create and delete nodes below the bucket.
 //
 // A process that hangs or dies in the queue delays the others until its tokens have refilled, plus up
-// to two seconds. If it asked for several, it can block some of the others until its session expires.
-// A process that was passed, because it hung or needs a second for its turn, can starve for as long as
-// the others use the whole rate. Give Wait a deadline, and retry after a pause to get a new place.
+// to two seconds. If it asked for several, it can block some of the others for as long as it stays in
+// the queue, even after it resumes. A process that was passed, because it hung or needs a second for
+// its turn, can starve for as long as the others use the whole rate. Give every Wait a deadline, and
+// retry after a pause to get a new place.
 //
 // Allow leaves the tokens that queued processes need, so it can keep failing while they use the whole
 // rate. If it must succeed beside such workers, divide the rate between two limiters.
@@ -47,9 +48,9 @@ import (
 // request, each denial and each wait also cost a read. At most burst tokens are taken per commit, so
 // choose a burst of at least three commits' worth: 12 for 50 tokens per second at 80 ms.
 //
-// Below feature level 13, and for five minutes after a client of an earlier release has taken tokens,
-// the writes of different processes conflict, and one succeeds per commit. A distant process can then
-// starve.
+// Below feature level 13, the writes of different processes conflict, and one succeeds per commit. A
+// distant process can then starve. The same holds for five minutes after a client older than 0.7.0 has
+// taken tokens, or an edit by hand has removed draws_ms.
 //
 // A RateLimiter is safe for concurrent use. It runs a goroutine until shortly after the last call
 // completes or is canceled. It corresponds to scripted Redis token buckets, which use the Redis

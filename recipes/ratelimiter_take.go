@@ -96,8 +96,8 @@ func (l *RateLimiter) look(ctx context.Context) error {
 	return l.others.read(ctx, l.node, &l.bucket)
 }
 
-// canDraw reports whether the service can draw from the bucket. It cannot if the node is missing or
-// was edited by hand, until one conditional write has repaired it.
+// canDraw reports whether the service can draw from the bucket. It cannot before DrawsMS, or if
+// the node is missing or was edited by hand, until a conditional write has repaired it.
 func (l *RateLimiter) canDraw() bool {
 	state, err := decodeBucket(l.seen.data)
 	agreed := err == nil && state.DrawsMS != 0 && state.DrawsMS <= l.seen.mtimeMS
