@@ -38,7 +38,8 @@ BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(
 
 .PHONY: help run demo test build binaries install clean ci ci-full download lint vulnerabilities cross lint-scripts test-core test-long
 .PHONY: test-model race race-short race-some upgrade-latest compatible-latest test-guarantees test-interfaces
-.PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible precompile kubernetes release version tag
+.PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible
+.PHONY: precompile precompile-releases kubernetes release version tag
 
 help:
 	@awk -F ':.*## ' '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -204,9 +205,13 @@ test-deploy-files: ## validate deploy/ with the code of Docker, Kubernetes and P
 
 # Tests on the wall clock must not compete with a compiler, so the full tier builds for them first.
 COMPILE = -export -deps -f '{{""}}'
-precompile:
+precompile: precompile-releases
 	cd bench/peers/etcd && $(GO) list $(TOOLEXEC) $(COMPILE) tool
 	@$(RACE_GO) list $(RACE) $(COMPILE) -test $(E2E)
+
+# On a new machine, building every release takes longer than the upgrade tests themselves.
+precompile-releases:
+	$(TEST) ./internal/test/upgrade -count=1 -timeout 0 -run TestReleasesBuild
 
 interop: clients ## test against other projects' programs; .ci/run lists the Debian packages
 	$(TEST) -p 4 -tags interop -run TestInterop $$(git grep -l '^//go:build interop' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
@@ -215,7 +220,7 @@ console-test: ## test the console in a browser (needs chromium and npm)
 	@mkdir -p bin && { [ -f bin/axe.min.js ] || { npm pack --silent --pack-destination bin $(AXE) >/dev/null && tar -xzf bin/axe-core-*.tgz -C bin --strip-components 1 package/axe.min.js; }; }
 	cd console/browser && AXE=$(CURDIR)/bin/axe.min.js $(TEST) -parallel 4 .
 
-upgrade: ## upgrade a running cluster from each release, and back (needs the git history)
+upgrade: precompile-releases ## upgrade a running cluster from each release, and back (needs the git history)
 	$(GO) test ./internal/test/upgrade -count=1 -v -timeout 20m -args -upgrade.required
 
 upgrade-latest: ## run only the rolling upgrade from the latest release, and check that the version has risen

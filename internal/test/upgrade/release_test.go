@@ -31,6 +31,14 @@ const (
 
 var required = flag.Bool("upgrade.required", false, "fail if git does not have a release, instead of skipping its test")
 
+// TestReleasesBuild fills the cache. The Makefile runs it first, so that compiling does not count
+// against the other tests' deadline.
+func TestReleasesBuild(t *testing.T) {
+	for _, commit := range releases {
+		t.Run(commit[:8], func(t *testing.T) { released(t, commit) })
+	}
+}
+
 // released returns the directory with coxswain and cox of a release.
 func released(t *testing.T, commit string) string {
 	t.Helper()
