@@ -209,7 +209,7 @@ precompile: precompile-releases
 	cd bench/peers/etcd && $(GO) list $(TOOLEXEC) $(COMPILE) tool
 	@$(RACE_GO) list $(RACE) $(COMPILE) -test $(E2E)
 
-# On a new machine, building every release takes longer than the upgrade tests themselves.
+# On a new machine, building the releases would use about half of the upgrade tests' deadline.
 precompile-releases:
 	$(TEST) ./internal/test/upgrade -count=1 -timeout 0 -run TestReleasesBuild
 
