@@ -322,7 +322,7 @@ class Lock(_Decorator, Generic[H]):
     __exit__ = block_exit(_end_block)
 
     def _enter(self, timeout: float | None, in_block: bool, block: Block | None = None) -> H:
-        caller = Caller()
+        caller = Caller(in_block)
         with self._inner._entries.attempt(caller):
             hold = self._inner._reenter(caller, blocks_thread=True) or self._wait(timeout)
         self._inner._add(Entry(caller, hold, in_block, block))

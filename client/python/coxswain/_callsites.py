@@ -6,11 +6,15 @@ rely on that. The frame also shows whether a pool runs a bound method as a job o
 """
 
 import inspect
+import weakref
 from types import FrameType
 from typing import NamedTuple
 
 DELEGATES = {"__enter__", "__exit__", "__aenter__", "__aexit__", "enter_context", "enter_async_context"}
 POOLS = {"concurrent.futures.thread", "multiprocessing.pool"}
+
+Stack = list[tuple[object, int]]
+"""The function and line of each call, outermost first. Unlike frames, it keeps no variable alive."""
 
 
 class CallSite(NamedTuple):
@@ -38,6 +42,38 @@ def call_site() -> CallSite | None:
     while frame and frame.f_globals.get("__package__") == __package__:
         frame = frame.f_back
     return CallSite(frame, _origin(frame)) if frame else None
+
+
+def call_stack() -> Stack:
+    """Return the calls through which the program has reached this package."""
+    site = call_site()
+    frame = site.frame if site else None
+    stack: Stack = []
+    while frame:
+        stack.append((_function(frame), frame.f_lineno))
+        frame = frame.f_back
+    return stack[::-1]
+
+
+def is_same_job(first: Stack, second: Stack) -> bool:
+    """Report whether two stacks part at different lines of one function.
+
+    Those of a pool's jobs do not: one line of the pool calls different functions.
+    """
+    for (function, line), (other_function, other_line) in zip(first, second, strict=False):
+        if function != other_function:
+            return False
+        if line != other_line:
+            return True
+    return False
+
+
+def _function(frame: FrameType) -> object:
+    if frame.f_code.co_name in DELEGATES:
+        return None  # a with statement calls both from one line
+    if frame.f_code.co_qualname == "_WorkItem.run":
+        return weakref.ref(frame.f_locals["self"])  # an executor's jobs may run the same function
+    return frame.f_code
 
 
 def _origin(frame: FrameType) -> object:

@@ -8,10 +8,19 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Generic, TypeVar
+from weakref import WeakKeyDictionary
 
 from ._blocks import Block
-from ._callsites import CallSite, call_site
-from ._owners import Owner, current_owner, pending_failures, running_owner, submitted_failures, task_or_thread
+from ._callsites import CallSite, Stack, call_site, is_same_job
+from ._owners import (
+    Owner,
+    current_owner,
+    owner_stack,
+    pending_failures,
+    running_owner,
+    submitted_failures,
+    task_or_thread,
+)
 
 T = TypeVar("T")
 
@@ -26,9 +35,10 @@ class Caller:
     Tasks and asyncio.to_thread inherit a copy.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, in_block: bool = True) -> None:
         self.order = next(_order)
         self.owner = current_owner()
+        self.stack = None if in_block else owner_stack()  # no release follows a failed with statement
         self.submitted = not self.owner.is_running
         self.runner: object = task_or_thread()  # None once the acquisition has failed or ended
         self.site = call_site()
@@ -67,12 +77,16 @@ class Entries(Generic[T]):
 
     def __init__(self) -> None:
         self._all: list[Entry[T]] = []
+        # The order and stack of the last acquire, for owners that it has left with nothing to release.
+        self._failed: WeakKeyDictionary[Owner, tuple[int, Stack]] = WeakKeyDictionary()
 
     def values(self) -> list[T]:
         return [entry.value for entry in self._all[:]]
 
     def add(self, entry: Entry[T]) -> Entry[T]:
         self._all.append(entry)
+        if not entry.in_block:
+            self._failed.pop(entry.caller.owner, None)
         return entry
 
     @contextmanager
@@ -82,8 +96,14 @@ class Entries(Generic[T]):
             yield
         except BaseException as e:
             caller.end()
-            e.__dict__["_failed_to_acquire"] = {id(self): next(_order)}
+            order = next(_order)
+            e.__dict__["_failed_to_acquire"] = {id(self): order}
+            if caller.stack and not self._has_acquired(caller.owner):
+                self._failed[caller.owner] = order, caller.stack
             raise
+
+    def _has_acquired(self, owner: Owner) -> bool:
+        return any(entry.caller.owner is owner and not entry.in_block for entry in self._all[:])
 
     def reentered_by(self, caller: Caller) -> T | None:
         """Return what the same task or thread has acquired in this context."""
@@ -143,7 +163,7 @@ class Entries(Generic[T]):
         return started[::-1] + own[::-1] if started else self._by_preference(acquired)
 
     def _is_stray(self, owner: Owner, acquired: list[Entry[T]]) -> bool:
-        """Report whether a release is handling the failure of an acquire.
+        """Report whether a release follows a failed acquire, or is handling its exception.
 
         A hold that was requested after that may be the owner's, through a function that it gave to
         a pool or task, so only earlier holds are protected.
@@ -153,8 +173,11 @@ class Entries(Generic[T]):
             if _all_precede(acquired, failure):
                 return True  # threads that share a stored method also share its owner
             failure = submitted_failures().get(id(self))
-        holds = any(entry.caller.owner is owner for entry in acquired)
-        return not holds and _all_precede(acquired, failure)
+        if self._has_acquired(owner):
+            return False
+        order, stack = self._failed.get(owner, (None, []))
+        follows_failure = _all_precede(acquired, order) and is_same_job(stack, owner_stack())
+        return follows_failure or _all_precede(acquired, failure)
 
     def release_value(self, value: T) -> None:
         """Remove the latest entry that acquire has made for value."""

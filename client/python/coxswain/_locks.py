@@ -44,7 +44,8 @@ class Lock(AsyncContextDecorator, Generic[H]):
         If blocking is false, return None instead of waiting. Unlike in an async with block, a loss
         does not cancel the task.
         """
-        return self._acquire(Caller(), blocking, timeout)  # another task may await it, as in wait_for
+        caller = Caller(in_block=False)  # another task may await the result, as in wait_for
+        return self._acquire(caller, blocking, timeout)
 
     def release(self) -> Coroutine[Any, Any, None]:
         """Give up the caller's hold from acquire, or else the only one. Raise HoldLost if it is lost."""

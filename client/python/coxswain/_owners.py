@@ -6,8 +6,8 @@ These rules apply to threads, pools, tasks, greenlets and atexit alike:
   __exit__ must be paired in one function call, wrapper or ExitStack.
 - lock.release() ends the latest hold that the same function call, or else the same thread or task,
   got from acquire. Any other caller may end the object's only such hold. It raises RuntimeError if
-  it would have to choose among other callers' holds, or if the caller is handling the exception
-  of an acquire that failed after that hold was requested.
+  it would have to choose among other callers' holds, or if the caller's own acquire has failed
+  since that hold was requested. A failure in an earlier job of a pool's thread does not count.
 - In pool.submit(lock.acquire) or asyncio.to_thread(lock.release), the caller is the submitter. A
   thread that calls a stored lock.acquire, as threading.Condition does, reenters its own hold.
 - A thread that holds a reentrant lock around asyncio.run admits one of its tasks at a time. Neither
@@ -15,6 +15,9 @@ These rules apply to threads, pools, tasks, greenlets and atexit alike:
   task that an untimed wait would freeze, the blocking client raises RuntimeError, or lets a reader
   share that hold ahead of a waiting writer.
 - The jobs of one ThreadPoolExecutor thread share its context, so they count as one caller.
+
+Released programs depend on both what these rules accept and what they refuse, so they are frozen.
+tests/test_ownership.py lists the cases. Programs that need more can call hold.release().
 """
 
 import asyncio
@@ -26,6 +29,8 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from types import MethodType
 from typing import Any
+
+from ._callsites import Stack, call_stack
 
 
 def task_or_thread() -> object:
@@ -62,6 +67,12 @@ def current_owner() -> Owner:
     return call.owner if call else running_owner()
 
 
+def owner_stack() -> Stack:
+    """Return the calls that have led to the current one, starting with those of its submitter."""
+    call = _submitted.get()
+    return (call.stack if call else []) + call_stack()
+
+
 def pending_failures() -> dict[int, int]:
     """Return the order of each failure to acquire that the running code is handling, by object ID."""
     error = sys.exception()
@@ -80,7 +91,7 @@ class _Submittable:
     def __init__(self, function: Callable[..., Any]) -> None:
         functools.update_wrapper(self, function)
         self._function, self.owner = function, running_owner()
-        self.failures = pending_failures()
+        self.failures, self.stack = pending_failures(), call_stack()
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
         token = _submitted.set(None if self.owner.is_running else self)

@@ -7,7 +7,7 @@ import itertools
 import subprocess
 import sys
 import threading
-from collections.abc import AsyncGenerator, Callable, Generator, Iterator
+from collections.abc import AsyncGenerator, Callable, Generator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack, contextmanager, nullcontext, suppress
 from pathlib import Path
@@ -143,16 +143,6 @@ def test_release_from_elsewhere_does_not_choose_among_holds(client: Client) -> N
         assert all(hold and hold.valid for hold in holds)
 
 
-def test_release_does_not_depend_on_the_history_of_a_thread(client: Client) -> None:
-    lock = client.lock("history")
-    with ThreadPoolExecutor(1) as a, ThreadPoolExecutor(1) as b:
-        for taker, giver in (a, b), (b, a), (a, a), (b, a), (a, b):
-            taker.submit(lock.acquire).result()
-            assert giver.submit(lock.acquire, False).result() is None
-            giver.submit(lock.release).result()
-            assert lock.contenders() == []
-
-
 def test_submitted_release_prefers_the_permit_of_its_thread(client: Client) -> None:
     permits = client.semaphore("submitted", 2)
     with ThreadPoolExecutor(1) as pool:
@@ -163,102 +153,6 @@ def test_submitted_release_prefers_the_permit_of_its_thread(client: Client) -> N
         assert submitters.valid and not workers.valid
         pool.submit(permits.release).result()
     assert not permits.contenders()
-
-
-def test_release_of_a_turn_that_was_requested_in_advance(client: Client) -> None:
-    lock = client.lock("twice")
-    lock.acquire()
-    with ThreadPoolExecutor(1) as pool, client.watch("/locks/twice", recursive=True) as changes:
-        waiter = pool.submit(lambda: lock.acquire())
-        while len(lock.contenders()) < 2:
-            next(changes)
-        lock.release()
-        waiter.result()
-    lock.release()
-    assert not lock.locked()
-
-
-def test_release_of_a_permit_that_a_pool_acquired(client: Client) -> None:
-    permits = client.semaphore("prefetched", 2)
-    permits.acquire()
-    with ThreadPoolExecutor(1) as pool:
-        pool.submit(lambda: permits.acquire()).result()
-    assert permits.acquire(blocking=False) is None
-    permits.release()
-    permits.release()
-    assert not permits.contenders()
-
-
-def test_release_in_a_thread_whose_own_try_failed(client: Client) -> None:
-    lock = client.lock("handed-over")
-    lock.acquire()
-    with ThreadPoolExecutor(1) as pool:
-        assert pool.submit(lambda: lock.acquire(blocking=False)).result() is None
-        pool.submit(lambda: lock.release()).result()
-    assert not lock.locked()
-
-
-@in_loop
-async def test_release_after_a_failed_acquire_leaves_the_holder_alone(cluster: Cluster) -> None:
-    async def contend() -> None:
-        try:
-            await lock.acquire(timeout=0)
-        finally:
-            await lock.release()
-
-    async with aio.Client(cluster.addresses) as client:
-        lock = client.lock("failed")
-        hold = await lock.acquire()
-        with pytest.raises(RuntimeError, match="failed to acquire"):
-            await asyncio.create_task(contend())
-        assert hold and hold.valid
-
-
-@pytest.mark.parametrize("wrap", [False, True])
-@in_loop
-async def test_submitted_release_after_a_failure_leaves_the_holder_alone(client: Client, wrap: bool) -> None:
-    async def contend() -> None:
-        try:
-            if wrap:
-                await asyncio.to_thread(lambda: lock.acquire())
-            else:
-                await asyncio.to_thread(lock.acquire)
-        finally:
-            await asyncio.to_thread(lock.release)
-
-    lock = client.lock("failed-submitted", timeout=0)
-    hold = await asyncio.to_thread(lock.acquire)
-    with pytest.raises(RuntimeError, match="failed to acquire"):
-        await asyncio.create_task(contend())
-    assert hold and hold.valid
-
-
-def test_stored_release_depends_on_the_failure_of_its_own_thread(client: Client) -> None:
-    def contend() -> None:
-        try:
-            acquire(timeout=0)
-        finally:
-            release()
-
-    lock = client.lock("failed-stored")
-    acquire, release = lock.acquire, lock.release
-    with ThreadPoolExecutor(1) as holder, ThreadPoolExecutor(1) as other:
-        for take in (lambda: acquire()), (lambda: lock.acquire()):
-            holder.submit(take).result()
-            with pytest.raises(RuntimeError, match="failed to acquire"):
-                other.submit(contend).result()
-            holder.submit(lambda: release()).result()
-    assert not lock.locked()
-
-
-@in_loop
-async def test_submitted_release_follows_a_failed_try_and_a_wrapped_wait(client: Client) -> None:
-    lock = client.lock("slow-path")
-    with client.lock("slow-path"):
-        assert lock.acquire(blocking=False) is None
-    await asyncio.to_thread(lambda: lock.acquire())
-    await asyncio.to_thread(lock.release)
-    assert not lock.locked()
 
 
 @pytest.mark.parametrize("failing", [True, False])
@@ -282,35 +176,6 @@ def test_release_of_a_new_hold_is_never_refused(client: Client, failing: bool) -
                     acquire(lock, "acquire")
                     release(lock, "release")
             assert lock.contenders() == []
-
-
-def test_generator_releases_on_a_thread_that_has_released_before(client: Client) -> None:
-    lock = client.lock("resumed")
-
-    def dependency() -> Iterator[None]:
-        lock.acquire()
-        yield
-        lock.release()
-
-    with ThreadPoolExecutor(1) as pool:
-        pool.submit(list, dependency()).result()
-        request = dependency()
-        next(request)
-        pool.submit(list, request).result()
-    assert not lock.locked()
-
-
-def test_release_follows_an_acquire_that_waited_in_a_pool(client: Client) -> None:
-    lock = client.lock("fallback")
-    with ThreadPoolExecutor(1) as pool:
-        assert lock.acquire(blocking=False)
-        lock.release()
-        with client.lock("fallback"):
-            assert lock.acquire(blocking=False) is None
-        for _ in range(2):
-            pool.submit(lock.acquire).result()
-            lock.release()
-    assert not lock.contenders()
 
 
 @in_loop
@@ -393,15 +258,6 @@ def test_lock_methods_work_with_atexit_unregister_and_mock(client: Client) -> No
     assert lock.release == lock.release != other.release
     assert lock.__exit__ == lock.__exit__ != other.__exit__
     mock.create_autospec(Lock, instance=True).release()
-
-
-def test_reentrant_lock_tells_requests_on_one_thread_apart(client: Client) -> None:
-    lock = client.lock("requests", reentrant=True, timeout=0)
-    first = statement(lock)
-    contextvars.copy_context().run(next, first)
-    with pytest.raises(WaitTimeout):
-        contextvars.copy_context().run(next, statement(lock))
-    list(first)
 
 
 @in_loop

@@ -1,0 +1,370 @@
+"""The frozen table of what Lock.release and reentry infer about their caller.
+
+Every row is a program that some release has handled wrongly, or a variant of one. A change to the
+inference must keep all outcomes. test_blocks.py covers objects with several holds.
+"""
+
+import _thread
+import asyncio
+import contextvars
+import gc
+import queue
+import re
+import threading
+import weakref
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
+from typing import Any, Literal, NamedTuple
+
+import pytest
+from conftest import Cluster, in_loop
+
+from coxswain import Client, Hold, Lock, WaitTimeout, aio
+
+AnyLock = Lock[Hold]
+
+
+def in_thread(function: Callable[..., object], *args: object) -> None:
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(function, *args).result()
+
+
+def take(lock: AnyLock) -> Hold | None:
+    return lock.acquire(blocking=False)
+
+
+def give(lock: AnyLock) -> None:
+    lock.release()
+
+
+def held(lock: AnyLock) -> Iterator[None]:
+    with lock:
+        yield
+
+
+# These run while another thread holds the lock, so their acquire fails.
+
+
+def failure_propagates(lock: AnyLock) -> None:
+    try:
+        lock.acquire()
+    finally:
+        lock.release()
+
+
+def failure_is_caught(lock: AnyLock) -> None:
+    with suppress(WaitTimeout):
+        lock.acquire()
+    lock.release()
+
+
+def failure_is_replaced(lock: AnyLock) -> None:
+    try:
+        lock.acquire()
+    except WaitTimeout:
+        raise LookupError("busy") from None
+    finally:
+        lock.release()
+
+
+def try_fails(lock: AnyLock) -> None:
+    lock.acquire(blocking=False)
+    if lock.locked():
+        lock.release()
+
+
+def try_fails_in_helper(lock: AnyLock) -> None:
+    take(lock)
+    give(lock)
+
+
+def try_fails_in_wrapper(lock: AnyLock) -> None:
+    class Wrapper:
+        def __enter__(self) -> None:
+            lock.acquire(blocking=False)
+
+        def __exit__(self, *_: object) -> None:
+            lock.release()
+
+    with Wrapper():
+        pass
+
+
+def try_fails_in_generator(lock: AnyLock) -> None:
+    @contextmanager
+    def maybe() -> Iterator[None]:
+        lock.acquire(blocking=False)
+        yield
+        lock.release()
+
+    with maybe():
+        pass
+
+
+def try_fails_in_exit_stack(lock: AnyLock) -> None:
+    with ExitStack() as stack:
+        stack.callback(lock.release)
+        lock.acquire(blocking=False)
+
+
+def stored_try_fails(lock: AnyLock) -> None:
+    def contend() -> None:
+        acquire(blocking=False)
+        release()
+
+    acquire, release = lock.acquire, lock.release
+    in_thread(contend)
+
+
+def stored_failure_propagates(lock: AnyLock) -> None:
+    def contend() -> None:
+        try:
+            acquire()
+        finally:
+            release()
+
+    acquire, release = lock.acquire, lock.release
+    in_thread(contend)
+
+
+@in_loop
+async def submitted_try_fails(lock: AnyLock) -> None:
+    await asyncio.to_thread(lock.acquire, blocking=False)
+    await asyncio.to_thread(lock.release)
+
+
+@in_loop
+async def submitted_failure_propagates(lock: AnyLock) -> None:
+    try:
+        await asyncio.to_thread(lock.acquire)
+    finally:
+        await asyncio.to_thread(lock.release)
+
+
+@in_loop
+async def wrapped_failure_propagates(lock: AnyLock) -> None:
+    try:
+        await asyncio.to_thread(lambda: lock.acquire())
+    finally:
+        await asyncio.to_thread(lock.release)
+
+
+def earlier_job_failed(lock: AnyLock) -> None:
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(take, lock).result()
+        pool.submit(give, lock).result()
+
+
+def earlier_job_failed_in_same_function(lock: AnyLock) -> None:
+    def job(acquires: bool) -> None:
+        if acquires:
+            lock.acquire(blocking=False)
+        else:
+            lock.release()
+
+    with ThreadPoolExecutor(1) as pool:
+        for acquires in True, False:
+            pool.submit(job, acquires).result()
+
+
+def earlier_job_failed_in_own_pool(lock: AnyLock) -> None:
+    jobs: queue.SimpleQueue[Callable[[], object]] = queue.SimpleQueue()
+    jobs.put(lambda: lock.acquire(blocking=False))
+    jobs.put(partial(give, lock))
+    while not jobs.empty():
+        jobs.get()()
+
+
+# These start with a free lock.
+
+
+def threads_take_turns(lock: AnyLock) -> None:
+    with ThreadPoolExecutor(1) as a, ThreadPoolExecutor(1) as b:
+        for taker, giver in (a, b), (b, a), (a, a), (b, a), (a, b):
+            taker.submit(lock.acquire).result()
+            assert giver.submit(lock.acquire, False).result() is None
+            giver.submit(lock.release).result()
+
+
+def stored_release_in_holder(lock: AnyLock) -> None:
+    acquire, release = lock.acquire, lock.release
+    with ThreadPoolExecutor(1) as holder:
+        for job in (lambda: acquire()), (lambda: lock.acquire()):
+            holder.submit(job).result()
+            with pytest.raises(RuntimeError, match="failed to acquire"):
+                stored_failure_propagates(lock)
+            holder.submit(lambda: release()).result()
+
+
+def release_without_caller(lock: AnyLock) -> None:
+    """As under atexit, no Python frame calls release."""
+    lock.acquire()
+    _thread.start_new_thread(lock.release, ())
+    while lock.contenders():
+        pass
+
+
+def turn_requested_in_advance(lock: AnyLock) -> None:
+    """This cannot be told from a repeated release while another thread waits."""
+    lock.acquire()
+    with ThreadPoolExecutor(1) as pool:
+        waiter = pool.submit(lambda: lock.acquire(timeout=60))
+        while len(lock.contenders()) < 2:
+            assert not waiter.done()
+        lock.release()
+        waiter.result()
+    lock.release()
+
+
+def permit_acquired_by_pool(permits: AnyLock) -> None:
+    permits.acquire()
+    in_thread(take, permits)
+    assert permits.acquire(blocking=False) is None
+    permits.release()
+    permits.release()
+
+
+def generator_resumes_in_used_thread(lock: AnyLock) -> None:
+    def dependency() -> Iterator[None]:
+        lock.acquire()
+        yield
+        lock.release()
+
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(list, dependency()).result()
+        request = dependency()
+        next(request)
+        pool.submit(list, request).result()
+
+
+def pool_waits_after_failed_try(lock: AnyLock) -> None:
+    with lock:
+        assert lock.acquire(blocking=False) is None
+    for job in lock.acquire, partial(take, lock), lock.acquire:
+        in_thread(job)
+        lock.release()
+
+
+@in_loop
+async def handler_acquires_after_failure(lock: AnyLock) -> None:
+    blocker = await asyncio.to_thread(take, lock)
+    try:
+        await asyncio.to_thread(lock.acquire)
+    except WaitTimeout:
+        assert blocker
+        blocker.release()
+        await asyncio.to_thread(lambda: lock.acquire())
+        await asyncio.to_thread(lock.release)
+
+
+def requests_share_a_thread(lock: AnyLock) -> None:
+    first = held(lock)
+    contextvars.copy_context().run(next, first)
+    try:
+        contextvars.copy_context().run(next, held(lock))
+    finally:
+        list(first)
+
+
+@in_loop
+async def child_task_would_freeze_holder(lock: AnyLock) -> None:
+    async def child() -> None:
+        lock.acquire(timeout=float("inf"))
+
+    with lock:
+        await asyncio.gather(child())
+
+
+class Case(NamedTuple):
+    program: Callable[[AnyLock], None]
+    start: Literal["held", "free", "reentrant", "two permits"]
+    error: str | None
+    """The lock is free afterwards, unless the program is refused while another thread holds it."""
+
+
+REFUSED = "RuntimeError.*failed to acquire"
+CASES = [
+    Case(failure_propagates, "held", REFUSED),
+    Case(failure_is_caught, "held", REFUSED),
+    Case(failure_is_replaced, "held", REFUSED),
+    Case(try_fails, "held", REFUSED),
+    Case(try_fails_in_helper, "held", REFUSED),
+    Case(try_fails_in_wrapper, "held", REFUSED),
+    Case(try_fails_in_generator, "held", REFUSED),
+    Case(try_fails_in_exit_stack, "held", REFUSED),
+    Case(stored_try_fails, "held", REFUSED),
+    Case(stored_failure_propagates, "held", REFUSED),
+    Case(submitted_try_fails, "held", REFUSED),
+    Case(submitted_failure_propagates, "held", REFUSED),
+    Case(wrapped_failure_propagates, "held", REFUSED),
+    Case(give, "held", None),
+    Case(earlier_job_failed, "held", None),
+    Case(earlier_job_failed_in_same_function, "held", None),
+    Case(earlier_job_failed_in_own_pool, "held", None),
+    Case(threads_take_turns, "free", None),
+    Case(stored_release_in_holder, "free", None),
+    Case(release_without_caller, "free", None),
+    Case(turn_requested_in_advance, "free", None),
+    Case(permit_acquired_by_pool, "two permits", None),
+    Case(generator_resumes_in_used_thread, "free", None),
+    Case(pool_waits_after_failed_try, "free", None),
+    Case(handler_acquires_after_failure, "free", None),
+    Case(requests_share_a_thread, "reentrant", "WaitTimeout"),
+    Case(child_task_would_freeze_holder, "reentrant", "RuntimeError.*deadlock"),
+]
+
+
+@pytest.mark.parametrize("case", CASES, ids=lambda case: case.program.__name__)
+def test_ownership(client: Client, case: Case) -> None:
+    name = case.program.__name__
+    locks = [client.lock(name, timeout=0, reentrant=case.start == "reentrant")]
+    if case.start == "two permits":
+        locks = [client.semaphore(name, 2, timeout=0)]
+    elif case.start == "held":
+        locks += [client.semaphore(name, 1, timeout=0), client.campaign(name, timeout=0)]
+    for lock in locks:
+        if case.start == "held":
+            assert take(lock)
+        if case.error:
+            with pytest.raises((RuntimeError, WaitTimeout)) as raised:
+                in_thread(case.program, lock)
+            assert re.search(case.error, repr(raised.value))
+        else:
+            in_thread(case.program, lock)
+        assert len(lock.contenders()) == (case.error == REFUSED)
+
+
+@pytest.mark.parametrize("failure", ["propagates", "caught", "try", "wait_for"])
+@in_loop
+async def test_async_release_after_a_failed_acquire_is_refused(cluster: Cluster, failure: str) -> None:
+    async def contend() -> None:
+        try:
+            with suppress(TimeoutError) if failure != "propagates" else ExitStack():
+                if failure == "wait_for":
+                    await asyncio.wait_for(lock.acquire(timeout=60), 0.01)
+                else:
+                    await lock.acquire(blocking=failure != "try")
+        finally:
+            await lock.release()
+
+    async with aio.Client(cluster.addresses) as client:
+        lock = client.lock("failed-" + failure, timeout=0)
+        hold = await lock.acquire()
+        with pytest.raises(RuntimeError, match="failed to acquire"):
+            await asyncio.create_task(contend())
+        assert hold and hold.valid
+
+
+def test_failed_acquire_keeps_no_variable_alive(client: Client) -> None:
+    def contend() -> "weakref.ref[Any]":
+        variable = threading.Event()
+        assert lock.acquire(blocking=False) is None
+        return weakref.ref(variable)
+
+    lock = client.lock("variables")
+    with client.lock("variables"):
+        variable = contend()
+    gc.collect()
+    assert variable() is None
