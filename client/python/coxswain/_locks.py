@@ -36,7 +36,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
         self._contender, self._kind, self._timeout = contender, kind, timeout
         self._claims, self._reentrant = claims, reentrant
         self._entries: Entries[H] = Entries()
-        self._unused = Unused("nothing is held without a with block or acquire()", only_discarded=True)
+        self._unused = Unused("nothing is held without a with block or acquire()")
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> Coroutine[Any, Any, H | None]:
         """Wait for the hold, and raise WaitTimeout after timeout seconds, by default the lock's.

@@ -14,7 +14,8 @@ NATIVE_PORT, HTTP_PORT = 7181, 7184
 
 File = str | os.PathLike[str]
 
-test_servers: set[str] = set()  # the URLs of those that are running, and the tests that need one
+test_servers: dict[str, str] = {}  # by URL of each running one, the default servers when it started
+server_tests: set[str] = set()  # running tests that use the coxswain_server fixture
 
 
 class Options(TypedDict, total=False):
@@ -51,6 +52,10 @@ def _variable(name: str) -> str | None:
     return os.environ.get("COXSWAIN_" + name.upper()) or os.environ.get("COX_" + name.upper()) or None
 
 
+def default_servers() -> str:
+    return os.environ.get("COXSWAIN_HTTP_SERVERS") or os.environ.get("COXSWAIN_SERVERS") or "127.0.0.1"
+
+
 def _flag(name: str) -> bool:
     value = os.environ.get(name, "").strip().lower()
     if value not in ("", "0", "false", "1", "true"):
@@ -75,10 +80,10 @@ class Settings:
 
         ca = options.get("ca") or _variable("ca")
         cert, key = options.get("cert") or _variable("cert"), options.get("key") or _variable("key")
-        self._is_default = servers is None
+        chosen_by_test = bool(test_servers) and default_servers() not in test_servers.values()
+        self._is_default = servers is None and not chosen_by_test
         if servers is None:
-            native = os.environ.get("COXSWAIN_SERVERS") or "127.0.0.1"
-            servers = os.environ.get("COXSWAIN_HTTP_SERVERS") or native
+            servers, native = default_servers(), os.environ.get("COXSWAIN_SERVERS", "")
             if root := re.search(r"(?<![:/])/[^,]*", native):  # its namespace applies to either list
                 self._url("COXSWAIN_SERVERS" + root[0].strip(), secure=False)
         self.urls = self._urls(servers, bool(ca or cert))
@@ -99,7 +104,7 @@ class Settings:
 
     def check_isolated(self) -> None:
         """Keep a test from reaching the developer's own cluster through the default servers."""
-        if test_servers and self._is_default and not test_servers.issuperset(self.urls):
+        if (test_servers or server_tests) and self._is_default and set(self.urls) - test_servers.keys():
             raise RuntimeError(
                 f"a test server is running, but this client defaults to {self.urls[0]}; pass it an "
                 "address, or create it during a test that uses the coxswain_server fixture"

@@ -8,22 +8,20 @@ from ._callsites import call_site
 
 
 class Unused:
-    """Warns, at the line that made the call, if it is dropped while message is set.
+    """Warns if the call that made it was a statement of its own, unless message has been cleared.
 
-    With only_discarded, the call must have been a statement of its own. Programs keep locks that
-    they turn out not to need.
+    A result that is dropped later proves nothing: programs keep some that they turn out not to need.
     """
 
-    def __init__(self, message: str, *, only_discarded: bool = False) -> None:
+    def __init__(self, message: str) -> None:
         self.message: str | None = None
-        self._only_discarded = only_discarded
         if site := call_site():
             self._line = site.frame.f_code.co_filename, site.frame.f_lineno
             self._globals = site.frame.f_globals
             self.message = message
 
     def __del__(self) -> None:
-        if self.message and (not self._only_discarded or self._is_discarded()):
+        if self.message and self._is_discarded():
             registry = self._globals.setdefault("__warningregistry__", {})  # once per line
             warnings.warn_explicit(self.message, RuntimeWarning, *self._line, registry=registry)
 

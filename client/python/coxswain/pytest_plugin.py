@@ -6,16 +6,26 @@ from collections.abc import Iterator
 import pytest
 
 from . import Client, testing
-from ._settings import test_servers
+from ._settings import server_tests
 
 
 @pytest.fixture(autouse=True)
 def _coxswain_isolation(request: pytest.FixtureRequest) -> Iterator[None]:
     """Also guard the fixtures of a test that are set up before its server, and torn down after it."""
-    if "coxswain_server" in request.fixturenames:
-        test_servers.add(request.node.nodeid)
+    if _starts_server(request):
+        server_tests.add(request.node.nodeid)
     yield
-    test_servers.discard(request.node.nodeid)
+    server_tests.discard(request.node.nodeid)
+
+
+def _starts_server(request: pytest.FixtureRequest) -> bool:
+    """Report whether a test uses this module's coxswain_server, which a suite may wrap or replace."""
+    for fixture in reversed(request._arg2fixturedefs.get("coxswain_server", ())):  # pytest has no public list
+        if fixture.func.__module__ == __name__:
+            return True
+        if "coxswain_server" not in fixture.argnames:
+            break
+    return False
 
 
 @pytest.fixture

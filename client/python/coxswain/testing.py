@@ -11,7 +11,7 @@ from contextlib import ExitStack, contextmanager
 from importlib import metadata
 from pathlib import Path
 
-from ._settings import test_servers
+from ._settings import default_servers, test_servers
 
 START_TIMEOUT = 60.0
 START_ATTEMPTS = 3  # another process may take a free port first
@@ -22,7 +22,8 @@ def server(program: str | os.PathLike[str] | None = None) -> Iterator[str]:
     """Run an empty server on loopback, and yield its HTTP address once it is ready.
 
     program defaults to COXSWAIN_BINARY, then to the coxswain-server wheel, and then to the coxswain on PATH.
-    Meanwhile, calls raise RuntimeError in a client that was given no address and defaults to another server.
+    Meanwhile, calls raise RuntimeError in a client that was given no address and defaults to another server,
+    unless the test itself has put that server in the environment since.
     """
     with _server(program) as (http, _):
         yield http
@@ -50,11 +51,11 @@ def _server(program: str | os.PathLike[str] | None = None) -> Iterator[tuple[str
                 process = subprocess.Popen(command, env=environment, stdout=output, stderr=output)
             try:
                 if _await_ready(process, [found, "health", *data], environment):
-                    test_servers.add(f"http://{http}")
+                    test_servers[f"http://{http}"] = default_servers()
                     yield http, native
                     return
             finally:
-                test_servers.discard(f"http://{http}")
+                test_servers.pop(f"http://{http}", None)
                 process.kill()
                 process.wait()
             reason = log.read_text(errors="replace")[-2000:]

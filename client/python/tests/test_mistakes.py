@@ -49,6 +49,33 @@ def test_fixture_that_outlasts_the_server_is_guarded(
     assert not coxswain_client.exists("/cleaned")
 
 
+def test_default_that_the_test_has_chosen_is_not_guarded(
+    cluster: Cluster, coxswain_server: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("COXSWAIN_HTTP_SERVERS", cluster.addresses[0])
+    with Client() as chosen:
+        assert chosen.exists("/started")
+
+
+class TestReplacedFixture:
+    @pytest.fixture
+    def coxswain_server(self, cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+        monkeypatch.setenv("COXSWAIN_HTTP_SERVERS", cluster.addresses[0])
+
+    def test_is_not_guarded(self, coxswain_server: None) -> None:
+        with Client() as default:
+            assert default.exists("/started")
+
+
+class TestWrappedFixture:
+    @pytest.fixture
+    def coxswain_server(self, coxswain_server: str) -> str:
+        return coxswain_server
+
+    def test_is_guarded(self, cleans_up_by_default_client: None, coxswain_client: Client) -> None:
+        assert not coxswain_client.exists("/cleaned")
+
+
 @pytest.mark.parametrize("method", ["register", "lock", "semaphore", "campaign", "take"])
 def test_call_without_with_warns(cluster: Cluster, client: Client, method: str) -> None:
     args = ("unused", "127.0.0.1:80") if method == "register" else ("unused",)
@@ -65,6 +92,7 @@ def test_correct_uses_do_not_warn(client: Client) -> None:
         for _ in range(2):
             kept.setdefault("lock", client.lock("used"))
         kept["decorated"] = client.register("used", "127.0.0.1:80")(lambda: None)
+        kept["skipped"] = client.register("used", "127.0.0.1:80")  # as when an earlier block fails
         kept.clear()
         client.lock("used").contenders()
         client.lock("used").locked()
