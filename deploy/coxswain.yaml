@@ -171,8 +171,9 @@
 # eighth of --memory-limit is used
 #history-size: 64MiB
 
-# TIME for which those changes are kept
-#history-age: 10m
+# TIME for which those changes are kept; 0s means ten minutes, but no limit for
+# etcd keys if --etcd-addr is set
+#history-age: 0s
 
 # maximum NUMBER of operations per branch of an etcd transaction, up to 20000
 #etcd-max-txn-ops: 128

@@ -128,6 +128,7 @@ type Config struct {
 	MemoryLimit uint64
 	// HistorySize and HistoryAge limit the changes that are kept for resumed watches and for reads at
 	// an earlier zxid (default 64 MiB and 10 minutes). At most an eighth of MemoryLimit is used.
+	// With EtcdAddr, changes to etcd keys have no age limit unless HistoryAge is set.
 	HistorySize int64
 	HistoryAge  time.Duration
 	// ReadHeap measures the memory in use (default [overload.ReadHeap], which covers the whole process).
@@ -215,7 +216,6 @@ func (c *Config) validate() error {
 		return fmt.Errorf("--history-size (%d) and --history-age (%v) must not be negative", c.HistorySize, c.HistoryAge)
 	}
 	c.HistorySize = cmp.Or(c.HistorySize, watch.RingBytes)
-	c.HistoryAge = cmp.Or(c.HistoryAge, watch.RingAgeMS*time.Millisecond)
 	if c.EtcdTxnOpsMax < 0 || c.EtcdTxnOpsMax > kv.OpsCeiling {
 		return fmt.Errorf("--etcd-max-txn-ops must be between 1 and %d", kv.OpsCeiling)
 	}

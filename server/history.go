@@ -1,10 +1,12 @@
 package server
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -28,14 +30,29 @@ const logGrowthBytes = 128 << 20
 // default size.
 const savedHistoryExtraBytes = 8 << 20
 
-// savedHistoryLimit bounds the history in a snapshot. The caller holds the state lock.
+// newHistory returns an empty history. etcd never discards a revision unasked, and its clients rely
+// on that, so only an explicit age limit applies to their keys.
+func (c *Config) newHistory() *watch.Ring {
+	age := cmp.Or(c.HistoryAge, watch.RingAgeMS*time.Millisecond)
+	history := watch.NewRing(c.HistorySize, age.Milliseconds())
+	if c.EtcdAddr != "" && c.HistoryAge == 0 {
+		history.RetainKeys()
+	}
+	return history
+}
+
+// savedHistoryLimit bounds the recent changes in a snapshot, and separately the changes to etcd keys.
+// The caller holds the state lock.
 func (r *replica) savedHistoryLimit() int64 {
 	scale := max(1, r.st.history.MaxBytes()/watch.RingBytes)
 	return r.treeBytes() + scale*savedHistoryExtraBytes
 }
 
-// savedHistoryBytes estimates its size. The caller holds the state lock.
-func (r *replica) savedHistoryBytes() int64 { return min(r.st.history.Bytes(), r.savedHistoryLimit()) }
+// savedHistoryBytes estimates the size of both. The caller holds the state lock.
+func (r *replica) savedHistoryBytes() int64 {
+	limit, archived := r.savedHistoryLimit(), r.st.history.ArchivedBytes()
+	return min(r.st.history.Bytes()-archived, limit) + min(archived, limit)
+}
 
 // savesHistory reports whether a snapshot would include the history. That must not fill a disk which
 // is sized for the nodes, so two such snapshots must fit. The caller holds the state lock.
@@ -67,6 +84,7 @@ func (r *replica) saveHistory() *watch.Saver {
 	if r.st.Level() >= state.LevelProgress {
 		saver.IncludeHeads()
 	}
+	saver.IncludeKeys()
 	return saver
 }
 
@@ -100,9 +118,13 @@ func (s *snapshot) appendHistoryBlock(b []byte) (_ []byte, more bool) {
 
 // readHistory reads the history that may follow st in a snapshot.
 func (r *replica) readHistory(from io.Reader, st *state.State) (*watch.Loader, error) {
-	var capacity int64
-	r.read(func(current *store) { capacity = current.history.MaxBytes() })
-	history := watch.NewLoader(st.Tree(), st.Zxid(), capacity, int64(r.now()))
+	var history *watch.Loader
+	r.read(func(current *store) {
+		history = watch.NewLoader(st.Tree(), st.Zxid(), current.history.MaxBytes(), int64(r.now()))
+		if current.history.RetainsKeys() {
+			history.IncludeKeys()
+		}
+	})
 	var block []byte
 	for more := st.Level() >= state.LevelHeads; more; {
 		var size uint32

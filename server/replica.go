@@ -85,7 +85,7 @@ func newReplica(e *env, targets applyTargets) *replica {
 	r := &replica{
 		env: e, applyTargets: targets, registered: make(chan struct{}), raised: make(chan struct{}),
 		tookOver: make(chan struct{}),
-		st:       store{State: state.New(), history: watch.NewRing(e.config.HistorySize, e.config.HistoryAge.Milliseconds())},
+		st:       store{State: state.New(), history: e.config.newHistory()},
 	}
 	r.turns.read = r.read
 	r.expiryLog.Burst, r.expiryLog.Period = expiryLogBurst, expiryLogPeriod

@@ -138,8 +138,8 @@ func (o *options) settings() []setting {
 			"memory limit: a `SIZE`, off, or auto for 90% of the container limit; writes that add data are rejected above two thirds of it"),
 		fixed("history-size", &o.HistorySize, signedSize, "64MiB",
 			"`SIZE` of the changes kept for resumed watches and old revisions; at most an eighth of --memory-limit is used"),
-		fixed("history-age", &o.HistoryAge, usertext.Duration, "10m",
-			"`TIME` for which those changes are kept"),
+		fixed("history-age", &o.HistoryAge, usertext.Duration, "0s",
+			"`TIME` for which those changes are kept; 0s means ten minutes, but no limit for etcd keys if --etcd-addr is set"),
 		fixed("etcd-max-txn-ops", &o.EtcdTxnOpsMax, integer, "128",
 			"maximum `NUMBER` of operations per branch of an etcd transaction, up to 20000"),
 

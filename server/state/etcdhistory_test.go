@@ -95,8 +95,10 @@ func (m *historyModel) restart() {
 	if m.s.Level() >= LevelProgress {
 		saver.IncludeHeads()
 	}
+	saver.IncludeKeys()
 	m.restoreFromSnapshot()
 	loader := watch.NewLoader(m.s.Tree(), m.s.Zxid(), m.rng.Int64N(m.history.MaxBytes()), m.header.TimeMS)
+	loader.IncludeKeys()
 	for more := true; more; {
 		var block []byte
 		block, more = saver.Append(nil, 1)
@@ -211,6 +213,9 @@ func TestHeaderRevisionModel(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := newHistoryModel(t, LevelHeads+Level(seed%2), seed)
 			m.counts = counts
+			if seed%4 >= 2 {
+				m.history.RetainKeys()
+			}
 			m.native(wire.Request{Kind: wire.Import, Import: wire.ImportPart{ID: 1, Last: true}})
 			for range 200 {
 				m.check()

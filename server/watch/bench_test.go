@@ -85,6 +85,27 @@ func BenchmarkRingAppend(b *testing.B) {
 	}
 }
 
+// BenchmarkRingAppendKey is the same for an etcd key. A third of the changes go to other keyspaces.
+func BenchmarkRingAppendKey(b *testing.B) {
+	for name, r := range map[string]*Ring{"plain": NewRing(RingBytes/8, RingAgeMS), "retaining": retainingRing(RingBytes / 8)} {
+		var all [][]znode.Change
+		for i := range 300 {
+			path := "/etcd/keys/.~registry.~pods.~default.~web-0"
+			if i%3 == 0 {
+				path = fmt.Sprint("/namespaces/team", i, path)
+			}
+			versions := versionsOf(path, 2)
+			all = append(all, []znode.Change{{Type: znode.DataChanged, Path: path, Old: versions[0], New: versions[1]}})
+		}
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			for i := 0; b.Loop(); i++ {
+				r.Append(r.newest+1, all[i%len(all)], 0)
+			}
+		})
+	}
+}
+
 // fullRing is a ring at its limit, of sets of a thousand nodes.
 func fullRing() (*Ring, *znode.Tree) {
 	r, tree := NewRing(RingBytes, 1<<40), znode.NewTree()

@@ -25,6 +25,7 @@ func (r *Ring) Break(root string, first znode.Zxid) {
 		r.breaks[0].root = "/"
 	}
 	r.breaks = append(r.breaks, historyBreak{root, first})
+	r.keys.forgetBelow(root, first)
 	r.broken++
 }
 

@@ -23,6 +23,20 @@
 // Watches belong to a connection rather than a session, and are not replicated. Neither is the
 // ring, although a snapshot carries its newest changes ([Saver]).
 //
+// # etcd keys
+//
+// etcd clients expect revisions to last until they compact them. After [Ring.RetainKeys], a change to
+// an etcd key that leaves the ring stays in its keyspace's archive, at any age. The ring and the
+// archives share the size limit. When they exceed it:
+//
+//   - The largest archive loses its oldest transaction, if all archives and that keyspace's changes
+//     in the ring take more than half of the limit.
+//   - Otherwise the ring evicts its oldest transaction.
+//
+// A compaction or a break frees what it makes unreadable, and deleting a namespace's root discards
+// its archive at once. With or without archives, each keyspace's last evicted transaction is kept
+// outside the size limit, because response headers may still name it.
+//
 // # Invariants
 //
 //   - A one-shot watch fires at most once, and setting it is idempotent (W-5). A watcher of both a

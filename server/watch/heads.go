@@ -1,13 +1,10 @@
 package watch
 
 import (
-	"iter"
 	"maps"
 	"slices"
 
-	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -32,8 +29,8 @@ type head struct {
 
 // add takes the next evicted change.
 func (h *heads) add(e *entry) {
-	if e.new == nil && nodepath.Parent(e.path) == access.NamespaceParent {
-		h.drop(keyspace.At(keyspace.Root(nodepath.Name(e.path))).Keys)
+	if dir, ok := e.deletedKeyspace(); ok {
+		h.drop(dir)
 	}
 	space, isKey := keyspace.Of(e.path)
 	if !isKey || e.aclOnly() {
@@ -73,24 +70,12 @@ func (h *heads) largest() string {
 	return slices.MaxFunc(dirs, func(a, b string) int { return h.byDir[a].bytes - h.byDir[b].bytes })
 }
 
-// CoversKeys reports whether [Ring.KeysSince] yields all changes after zxid to the etcd keys in dir.
-func (r *Ring) CoversKeys(dir string, zxid znode.Zxid) bool {
-	floor := r.heads.floor
-	if last, ok := r.heads.byDir[dir]; ok {
-		floor = last.zxid - 1
+// floorOf returns the zxid after which the head is the only evicted change to the keys in dir.
+func (h *heads) floorOf(dir string) znode.Zxid {
+	if last, ok := h.byDir[dir]; ok {
+		return last.zxid - 1
 	}
-	return zxid >= max(floor, r.Start(dir)) || r.Covers(dir, zxid)
-}
-
-// KeysSince is like [Ring.Since], but begins with transaction zxid+1 if that is the last evicted one
-// that changed the etcd keys in dir. Only its changes to those keys remain.
-func (r *Ring) KeysSince(dir string, zxid znode.Zxid) iter.Seq2[znode.Zxid, iter.Seq[znode.Change]] {
-	return func(yield func(znode.Zxid, iter.Seq[znode.Change]) bool) {
-		if last := r.heads.byDir[dir]; last.zxid == zxid+1 && !yield(last.zxid, last.changes) {
-			return
-		}
-		r.Since(zxid)(yield)
-	}
+	return h.floor
 }
 
 func (h head) changes(yield func(znode.Change) bool) {

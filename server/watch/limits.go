@@ -24,6 +24,10 @@ const (
 	// client that loses its session rereads everything.
 	RingAgeMS = 10 * 60 * 1000
 
+	// keysShare reserves 1/keysShare of the history for the changes that [Ring.RetainKeys] keeps, and
+	// the rest for the ring. Each may use what the other leaves free.
+	keysShare = 2
+
 	// StepChangesMax bounds the changes that one [Table.Step] scans while blocking writes. At 50 ns
 	// per unwatched change, or 300 ns with thousands of watches, that takes about a millisecond.
 	StepChangesMax = 4096
@@ -48,6 +52,13 @@ const (
 
 	// entryBytes is the size of one ring entry.
 	entryBytes = int64(unsafe.Sizeof(entry{}))
+
+	// keyPageLen is the number of changes that a key log allocates at a time (768 bytes). It is small
+	// because each keyspace has a log.
+	keyPageLen = 32
+
+	// keyChangeBytes is the size of one change in a key log, with its share of the page's overhead.
+	keyChangeBytes = int64(unsafe.Sizeof(keyChange{})) + 8
 
 	// versionBytes is the memory that the ring retains for one node version, excluding data: the
 	// node and its optional extra fields.

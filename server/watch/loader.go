@@ -22,10 +22,12 @@ type Loader struct {
 	earlier map[string]*znode.Node // by path: the version before the oldest entry, if there is one
 	floor   znode.Zxid             // of the saved history
 	cut     znode.Zxid             // the newest transaction that does not fit or link; only heads are kept from there
+	ended   bool                   // the ring's end was read
 	done    bool
 
 	heads    heads              // at floor
 	cutHeads map[string]cutHead // by the parent of the keys
+	keys     *keyLoader         // nil unless they are included
 }
 
 // NewLoader returns a loader for the history of tree, which is at zxid, of up to maxBytes.
@@ -42,6 +44,8 @@ func (l *Loader) Add(values []byte) (more bool, err error) {
 	d := wire.NewDecoder(values)
 	for !l.done && len(d.Rest()) > 0 && d.Err() == nil {
 		switch fields, kind := d.Array(2, 6), d.Uint8(); {
+		case l.ended:
+			l.keyValue(&d, kind, fields)
 		case kind == savedBreak && fields == 3 && len(l.breaks) < breaksMax:
 			l.breaks = append(l.breaks, historyBreak{d.String(), znode.Zxid(d.Uint())})
 		case kind == savedChange && fields == 6:
@@ -55,7 +59,8 @@ func (l *Loader) Add(values []byte) (more bool, err error) {
 				headsFloor = znode.Zxid(d.Uint())
 			}
 			l.heads.floor = max(l.heads.floor, headsFloor)
-			l.done = d.Err() == nil
+			l.ended = d.Err() == nil
+			l.done = l.ended && (l.keys == nil || len(d.Rest()) == 0)
 		default:
 			d.Fail("an unknown value in a history")
 		}
@@ -77,11 +82,15 @@ func (l *Loader) change(d *wire.Decoder) {
 	if d.Err() != nil {
 		return
 	}
-	path := cmp.Or(after, before).Path
-	if l.cut != 0 && !l.needsForHead(path, &e) {
+	e.path = cmp.Or(after, before).Path
+	if l.cut != 0 && !l.needsForHead(&e) {
+		l.olderKeyChange(&e, before, after)
 		return
 	}
 	linked := l.capacity > -headsBytesMax && l.link(&e, before, after)
+	if list := l.keys.continuedBy(&e); list != nil {
+		l.keys.add(list, &e, linked)
+	}
 	if linked {
 		l.capacity -= e.weight()
 	}
@@ -89,7 +98,7 @@ func (l *Loader) change(d *wire.Decoder) {
 		l.cut = max(l.cut, e.zxid)
 	}
 	if !linked {
-		l.loseHead(path, e.zxid)
+		l.loseHead(e.path, e.zxid)
 		return
 	}
 	if l.free == 0 {
@@ -97,6 +106,11 @@ func (l *Loader) change(d *wire.Decoder) {
 	}
 	l.free--
 	l.chunks[len(l.chunks)-1][l.free] = e
+	l.rewind(&e)
+}
+
+// rewind makes the old version of e the one that the node's next older change must lead to.
+func (l *Loader) rewind(e *entry) {
 	if e.old != nil {
 		l.earlier[e.path] = e.old
 	} else {
@@ -157,6 +171,7 @@ func (r *Ring) Load(l *Loader) {
 	}
 	r.Reset(min(max(l.floor, l.cut), l.zxid))
 	r.heads = l.heads
+	r.keys.load(l.keys, r.floor)
 	for _, chunk := range slices.Backward(l.chunks) {
 		for _, e := range chunk {
 			switch {
@@ -177,4 +192,7 @@ func (r *Ring) Load(l *Loader) {
 	}
 	r.breaks = l.breaks
 	r.broken++
+	if r.RetainsKeys() { // the loader has bounded the ring and the keys separately
+		r.evictExcess()
+	}
 }

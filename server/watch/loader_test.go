@@ -54,6 +54,42 @@ func TestLoaderRejectsInvalidHistory(t *testing.T) {
 	}
 }
 
+// savedKeysOf encodes a keyspace in which each of the transactions has deleted key.
+func savedKeysOf(key *znode.Node, zxids ...uint64) []byte {
+	b := savedValue(3, savedKeys, 0, 1)
+	for _, zxid := range zxids {
+		b = appendVersion(appendVersion(append(b, savedValue(4, savedKey, zxid)...), key, true), nil, false)
+	}
+	return wire.AppendUint(wire.AppendString(append(b, savedValue(3, savedKeyspace)...), "/etcd/keys"), 0)
+}
+
+func TestLoaderRejectsInvalidKeys(t *testing.T) {
+	const zxid = 5
+	key := versionsOf("/etcd/keys/a", 1)[0]
+	load := func(values []byte) (covered bool, err error) {
+		loader, ring := NewLoader(znode.NewTree(), zxid, RingBytes, 0), retainingRing(RingBytes)
+		loader.IncludeKeys()
+		_, err = loader.Add(append(savedValue(2, savedEnd, zxid), values...))
+		ring.Load(loader)
+		return ring.CoversKeys("/etcd/keys", 0), err
+	}
+	if covered, err := load(savedKeysOf(key, 2, 1)); !covered || err != nil {
+		t.Fatalf("valid keys: covered %t, %v", covered, err)
+	}
+	for name, values := range map[string][]byte{
+		"future change":        savedKeysOf(key, zxid+1),
+		"change at zxid 0":     savedKeysOf(key, 0),
+		"changes out of order": savedKeysOf(key, 1, 2),
+		"change without nodes": savedKeysOf(nil, 1),
+		"no start":             savedKeysOf(key, 1)[len(savedValue(3, savedKeys, 0, 1)):],
+		"two starts":           append(savedValue(3, savedKeys, 0, 1), savedKeysOf(key, 1)...),
+	} {
+		if covered, err := load(values); covered || err == nil {
+			t.Errorf("%s: covered %t, %v", name, covered, err)
+		}
+	}
+}
+
 // An import changes the tree without a trace in the history.
 func TestLoaderCutsHistoryThatTheTreeDoesNotContinue(t *testing.T) {
 	for _, kind := range []znode.OpKind{znode.OpSet, znode.OpDelete} {

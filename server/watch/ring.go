@@ -36,6 +36,7 @@ type Ring struct {
 	evicted [namespaceSlots]znode.Zxid
 
 	heads      heads
+	keys       keyLogs
 	restricted restrictedChanges
 
 	breaks []historyBreak // oldest first
@@ -56,10 +57,15 @@ func slotOf(path string) (slot uint64, ok bool) {
 
 // floorAt returns the zxid after which the ring holds all changes at and below path.
 func (r *Ring) floorAt(path string) znode.Zxid {
+	return max(r.evictedAt(path), r.Start(path))
+}
+
+// evictedAt is like floorAt, but ignores breaks.
+func (r *Ring) evictedAt(path string) znode.Zxid {
 	if slot, ok := slotOf(path); ok {
-		return max(r.evicted[slot], r.Start(path))
+		return r.evicted[slot]
 	}
-	return max(r.floor, r.Start(path))
+	return r.floor
 }
 
 // entry is one change. It is compact because a server holds hundreds of thousands: the change type
@@ -102,11 +108,11 @@ func NewRing(maxBytes, maxAgeMS int64) *Ring { return &Ring{maxBytes: maxBytes, 
 // Floor returns the zxid after which the history begins: it holds exactly the later transactions.
 func (r *Ring) Floor() znode.Zxid { return r.floor }
 
-// Len returns the number of changes.
+// Len returns the number of changes after the floor.
 func (r *Ring) Len() int { return int(r.end - r.first) }
 
 // Bytes estimates the memory that the ring holds: its own, and that of old versions of nodes.
-func (r *Ring) Bytes() int64 { return r.bytes }
+func (r *Ring) Bytes() int64 { return r.bytes + r.keys.bytes() }
 
 // OldestMS returns when the oldest change was appended, on the caller's clock, or false if the ring
 // is empty.
@@ -156,14 +162,16 @@ func (r *Ring) Fit(nowMS int64) {
 
 // evictExcess enforces the size limit, including its extension.
 func (r *Ring) evictExcess() {
-	for r.bytes-min(r.extraBytes, r.maxBytes) > r.maxBytes {
-		r.evict()
+	for r.Bytes()-min(r.extraBytes, r.maxBytes) > r.maxBytes {
+		if !r.keys.shrink(r.maxBytes / keysShare) {
+			r.evict()
+		}
 	}
 }
 
 // add appends a transaction without evicting anything, and returns its weight.
 func (r *Ring) add(zxid znode.Zxid, changes []znode.Change, nowMS int64) int64 {
-	before := r.bytes
+	before := r.Bytes()
 	if zxid < r.newest {
 		panic(fmt.Sprintf("watch: transaction %v follows %v in the history of changes", zxid, r.newest))
 	}
@@ -176,7 +184,7 @@ func (r *Ring) add(zxid znode.Zxid, changes []znode.Change, nowMS int64) int64 {
 		}
 		r.push(e)
 	}
-	return r.bytes - before
+	return r.Bytes() - before
 }
 
 // AppendACLs records nodes as they were before transaction zxid set their ACLs, for [Ring.Past].
@@ -213,6 +221,7 @@ func (r *Ring) Reset(zxid znode.Zxid) {
 	r.first, r.base = r.end, r.end
 	r.floor, r.newest, r.bytes = zxid, zxid, 0
 	r.heads = heads{floor: zxid}
+	r.keys.reset(zxid)
 	r.restricted.reset(zxid)
 	for slot := range r.evicted {
 		r.evicted[slot] = zxid
@@ -234,6 +243,11 @@ func (r *Ring) push(e entry) {
 	r.end++
 	r.bytes += e.weight()
 	r.restricted.add(&e)
+	r.keys.add(&e)
+	if dir, ok := e.deletedKeyspace(); ok { // a later namespace of that name must not inherit its past
+		r.heads.drop(dir)
+		r.keys.remove(dir, e.zxid)
+	}
 }
 
 // evict removes the oldest transaction.
@@ -249,6 +263,7 @@ func (r *Ring) evict() {
 			r.evicted[slot] = zxid
 		}
 		r.heads.add(e)
+		r.keys.archive(e)
 		*e = entry{} // release the nodes
 		r.first++
 		if r.first-r.base == chunkLen {
@@ -321,15 +336,18 @@ func (r *Ring) after(zxid znode.Zxid) uint64 {
 	return r.first + uint64(sort.Search(r.Len(), func(i int) bool { return r.at(r.first+uint64(i)).zxid > zxid }))
 }
 
-// weight returns the bytes charged for e: the entry and the old node version. The new version is
-// either in the tree or charged to the node's next change.
-func (e *entry) weight() int64 {
-	n := entryBytes + aclWeight(e.old) + aclWeight(e.new)
-	if e.old != nil {
-		data := int64(len(e.old.Data()))
+// weight returns the bytes charged for e.
+func (e *entry) weight() int64 { return entryBytes + versionsWeight(e.old, e.new) }
+
+// versionsWeight returns the bytes charged for the nodes of a change, which are mostly those of the
+// old version. The new version is either in the tree or charged to the node's next change.
+func versionsWeight(before, after *znode.Node) int64 {
+	n := aclWeight(before) + aclWeight(after)
+	if before != nil {
+		data := int64(len(before.Data()))
 		n += versionBytes + data + data/allocatorWaste
-		if e.new == nil {
-			n += placeBytes + int64(len(e.path))
+		if after == nil {
+			n += placeBytes + int64(len(before.Path()))
 		}
 	}
 	return n

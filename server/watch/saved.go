@@ -15,12 +15,22 @@ import (
 //	[4, zxid, old, new]              a change of a head, with all data; see [Saver.IncludeHeads]
 //	[3, floor, floor of the heads]   the end; the last field is absent unless heads are included
 //
+// [Saver.IncludeKeys] adds these after the end, where releases up to 0.8.0 stop reading. The first
+// is in the same block as the end.
+//
+//	[5, floor, keyspaces]            the start; floor applies to the keyspaces that do not follow
+//	[6, zxid, old, new]              a keyspace's next older change to a key
+//	[7, parent of the keys, floor]   the end of that keyspace
+//
 // A new version lacks its data, which the next old version or the tree has.
 const (
 	savedBreak = iota + 1
 	savedChange
 	savedEnd
 	savedHead
+	savedKeys
+	savedKey
+	savedKeyspace
 )
 
 // savedBytesPerByte bounds a saved history, relative to the ring's size limit. A ring shares paths
@@ -43,6 +53,8 @@ type Saver struct {
 	count  int64 // changes left
 
 	heads *headSaver // nil unless they are included
+	keys  *keySaver  // likewise
+	ended bool       // only keys remain
 }
 
 // MarkCompaction does nothing.
@@ -72,6 +84,17 @@ func (s *Saver) Limit(bytes int64) { s.space = min(s.space, bytes) }
 // Append appends values to b until it has the given size, and reports whether more follow. It
 // requires the shared state lock.
 func (s *Saver) Append(b []byte, size int) (_ []byte, more bool) {
+	if !s.ended {
+		b, more = s.appendRing(b, size)
+		s.ended = !more
+	}
+	if s.ended && s.keys != nil {
+		return s.keys.append(b, size, s.zxid)
+	}
+	return b, more
+}
+
+func (s *Saver) appendRing(b []byte, size int) (_ []byte, more bool) {
 	for _, at := range s.breaks {
 		b = wire.AppendUint(wire.AppendArray(b, 3), savedBreak)
 		b = wire.AppendUint(wire.AppendString(b, at.root), uint64(at.first))
@@ -88,6 +111,9 @@ func (s *Saver) Append(b []byte, size int) (_ []byte, more bool) {
 		b = wire.AppendUint(wire.AppendInt(wire.AppendUint(b, uint64(e.zxid)), s.nowMS-e.atMS), uint64(e.pzxid))
 		b = appendVersion(appendVersion(b, e.old, true), e.new, false)
 		s.space -= int64(len(b) - start)
+		if s.keys != nil {
+			s.keys.skip(e, len(b)-start)
+		}
 	}
 	floor := min(s.ring.floor, s.zxid)
 	if s.next > s.ring.first {

@@ -206,8 +206,10 @@ func FuzzLoader(f *testing.F) {
 	heads := headSaver{found: true, floor: 1, entries: []entry{{zxid: 1, old: key}}}
 	saved, _ = heads.appendEnd(nil, 1<<20, h.ring, 1)
 	f.Add(saved)
+	f.Add(slices.Concat(saved, savedKeysOf(key, 2, 1)))
 	f.Fuzz(func(t *testing.T, values []byte) {
-		loader, ring := NewLoader(h.tree, h.zxid, 1<<20, 0), NewRing(1<<20, 1000)
+		loader, ring := NewLoader(h.tree, h.zxid, 1<<20, 0), retainingRing(1<<20)
+		loader.IncludeKeys()
 		if _, err := loader.Add(values); err == nil {
 			ring.Load(loader)
 			ring.Append(h.zxid+1, nil, 0) // panics if a loaded change is later

@@ -22,8 +22,8 @@ type headSaver struct {
 	entries []entry    // still to be encoded
 }
 
-// IncludeHeads also saves what [Ring.KeysSince] needs. Releases without feature level 13 cannot load
-// the result.
+// IncludeHeads also saves each keyspace's last change before the saved ones. Releases without
+// feature level 13 cannot load the result.
 func (s *Saver) IncludeHeads() { s.heads = new(headSaver) }
 
 // find advances the search for the heads at floor, which must not decrease.
@@ -95,8 +95,8 @@ type cutHead struct {
 }
 
 // needsForHead reports whether e, the next change beyond the cut, belongs to a cutHead.
-func (l *Loader) needsForHead(path string, e *entry) bool {
-	space, isKey := keyspace.Of(path)
+func (l *Loader) needsForHead(e *entry) bool {
+	space, isKey := keyspace.Of(e.path)
 	if !isKey || e.aclOnly() {
 		return false
 	}

@@ -94,6 +94,19 @@ func (s Space) Lease(id int64) string { return znode.LeasePath(s.Keys, id) }
 // Compacted returns the path of the node that holds the compaction revision.
 func (s Space) Compacted() string { return nodepath.Join(nodepath.Parent(s.Keys), CompactedName) }
 
+// CompactedAt returns the revision in n, a version of the node at [Space.Compacted], or 0 for nil.
+// The node is writable over other protocols, and cannot compact beyond its own change.
+func CompactedAt(n *znode.Node) znode.Zxid {
+	if n == nil {
+		return 0
+	}
+	revision := n.Stat().Mzxid
+	if stored, err := strconv.ParseUint(string(n.Data()), 10, 64); err == nil {
+		revision = min(revision, znode.Zxid(stored))
+	}
+	return revision
+}
+
 // LeaseID returns the ID of the lease with that node name, or 0 if it names none.
 func LeaseID(name string) int64 {
 	id, err := strconv.ParseUint(name, 16, 64)

@@ -11,9 +11,10 @@
 //
 // # History
 //
-// Old revisions and watch events come from the server's change history. When that has been evicted,
-// the tree can often still prove that a range did not change. Otherwise the client gets etcd's
-// compaction error; nothing is ever skipped.
+// Old revisions and watch events come from the server's change history, which by default keeps
+// changes to keys for as long as they fit. When they have been evicted, the tree can often still
+// prove that a range did not change. Otherwise the client gets etcd's compaction error; nothing is
+// ever skipped.
 //
 // A header names a revision that has no events, or the keyspace's latest change. The history keeps
 // that change until it evicts the next one, so a header is usable for as long as a new write.

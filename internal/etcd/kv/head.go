@@ -77,7 +77,7 @@ func (w *Watch) recoverStart(v *View, start znode.Zxid, scanned *int) (events []
 	if slices.ContainsFunc(events, w.needsPrevious) {
 		return nil, false
 	}
-	w.next = max(start, v.History.Floor()) + 1
+	w.next = max(start, v.History.KeysFloor(in.dir)) + 1
 	if len(was) == 0 {
 		w.next = v.Revision + 1
 	}
@@ -112,7 +112,7 @@ func (v *View) deletedAt(in interval, revision znode.Zxid, was past, budget *int
 
 // resumeAt returns the revision that a compacted watch offers instead of next.
 func (w *Watch) resumeAt(v *View, next znode.Zxid) znode.Zxid {
-	revision := max(v.CompactedAt(), v.History.Floor()+1, v.Floor+1, v.Epoch)
+	revision := max(v.CompactedAt(), v.History.KeysFloor(w.interval.dir)+1, v.Floor+1, v.Epoch)
 	if v.Head.Revision == 0 || w.foreign {
 		return revision
 	}

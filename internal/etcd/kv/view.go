@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -144,18 +143,9 @@ func (v *View) permitNode(n *znode.Node) *znode.Error {
 	return nil
 }
 
-// CompactedAt returns the oldest revision that clients may still ask for. The node that holds it is
-// writable over other protocols, and cannot compact beyond its own change.
+// CompactedAt returns the oldest revision that clients may still ask for.
 func (v *View) CompactedAt() znode.Zxid {
-	n := v.Tree.Get(v.Compacted())
-	if n == nil {
-		return v.Floor
-	}
-	revision := n.Stat().Mzxid
-	if stored, err := strconv.ParseUint(string(n.Data()), 10, 64); err == nil {
-		revision = min(revision, znode.Zxid(stored))
-	}
-	return max(revision, v.Floor)
+	return max(keyspace.CompactedAt(v.Tree.Get(v.Compacted())), v.Floor)
 }
 
 // past maps the paths of the keys that have changed since some revision to their versions at that
@@ -165,12 +155,31 @@ type past map[string]*znode.Node
 // rewind returns the past of an interval at a revision. It returns false if the history has lost
 // changes to the interval, or may have, or if budget runs out.
 func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool) {
+	if v.quietSince(revision) {
+		return past{}, true
+	}
+	if v.History.NeedsArchive(in.dir, revision) { // it may be too long to scan for a quiet interval
+		floor := v.History.Floor()
+		if was, ok := v.changedSince(in, floor, budget); ok && v.unchanged(in, revision, floor, was, budget) {
+			return was, true
+		}
+	}
+	floor := v.History.KeysFloor(in.dir)
+	was, ok := v.changedSince(in, max(revision, floor), budget)
+	if !ok {
+		return nil, false
+	}
+	retained := revision >= max(floor, v.History.Start(in.dir))
+	watchable := revision > 0 && v.History.CoversKeys(in.dir, revision-1) // so no later change is evicted
+	return was, retained || watchable || v.History.Covers(in.dir, revision) || v.unchanged(in, revision, floor, was, budget)
+}
+
+// changedSince returns the past of an interval at a revision that is not below the keys' floor. It
+// returns false if budget runs out.
+func (v *View) changedSince(in interval, revision znode.Zxid, budget *int) (past, bool) {
 	const changedKeyCost = 4 // it is hashed and sorted
 	was := past{}
-	if v.quietSince(revision) {
-		return was, true
-	}
-	for _, changes := range v.History.Since(revision) {
+	for _, changes := range v.History.KeysSince(in.dir, revision) {
 		for c := range changes {
 			if *budget--; *budget < 0 {
 				return nil, false
@@ -183,12 +192,11 @@ func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool
 			}
 		}
 	}
-	watchable := revision > 0 && v.History.CoversKeys(in.dir, revision-1) // so no later change is evicted
-	return was, watchable || v.History.Covers(in.dir, revision) || v.unchanged(in, revision, v.History.Floor(), was, budget)
+	return was, true
 }
 
 // unchanged reports whether the tree proves that no key in an interval changed between a revision
-// and until, which is the current revision or the history's floor. was describes that point in time.
+// and until, which is the current revision or a floor of the history. was describes that point in time.
 func (v *View) unchanged(in interval, revision, until znode.Zxid, was past, budget *int) bool {
 	if v.quietSince(revision) {
 		return true

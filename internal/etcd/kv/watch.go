@@ -338,6 +338,6 @@ func (w *Watch) recover(v *View, scanned *int) bool {
 		return true
 	}
 	_, known := v.rewind(w.interval, w.next-1, &budget)
-	w.next = max(w.next, v.History.Floor()+1)
+	w.next = max(w.next, v.History.KeysFloor(w.interval.dir)+1)
 	return known
 }

@@ -29,6 +29,19 @@ func newWorld() *world {
 	}}
 }
 
+// newModelWorld varies the optional sources of history.
+func newModelWorld(seed uint64) *world {
+	w := newWorld()
+	if seed%2 == 0 {
+		w.Deletions = new(deletions.Record)
+	}
+	if seed%3 == 0 {
+		w.History.RetainKeys()
+		w.History.Resize(3000)
+	}
+	return w
+}
+
 type editor struct{ *znode.Editor }
 
 func (e editor) Do(op znode.Op) *znode.Error { return e.Editor.Do(&op) }
@@ -111,10 +124,7 @@ func TestWatchModel(t *testing.T) {
 	}
 	var rescued, compacted int
 	for seed := range uint64(300) {
-		rng, w := rand.New(rand.NewPCG(seed, 0)), newWorld()
-		if seed%2 == 0 {
-			w.Deletions = new(deletions.Record)
-		}
+		rng, w := rand.New(rand.NewPCG(seed, 0)), newModelWorld(seed)
 		woken := false
 		stream, followers := &Stream{Wake: func() { woken = true }}, map[*Watch]*follower{}
 		for range 300 {
@@ -138,7 +148,7 @@ func TestWatchModel(t *testing.T) {
 					for _, b := range stream.Poll(&w.View) {
 						f := followers[b.Watch]
 						if b.Err != nil {
-							if compacted++; f.next > w.History.Floor() {
+							if compacted++; f.next > w.History.KeysFloor(w.Keys) {
 								t.Fatalf("seed %d: %+v is compacted above the floor", seed, f)
 							}
 							if w.Deletions != nil && f.span.End == "" && len(w.events(f.span, f.next, w.Revision)) == 0 {
@@ -267,15 +277,12 @@ func TestStreamIsFarBehindByWhatItMustScan(t *testing.T) {
 func TestRangeAtRevisionModel(t *testing.T) {
 	belowFloor := 0
 	for seed := range uint64(100) {
-		rng, w := rand.New(rand.NewPCG(seed, 0)), newWorld()
-		if seed%2 == 0 {
-			w.Deletions = new(deletions.Record)
-		}
+		rng, w := rand.New(rand.NewPCG(seed, 0)), newModelWorld(seed)
 		for range 200 {
 			w.change(rng)
 			op := &Op{Kind: Range, Span: randomSpan(rng), Revision: max(1, int64(w.Revision)-rng.Int64N(20)), Query: Query{Limit: rng.Int64N(3)}}
 			result, err := w.Read(op)
-			if evicted := znode.Zxid(op.Revision) < w.History.Floor(); err != nil && evicted && err.Code == CodeCompacted {
+			if evicted := znode.Zxid(op.Revision) < w.History.KeysFloor(w.Keys); err != nil && evicted && err.Code == CodeCompacted {
 				continue
 			} else if err != nil {
 				t.Fatalf("seed %d: %+v: %v", seed, op, err)
@@ -330,6 +337,38 @@ func TestHistoryScansCountAgainstBudget(t *testing.T) {
 	old := Op{Kind: Range, Span: Span{Key: "a"}, Revision: FirstRevision}
 	if _, err := w.Read(&Op{Kind: Txn, Then: slices.Repeat([]Op{old}, OpsMax)}); err == nil || err.Code != znode.CodeTooMany {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestLongArchiveDoesNotFailReadsOfQuietKeys(t *testing.T) {
+	w := newWorld()
+	w.History = watch.NewRing(watch.RingBytes, 0)
+	w.History.RetainKeys()
+	put := func(key string, times int) {
+		w.transact(func(e *znode.Editor) (err *znode.Error) {
+			for i := 0; i < times && err == nil; i++ {
+				_, err = w.Write(&Op{Kind: Put, Span: Span{Key: key}}, 0, editor{e})
+			}
+			return err
+		})
+	}
+	put("quiet", 1)
+	put("busy", 1)
+	revision := int64(w.Revision)
+	put("busy", readScanMax/OpsMax+1)
+	put("busy", 1)
+	put("quiet", 1)
+	w.History.Trim(1)
+	read := func(key string) *znode.Error {
+		old := Op{Kind: Range, Span: Span{Key: key}, Revision: revision}
+		_, err := w.Read(&Op{Kind: Txn, Then: slices.Repeat([]Op{old}, OpsMax)})
+		return err
+	}
+	if err := read("quiet"); err != nil {
+		t.Errorf("the quiet key: %v", err)
+	}
+	if err := read("busy"); err == nil || err.Code != CodeCompacted {
+		t.Errorf("the busy key: %v", err)
 	}
 }
 

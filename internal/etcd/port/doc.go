@@ -73,9 +73,13 @@
 // As in etcd, the Go client resumes a watch that has had no event at the revision of its created
 // response, so after a reconnect it can report the change with that revision.
 //
-// The history in a snapshot is at most 8 MiB larger than the data, and has up to 65,536 changes.
-// Both limits grow with a --history-size above 64 MiB. For five seconds after a large deletion of
-// watched keys, the history may grow to twice its size, so that the watchers can read the deletion.
+// Unless --history-age is set, changes to keys outlast the rest of the history; package watch has
+// the rule. A read at such a revision gets the compaction error if it would visit too many changes.
+//
+// The recent changes in a snapshot are at most 8 MiB larger than the data, and number up to 65,536.
+// Older changes to keys follow until the keys' changes have that size too. These limits grow with a
+// --history-size above 64 MiB. For five seconds after a large deletion of watched keys, the history
+// may grow to twice its size, so that the watchers can read the deletion.
 //
 // # Other details
 //

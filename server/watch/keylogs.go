@@ -1,0 +1,218 @@
+package watch
+
+import (
+	"container/heap"
+	"iter"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// keyLogs keeps the changes to etcd keys after the ring has evicted them. It is empty unless
+// [Ring.RetainKeys] was called.
+type keyLogs struct {
+	byDir  map[string]*keyLog // nil unless keys are retained
+	bySize logHeap
+	floor  znode.Zxid // keyspaces without a log have no later change
+
+	archivedBytes int64 // of all logs
+	recentChanges int
+}
+
+// RetainKeys makes the ring keep changes to etcd keys at any age, within its size limit. Other
+// changes can displace them only down to half of that limit. Call it before the first change.
+func (r *Ring) RetainKeys() { r.keys.byDir = map[string]*keyLog{} }
+
+// RetainsKeys reports whether [Ring.RetainKeys] was called.
+func (r *Ring) RetainsKeys() bool { return r.keys.byDir != nil }
+
+// ArchivedBytes returns the part of [Ring.Bytes] that only [Ring.RetainKeys] keeps.
+func (r *Ring) ArchivedBytes() int64 { return r.keys.archivedBytes }
+
+// KeysFloor is like [Ring.Floor] for the changes to the etcd keys in dir. It is lower only after
+// [Ring.RetainKeys].
+func (r *Ring) KeysFloor(dir string) znode.Zxid {
+	if log := r.keys.byDir[dir]; log != nil {
+		return min(log.floor, r.floor)
+	}
+	if r.RetainsKeys() {
+		return min(r.keys.floor, r.floor)
+	}
+	return r.floor
+}
+
+// NeedsArchive reports whether some changes after zxid to the etcd keys in dir may be held only
+// because of [Ring.RetainKeys].
+func (r *Ring) NeedsArchive(dir string, zxid znode.Zxid) bool {
+	log := r.keys.byDir[dir]
+	return log != nil && max(zxid, log.floor) < r.evictedAt(dir)
+}
+
+// CoversKeys reports whether [Ring.KeysSince] yields all changes after zxid to the etcd keys in dir.
+func (r *Ring) CoversKeys(dir string, zxid znode.Zxid) bool {
+	floor := min(r.KeysFloor(dir), r.evictedAt(dir), r.heads.floorOf(dir))
+	return zxid >= max(floor, r.Start(dir))
+}
+
+// KeysSince is like [Ring.Since], but reaches back to [Ring.KeysFloor]. It also begins with transaction
+// zxid+1 if that is the last evicted one that changed the etcd keys in dir. It may omit everything
+// but the creates, sets and deletes of those keys.
+func (r *Ring) KeysSince(dir string, zxid znode.Zxid) iter.Seq2[znode.Zxid, iter.Seq[znode.Change]] {
+	return func(yield func(znode.Zxid, iter.Seq[znode.Change]) bool) {
+		from := max(zxid, r.KeysFloor(dir))
+		if last := r.heads.byDir[dir]; last.zxid == zxid+1 && last.zxid <= from && !yield(last.zxid, last.changes) {
+			return
+		}
+		if r.NeedsArchive(dir, from) {
+			r.keys.byDir[dir].since(from)(yield)
+		} else {
+			r.Since(from)(yield)
+		}
+	}
+}
+
+// bytes returns the memory that the logs retain in addition to the ring.
+func (k *keyLogs) bytes() int64 { return k.archivedBytes + int64(k.recentChanges)*keyChangeBytes }
+
+func (k *keyLogs) reset(floor znode.Zxid) {
+	clear(k.byDir)
+	*k = keyLogs{byDir: k.byDir, floor: floor}
+}
+
+// open returns the log of the keys in dir, which it creates if necessary.
+func (k *keyLogs) open(dir string) *keyLog {
+	log := k.byDir[dir]
+	if log == nil {
+		log = &keyLog{dir: dir, floor: k.floor}
+		k.byDir[dir] = log
+		heap.Push(&k.bySize, log)
+	}
+	return log
+}
+
+// edit calls f, which may archive or drop changes of log, and updates the totals.
+func (k *keyLogs) edit(log *keyLog, f func()) {
+	archivedBytes, recent := log.archivedBytes, log.end-log.recent
+	f()
+	k.archivedBytes += log.archivedBytes - archivedBytes
+	k.recentChanges += log.end - log.recent - recent
+	heap.Fix(&k.bySize, log.rank)
+}
+
+// add takes a change that enters the ring.
+func (k *keyLogs) add(e *entry) {
+	if k.byDir == nil || e.aclOnly() {
+		return
+	}
+	if space, isKey := keyspace.Of(e.path); isKey {
+		k.push(k.open(space.Keys), keyChange{e.zxid, e.old, e.new})
+	} else if nodepath.Name(e.path) == keyspace.CompactedName {
+		k.compact(keyspace.At(nodepath.Parent(e.path)).Keys, keyspace.CompactedAt(e.new))
+	}
+}
+
+func (k *keyLogs) push(log *keyLog, c keyChange) {
+	if c.zxid > log.floor {
+		log.push(c)
+		k.recentChanges++
+	}
+}
+
+func (k *keyLogs) compact(dir string, revision znode.Zxid) {
+	if log := k.byDir[dir]; log != nil {
+		log.compacted = revision
+		k.edit(log, func() { log.dropBefore(revision) })
+	}
+}
+
+// archive takes a change that leaves the ring.
+func (k *keyLogs) archive(e *entry) {
+	if len(k.byDir) == 0 {
+		return
+	}
+	if log := k.byDir[nodepath.Parent(e.path)]; log != nil {
+		k.edit(log, func() {
+			log.archiveThrough(e.zxid)
+			log.dropBefore(log.compacted)
+		})
+	}
+}
+
+// shrink drops the oldest transaction of the largest archive, and reports whether it did. It
+// refuses while all archives and that keyspace's recent changes fit in the reserved bytes.
+//
+// Counting the recent changes lets a busy keyspace fill the whole ring, from which other protocols
+// and mirrors can read them too. Choosing the largest archive protects quiet keyspaces from it.
+func (k *keyLogs) shrink(reserved int64) bool {
+	if k.archivedBytes == 0 {
+		return false
+	}
+	log := k.bySize[0]
+	if k.archivedBytes+log.recentBytes <= reserved {
+		return false
+	}
+	k.edit(log, func() { log.dropBefore(log.at(log.first).zxid + 1) })
+	return true
+}
+
+// forget drops all changes of log up to transaction zxid, even recent ones.
+func (k *keyLogs) forget(log *keyLog, zxid znode.Zxid) {
+	k.edit(log, func() {
+		log.archiveThrough(zxid)
+		log.dropBefore(zxid + 1)
+	})
+}
+
+// forgetBelow drops the changes that a break in the history of root has made unreadable.
+func (k *keyLogs) forgetBelow(root string, zxid znode.Zxid) {
+	for _, log := range slices.Clone(k.bySize) {
+		if nodepath.Overlap(root, log.dir) {
+			k.forget(log, zxid)
+		}
+	}
+}
+
+// remove discards the log of a keyspace that transaction zxid has deleted.
+func (k *keyLogs) remove(dir string, zxid znode.Zxid) {
+	if log := k.byDir[dir]; log != nil {
+		k.forget(log, zxid)
+		k.floor = max(k.floor, log.floor)
+		heap.Remove(&k.bySize, log.rank)
+		delete(k.byDir, dir)
+	}
+}
+
+// deletedKeyspace returns the parent of a namespace's etcd keys, if e deletes that namespace's root.
+func (e *entry) deletedKeyspace() (dir string, ok bool) {
+	if e.new != nil || nodepath.Parent(e.path) != access.NamespaceParent {
+		return "", false
+	}
+	return keyspace.At(keyspace.Root(nodepath.Name(e.path))).Keys, true
+}
+
+// logHeap implements [heap.Interface], with the largest archive first.
+type logHeap []*keyLog
+
+func (h logHeap) Len() int           { return len(h) }
+func (h logHeap) Less(i, j int) bool { return h[i].archivedBytes > h[j].archivedBytes }
+
+func (h logHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].rank, h[j].rank = i, j
+}
+
+func (h *logHeap) Push(x any) {
+	log := x.(*keyLog)
+	log.rank = len(*h)
+	*h = append(*h, log)
+}
+
+func (h *logHeap) Pop() any {
+	last := len(*h) - 1
+	log := (*h)[last]
+	*h = slices.Delete(*h, last, last+1)
+	return log
+}
