@@ -58,7 +58,8 @@ source returns. Without --from, both clusters may accept writes.
 
 If the source responds, promote --from switches over instead, but it refuses to copy changes that a
 stopped mirror has left behind. promote --force never copies anything, so use it after a mistake in
-the source. The unmirrored writes stay in the source.
+the source. The unmirrored writes stay in the source. It does not wait for the source's locks either,
+so their holders may overlap with new ones.
 
 reset --force turns a subtree that has data, was promoted or follows another source into a new
 standby, and discards every write that the source lacks. forget removes the record of a promoted

@@ -73,8 +73,15 @@ func (c *call) promoteMirror(path string) (err error) {
 	// A successor has newer writes, so --force alone does not overrule one that responds.
 	forced := c.Has("force") && known && !before.Outgoing()
 	if withSource != nil && forced && before.Phase == wire.MirrorStandby && withSource.Source.Path != before.SourcePath {
-		c.shell.hint = "check --from-path"
-		return fmt.Errorf("nothing was promoted: %s is a standby of %s, not of %s", before.Path, before.SourcePath, withSource.Source.Path)
+		mismatch := fmt.Sprintf("%s is a standby of %s, not of %s", before.Path, before.SourcePath, withSource.Source.Path)
+		// A source that responds would stay writable. A lost one must not hold up the failover.
+		_, err := withSource.CanSwitch(c.ctx)
+		if _, unusable := errors.AsType[*mirror.SourceError](err); !unusable {
+			c.shell.hint = "check --from-path"
+			return fmt.Errorf("nothing was promoted: %s", mismatch)
+		}
+		silence = err
+		c.out.Note("warning: %s; correct --from-path before you repeat the command", mismatch)
 	}
 	if withSource != nil && !forced {
 		can, err := withSource.CanSwitch(c.ctx)
@@ -113,6 +120,9 @@ func (c *call) promoteMirror(path string) (err error) {
 	c.out.Note("%s", mirror.Skipped(m.SequenceGap, skippedVersions))
 	if before.Outgoing() {
 		c.out.Note("warning: this cluster had handed over to %s, and lacks every write made there since", before.Successor.Address)
+	}
+	if c.Has("force") && !m.Drained {
+		c.out.Note("warning: if the source is running, its lock holders may overlap with new ones here; only fences stop them")
 	}
 	for _, name := range before.Revoked {
 		c.out.Note("%s stays revoked, even if the source has issued it again", name)
