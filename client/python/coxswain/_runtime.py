@@ -8,7 +8,10 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
-from typing import Any
+from contextlib import suppress
+from typing import Any, TypeVar
+
+T = TypeVar("T")
 
 BATCH = 32  # callbacks that a Pacer runs in one iteration of the event loop
 
@@ -41,6 +44,28 @@ def start_thread(name: str, run: Callable[[], None]) -> None:
         unpatched("_thread", "start_new_thread")(run, ())
     else:
         threading.Thread(target=run, name=name, daemon=True).start()
+
+
+async def in_thread(work: Callable[[], T]) -> T:
+    """Run work in its own thread. In the loop's pool it could wait behind the program's, and delay exit."""
+    loop = asyncio.get_running_loop()
+    done: asyncio.Future[None] = loop.create_future()
+    results: list[T] = []
+    errors: list[Exception] = []
+
+    def run() -> None:
+        try:
+            results.append(work())
+        except Exception as e:
+            errors.append(e)
+        with suppress(RuntimeError):  # the loop is closed
+            loop.call_soon_threadsafe(settle, done)
+
+    start_thread("coxswain reader", run)
+    await done
+    if errors:
+        raise errors.pop()
+    return results.pop()
 
 
 def settle(future: "asyncio.Future[None] | None") -> None:

@@ -97,10 +97,13 @@ class Settings:
             raise ValueError("the list of servers is empty")
         self.tls: ssl.SSLContext | None = None
         self.http2_tls: ssl.SSLContext | None = None
-        self.authorization: str | None = None
         self._tls_files = ca, cert, key
         self._tls_contents: list[str | None] | None = None
-        self.reload()
+        self.authorization = self.read_login()
+        if any(url.startswith("https:") for url in self.urls):
+            self._reload_tls()
+        self.renewable = bool(cert) and all(os.path.isfile(file) for file in self._tls_files if file)
+        """There is a client certificate, and the files can be read again, unlike a pipe."""
 
     def check_isolated(self) -> None:
         """Keep a test from reaching the developer's own cluster through the default servers."""
@@ -142,19 +145,12 @@ class Settings:
             raise ValueError("a user and a password must be given together")
 
     def credentials(self) -> object:
-        """Return a value that changes when reload finds new ones."""
+        """Return a value that changes when the files have supplied new ones."""
         return self.authorization, self.tls
 
-    def reload(self, login: bool = True) -> None:
-        if login:
-            self._reload_login()
-        if any(url.startswith("https:") for url in self.urls):
-            self._reload_tls()
-
     @property
-    def renewable(self) -> bool:
-        """Whether there is a client certificate, and the files can be read again, unlike a pipe."""
-        return bool(self._tls_files[1]) and all(Path(file).is_file() for file in self._tls_files if file)
+    def has_secret_file(self) -> bool:
+        return bool(self._token_file or self._password_file)
 
     @property
     def certificate(self) -> str | None:
@@ -167,11 +163,12 @@ class Settings:
     def with_current_tls(self) -> "Settings":
         """Return a copy that has reread the TLS files."""
         current = copy.copy(self)
-        current.reload(login=False)
+        current._reload_tls()
         return current
 
     def adopt_tls(self, other: "Settings") -> None:
-        self.tls, self.http2_tls, self._tls_contents = other.tls, other.http2_tls, other._tls_contents
+        if other._tls_contents != self._tls_contents:
+            self.tls, self.http2_tls, self._tls_contents = other.tls, other.http2_tls, other._tls_contents
 
     def _reload_tls(self) -> None:
         contents = [_read_pem(file) if file else None for file in self._tls_files]
@@ -190,15 +187,17 @@ class Settings:
         http2_tls.set_alpn_protocols(["h2"])
         self.tls, self.http2_tls, self._tls_contents = tls, http2_tls, contents
 
-    def _reload_login(self) -> None:
+    def read_login(self) -> str | None:
+        """Return the value of the Authorization header."""
         token = _read_secret(self._token_file) if self._token_file else self._token
         password = _read_secret(self._password_file) if self._password_file else self._password
         if token:
             if not re.fullmatch(r"[!-~]+", token := token.strip()):
                 raise ValueError("the token contains a space, control or non-ASCII character")
-            self.authorization = "Bearer " + token
-        elif password:
-            self.authorization = "Basic " + base64.b64encode(f"{self._user}:{password}".encode()).decode()
+            return "Bearer " + token
+        if password:
+            return "Basic " + base64.b64encode(f"{self._user}:{password}".encode()).decode()
+        return None
 
 
 def _read_text(file: File, errors: str = "strict") -> str:

@@ -21,6 +21,7 @@ from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
 from ._concurrency import SMALL_BYTES_MAX, Concurrency, Slot
+from ._credentials import Rejections, Reloader
 from ._dialer import host_of
 from ._direct import enter_loop, in_caller
 from ._errors import AuthFailed, BadRequest, Closed, Error, OutcomeUnknown, Unavailable, from_problem
@@ -29,7 +30,7 @@ from ._link import Link
 from ._nearest import PATIENCE, TRIAL_MIN, Rotation, Survey
 from ._outcomes import after_failure, after_response
 from ._resolver import Resolver
-from ._runtime import Pacer, now
+from ._runtime import Pacer, in_thread, now
 from ._settings import Settings
 from ._state import States, log
 from ._values import Json
@@ -138,6 +139,7 @@ class Transport:
         self._moved = False
         self._certificate_pause = CERTIFICATE_CHECK
         self._certificate_due = time.monotonic() + CERTIFICATE_CHECK if settings.renewable else math.inf
+        self._reloader, self._rejections = Reloader(settings, self.spawn), Rejections(settings)
         self._link: Link | None = None
         self._concurrency = Concurrency()
         self._paused_starts = 0
@@ -311,13 +313,13 @@ class Transport:
             try:
                 body = _body_of(attempt.exchange)
             except Failure as failure:
-                self._after_failure(attempt, request, failure, failures, timeouts)
+                await self._after_failure(attempt, request, failure, failures, timeouts)
                 timeouts += failure.cause == "silent"
             else:
                 if attempt.exchange.status < 300:
                     self._after_success(attempt.link, request)
                     return Response(attempt.exchange.headers, body, attempt.sent), attempt
-                self._after_rejection(attempt, request, body)
+                await self._after_rejection(attempt, request, body)
             if slot:
                 await slot.make_regular()
             if not self.closed:
@@ -373,6 +375,8 @@ class Transport:
             raise
         if not exchange.streaming:
             link.finish(exchange)
+        if exchange.status:
+            self._rejections.clear()
         if exchange.failure or exchange.status == 429 or exchange.status >= 500:
             self._concurrency.note_failure()
         elif exchange.streaming or exchange.lane in (Lane.SHORT, Lane.EXTRA):
@@ -394,7 +398,7 @@ class Transport:
         if self._note_response(link, request):
             self.states.enter("connected")
 
-    def _after_failure(
+    async def _after_failure(
         self, attempt: _Attempt, request: Request, failure: Failure, failures: int, timeouts: int
     ) -> None:
         link, exchange, credentials, _ = attempt
@@ -406,16 +410,22 @@ class Transport:
         if cause != "aborted" or self.last_failure == "no response":
             self.last_failure = f"{link.url}: {failure}"
         # The login stays until a server rejects it, because the file's new secret may not be valid yet.
-        renewed = cause in ("untrusted", "unreachable", "broken") and self._reload(credentials, login=False)
-        tried_all = failures + 1 >= len(self.settings.urls)
-        if cause == "untrusted" and tried_all and not self._reached and not renewed:
-            raise _final(request, AuthFailed(self.last_failure))
+        if cause in ("untrusted", "unreachable", "broken") and not self.closed:
+            self._reloader.start(login=False)
+        self._rejections.note(link.url, failure)
+        if self._reached:
+            is_final, reason = self._rejections.are_final(self._give_up(request)), self._rejections.reason
+        else:
+            is_final = cause == "untrusted" and failures + 1 >= len(self.settings.urls)
+            reason = self.last_failure
+        if is_final and not await self._may_retry(request, credentials, login=False):
+            raise _final(request, AuthFailed(reason))
         if action == "switch":
             self._fail_over(link, silent=cause == "silent")
         elif cause == "slow":
             link.reconnect()
 
-    def _after_rejection(self, attempt: _Attempt, request: Request, problem: Json) -> None:
+    async def _after_rejection(self, attempt: _Attempt, request: Request, problem: Json) -> None:
         link, exchange, credentials, _ = attempt
         error = from_problem(exchange.status, problem)
         error.zxid = int(exchange.headers.get("coxswain-zxid", "0"), 16)
@@ -429,7 +439,9 @@ class Transport:
             return
         if exchange.status == 429 and request.has_fallback:
             raise _final(request, error)
-        if verdict.action == "fail" or (verdict.action == "reload" and not self._reload(credentials)):
+        if verdict.action == "reload" and not await self._may_retry(request, credentials, login=True):
+            raise _final(request, error)
+        if verdict.action == "fail":
             if error.code and exchange.status in (404, 409, 412):  # the cluster has judged the request
                 self._after_success(link, request)
             raise _final(request, error)
@@ -533,16 +545,16 @@ class Transport:
         """Replace link if the certificate has changed. Faulty files must not cost a working connection."""
         pause = CERTIFICATE_CHECK
         try:
-            if self.settings.read_certificate() == link.certificate or link.behind:
+            if await in_thread(self.settings.read_certificate) == link.certificate or link.behind:
                 return
-            renewed = self.settings.with_current_tls()
+            renewed = await in_thread(self.settings.with_current_tls)
             if not await self._keeps_identity(link, renewed):
                 pause = min(2 * self._certificate_pause, CERTIFICATE_RETRY_MAX)
             elif link is self._link and not link.behind:
                 self.settings.adopt_tls(renewed)
                 self._link = None
                 link.close()
-        except (OSError, ValueError) as e:  # the files may be half replaced
+        except (OSError, ValueError, RuntimeError) as e:  # half-replaced files, or no thread
             log.debug("cannot reload the certificate: %s", e)
         finally:
             self._certificate_pause = pause
@@ -613,13 +625,10 @@ class Transport:
         finally:
             self._recovery = None
 
-    def _reload(self, used: object, login: bool = True) -> bool:
-        """Reread the credentials' files, and report whether they differ from those that were used."""
-        try:
-            self.settings.reload(login)
-        except (OSError, ValueError) as e:
-            log.warning("cannot reload the credentials: %s", e)
-        return self.settings.credentials() != used
+    async def _may_retry(self, request: Request, rejected: object, login: bool) -> bool:
+        """Report whether the files hold other credentials, or the next attempt will report a close."""
+        timeout = min(self.settings.timeout, self._give_up(request) - time.monotonic())
+        return self.closed or await self._reloader.finds_other(rejected, login, timeout) or self.closed
 
     def _fail_over(self, link: Link, silent: bool) -> None:
         if link is not self._link:
