@@ -1,6 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { isDeepStrictEqual } from "node:util";
+import { readFiles } from "./credentials.js";
 import { checkOptions } from "./values.js";
 
 const nativePort = "7181";
@@ -46,6 +47,8 @@ export interface Credentials {
   readonly tls: { ca?: string; cert?: string; key?: string; allowPartialTrustChain?: boolean };
 }
 
+type Read = (file: string) => Buffer;
+
 function variable(name: string): string | undefined {
   return process.env["COXSWAIN_" + name] || process.env["COX_" + name] || undefined;
 }
@@ -64,6 +67,8 @@ export class Settings {
   readonly urls: string[];
   readonly preferred: string[];
   readonly relocate: boolean;
+  /** There is a client certificate, and the files can be read again, unlike a pipe. */
+  readonly renewable: boolean;
   readonly name?: string;
   readonly ttlMs: number;
   readonly timeoutMs: number;
@@ -99,7 +104,9 @@ export class Settings {
     this.preferred = this.urls.filter((url) => preferred.includes(url));
     this.relocate = options.relocate ?? (flag("COXSWAIN_RELOCATE") || this.preferred.length > 0);
     if (this.urls.length === 0) throw new RangeError("the list of servers is empty");
-    this.reload();
+    // Programs expect the constructor to report faulty files. No later read blocks.
+    this.#credentials = { authorization: this.#parseLogin(readFileSync), tls: this.#parseTLS(readFileSync) };
+    this.renewable = Boolean(cert) && namesOf(this.#tlsFiles).every((file) => statSync(file, { throwIfNoEntry: false })?.isFile());
   }
 
   /** Keeps a test from reaching the developer's own cluster through the default servers. */
@@ -112,29 +119,33 @@ export class Settings {
     return this.#credentials;
   }
 
-  /** Rereads the files. The TLS settings remain the same object unless they have changed. */
-  reload({ login } = { login: true }): void {
-    if (login) this.#credentials = { ...this.#credentials, authorization: this.#readLogin() };
-    this.adoptTLS(this.readTLS());
+  async reloadLogin(): Promise<void> {
+    const { passwordFile, tokenFile } = this.#login;
+    const authorization = this.#parseLogin(await readFiles(namesOf({ passwordFile, tokenFile })));
+    this.#credentials = { ...this.#credentials, authorization };
   }
 
-  /** There is a client certificate, and the files can be read again, unlike a pipe. */
-  get renewable(): boolean {
-    const isRegular = (file?: string) => !file || statSync(file, { throwIfNoEntry: false })?.isFile();
-    return Boolean(this.#tlsFiles.cert) && Object.values(this.#tlsFiles).every(isRegular);
+  async reloadTLS(): Promise<void> {
+    this.adoptTLS(await this.readTLS());
   }
 
+  /** The TLS settings remain the same object unless they have changed. */
   adoptTLS(tls: Credentials["tls"]): void {
-    this.#credentials = { ...this.#credentials, tls };
+    if (!isDeepStrictEqual(tls, this.#credentials.tls)) this.#credentials = { ...this.#credentials, tls };
   }
 
-  readCertificate(): string | undefined {
-    return this.#tlsFiles.cert && readPEM(this.#tlsFiles.cert);
+  async readCertificate(): Promise<string | undefined> {
+    const { cert } = this.#tlsFiles;
+    return cert && readPEM(cert, await readFiles([cert]));
   }
 
-  readTLS(): Credentials["tls"] {
+  async readTLS(): Promise<Credentials["tls"]> {
+    return this.#parseTLS(await readFiles(namesOf(this.#tlsFiles)));
+  }
+
+  #parseTLS(read: Read): Credentials["tls"] {
     const files = Object.entries(this.#tlsFiles).filter(([, file]) => file);
-    const tls: Credentials["tls"] = Object.fromEntries(files.map(([name, file]) => [name, readPEM(file)]));
+    const tls: Credentials["tls"] = Object.fromEntries(files.map(([name, file]) => [name, readPEM(file, read)]));
     if (tls.ca) tls.allowPartialTrustChain = true; // it may be an intermediate; Node before 20.18 ignores this
     if (isDeepStrictEqual(tls, this.#credentials.tls)) return this.#credentials.tls;
     try {
@@ -145,10 +156,10 @@ export class Settings {
     return tls;
   }
 
-  #readLogin(): string | undefined {
+  #parseLogin(read: Read): string | undefined {
     const { user, passwordFile, tokenFile } = this.#login;
-    const token = tokenFile ? readSecret(tokenFile) : this.#login.token;
-    const password = passwordFile ? readSecret(passwordFile) : this.#login.password;
+    const token = tokenFile ? readSecret(tokenFile, read) : this.#login.token;
+    const password = passwordFile ? readSecret(passwordFile, read) : this.#login.password;
     if (!token) return password && "Basic " + Buffer.from(`${user}:${password}`).toString("base64");
     // The error of an invalid header could quote the token.
     if (!/^[!-~]+$/.test(token.trim())) throw new RangeError("the token contains a space, control or non-ASCII character");
@@ -181,20 +192,23 @@ function loginOf(options: Options): Options {
   return { user, password, token, passwordFile, tokenFile };
 }
 
-function readText(file: string): string {
-  const content = readFileSync(file);
+function namesOf(files: Record<string, string | undefined>): string[] {
+  return Object.values(files).filter((file): file is string => Boolean(file));
+}
+
+function decode(content: Buffer): string {
   const encoding = { fffe: "utf-16le", feff: "utf-16be" }[content.toString("hex", 0, 2)] ?? "utf-8";
   return new TextDecoder(encoding).decode(content); // also drops a byte order mark
 }
 
-function readPEM(file: string): string {
-  const text = readText(file);
+function readPEM(file: string, read: Read): string {
+  const text = decode(read(file));
   if (!text.includes("-----BEGIN ")) throw new RangeError(`${file} is not a PEM file`);
   return text.replaceAll("----------BEGIN ", "-----\n-----BEGIN "); // concatenated without a final newline
 }
 
-function readSecret(file: string): string {
-  const [secret] = readText(file).split(/\r?\n|\r$/);
+function readSecret(file: string, read: Read): string {
+  const [secret] = decode(read(file)).split(/\r?\n|\r$/);
   if (!secret) throw new RangeError(`${file}: the first line is empty; it must be the password or token`);
   return secret;
 }

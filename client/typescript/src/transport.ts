@@ -8,8 +8,8 @@
 import { randomUUID } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { StringDecoder } from "node:string_decoder";
-import { isDeepStrictEqual } from "node:util";
 import { Concurrency, type Limiter, type Slot, smallBytesMax } from "./concurrency.js";
+import { Rejections, Reloader } from "./credentials.js";
 import { AuthFailedError, BadRequestError, ClosedError, CoxswainError, OutcomeUnknownError, UnavailableError } from "./errors.js";
 import { Exchange, type Failure, type Lane } from "./exchange.js";
 import { Link, aborted } from "./link.js";
@@ -117,6 +117,8 @@ export class Transport {
   readonly #keys: [key: string, sequence: number][] = []; // idle idempotency keys
   readonly #concurrency = new Concurrency();
   readonly #rotation: Rotation;
+  readonly #reloader: Reloader;
+  readonly #rejections: Rejections;
   #survey: Survey; // of the server in use
   #moved = false;
   #certificatePause = certificateCheck;
@@ -135,6 +137,8 @@ export class Transport {
     this.states = new States(settings.warn);
     this.#certificateDue = settings.renewable ? performance.now() + certificateCheck : Infinity;
     this.#rotation = new Rotation(settings);
+    this.#reloader = new Reloader(settings);
+    this.#rejections = new Rejections(settings);
     this.#survey = new Survey(this.#rotation.urls[0]!, settings);
   }
 
@@ -222,16 +226,16 @@ export class Transport {
       const attempt = await (limiter ? limiter.run(isSmall(request), request.signal, send) : send(slot));
       const { exchange } = attempt;
       if (exchange.failure && !exchange.streaming) {
-        this.#afterFailure(call, attempt, exchange.failure);
+        await this.#afterFailure(call, attempt, exchange.failure);
       } else if (exchange.status >= 300) {
-        this.#afterRejection(call, attempt);
+        await this.#afterRejection(call, attempt);
       } else {
         const parsed = parseBody(exchange, request);
         if ("body" in parsed) {
           this.#afterSuccess(attempt.link, request);
           return { ...attempt, headers: exchange.headers, body: parsed.body };
         }
-        this.#afterFailure(call, attempt, parsed);
+        await this.#afterFailure(call, attempt, parsed);
       }
       if (slot) await this.#concurrency.requests.makeRegular(slot, request.signal).catch(() => {}); // the next round reports why
       if (!this.closed.aborted && !request.signal?.aborted) await this.#pause(call);
@@ -281,6 +285,7 @@ export class Transport {
       forget();
       if (!exchange.streaming) attempt.link.finish(exchange);
     }
+    if (exchange.status) this.#rejections.clear();
     const elapsed = attempt.sent.elapsed();
     if (exchange.failure || exchange.status === 429 || exchange.status >= 500) this.#concurrency.noteFailure();
     else if (exchange.streaming || ["short", "extra"].includes(exchange.message.lane)) this.#concurrency.noteResponse(attempt.link.url, elapsed);
@@ -296,7 +301,7 @@ export class Transport {
     this.states.enter("connected");
   }
 
-  #afterFailure(call: Call, { link, exchange, credentials }: Attempt, failure: Failure): void {
+  async #afterFailure(call: Call, { link, exchange, credentials }: Attempt, failure: Failure): Promise<void> {
     const slow = failure.cause === "silent" && link.quiet < responsive && call.timeouts === 0;
     const cause = slow ? "slow" : failure.cause;
     const { action, uncertain } = afterFailure(cause, exchange.sent, call.uncertain);
@@ -305,14 +310,17 @@ export class Transport {
     if (failure.cause === "silent") call.timeouts++;
     if (cause !== "aborted") this.lastFailure = `${link.url}: ${failure.message}`;
     // The login stays until a server rejects it, because the file's new secret may not be valid yet.
-    const renewed = ["untrusted", "unreachable", "broken"].includes(cause) && this.#reload(credentials, { login: false });
+    if (["untrusted", "unreachable", "broken"].includes(cause)) this.#reloader.start(false);
+    this.#rejections.note(link.url, failure);
     const triedAll = call.failures + 1 >= this.settings.urls.length;
-    if (cause === "untrusted" && triedAll && !this.#reached && !renewed) throw final(call, new AuthFailedError(this.lastFailure));
+    const isFinal = this.#reached ? this.#rejections.areFinal(this.#giveUp(call)) : cause === "untrusted" && triedAll;
+    const reason = this.#reached ? this.#rejections.reason : this.lastFailure;
+    if (isFinal && !(await this.#mayRetry(call, credentials, false))) throw final(call, new AuthFailedError(reason));
     if (action === "switch") this.#failOver(link, cause === "silent");
     else if (slow) link.reconnect();
   }
 
-  #afterRejection(call: Call, { link, exchange, credentials }: Attempt): void {
+  async #afterRejection(call: Call, { link, exchange, credentials }: Attempt): Promise<void> {
     const problem = parseProblem(exchange.status, exchange.take().toString());
     const error = errorOf(exchange.status, problem);
     error.zxid = BigInt(String(exchange.headers["coxswain-zxid"] ?? 0));
@@ -322,7 +330,7 @@ export class Transport {
     const throttledWrite = problem.code === "Throttled" && call.request.query?.sequence !== undefined;
     if ([401, 429].includes(exchange.status) && !throttledWrite && performance.now() < link.trialEnd) return this.#leave(link);
     if (exchange.status === 429 && call.request.hasFallback) throw final(call, error);
-    if (action === "fail" || (action === "reload" && !this.#reload(credentials))) {
+    if (action === "fail" || (action === "reload" && !(await this.#mayRetry(call, credentials, true)))) {
       const judged = problem.code && [404, 409, 412].includes(exchange.status); // by the cluster
       if (judged) this.#afterSuccess(link, call.request);
       throw final(call, error);
@@ -373,6 +381,10 @@ export class Transport {
 
   #endless(request: Request): boolean {
     return Boolean(request.persistent) && this.#reached;
+  }
+
+  #giveUp(call: Call): number {
+    return this.#endless(call.request) ? Infinity : call.giveUp;
   }
 
   #allowed(request: Request): number {
@@ -442,8 +454,8 @@ export class Transport {
     this.#certificateDue = Infinity;
     let pause = certificateCheck;
     try {
-      if (this.settings.readCertificate() === link.certificate || link.behind) return;
-      const tls = this.settings.readTLS();
+      if ((await this.settings.readCertificate()) === link.certificate || link.behind) return;
+      const tls = await this.settings.readTLS();
       if (!(await this.#keepsIdentity(link, tls))) {
         pause = Math.min(2 * this.#certificatePause, certificateRetryMax);
       } else if (link === this.#link && !link.behind) {
@@ -461,6 +473,7 @@ export class Transport {
 
   /** Reports whether the server of link accepts tls, as the same client. */
   async #keepsIdentity(link: Link, tls: Credentials["tls"]): Promise<boolean> {
+    if (link !== this.#link) return false; // it was closed while the files were being read
     const trial = new Link(link.url, { credentials: { tls } }, this.#resolver, () => {});
     const forget = onAbort(this.closed, () => trial.close());
     try {
@@ -517,14 +530,11 @@ export class Transport {
     }
   }
 
-  /** Rereads the credentials' files, and reports whether they differ from those that were used. */
-  #reload(used: Credentials, what?: { login: boolean }): boolean {
-    try {
-      this.settings.reload(what);
-    } catch (error) {
-      this.settings.warn(`cannot reload the credentials: ${error}`);
-    }
-    return !isDeepStrictEqual(this.settings.credentials, used);
+  /** Reports whether the files hold other credentials, or the next attempt will report an abort. */
+  async #mayRetry(call: Call, rejected: Credentials, login: boolean): Promise<boolean> {
+    const signals = [call.request.signal, this.closed];
+    const ms = Math.min(this.settings.timeoutMs, this.#giveUp(call) - performance.now());
+    return (await this.#reloader.findsOther(rejected, login, ms, ...signals)) || signals.some((signal) => signal?.aborted);
   }
 
   #failOver(link: Link, silent: boolean): void {

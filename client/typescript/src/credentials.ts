@@ -1,0 +1,104 @@
+// Reading credential files, and deciding when a rejected certificate is final.
+
+import { readFile } from "node:fs/promises";
+import { isDeepStrictEqual } from "node:util";
+import type { Failure } from "./exchange.js";
+import type { Credentials, Settings } from "./settings.js";
+import { Scope, sleep } from "./signals.js";
+
+const rejectionPatience = 3000; // for a renewal that arrives just after the expiry
+const rejectionFresh = 1000; // for which a rejection also speaks for the requests that it has aborted
+
+/** Reads in progress, by file. Each occupies one of the four threads that Node has for files and lookups. */
+const reading = new Map<string, Promise<Buffer>>();
+
+/** Reads files one after another, and joins any read of the same file that another client has begun. */
+export async function readFiles(files: string[]): Promise<(file: string) => Buffer> {
+  const contents = new Map<string, Buffer>();
+  for (const file of files) {
+    const read = reading.get(file) ?? readFile(file).finally(() => reading.delete(file));
+    reading.set(file, read);
+    contents.set(file, await read);
+  }
+  return (file) => contents.get(file)!;
+}
+
+/** Rereads files in the background, so that a stalled file system does not stop the session's renewals. */
+export class Reloader {
+  readonly #running = new Map<"reloadTLS" | "reloadLogin", Promise<void>>();
+
+  constructor(readonly settings: Settings) {}
+
+  /** Rereads the TLS files, and with login the password or token. */
+  start(login: boolean): Promise<void>[] {
+    return (login ? (["reloadTLS", "reloadLogin"] as const) : (["reloadTLS"] as const)).map((reload) => {
+      if (!this.#running.has(reload)) {
+        const logged = this.settings[reload]().catch((error) => this.settings.warn(`cannot reload the credentials: ${error}`));
+        this.#running.set(reload, logged.finally(() => this.#running.delete(reload)));
+      }
+      return this.#running.get(reload)!;
+    });
+  }
+
+  /** Rereads the files, and reports whether the credentials differ from used. It waits for at most ms, or until a signal aborts. */
+  async findsOther(used: Credentials, login: boolean, ms: number, ...signals: (AbortSignal | undefined)[]): Promise<boolean> {
+    const differs = () => !isDeepStrictEqual(this.settings.credentials, used);
+    const scope = new Scope(...signals);
+    const stop = () => scope.abort(new Error("the files have been read"));
+    const reloads = this.start(login).map((reload) => reload.then(() => differs() && stop()));
+    Promise.all(reloads).then(stop, stop);
+    if (!differs()) await sleep(ms, scope.signal).catch(() => {});
+    scope.detach();
+    return differs();
+  }
+}
+
+/**
+ * How the servers have treated the client's certificate since any of them last responded. Retrying is
+ * futile once all of them reject it. If it has expired, those that are down will too.
+ */
+export class Rejections {
+  reason = "";
+  readonly #failed = new Set<string>();
+  readonly #rejecting = new Set<string>();
+  #tls: Credentials["tls"];
+  #patience = rejectionPatience;
+  #expired = false;
+  #first = Infinity;
+  #last = -Infinity;
+
+  constructor(readonly settings: Settings) {
+    this.#tls = settings.credentials.tls;
+  }
+
+  clear(patience = rejectionPatience): void {
+    this.#tls = this.settings.credentials.tls;
+    this.#patience = patience;
+    this.#failed.clear();
+    this.#rejecting.clear();
+    this.#expired = false;
+    this.#first = Infinity;
+    this.#last = -Infinity;
+  }
+
+  note(url: string, { cause, message }: Failure): void {
+    // By a server's clock, a new certificate may not be valid yet.
+    if (this.#tls !== this.settings.credentials.tls) this.clear(this.settings.timeoutMs);
+    if (["unreachable", "untrusted", "broken", "silent"].includes(cause)) this.#failed.add(url);
+    const alert = /alert (\w* ?certificate( \w+)?|unknown ca)/.exec(message)?.[1];
+    if (!alert) return;
+    this.#rejecting.add(url);
+    this.#expired ||= alert === "certificate expired";
+    this.#last = performance.now();
+    this.#first = Math.min(this.#first, this.#last);
+    this.reason = `${url} rejects this client's certificate; renew it: ${alert}`;
+  }
+
+  /** Reports whether a request that would be retried until giveUp should fail now. */
+  areFinal(giveUp: number): boolean {
+    const now = performance.now();
+    const unusable = this.#expired ? this.#failed : this.#rejecting;
+    const isDue = now >= Math.min(this.#first + this.#patience, giveUp - rejectionFresh);
+    return isDue && now < this.#last + rejectionFresh && this.settings.urls.every((url) => unusable.has(url));
+  }
+}
