@@ -97,8 +97,8 @@ type Config struct {
 
 	// PasswordFile, TokenFile and CAFile supply Password, Token and TLS.RootCAs. They are reread
 	// for each connection, so they can be replaced while the client runs. While a file is
-	// unreadable, the previous value is used. If a changed secret is rejected, the client tries the
-	// last accepted one. CAFile enables TLS.
+	// unreadable or slow to read, the previous value is used. If a changed secret is rejected, the
+	// client tries the last accepted one. CAFile enables TLS.
 	PasswordFile, TokenFile, CAFile string
 
 	// InsecureLogin allows sending Password or Token in plaintext to a remote host, exposing it to
@@ -119,7 +119,7 @@ type Config struct {
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	root   chroot                // from COXSWAIN_SERVERS
-	secret func() Secret         // rereads PasswordFile or TokenFile; nil without them
+	secret *rereader[Secret]     // rereads PasswordFile or TokenFile; nil without them
 	roots  func() *x509.CertPool // rereads CAFile; nil without it
 }
 

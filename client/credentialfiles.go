@@ -5,8 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"os"
-	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/pemfile"
@@ -16,9 +14,9 @@ import (
 // certificate and its private key. Without ca it trusts the system roots; without cert and key the
 // client presents no certificate. Without any file it returns nil, which means plaintext.
 //
-// Each handshake rereads cert and key, and keeps the previous pair if they are unusable. To reread
-// ca as well, set [Config].CAFile. In the last third of its certificate's lifetime, a client
-// reconnects once the files contain a successor; its state remains [Connected].
+// Each handshake rereads cert and key, and keeps the previous pair if they are unusable or slow to
+// read. To reread ca as well, set [Config].CAFile. In the last third of its certificate's lifetime,
+// a client reconnects once the files contain a successor; its state remains [Connected].
 func LoadTLS(ca, cert, key string) (*tls.Config, error) {
 	if ca == "" && cert == "" && key == "" {
 		return nil, nil
@@ -41,7 +39,7 @@ func LoadTLS(ca, cert, key string) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	current := rereader(first, []string{cert, key}, func() (tls.Certificate, bool) {
+	current := newRereader(first, []string{cert, key}, func() (tls.Certificate, bool) {
 		pair, err := pemfile.KeyPair(cert, key)
 		now := time.Now()
 		return pair, err == nil && !now.Before(pair.Leaf.NotBefore) && !now.After(pair.Leaf.NotAfter)
@@ -54,7 +52,10 @@ func LoadTLS(ca, cert, key string) (*tls.Config, error) {
 		case certs[0].Leaf != first.Leaf:
 			return &certs[0], nil
 		}
-		return new(current()), nil
+		if time.Now().After(current.latest.Load().Leaf.NotAfter) { // only a successor is of any use
+			return new(current.within(rereadWaitMax)), nil
+		}
+		return new(current.value()), nil
 	}
 	return config, nil
 }
@@ -70,10 +71,10 @@ func (cfg *Config) openFiles() error {
 			cfg.TLS = cmp.Or(cfg.TLS.Clone(), loaded)
 			cfg.TLS.RootCAs = loaded.RootCAs
 		}
-		cfg.roots = rereader(cfg.TLS.RootCAs, []string{file}, func() (*x509.CertPool, bool) {
+		cfg.roots = newRereader(cfg.TLS.RootCAs, []string{file}, func() (*x509.CertPool, bool) {
 			roots, err := pemfile.Certificates(file)
 			return pemfile.Pool(roots), err == nil
-		})
+		}).value
 	}
 	for secret, file := range map[*Secret]string{&cfg.Password: cfg.PasswordFile, &cfg.Token: cfg.TokenFile} {
 		if file == "" {
@@ -85,29 +86,10 @@ func (cfg *Config) openFiles() error {
 				return err
 			}
 		}
-		cfg.secret = rereader(*secret, []string{file}, func() (Secret, bool) {
+		cfg.secret = newRereader(*secret, []string{file}, func() (Secret, bool) {
 			next, err := ReadSecret(file)
 			return next, err == nil
 		})
 	}
 	return nil
-}
-
-// rereader returns a function that calls read and returns the latest usable value, so that a file
-// that is being replaced does not fail a connection. Files such as pipes are not read again.
-func rereader[T any](latest T, files []string, read func() (T, bool)) func() T {
-	var mu sync.Mutex
-	return func() T {
-		mu.Lock()
-		defer mu.Unlock()
-		for _, file := range files {
-			if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
-				return latest
-			}
-		}
-		if value, ok := read(); ok {
-			latest = value
-		}
-		return latest
-	}
 }

@@ -44,7 +44,7 @@ var (
 	ErrSessionExpired          error = wire.CodeSessionExpired
 
 	// ErrAuthFailed terminates a client whose credentials are rejected, or missing when the cluster
-	// requires login.
+	// requires login. A certificate must have been rejected for 30 seconds, and for a session timeout.
 	ErrAuthFailed error = wire.CodeAuthFailed
 
 	// ErrKeyReused rejects a write whose idempotency key was used for a different request.

@@ -71,6 +71,14 @@ const (
 	// which may have become valid between the first two logins.
 	loginRejectionsMax = 3
 
+	// rereadWait is how long a new connection waits for a credential file before it uses the previous
+	// contents. rereadWaitMax applies instead if those have expired or were rejected.
+	rereadWait, rereadWaitMax = 100 * time.Millisecond, 30 * time.Second
+
+	// certificatePatience is the least time for which all servers must reject a certificate before
+	// the client ends. It allows for a late renewal, because an ended client cannot recover.
+	certificatePatience = 30 * time.Second
+
 	// relocateVariable names the environment variable that sets Config.Relocate.
 	relocateVariable = "COXSWAIN_RELOCATE"
 

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"time"
 	"unique"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -127,7 +128,7 @@ func (cfg Config) loginFromEnvironment() (Config, error) {
 func (c *core) secret() Secret {
 	switch {
 	case c.cfg.secret != nil:
-		return c.cfg.secret()
+		return c.cfg.secret.value()
 	case !c.cfg.Token.IsZero():
 		return c.cfg.Token
 	}
@@ -139,6 +140,8 @@ func (c *core) secret() Secret {
 type logins struct {
 	sent, accepted, rejected Secret // the latest of each
 	rejections               int    // since the latest success
+
+	certificateRejected time.Time // when all servers first did so, since the latest success
 }
 
 // choose returns the configured secret, unless it was just rejected. A move always uses the
@@ -176,9 +179,42 @@ func (c *core) logIn(hello *wire.Hello, nc net.Conn, secret Secret) error {
 // loginFailed ends the client because a server has refused its user, as others would too, unless
 // there is another secret to try.
 func (c *core) loginFailed(err error) {
-	if c.logins.failed(c.secret()) {
+	if c.cfg.secret != nil {
+		c.cfg.secret.within(rereadWaitMax) // a slow file may hold a successor
+	}
+	if !c.logins.failed(c.secret()) {
+		c.endRejected(err)
+	}
+}
+
+// checkCertificate ends the client if no server has accepted its certificate for so long that it is
+// unlikely to be renewed. A server that is down would also reject one that has expired.
+func (c *core) checkCertificate() {
+	var rejection error
+	expired := false
+	for _, a := range c.dialer.Failures() {
+		if _, responded := errors.AsType[*machine.Rejection](a.Err); responded {
+			c.logins.certificateRejected = time.Time{}
+			return
+		}
+		if conn.RejectsCertificate(a.Err) {
+			rejection = a.Err
+			expired = expired || conn.CertificateExpired(a.Err)
+		}
+	}
+	if !c.dialer.AllFailed(func(err error) bool { return expired || conn.RejectsCertificate(err) }) {
 		return
 	}
+	if c.logins.certificateRejected.IsZero() {
+		c.logins.certificateRejected = time.Now()
+	}
+	if time.Since(c.logins.certificateRejected) >= max(certificatePatience, c.cfg.SessionTimeout) {
+		c.endRejected(&machine.Rejection{Code: wire.CodeAuthFailed, Detail: rejection.Error()})
+	}
+}
+
+// endRejected ends the client with err, a rejection of its credentials.
+func (c *core) endRejected(err error) {
 	if c.cfg.User != "" {
 		err = fmt.Errorf("user %s: %w", c.cfg.User, err)
 	}

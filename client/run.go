@@ -57,6 +57,7 @@ func (c *core) run(ctx context.Context) {
 			continue
 		}
 		c.unreached()
+		c.checkCertificate()
 		if err := c.rejectedAtLimit(); err != nil {
 			rejections.Note("reconnect", "/", err)
 		}

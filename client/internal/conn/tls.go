@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 )
@@ -130,6 +131,19 @@ func explainTLS(err error) error {
 			"): it must be unexpired and signed by the server's --tls-client-ca", remote.Err}
 	}
 	return err
+}
+
+// RejectsCertificate reports whether err is a server's rejection of the client's certificate.
+func RejectsCertificate(err error) bool {
+	return isAlert(err, alertBadCertificate, alertCertificateExpired, alertUnknownCA, alertCertificateRequired)
+}
+
+// CertificateExpired reports whether a server has rejected the client's certificate for its dates.
+func CertificateExpired(err error) bool { return isAlert(err, alertCertificateExpired) }
+
+func isAlert(err error, alerts ...tls.AlertError) bool {
+	e, ok := errors.AsType[*TLSError](err)
+	return ok && slices.ContainsFunc(alerts, func(alert tls.AlertError) bool { return e.cause.Error() == alert.Error() })
 }
 
 // namesOf lists the names of a certificate that count.
