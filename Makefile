@@ -145,6 +145,7 @@ test-clients: export PATH := $(CURDIR)/bin:$(PATH)
 test-clients: binaries bin/python/bin/pytest client/typescript/node_modules ## run the Python and TypeScript packages' own tests
 	cd client/python && ../../bin/python/bin/pytest --quiet -p no:cacheprovider
 	cd client/typescript && npm test --silent
+	$(GO) test -vet=off -tags interop ./internal/test/clients -run TestEnvironment
 
 # These packages have single-threaded models that take ten times as long under the race detector.
 CORE = $(addprefix ./,znode session wire server/state server/watch client/internal/session)

@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client/internal/conn"
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
+	"github.com/coxswain-io/coxswain/internal/clientenv"
 	"github.com/coxswain-io/coxswain/internal/reach"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -85,6 +86,9 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	clientenv.WarnOnce(string(cfg.root), func(warning string) {
+		slog.WarnContext(ctx, "coxswain: "+warning+"; or call Client.Namespace")
+	})
 	dialer := conn.NewDialer(cfg.Servers, cfg.DialContext)
 	dialer.TLS, dialer.Roots, dialer.Trace = cfg.TLS, cfg.roots, reach.TraceOf(ctx)
 	dialer.Nearest = cfg.Relocate

@@ -27,7 +27,8 @@ type Config struct {
 	//
 	// If empty, it defaults to the comma-separated COXSWAIN_SERVERS environment variable, which cox
 	// sets for child processes, or else 127.0.0.1:7181. A path suffix in the variable, as in
-	// HOST:PORT/app, applies [Client.Chroot].
+	// HOST:PORT/app, applies [Client.Chroot]. The client ignores COX_NAMESPACE and
+	// COXSWAIN_NAMESPACE, and logs a warning if they name another namespace than that suffix.
 	Servers []string
 
 	// Preferred optionally lists the Servers to try first, such as those in the local zone. A

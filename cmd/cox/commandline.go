@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/internal/clientenv"
 )
 
 // globalOptions declares the options that precede the command, for parsing, help and completion.
@@ -69,6 +70,7 @@ func (s *shell) configure(c *cli.Context) error {
 	if err := s.configureNamespace(c); err != nil {
 		return err
 	}
+	s.namespaceWarning = clientenv.IgnoredNamespace(s.root, clientenv.Namespace, clientenv.HTTPServers)
 	if s.tls, err = client.LoadTLS(c.String("ca"), c.String("cert"), c.String("key")); err != nil {
 		return &parse.UsageError{Text: "--ca, --cert and --key: " + err.Error()}
 	}

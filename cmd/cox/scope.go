@@ -11,11 +11,12 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/internal/clientenv"
 	"github.com/coxswain-io/coxswain/internal/namespace"
 )
 
 // namespaceVariable sets --namespace.
-const namespaceVariable = "COX_NAMESPACE"
+const namespaceVariable = clientenv.CoxNamespace
 
 // selectNamespace applies --namespace.
 func (s *shell) selectNamespace(name string) error {
@@ -33,6 +34,10 @@ func (s *shell) selectNamespace(name string) error {
 // view returns c as seen from the shell's root, and sets the scope. A root in the server address
 // selects the namespace that contains it, if any, and may otherwise be an ordinary node.
 func (s *shell) view(ctx context.Context, c *client.Client) (*client.Client, error) {
+	if s.namespaceWarning != "" {
+		s.out.Note("%s", s.namespaceWarning)
+		s.namespaceWarning = ""
+	}
 	if s.scope = namespace.At(s.root); s.scope != "" {
 		view, err := s.scope.Enter(ctx, c)
 		_, unknown := errors.AsType[*namespace.UnknownError](err)

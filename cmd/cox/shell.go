@@ -75,6 +75,8 @@ type shell struct {
 	asks        bool           // its status 1 is an answer; see verb.asks
 	status      int            // the exit status of a single command that has not failed
 	programRan  bool           // status is that of its program
+
+	namespaceWarning string // about ignored variables; printed at the first connection
 }
 
 // execute carries out one command: its name and what follows.

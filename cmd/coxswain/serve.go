@@ -19,6 +19,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/tracing"
 	"github.com/coxswain-io/coxswain/internal/buildinfo"
+	"github.com/coxswain-io/coxswain/internal/clientenv"
 	"github.com/coxswain-io/coxswain/internal/etcd/port"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/consensus"
@@ -100,6 +101,7 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	signal.Ignore(syscall.SIGPIPE)     // the log reader may exit first
 	zerolog.SetGlobalLevel(o.logLevel) // a reload changes it
 	log := newLogger(zerolog.TraceLevel, o.logStyle, stderr)
+	clientenv.Silence() // the gateways serve every namespace
 	build := buildinfo.Read()
 	log.Info().Str("version", build.Version).Str("commit", build.Commit).Str("commit_date", build.Date).Msg("starting")
 	slog.SetDefault(slog.New(zerolog.NewSlogHandler(log))) // for libraries that use log or slog

@@ -2,6 +2,7 @@
 
 import base64
 import copy
+import functools
 import os
 import re
 import ssl
@@ -9,6 +10,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TypedDict
 from urllib.parse import urlsplit
+
+from ._state import log
 
 NATIVE_PORT, HTTP_PORT = 7181, 7184
 
@@ -52,6 +55,21 @@ def _variable(name: str) -> str | None:
     return os.environ.get("COXSWAIN_" + name.upper()) or os.environ.get("COX_" + name.upper()) or None
 
 
+def _default_namespace() -> str | None:
+    chosen = _variable("namespace")
+    if (ignored := os.environ.get("COX_NAMESPACE")) and ignored != chosen:
+        _warn_once(
+            f"ignoring namespace {ignored!r} in COX_NAMESPACE, because COXSWAIN_NAMESPACE is set; "
+            "every client reads COXSWAIN_SERVERS=HOST:PORT/namespaces/NAME"
+        )
+    return chosen
+
+
+@functools.cache
+def _warn_once(message: str) -> None:
+    log.warning("%s", message)
+
+
 def default_servers() -> str:
     return os.environ.get("COXSWAIN_HTTP_SERVERS") or os.environ.get("COXSWAIN_SERVERS") or "127.0.0.1"
 
@@ -75,7 +93,7 @@ class Settings:
             raise ValueError(f"ttl must be 1 to 600 seconds, not {self.ttl}")
         if not 0 < self.timeout <= 300:  # the cluster remembers a write for ten minutes
             raise ValueError(f"timeout must be positive and at most 300 seconds, not {self.timeout}")
-        self.namespace = options.get("namespace") or _variable("namespace")
+        self.namespace = options.get("namespace") or _default_namespace()
         self._read_login(options)
 
         ca = options.get("ca") or _variable("ca")

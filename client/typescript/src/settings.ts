@@ -53,6 +53,20 @@ function variable(name: string): string | undefined {
   return process.env["COXSWAIN_" + name] || process.env["COX_" + name] || undefined;
 }
 
+let warnedOfNamespace = false;
+
+function defaultNamespace(warn: (message: string) => void): string | undefined {
+  const [chosen, ignored] = [variable("NAMESPACE"), process.env.COX_NAMESPACE];
+  if (ignored && ignored !== chosen && !warnedOfNamespace) {
+    warnedOfNamespace = true;
+    warn(
+      `ignoring namespace ${JSON.stringify(ignored)} in COX_NAMESPACE, because COXSWAIN_NAMESPACE is set; ` +
+        "every client reads COXSWAIN_SERVERS=HOST:PORT/namespaces/NAME",
+    );
+  }
+  return chosen;
+}
+
 function flag(name: string): boolean {
   const value = (process.env[name] ?? "").trim().toLowerCase();
   if (["", "0", "false"].includes(value)) return false;
@@ -89,7 +103,7 @@ export class Settings {
     // The cluster remembers a write for ten minutes.
     if (!(timeoutMs > 0 && timeoutMs <= 300_000)) throw new RangeError(`timeoutMs must be 1 to 300000, not ${timeoutMs}`);
     [this.ttlMs, this.timeoutMs, this.warn, this.name] = [ttlMs, timeoutMs, warn, options.name];
-    this.namespace = options.namespace ?? variable("NAMESPACE");
+    this.namespace = options.namespace ?? defaultNamespace(warn);
     this.#login = loginOf(options);
     const cert = options.cert ?? variable("CERT");
     this.#tlsFiles = { ca: options.ca ?? variable("CA"), cert, key: options.key ?? variable("KEY") ?? cert };

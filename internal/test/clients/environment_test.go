@@ -1,0 +1,89 @@
+//go:build interop && linux
+
+package clients_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/clients"
+)
+
+// TestEnvironmentMatchesTheManual sets each variable in the manual's table to a value that fails any
+// client that reads it.
+func TestEnvironmentMatchesTheManual(t *testing.T) {
+	dir := clients.NodeProject(t)
+	check(t, binaries.Build(dir, "cmd/coxswain", "cmd/cox", "internal/test/clients/testdata/environment"))
+	cluster, _ := startCluster(t.Context(), t, dir)
+	columns := []string{"`cox`", "Go", "Python", "TypeScript"}
+	programs := [][]string{
+		{filepath.Join(dir, "cox"), "get", "/"},
+		{filepath.Join(dir, "environment")},
+		{clients.Python(t), "-c", "import coxswain\nfor _ in range(2):\n with coxswain.Client() as c: c.get('/')"},
+		{"node", "-e", "for (const _ of [1, 2]) new (require('coxswain').Client)().get('/')"},
+	}
+	run := func(program []string, variables ...string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), program[0], program[1:]...)
+		cmd.Dir = dir
+		cmd.Env = append([]string{"COXSWAIN_SERVERS=" + cluster.Addrs()[0], "COXSWAIN_HTTP_SERVERS=" + cluster.http[0]}, variables...)
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	warnsOnce := func(out, variable string) bool {
+		return strings.Count(out, "ignoring") == 1 && strings.Contains(out, " in "+variable) &&
+			strings.Contains(out, "COXSWAIN_SERVERS=HOST:PORT/namespaces/")
+	}
+	for i, program := range programs {
+		if out, err := run(program); err != nil || strings.Contains(out, "ignoring") {
+			t.Fatalf("%s without further variables: %v\n%s", columns[i], err, out)
+		}
+	}
+
+	manual, err := os.ReadFile("../../../docs/environment.md")
+	check(t, err)
+	_, table, found := strings.Cut(string(manual), "| Variable | Sets | "+strings.Join(columns, " | ")+" |\n")
+	if !found {
+		t.Fatal("the manual has no table with these columns:", columns)
+	}
+	table, _, _ = strings.Cut(table, "\n\n")
+	certificate := certificates.NewAuthority(t, "ca").IssueClient(t, dir, "app")
+	for _, row := range strings.Split(table, "\n")[1:] {
+		cells := strings.Split(strings.Trim(row, "| "), " | ")
+		variable := strings.Trim(cells[0], "`")
+		variables := []string{variable + "=" + cluster.Addrs()[0] + "/namespaces/missing"}
+		if strings.HasSuffix(variable, "_KEY") { // which has no effect alone
+			variables = append(variables, strings.TrimSuffix(variable, "KEY")+"CERT="+certificate.Cert)
+		}
+		for i, program := range programs {
+			got := "no"
+			out, err := run(program, variables...)
+			switch {
+			case err != nil && (len(variables) == 1 || strings.Contains(out, "/namespaces/missing")):
+				got = "yes"
+			case warnsOnce(out, variable):
+				got = "warns"
+			}
+			if want := cells[2+i]; got != want {
+				t.Errorf("%s in %s: got %q, but the manual says %q\n%s", variable, columns[i], got, want, out)
+			}
+		}
+	}
+
+	for i, program := range programs {
+		out, _ := run(program, "COXSWAIN_SERVERS="+cluster.Addrs()[0]+"/namespaces/pay", "COX_NAMESPACE=pay", "COXSWAIN_NAMESPACE=pay")
+		if strings.Contains(out, "ignoring") {
+			t.Errorf("%s warns although the variables agree:\n%s", columns[i], out)
+		}
+		if slices.Contains([]string{"Python", "TypeScript"}, columns[i]) {
+			if out, _ := run(program, "COX_NAMESPACE=pay", "COXSWAIN_NAMESPACE=ads"); !warnsOnce(out, "COX_NAMESPACE") {
+				t.Errorf("%s does not warn of the variable that loses:\n%s", columns[i], out)
+			}
+		}
+	}
+}
