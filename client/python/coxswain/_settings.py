@@ -98,13 +98,14 @@ class Settings:
 
         ca = options.get("ca") or _variable("ca")
         cert, key = options.get("cert") or _variable("cert"), options.get("key") or _variable("key")
-        chosen_by_test = bool(test_servers) and default_servers() not in test_servers.values()
-        self._is_default = servers is None and not chosen_by_test
+        self._is_default = servers is None
         if servers is None:
             servers, native = default_servers(), os.environ.get("COXSWAIN_SERVERS", "")
             if root := re.search(r"(?<![:/])/[^,]*", native):  # its namespace applies to either list
                 self._url("COXSWAIN_SERVERS" + root[0].strip(), secure=False)
         self.urls = self._urls(servers, bool(ca or cert))
+        if test_servers and default_servers() not in test_servers.values():  # the test has set them
+            self._is_default &= set(self.urls) <= test_servers.keys()  # a later test has another server
         preferred = self._urls(options.get("preferred") or (), bool(ca or cert))
         self.preferred = [url for url in self.urls if url in preferred]
         if "relocate" in options:

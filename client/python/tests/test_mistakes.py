@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from conftest import Cluster
 
-from coxswain import Client, aio
+from coxswain import Client, aio, testing
 
 
 def test_earlier_default_client_cannot_reach_its_cluster(
@@ -55,6 +55,14 @@ def test_default_that_the_test_has_chosen_is_not_guarded(
     monkeypatch.setenv("COXSWAIN_HTTP_SERVERS", cluster.addresses[0])
     with Client() as chosen:
         assert chosen.exists("/started")
+
+
+def test_client_of_an_earlier_test_server_is_guarded(monkeypatch: pytest.MonkeyPatch) -> None:
+    with testing.server() as address:
+        monkeypatch.setenv("COXSWAIN_HTTP_SERVERS", address)
+        cached = Client()
+    with cached, testing.server(), pytest.raises(RuntimeError, match="a test server is running"):
+        cached.get("/")
 
 
 class TestReplacedFixture:

@@ -1,3 +1,4 @@
+// @ts-check
 // Starts every long-running call, and prints its name and the error that ends it.
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
