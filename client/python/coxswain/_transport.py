@@ -45,6 +45,7 @@ START_RETRY_RATE = 200  # per second; many watches that are rejected pause for l
 WARNING_INTERVAL = 30.0  # while persistent requests keep failing
 FIRST_CONTACT_QUIET = 2.0  # before a client that has never reached a server warns; one may be starting
 REFUSALS_QUIET = 5.0  # for which refusals at a limit go unreported; a pause as long ends their streak
+RELOAD_WAIT_MIN = 1.0  # so that a call near its timeout does not report replaced credentials as rejected
 CERTIFICATE_CHECK = 1.0  # between reads of the certificate, while there are requests
 CERTIFICATE_RETRY_MAX = 30.0  # that pause doubles while the server does not accept a renewed certificate
 
@@ -628,6 +629,7 @@ class Transport:
     async def _may_retry(self, request: Request, rejected: object, login: bool) -> bool:
         """Report whether the files hold other credentials, or the next attempt will report a close."""
         timeout = min(self.settings.timeout, self._give_up(request) - time.monotonic())
+        timeout = max(timeout, RELOAD_WAIT_MIN)
         return self.closed or await self._reloader.finds_other(rejected, login, timeout) or self.closed
 
     def _fail_over(self, link: Link, silent: bool) -> None:

@@ -30,6 +30,7 @@ const startRetryRate = 200; // per second; many watches that are rejected pause 
 const warningInterval = 30_000; // while persistent requests keep failing
 const firstContactQuiet = 2000; // before a client that has never reached a server warns; one may be starting
 const refusalsQuiet = 5000; // for which refusals at a limit go unreported; a pause as long ends their streak
+const reloadWaitMin = 1000; // so that a call near its timeout does not report replaced credentials as rejected
 const certificateCheck = 1000; // between reads of the certificate, while there are requests
 const certificateRetryMax = 30_000; // that pause doubles while the server does not accept a renewed certificate
 
@@ -533,7 +534,7 @@ export class Transport {
   /** Reports whether the files hold other credentials, or the next attempt will report an abort. */
   async #mayRetry(call: Call, rejected: Credentials, login: boolean): Promise<boolean> {
     const signals = [call.request.signal, this.closed];
-    const ms = Math.min(this.settings.timeoutMs, this.#giveUp(call) - performance.now());
+    const ms = Math.max(reloadWaitMin, Math.min(this.settings.timeoutMs, this.#giveUp(call) - performance.now()));
     return (await this.#reloader.findsOther(rejected, login, ms, ...signals)) || signals.some((signal) => signal?.aborted);
   }
 
