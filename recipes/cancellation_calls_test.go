@@ -17,6 +17,7 @@ var (
 	someService = recipes.Service{Name: "web", Address: "a:80"}
 	someSpec    = recipes.InstanceSpec{Address: "a:80", Health: recipes.HealthPassing}
 	increment   = func(n int) (int, error) { return n + 1, nil }
+	finishJob   = func(context.Context, *recipes.Delivery) error { return nil }
 
 	sceneClient = late(func(s *scene) any { return s.c })
 	sceneConfig = late(func(s *scene) any { return s.config() })
@@ -199,6 +200,7 @@ var blockingCalls = []subject{
 	{"Queue/filled", func(s *scene) any { return filledQueue(s) }, calls{
 		"Put": {someData}, "PutAfter": {time.Hour, someData}, "Len": {}, "Items": {}, "Consumers": {}, "TryTake": {},
 		"Cancel": {"500-0000000000"}, "CancelThrough": {sceneCommit, "500-0000000000"},
+		"Move": {"500-0000000000", "/other"}, "Consume": {finishJob, recipes.WorkerOptions{StopTimeout: idleAt}},
 	}},
 	{"Queue/claimed", func(s *scene) any { return filledQueue(s) }, calls{
 		"Claimed": {late(func(s *scene) any {
@@ -216,7 +218,7 @@ var blockingCalls = []subject{
 		s.check(s.rival.Create(s.ctx, "/r/tickets", nil, client.Parents()))
 		return filledQueue(s)
 	}, calls{"Take": {}}},
-	{"Delivery", func(s *scene) any { return s.keep(filledQueue(s).Take(s.ctx)) }, calls{"Ack": {}, "Retry": {time.Hour}}},
+	{"Delivery", func(s *scene) any { return s.keep(filledQueue(s).Take(s.ctx)) }, calls{"Ack": {}, "Retry": {time.Hour}, "Move": {"/other"}}},
 	{"RateLimiter", func(s *scene) any {
 		s.check(recipes.NewRateLimiter(s.rival, "/r", 20, 1).Wait(s.ctx, 1))
 		return recipes.NewRateLimiter(s.c, "/r", 20, 1)

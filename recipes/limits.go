@@ -92,6 +92,14 @@ const (
 	// queuePollInterval bounds how long an item waits if the first idle consumer has died. Each
 	// other idle consumer makes one local read per interval.
 	queuePollInterval = time.Second
+
+	// The defaults of [WorkerOptions]. Kubernetes kills a process 30 s after asking it to stop.
+	retryDelayDefault    = time.Second
+	maxRetryDelayDefault = 10 * time.Minute
+	stopTimeoutDefault   = 25 * time.Second
+
+	// workerPause keeps a worker from spinning if it cannot take a job, or cannot delay one.
+	workerPause = time.Second
 )
 
 // DoubleBarrier, TwoPhase

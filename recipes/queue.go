@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -31,6 +32,7 @@ import (
 // until the context of its [Delivery] is canceled. If the consumer crashes or releases the item, it
 // is redelivered next, possibly after later items of the same priority were taken.
 // [Queue.PutAfter] and [Delivery.Retry] delay an item without holding up the others.
+// [Queue.Consume] is a worker with retries, a queue for failed items and a graceful stop.
 //
 // [Delivery.Ack] can commit results to the tree atomically with the acknowledgment, so they are
 // written exactly once. External side effects may occur twice if a consumer crashes, or pauses
@@ -56,6 +58,10 @@ type Queue struct {
 	c      *client.Client
 	path   string
 	commit *CommitFunc // writes the claims of [Queue.TakeFor]; a pointer keeps Queue comparable
+
+	// keepsClaim makes a canceled Take return an item that it was already claiming. Releasing the item
+	// would cost it an attempt.
+	keepsClaim bool
 }
 
 const (
@@ -85,7 +91,7 @@ func (q *Queue) PutOp(data []byte, options ...PutOption) client.Op {
 	if err != nil {
 		return client.CreateOp("", nil) // an invalid path, which the client refuses; Put has a better error
 	}
-	return client.CreateOp(nodepath.Join(q.items(), fmt.Sprintf("%03d-", priority)), data, client.Sequential(), client.ContainerParents())
+	return q.putOps("", 0, data, priority, nil)[0]
 }
 
 // Put adds an item and returns its path. It fails with [client.ErrTooLarge] above 1 MiB,
@@ -260,6 +266,9 @@ type Delivery struct {
 	item    node
 	data    []byte
 	attempt int64
+
+	triedToEnd   atomic.Bool // by Ack, Retry or Move, whatever the outcome
+	endedByWrite atomic.Bool
 }
 
 // Data returns the item's data. The caller may modify it.
@@ -284,9 +293,19 @@ func (d *Delivery) Attempt() int64 { return d.attempt }
 // errors come from [Hold.Commit]; a rejected transaction leaves the item claimed. If ctx is done
 // first, the acknowledgment may still be applied, which cancels the delivery with [ErrLost].
 func (d *Delivery) Ack(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
-	results, err := d.commitAndEnd(ctx, slices.Concat(ops, []client.Op{client.DeleteTreeOp(d.item.path, client.IfCzxid(d.item.czxid))})...)
+	d.triedToEnd.Store(true)
+	results, err := d.end(ctx, slices.Concat(ops, []client.Op{client.DeleteTreeOp(d.item.path, client.IfCzxid(d.item.czxid))}))
 	if err != nil {
 		return nil, err
 	}
 	return results[:len(ops)], nil
+}
+
+// end commits operations that delete the claim.
+func (d *Delivery) end(ctx context.Context, ops []client.Op) ([]client.Result, error) {
+	results, err := d.commitAndEnd(ctx, ops...)
+	if err == nil {
+		d.endedByWrite.Store(true)
+	}
+	return results, err
 }

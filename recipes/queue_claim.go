@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/patience"
 )
 
 // Consumers that all claim the first free item succeed one per round trip. After a collision they
@@ -169,7 +170,7 @@ func (q *Queue) claim(ctx context.Context, item node, also ...client.Op) (*Deliv
 		d.Hold = &Hold{nodes: nodesOf(claimed)} // only identifies the claim
 		return d, nil
 	}
-	return acquireOrUndo(ctx, func(committed context.Context) (*Delivery, error) {
+	acquire := func(committed context.Context) (*Delivery, error) {
 		results, err := q.c.Multi(committed, ops...)
 		if err != nil {
 			return nil, err
@@ -179,5 +180,9 @@ func (q *Queue) claim(ctx context.Context, item node, also ...client.Op) (*Deliv
 			return nil, errors.Join(err, withdrawNodes(detach(ctx), q.c, nodesOf(claimed)))
 		}
 		return d, nil
-	}, func(ctx context.Context, d *Delivery) error { return d.Release(ctx) })
+	}
+	if q.keepsClaim && ctx.Err() == nil {
+		return acquire(patience.Committed(ctx))
+	}
+	return acquireOrUndo(ctx, acquire, func(ctx context.Context, d *Delivery) error { return d.Release(ctx) })
 }

@@ -68,15 +68,21 @@ func (q *Queue) PutAfterOps(key string, delay time.Duration, data []byte, option
 	if err != nil {
 		return nil, err
 	}
+	return q.putOps(key, delay, data, priority, nil), nil
+}
+
+// putOps is PutAfterOps for valid arguments. A nil acl gives the item the client's default.
+func (q *Queue) putOps(key string, delay time.Duration, data []byte, priority int, acl access.List) []client.Op {
 	if delay <= 0 {
-		return []client.Op{q.PutOp(data, options...)}, nil
+		prefix := nodepath.Join(q.items(), fmt.Sprintf("%03d-", priority))
+		return []client.Op{client.CreateOp(prefix, data, client.Sequential(), client.ContainerParents(), client.WithACL(acl))}
 	}
 	if key == "" {
 		key = rand.Text()
 	}
 	hash := sha256.Sum256([]byte(key))
 	name := fmt.Sprintf("%03d%s%020d", priority, delayedInfix, binary.BigEndian.Uint64(hash[:]))
-	return delayedItemOps(nodepath.Join(q.items(), name), data, delay, nil), nil
+	return delayedItemOps(nodepath.Join(q.items(), name), data, delay, acl)
 }
 
 // Retry returns the item to the queue, where no consumer receives it before delay has passed. It
@@ -86,11 +92,12 @@ func (q *Queue) PutAfterOps(key string, delay time.Duration, data []byte, option
 // Retry ends the delivery and fails as [Delivery.Ack] does. If the item's ACL has digest entries
 // that the caller may not read, the item keeps its path and place, and the delay counts as a delivery.
 func (d *Delivery) Retry(ctx context.Context, delay time.Duration) error {
+	d.triedToEnd.Store(true)
 	ops, err := d.queue.RetryOps(ctx, d.Path(), delay)
 	if err != nil {
 		return err
 	}
-	_, err = d.commitAndEnd(ctx, ops...)
+	_, err = d.end(ctx, ops)
 	return err
 }
 
@@ -115,8 +122,7 @@ func (q *Queue) RetryOps(ctx context.Context, claim string, delay time.Duration)
 	if err != nil {
 		return nil, failed("retry", q.path, err)
 	}
-	hasDigest := slices.ContainsFunc(acl, func(e access.Entry) bool { return e.ID.Scheme == access.Digest })
-	if hasDigest && slices.Equal(acl, acl.WithoutHashes()) { // it cannot be copied
+	if hidesHashes(acl) {
 		return []client.Op{client.DeleteOp(claim), delayOp(path, delay, nil)}, nil
 	}
 	id, _ := splitRetry(path)
@@ -133,6 +139,12 @@ func (q *Queue) itemACL(ctx context.Context, path string) (access.List, error) {
 		return nil, nil
 	}
 	return append(access.List{}, acl...), err
+}
+
+// hidesHashes reports whether the server has withheld part of acl, which therefore cannot be copied.
+func hidesHashes(acl access.List) bool {
+	hasDigest := slices.ContainsFunc(acl, func(e access.Entry) bool { return e.ID.Scheme == access.Digest })
+	return hasDigest && slices.Equal(acl, acl.WithoutHashes())
 }
 
 func (q *Queue) checkDelay(op string, delay time.Duration) error {

@@ -1,0 +1,146 @@
+package recipes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// Move atomically removes the item and adds it to the queue at the path to, and returns its new ID.
+// It keeps its data, priority and ACL, and its count of deliveries starts over.
+//
+// Move ends the delivery and fails as [Delivery.Ack] does. It fails with [client.ErrNoAuth] if the
+// item's ACL has digest entries that the caller may not read.
+func (d *Delivery) Move(ctx context.Context, to string) (string, error) {
+	d.triedToEnd.Store(true)
+	q := d.queue
+	if err := q.checkTarget("move", to); err != nil {
+		return "", err
+	}
+	ops, err := q.moveOps(ctx, d.item.path, to, 0)
+	if errors.Is(err, client.ErrNoNode) {
+		err = ErrLost
+	}
+	if err != nil {
+		return "", failed("move", q.path, err)
+	}
+	results, err := d.end(ctx, append([]client.Op{client.DeleteOp(d.Path())}, ops...))
+	if err != nil {
+		return "", err
+	}
+	return movedID(results), nil
+}
+
+// Move is like [Delivery.Move] for a waiting or delayed item, which keeps the rest of its delay as
+// this machine's clock measures it. It takes an ID, and fails, as [Queue.Cancel] does.
+func (q *Queue) Move(ctx context.Context, id, to string) (string, error) {
+	path, err := q.itemPath("move", strings.TrimPrefix(id, q.items()+"/"))
+	if err == nil {
+		err = q.checkTarget("move", to)
+	}
+	if err != nil {
+		return "", err
+	}
+	id, _ = splitRetry(path)
+	for retry := newBackoff(); ; {
+		path, err := q.locate(ctx, id)
+		if err == nil && path == "" {
+			err = fmt.Errorf("%w: the item %s is not in the queue", client.ErrNoNode, nodepath.Name(id))
+		}
+		if err != nil {
+			return "", failed("move", q.path, err)
+		}
+		moved, err := q.moveUnclaimed(ctx, path, to)
+		if !errors.Is(err, errItemChanged) {
+			return moved, failed("move", q.path, err)
+		}
+		if _, err := retry.wait(ctx); err != nil {
+			return "", failed("move", q.path, err)
+		}
+	}
+}
+
+var errItemChanged = errors.New("the item has changed")
+
+func (q *Queue) moveUnclaimed(ctx context.Context, path, to string) (string, error) {
+	notDue := nodepath.Join(path, notDueName)
+	timer, delayed, err := q.c.Exists(ctx, notDue, local)
+	if err != nil {
+		return "", err
+	}
+	ops := []client.Op{client.AbsentOp(nodepath.Join(path, claimName)), client.AbsentOp(notDue)}
+	var delay time.Duration
+	if delayed {
+		ops[1] = client.DeleteOp(notDue)
+		delay = time.Until(time.UnixMilli(timer.MtimeMS + timer.TTLMS))
+	}
+	move, err := q.moveOps(ctx, path, to, min(delay, DelayMax))
+	if errors.Is(err, client.ErrNoNode) {
+		return "", errItemChanged
+	} else if err != nil {
+		return "", err
+	}
+	results, err := q.c.Multi(droppable(ctx), append(ops, move...)...)
+	if err == nil {
+		return movedID(results), nil
+	}
+	switch rejected, ok := err.(*client.Error); {
+	case !ok || !isConflict(err) || rejected.Index > len(ops):
+		return "", err
+	case rejected.Index == 0:
+		return "", fmt.Errorf("%w: a consumer has claimed the item %s", ErrHeld, nodepath.Name(path))
+	}
+	return "", errItemChanged
+}
+
+// moveOps returns an operation that deletes the item at path, which must have no children by then,
+// and those that add its copy to another queue.
+func (q *Queue) moveOps(ctx context.Context, path, to string, delay time.Duration) ([]client.Op, error) {
+	item, err := q.c.Get(ctx, path, linearizable)
+	if err != nil {
+		return nil, err
+	}
+	acl, err := q.itemACL(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	if hidesHashes(acl) {
+		return nil, fmt.Errorf("%w: copying the item's ACL needs its admin permission", client.ErrNoAuth)
+	}
+	target := NewQueue(q.c, to)
+	ops := []client.Op{client.DeleteOp(path, client.IfMzxid(item.Stat.Mzxid))}
+	if len(acl) > 0 { // a new queue must not get the ACL of its first item
+		ops = append(ops, client.CreateOp(target.items(), nil, client.Container(), client.ContainerParents(), client.IfAbsent()))
+	}
+	return append(ops, target.putOps("", delay, item.Data, priorityOf(path), acl)...), nil
+}
+
+// movedID returns the new ID from the results of a transaction that ends with [Queue.moveOps].
+func movedID(results []client.Result) string {
+	return strings.TrimSuffix(results[len(results)-1].Path, "/"+notDueName)
+}
+
+// checkTarget checks the path of a queue that is to receive items of q.
+func (q *Queue) checkTarget(op, to string) error {
+	if _, err := q.c.Chroot(to); err != nil || to == q.path || nodepath.Within(to, q.items()) {
+		detail := fmt.Sprintf("%q is not the path of another queue", to)
+		return &Error{Op: op, Path: q.path, Err: client.ErrBadArguments, Detail: detail}
+	}
+	return nil
+}
+
+// priorityOf returns the priority of the item at path, or the default if another program has named it.
+func priorityOf(path string) int {
+	if !layout.IsItem(path) {
+		return priorityDefault
+	}
+	priority, _ := strconv.Atoi(nodepath.Name(path)[:layout.PriorityDigits])
+	return priority
+}

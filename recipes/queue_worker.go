@@ -1,0 +1,245 @@
+package recipes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/patience"
+	"github.com/coxswain-io/coxswain/internal/retrylog"
+	"github.com/coxswain-io/coxswain/internal/sleep"
+)
+
+// WorkerOptions configures [Queue.Consume]. A zero field selects its default.
+type WorkerOptions struct {
+	// Concurrency is how many jobs run at a time. The default is one.
+	Concurrency int
+
+	// MaxAttempts is how many deliveries a job gets before it moves to the queue at the path
+	// FailedQueue. Set both or neither. By default a job is retried forever.
+	MaxAttempts int
+	FailedQueue string
+
+	// RetryDelay is the delay after a job's first attempt, by default a second. It doubles with each
+	// further attempt up to MaxRetryDelay, by default ten minutes or RetryDelay if that is longer.
+	RetryDelay    time.Duration
+	MaxRetryDelay time.Duration
+
+	// StopTimeout is how long running jobs may take after the worker was stopped. The default is 25 s.
+	StopTimeout time.Duration
+}
+
+// withDefaults completes and checks the options of a worker on q.
+func (o WorkerOptions) withDefaults(q *Queue) (WorkerOptions, error) {
+	limited := o.MaxAttempts != 0
+	o.Concurrency = cmp.Or(o.Concurrency, 1)
+	o.MaxAttempts = cmp.Or(o.MaxAttempts, math.MaxInt)
+	o.RetryDelay = cmp.Or(o.RetryDelay, retryDelayDefault)
+	o.MaxRetryDelay = cmp.Or(o.MaxRetryDelay, max(o.RetryDelay, maxRetryDelayDefault))
+	o.StopTimeout = cmp.Or(o.StopTimeout, stopTimeoutDefault)
+	var problem string
+	switch {
+	case o.Concurrency < 0 || o.MaxAttempts < 0 || o.RetryDelay < 0 || o.StopTimeout < 0:
+		problem = "Concurrency, MaxAttempts, RetryDelay and StopTimeout must not be negative"
+	case o.MaxRetryDelay < o.RetryDelay || o.MaxRetryDelay > DelayMax:
+		problem = "MaxRetryDelay must be at least RetryDelay, and both at most 34 years"
+	case limited != (o.FailedQueue != ""):
+		problem = "MaxAttempts and FailedQueue must be set together"
+	case limited:
+		return o, q.checkTarget("consume", o.FailedQueue)
+	default:
+		return o, nil
+	}
+	return o, &Error{Op: "consume", Path: q.path, Err: client.ErrBadArguments, Detail: problem}
+}
+
+func (o WorkerOptions) delayAfter(attempt int64) time.Duration {
+	if doublings := attempt - 1; o.RetryDelay <= o.MaxRetryDelay>>doublings {
+		return o.RetryDelay << doublings
+	}
+	return o.MaxRetryDelay
+}
+
+// Consume calls handle for each job until ctx is done. If handle returns nil without having called
+// [Delivery.Ack], [Delivery.Retry] or [Delivery.Move], Consume acknowledges the job.
+//
+// If handle returns an error or panics, or if such a call has failed, the job is logged to
+// [slog.Default] and retried after a delay. After its last attempt it moves to the failed queue
+// instead. Deliveries that a crash has interrupted count as attempts, and a job that may have caused
+// the crash runs while no other does.
+//
+// The handler's context has the values of ctx. It is canceled if the job is lost, and then the job is
+// not acknowledged.
+//
+// Once ctx is done, Consume takes no more jobs, and returns nil when the running ones have ended.
+// After StopTimeout it cancels their contexts, releases them and returns without waiting for their
+// handlers. It stops in the same way and returns the error if it cannot take jobs, as when it lacks
+// permission or the client has ended. It outlasts outages, and with [client.Config.Renew] its session.
+func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Delivery) error, options WorkerOptions) error {
+	options, err := options.withDefaults(q)
+	if err != nil {
+		return err
+	}
+	if handle == nil {
+		return &Error{Op: "consume", Path: q.path, Err: client.ErrBadArguments, Detail: "the handler is nil"}
+	}
+	w := &worker{WorkerOptions: options, queue: &Queue{c: q.c, path: q.path, keepsClaim: true}, handle: handle}
+	w.gate.turns = map[*turn]bool{}
+	taking, stop := context.WithCancel(patience.Endless(ctx))
+	defer stop()
+	running, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
+	ended := make(chan error, options.Concurrency)
+	for range options.Concurrency {
+		go func() { ended <- w.runSlot(taking, running) }()
+	}
+	stopped := taking.Done()
+	var deadline <-chan time.Time
+	for slots := options.Concurrency; slots > 0; {
+		select {
+		case slotErr := <-ended:
+			slots--
+			err = cmp.Or(err, slotErr)
+			stop()
+		case <-stopped:
+			stopped, deadline = nil, time.After(options.StopTimeout)
+		case <-deadline:
+			unfinished := w.gate.jobs()
+			abort()
+			releaseUnfinished(running, unfinished)
+			return err
+		}
+	}
+	return err
+}
+
+func releaseUnfinished(ctx context.Context, jobs []*Delivery) {
+	var releases sync.WaitGroup
+	for _, job := range jobs {
+		slog.Warn("coxswain: job did not finish within StopTimeout", "job", job.ID())
+		releases.Go(func() { runWithGrace(ctx, job.Release) })
+	}
+	releases.Wait()
+}
+
+// A worker is one call of [Queue.Consume]. internal/test/clients/testdata/handlers.json has its rule
+// as a table.
+type worker struct {
+	WorkerOptions
+	queue  *Queue
+	handle func(context.Context, *Delivery) error
+	gate   jobGate
+}
+
+// runSlot handles one job at a time until taking is done. Canceling running interrupts the job.
+func (w *worker) runSlot(taking, running context.Context) error {
+	var failures retrylog.Streak
+	for taking.Err() == nil {
+		err := w.handleNext(taking, running)
+		failures.Note("take", w.queue.path, err)
+		if err == nil {
+			continue
+		}
+		lost := errors.Is(err, ErrLost) || errors.Is(err, client.ErrSessionExpired)
+		if state, _ := w.queue.c.State(); state.Final() || !lost && !client.Retryable(err) {
+			return err
+		}
+		_ = sleep.For(taking, workerPause) // the loop checks taking
+	}
+	return nil
+}
+
+// handleNext takes a job and handles it. It returns only the error of the take.
+func (w *worker) handleNext(taking, running context.Context) error {
+	taking, interrupt := context.WithCancel(taking)
+	defer interrupt()
+	t := &turn{interrupt: interrupt}
+	if !w.gate.enter(taking, t) {
+		return nil
+	}
+	defer w.gate.leave(t)
+	job, err := w.queue.Take(taking)
+	if err != nil {
+		if taking.Err() != nil {
+			return nil
+		}
+		return err
+	}
+	defer job.Release(running) // if it fails, the release continues in the background
+
+	// Unlike the hold's context, the handler's outlasts its own Ack.
+	ctx, cancel := context.WithCancelCause(running)
+	defer cancel(nil)
+	defer context.AfterFunc(job.Context(), func() {
+		if cause := context.Cause(job.Context()); !errors.Is(cause, ErrReleased) {
+			cancel(cause)
+		}
+	})()
+	w.gate.admit(ctx, t, job, isSuspect(job, int64(w.MaxAttempts)))
+	if job.attempt > int64(w.MaxAttempts) {
+		slog.Warn("coxswain: job has used its attempts", "job", job.ID(), "attempts", w.MaxAttempts)
+		w.putBack(patience.Endless(running), job)
+		return nil
+	}
+	if err = cmp.Or(context.Cause(ctx), job.Err()); err == nil {
+		err = w.call(ctx, job)
+	}
+	w.finish(patience.Endless(running), job, err)
+	return nil
+}
+
+func (w *worker) call(ctx context.Context, job *Delivery) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+		}
+	}()
+	return w.handle(ctx, job)
+}
+
+var errNotEnded = errors.New("its Ack, Retry or Move did not succeed")
+
+// finish acknowledges, delays or moves a job whose handler has returned err.
+func (w *worker) finish(ctx context.Context, job *Delivery, err error) {
+	if job.endedByWrite.Load() {
+		if err != nil {
+			slog.Warn("coxswain: job failed after its Ack, Retry or Move", "job", job.ID(), "error", err)
+		}
+		return
+	}
+	if cause := cmp.Or(ctx.Err(), job.Err()); cause != nil && !errors.Is(cause, ErrReleased) {
+		slog.Warn("coxswain: job was interrupted", "job", job.ID(), "error", errors.Join(cause, err))
+		return
+	}
+	if err == nil && job.triedToEnd.Load() {
+		err = errNotEnded
+	} else if err == nil {
+		_, err = job.Ack(ctx)
+	}
+	if err != nil {
+		slog.Warn("coxswain: job failed", "job", job.ID(), "attempt", job.attempt, "error", err)
+		w.putBack(ctx, job)
+	}
+}
+
+func (w *worker) putBack(ctx context.Context, job *Delivery) {
+	if job.attempt >= int64(w.MaxAttempts) {
+		_, err := job.Move(ctx, w.FailedQueue)
+		if err == nil {
+			slog.Error("coxswain: job was moved to the failed queue", "job", job.ID(), "queue", w.FailedQueue)
+			return
+		}
+		slog.Error("coxswain: cannot move job to the failed queue", "job", job.ID(), "queue", w.FailedQueue, "error", err)
+	}
+	if err := job.Retry(ctx, w.delayAfter(job.attempt)); err != nil {
+		slog.Warn("coxswain: cannot delay job", "job", job.ID(), "error", err)
+		_ = sleep.For(ctx, workerPause) // the job is released either way
+	}
+}

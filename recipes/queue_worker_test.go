@@ -1,0 +1,233 @@
+package recipes_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/servertest"
+)
+
+// TestInteropHandlers in internal/test/clients checks what happens to a single job.
+
+// consume runs a worker until the returned function is called.
+func consume(t *testing.T, q *recipes.Queue, options recipes.WorkerOptions, handle func(context.Context, *recipes.Delivery) error) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- q.Consume(ctx, handle, options) }()
+	return func() {
+		cancel()
+		must(t, <-ended)
+	}
+}
+
+func awaitLen(t *testing.T, q *recipes.Queue, want int64) {
+	t.Helper()
+	poll.Eventually(t, "a queue length of "+strconv.FormatInt(want, 10), func() bool {
+		n, err := q.Len(t.Context())
+		return err == nil && n == want
+	})
+}
+
+func TestConsumeRejectsBadOptions(t *testing.T) {
+	q := recipes.NewQueue(dial(t), "/q")
+	for _, options := range []recipes.WorkerOptions{
+		{Concurrency: -1}, {RetryDelay: -1}, {StopTimeout: -1}, {MaxRetryDelay: -1},
+		{RetryDelay: time.Hour, MaxRetryDelay: time.Minute}, {RetryDelay: recipes.DelayMax + 1},
+		{MaxAttempts: 3}, {FailedQueue: "/failed"}, {MaxAttempts: -1, FailedQueue: "/failed"},
+		{MaxAttempts: 3, FailedQueue: "failed"}, {MaxAttempts: 3, FailedQueue: "/q"}, {MaxAttempts: 3, FailedQueue: "/q/"},
+	} {
+		err := q.Consume(within(t), func(context.Context, *recipes.Delivery) error { return nil }, options)
+		if !errors.Is(err, client.ErrBadArguments) {
+			t.Errorf("%+v: got %v", options, err)
+		}
+	}
+}
+
+func TestConsumeDoublesTheDelayOfAPanickingJob(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		c := view(t, tree(t))
+		q := recipes.NewQueue(c, "/q")
+		put(t, q, "job")
+		var delays []time.Duration
+		last := time.Now()
+		options := recipes.WorkerOptions{MaxAttempts: 5, FailedQueue: "/failed", RetryDelay: 2 * time.Second, MaxRetryDelay: 6 * time.Second}
+		stop := consume(t, q, options, func(_ context.Context, job *recipes.Delivery) error {
+			delays, last = append(delays, time.Since(last).Truncate(2*time.Second)/time.Second), time.Now()
+			clear(job.Data())
+			panic("the job is malformed")
+		})
+		moved, err := recipes.NewQueue(c, "/failed").Take(t.Context())
+		must(t, err)
+		stop()
+		if !slices.Equal(delays, []time.Duration{0, 2, 4, 6, 6}) || string(moved.Data()) != "job" {
+			t.Errorf("%q was moved after delays of %d s", moved.Data(), delays)
+		}
+	})
+}
+
+// How many of the jobs are claimed together varies, so TestSuspectsModel checks their order.
+func TestConsumeRunsSuspectsAlone(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		for _, interruptions := range []int{1, 2} {
+			c := view(t, tree(t))
+			q := recipes.NewQueue(c, "/q")
+			for _, name := range []string{"a", "b", "c"} {
+				put(t, q, name)
+			}
+			var release []client.Op // as the end of a crashed worker's session does
+			for range interruptions {
+				must(t, errorOf(c.Multi(within(t), release...)))
+				release = nil
+				for _, name := range []string{"a", "b", "c"} {
+					release = append(release, client.DeleteOp(take(t, q, name).Path()))
+				}
+			}
+			options := recipes.WorkerOptions{Concurrency: 3, MaxAttempts: 3, FailedQueue: "/failed"}
+			var running atomic.Int32
+			stop := consume(t, q, options, func(_ context.Context, job *recipes.Delivery) error {
+				defer running.Add(-1)
+				if running.Add(1) > 1 {
+					t.Errorf("%s did not run alone", job.Data())
+				}
+				time.Sleep(time.Second) // virtual
+				return nil
+			})
+			must(t, errorOf(c.Multi(within(t), release...)))
+			awaitLen(t, q, 0)
+			stop()
+			awaitLen(t, recipes.NewQueue(c, "/failed"), 0)
+		}
+	})
+}
+
+func TestConsumeOutlastsItsSession(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		for _, renew := range []bool{true, false} {
+			c := cluster.Client(t, func(c *client.Config) { c.Renew = renew })
+			path := tree(t)
+			producer := recipes.NewQueue(cluster.Client(t), path)
+			put(t, producer, "job")
+			ctx, stop := context.WithCancel(t.Context())
+			err := recipes.NewQueue(c, path).Consume(ctx, func(ctx context.Context, job *recipes.Delivery) error {
+				if job.Attempt() == 1 {
+					cluster.ExpireSession(c.Session().ID)
+					<-ctx.Done()
+				} else {
+					stop()
+				}
+				return nil
+			}, recipes.WorkerOptions{Concurrency: 3})
+			stop()
+			left, _ := producer.Len(t.Context())
+			if renew && (err != nil || left != 0) || !renew && (!errors.Is(err, client.ErrSessionExpired) || left != 1) {
+				t.Errorf("Renew %t: %d jobs are left: %v", renew, left, err)
+			}
+		}
+	})
+}
+
+// A confined member's failed queue may be forbidden, and its quota full. Neither holds up other jobs.
+func TestConsumeKeepsAJobThatItCannotMove(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		team := newLimitedTeam(t, 1)
+		c := team.member()
+		q := recipes.NewQueue(c, teamRoot+"/q")
+		readOnly := access.List{{Perms: access.Read, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
+		must(t, errorOf(team.root.Multi(within(t), client.CreateOp("/forbidden", nil, client.WithACL(readOnly)))))
+		put(t, q, "bad")
+		put(t, q, "good")
+		team.limit(admin.NamespaceSpec{Nodes: 300})
+		fillQuota(team)
+		var runs atomic.Int32
+		handle := func(_ context.Context, job *recipes.Delivery) error {
+			if string(job.Data()) == "good" {
+				return nil
+			}
+			runs.Add(1)
+			return errors.New("the job fails")
+		}
+		stop := consume(t, q, recipes.WorkerOptions{MaxAttempts: 1, FailedQueue: "/forbidden"}, handle)
+		awaitLen(t, q, 1)
+		stop()
+		stop = consume(t, q, recipes.WorkerOptions{MaxAttempts: 1, FailedQueue: teamRoot + "/failed"}, handle)
+		awaitLen(t, recipes.NewQueue(c, teamRoot+"/failed"), 1)
+		stop()
+		if left, err := q.Len(t.Context()); left != 0 || runs.Load() != 1 {
+			t.Errorf("%d jobs are left, and the bad one ran %d times: %v", left, runs.Load(), err)
+		}
+	})
+}
+
+func TestQueueMoveKeepsPriorityDelayAndACL(t *testing.T) {
+	c := view(t, tree(t))
+	acl := access.List{{Perms: access.All &^ access.Write, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
+	id, err := recipes.NewQueue(c.Protected(acl), "/q").Put(within(t), make([]byte, 1<<20), recipes.Priority(3))
+	must(t, err)
+	q := recipes.NewQueue(c, "/q")
+	job, err := q.Take(within(t))
+	must(t, err)
+	if _, err := q.Move(within(t), id, "/other"); !errors.Is(err, recipes.ErrHeld) {
+		t.Errorf("a claimed item: %v", err)
+	}
+	must(t, job.Retry(within(t), time.Hour))
+	moved, err := q.Move(within(t), id, "/other")
+	must(t, err)
+	if _, err := q.Move(within(t), id, "/other"); !errors.Is(err, client.ErrNoNode) {
+		t.Errorf("a moved item: %v", err)
+	}
+	awaitLen(t, recipes.NewQueue(c, "/other"), 1)
+	for item, err := range recipes.NewQueue(c, "/other").Items(within(t)) {
+		must(t, err)
+		if item.ID() != moved || item.Priority != 3 || item.Attempts != 0 || item.Stat.DataLength != 1<<20 || time.Until(item.Due).Round(time.Hour) != time.Hour {
+			t.Errorf("%s became %+v", moved, item)
+		}
+	}
+	for path, want := range map[string]access.List{moved: acl, "/other/items": nil} {
+		if got, _, err := c.ACL(within(t), path); !slices.Equal(got, want) || err != nil {
+			t.Errorf("%s has the ACL %v, want %v: %v", path, got, want, err)
+		}
+	}
+}
+
+func TestQueueMoveRacesWithConsumers(t *testing.T) {
+	c := view(t, tree(t))
+	q := recipes.NewQueue(c, "/q")
+	var ids []string
+	for range 50 {
+		id, err := q.Put(within(t), nil)
+		must(t, err)
+		ids = append(ids, id)
+	}
+	stop := consume(t, q, recipes.WorkerOptions{Concurrency: 2}, func(ctx context.Context, job *recipes.Delivery) error {
+		return errorOf(job.Move(ctx, "/other"))
+	})
+	var movers sync.WaitGroup
+	for range 2 {
+		movers.Go(func() {
+			for _, id := range ids {
+				if _, err := q.Move(within(t), id, "/other"); err != nil && !errors.Is(err, recipes.ErrHeld) && !errors.Is(err, client.ErrNoNode) {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	movers.Wait()
+	awaitLen(t, q, 0)
+	stop()
+	if n, err := recipes.NewQueue(c, "/other").Len(within(t)); n != int64(len(ids)) {
+		t.Errorf("%d items became %d: %v", len(ids), n, err)
+	}
+}
