@@ -23,6 +23,7 @@ from ._errors import (
     Unavailable,
     WaitTimeout,
 )
+from ._policy import WorkerOptions
 from ._state import State
 from ._values import Claim, Config, Event, Instance, Leader, Node, Outcome, Result, Stat
 
@@ -59,6 +60,7 @@ __all__ = [
     "Unavailable",
     "WaitTimeout",
     "Watch",
+    "WorkerOptions",
     "aio",
     "op",
 ]

@@ -19,12 +19,15 @@ from ._blocks import Block, adopt_block, block_exit
 from ._entries import Caller, Entry
 from ._errors import Closed, Error, WaitTimeout
 from ._owners import submittable
+from ._policy import WorkerOptions
 from ._registration import Registering
 from ._runner import Runner
 from ._runtime import uses_gevent
 from ._settings import Options
+from ._slots import check_handler, run_threads
 from ._state import State, log
 from ._values import Claim, Data, Node, _Payload
+from ._worker import Worker
 from ._writes import enter_block, leave_block
 
 A = TypeVar("A", covariant=True)
@@ -481,23 +484,37 @@ class Client:
                     raise
                 log.warning("campaigning again: %s", e)
 
-    def consume(self, queue: str, handle: Callable[[Item], object]) -> None:
-        """Handle items one at a time, forever, acknowledging each unless handle has called ack or retry.
+    def consume(
+        self,
+        queue: str,
+        handle: Callable[[Item], object],
+        *,
+        stop: threading.Event | None = None,
+        **options: Unpack[WorkerOptions],
+    ) -> None:
+        """Call handle for each job, and acknowledge the job if handle returns without calling ack or retry.
 
-        If an item is lost, the next one is taken. If handle raises, the item returns to the queue and
-        the exception propagates.
+        If such a call has failed, the job returns after a delay. A lost job is not acknowledged.
+
+        Without options, handle runs in the calling thread, and its error returns the job to the queue and
+        propagates. With any option it runs in other threads, its error is logged, and the job is retried
+        after a delay or moved to failed_queue. Once stop is set, no more jobs are taken, and consume
+        returns when the running ones have ended. After stop_timeout it releases them and returns
+        without waiting for their threads. See WorkerOptions.
         """
-        while True:
-            item = None
-            try:
-                with self.take(queue) as item:
-                    _completed(handle(item))
-                    if not item._inner._ended_by_write:
-                        item.ack()
-            except Error as e:
-                if not (item and item._inner._explains(e)):
-                    raise
-                log.warning("skipping an item: %s", e)
+        if stop is not None and (not hasattr(stop, "is_set") or isinstance(stop, asyncio.Event)):
+            raise TypeError(f"stop must be a threading.Event, not {stop!r}")
+        check_handler(handle)
+        if inspect.iscoroutinefunction(handle):
+            raise TypeError("an async callback needs coxswain.aio.Client")
+        worker = Worker(lambda: self._inner._sessions, queue, stop, options)
+        run_threads(
+            worker,
+            lambda: Lock(self, self._inner._take_for(worker), Item),
+            lambda item: _completed(handle(item)),
+            stop,
+            lambda work: self._runner.run(work),
+        )
 
     def register(
         self,

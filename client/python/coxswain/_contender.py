@@ -5,6 +5,7 @@ import json
 import math
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -22,7 +23,7 @@ LONG_WAIT = POLL - 1  # a waiter looks for a deadlock when its first full poll r
 GONE = ("NotHeld", "HoldLost", "SessionExpired")  # the codes of a release that finds no node
 
 
-@dataclass
+@dataclass(eq=False)
 class Contender:
     """One attempt to acquire something. Call release after acquire, however that ends."""
 
@@ -62,6 +63,20 @@ class Contender:
             raise Unavailable(f"gave up waiting for {self.path}; last error: {reason}") from None
         if grant is None:
             raise WaitTimeout(f"{self.path} did not become available within {timeout:g} s")
+        return self._keep(grant)
+
+    async def collect(self) -> Grant | None:
+        """Return what an interrupted acquire was granted, if anything."""
+        session = self._session
+        if session is None or session.ended.is_set():
+            return None
+        with suppress(SessionExpired):
+            await self._resolve(session)
+            if self.state and "hold" in self.state:
+                return self._keep(await session.grant(self.state["hold"]))
+        return None
+
+    def _keep(self, grant: Grant) -> Grant:
         self.grant = grant
         grant.resource = self.path
         grant.on_lost(lambda: grant.session.spawn(self._abandon(grant)))
@@ -184,8 +199,7 @@ class Contender:
 
     async def _remove(self, session: Session) -> None:
         try:
-            if self._unsettled:
-                await self._resolve(session, replace(self._unsettled[0], wait=0, replays_wait=True))
+            await self._resolve(session)
             rejected = self.grant and await self._give_back(session, self.grant)
             if self.state:
                 await self._leave(session, self.grant if rejected else None)
@@ -194,10 +208,11 @@ class Contender:
                 log.warning("abandoning the session, because %s cannot be released: %s", self.path, e)
                 session.end("the session was abandoned after a failed release")
 
-    async def _resolve(self, session: Session, request: Request) -> None:
+    async def _resolve(self, session: Session) -> None:
         """Learn what an interrupted request did. If the server rejects it, it did nothing."""
         try:
-            await self._settle(session, request)
+            if self._unsettled:
+                await self._settle(session, replace(self._unsettled[0], wait=0, replays_wait=True))
         except Error as e:
             if isinstance(e, SessionExpired) or e.code == "AuthFailed":
                 raise

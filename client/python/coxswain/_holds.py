@@ -28,6 +28,7 @@ class Hold:
     def __init__(self, contender: Contender, grant: Grant) -> None:
         self._contender, self._grant = contender, grant
         self._ended_by_write = False
+        self._tried_to_end = False  # with a write, whatever its outcome
         grant.outer = tuple(outer for outer in enclosing.get() if outer.reason is None)
         self.fence: int = grant.fence
         """Exceeds the fence of every earlier holder."""
@@ -94,6 +95,7 @@ class Hold:
 
     async def _write_last(self, send: Callable[[], Awaitable[T]]) -> T:
         """Like _write, for a write that deletes the hold's node."""
+        self._tried_to_end = True
         await enter_loop()
         self._grant.ending = True
         try:
@@ -175,6 +177,7 @@ class Item(Hold, _Payload):
 
     async def retry(self, delay: float) -> None:
         """End the hold, and make the item available again after delay seconds."""
+        self._tried_to_end = True  # even if delay is invalid
         request = guarded(self._grant, self._contender.path + "/release")
         request.query["delay"] = delay_text(delay)
         await self._write_last(lambda: write(self._grant.session.transport, request, self._grant))

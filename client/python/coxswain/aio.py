@@ -1,5 +1,6 @@
 """The asyncio client. coxswain.Client runs it in a background thread."""
 
+import asyncio
 import base64
 import json
 import os
@@ -14,9 +15,11 @@ from ._contender import Contender
 from ._errors import Error, NoNode
 from ._holds import Hold, Item
 from ._locks import Lock
+from ._policy import WorkerOptions
 from ._registration import Registering, Registration, tag_list
 from ._session import Sessions
 from ._settings import Options, Settings
+from ._slots import check_handler, run_tasks
 from ._state import State, States, log
 from ._transport import Request, Transport, node_resource, recipe_resource, resource
 from ._values import (
@@ -39,6 +42,7 @@ from ._values import (
     to_bytes,
 )
 from ._watches import Watch
+from ._worker import Taker, Worker
 from ._writes import transact, write
 
 __all__ = ["Cache", "Client", "Hold", "Item", "Lock", "Registration", "Watch"]
@@ -278,23 +282,32 @@ class Client:
         url = recipe_resource("queues", queue, nested=False)
         return Lock(self._contenders(url, {}, takes_item=True), Item, timeout, _no_claims)
 
-    async def consume(self, queue: str, handle: Callable[[Item], Awaitable[object]]) -> None:
-        """Handle items one at a time, forever, acknowledging each unless handle has called ack or retry.
+    async def consume(
+        self,
+        queue: str,
+        handle: Callable[[Item], Awaitable[object]],
+        *,
+        stop: asyncio.Event | None = None,
+        **options: Unpack[WorkerOptions],
+    ) -> None:
+        """Call handle for each job, and acknowledge the job if handle returns without calling ack or retry.
 
-        If an item is lost, handle is cancelled and the next one is taken. If handle raises, the item
-        returns to the queue and the exception propagates.
+        If such a call has failed, the job returns after a delay. If the job is lost or consume is
+        cancelled, handle is cancelled and the job is not acknowledged.
+
+        Without options, an error from handle returns the job to the queue and propagates. With any option
+        it is logged, and the job is retried after a delay or moved to failed_queue. Once stop is set, no
+        more jobs are taken, and consume returns when the running ones have ended. It cancels them after
+        stop_timeout. See WorkerOptions.
         """
-        while True:
-            item = None
-            try:
-                async with self.take(queue) as item:
-                    await handle(item)
-                    if not item._ended_by_write:
-                        await item.ack()
-            except Error as e:
-                if not (item and item._explains(e)):
-                    raise
-                log.warning("skipping an item: %s", e)
+        if stop is not None and not isinstance(stop, asyncio.Event):
+            raise TypeError(f"stop must be an asyncio.Event, not {stop!r}")
+        check_handler(handle)
+        worker = Worker(lambda: self._sessions, queue, stop, options)
+        await run_tasks(worker, lambda: self._take_for(worker), handle, stop)
+
+    def _take_for(self, worker: Worker) -> Lock[Item]:
+        return Lock(lambda: Taker(worker), Item, None, _no_claims)
 
     # Services and configuration
 

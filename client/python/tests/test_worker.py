@@ -1,0 +1,132 @@
+"""The options of consume. TestInteropHandlers checks what happens to a single job."""
+
+import asyncio
+import math
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from typing import Any
+
+import pytest
+from conftest import Cluster, in_loop
+
+import coxswain
+from coxswain import Client, aio
+from coxswain._policy import policy_of
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"concurrency": 0},
+        {"concurrency": 1.5},
+        {"concurrency": True},
+        {"concurency": 2},
+        {"max_attempts": 3},
+        {"failed_queue": "failed"},
+        {"max_attempts": 0, "failed_queue": "failed"},
+        {"max_attempts": 3, "failed_queue": "/queues/q"},
+        {"max_attempts": 3, "failed_queue": ""},
+        {"retry_delay": 0},
+        {"retry_delay": "1"},
+        {"retry_delay": math.nan},
+        {"retry_delay": math.inf},
+        {"retry_delay": 2, "max_retry_delay": 1},
+        {"stop_timeout": -1},
+        {"stop": True},
+        {"stop": asyncio.Event()},
+    ],
+)
+def test_bad_options_are_rejected(client: Client, options: Any) -> None:
+    with pytest.raises((TypeError, ValueError, coxswain.BadRequest)):
+        client.consume("q", print, **options)
+
+
+def test_handler_that_would_not_run_is_rejected(client: Client) -> None:
+    def generator(_: coxswain.Item) -> Iterator[None]:
+        yield
+
+    async def coroutine(_: coxswain.Item) -> None: ...
+
+    for handle in generator, coroutine:
+        with pytest.raises(TypeError):
+            client.consume("q", handle, concurrency=2)
+
+
+def test_delay_doubles_up_to_its_limit() -> None:
+    policy = policy_of("q", {"retry_delay": 2, "max_retry_delay": 6})
+    assert [policy.delay_after(attempt) for attempt in (1, 2, 3, 10**6)] == [2, 4, 6, 6]
+
+
+def test_largest_job_reaches_the_failed_queue(client: Client) -> None:
+    class Empty(Exception):
+        def __len__(self) -> int:
+            return 0
+
+    def handle(job: coxswain.Item) -> None:
+        job.data = b""
+        stop.set()
+        raise Empty
+
+    stop, data = threading.Event(), b"\xff" * (1 << 20)
+    client.enqueue("largest", data)
+    client.consume("largest", handle, max_attempts=1, failed_queue="largest-failed", stop=stop)
+    with client.take("largest-failed", timeout=0) as job:
+        assert job.data == data
+
+
+def test_close_ends_a_worker_whose_job_waits_to_run_alone(cluster: Cluster) -> None:
+    def handle(_: coxswain.Item) -> None:
+        started.set()
+        closed.wait()
+
+    started, closed = threading.Event(), threading.Event()
+    with Client(cluster.addresses) as client, ThreadPoolExecutor() as pool:
+        for _ in range(2):
+            client.enqueue("suspects", "")
+        with client.take("suspects"), client.take("suspects"):
+            pass
+        worker = pool.submit(
+            client.consume, "suspects", handle, concurrency=3, max_attempts=3, failed_queue="failed"
+        )
+        assert started.wait(30)
+        client.close()
+        closed.set()
+        assert isinstance(worker.exception(30), coxswain.Closed)
+
+
+@in_loop
+async def test_cancellations_inside_a_handler_do_not_stop_the_worker(cluster: Cluster) -> None:
+    async def fail() -> None:
+        raise LookupError
+
+    async def handle(job: aio.Item) -> None:
+        if job.attempt == 1:
+            raise asyncio.CancelledError
+        with suppress(ExceptionGroup):
+            async with asyncio.TaskGroup() as tasks:  # before Python 3.13 it leaves the task cancelling
+                tasks.create_task(fail())
+        stop.set()
+
+    stop = asyncio.Event()
+    async with aio.Client(cluster.addresses) as client:
+        await client.enqueue("cancelling", "")
+        await client.consume("cancelling", handle, retry_delay=0.001, stop=stop)
+        assert await client.queue_length("cancelling") == 0
+
+
+@in_loop
+async def test_plain_handler_reenters_the_callers_lock(cluster: Cluster) -> None:
+    async def handle(_: aio.Item) -> None:
+        async with lock:
+            raise LookupError
+
+    async with aio.Client(cluster.addresses) as client:
+        await client.enqueue("reentering", "")
+        lock = client.lock("around", reentrant=True, timeout=0)
+        async with lock:
+            with pytest.raises(LookupError):
+                await client.consume("reentering", handle)
+            async with lock:
+                pass
