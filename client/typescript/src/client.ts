@@ -3,8 +3,9 @@
 import { Cache } from "./cache.js";
 import { Contender, type Target } from "./contender.js";
 import { NoNodeError, WaitTimeoutError } from "./errors.js";
-import { Hold, Item, acquire, transact } from "./hold.js";
+import { Hold, Item, acquire, describeLoss, transact } from "./hold.js";
 import * as op from "./op.js";
+import type { WorkerOptions } from "./policy.js";
 import { Reentry } from "./reentry.js";
 import { type InstanceOptions, Registration } from "./registration.js";
 import { Sessions } from "./session.js";
@@ -14,6 +15,7 @@ import { Transport, nodeResource, recipeResource, resource } from "./transport.j
 import { checkOptions, hex, instancesOf, leaderOf, nodeOf, parseClaims, statOf, toBytes } from "./values.js";
 import type { Claim, Config, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
 import { type Read, Watch, changes, follow, pages, tree } from "./watch.js";
+import { Worker } from "./worker.js";
 
 export interface CallOptions {
   /** Rejects the call with its reason. A write may then still be applied, at most once. */
@@ -246,8 +248,8 @@ export class Client {
       try {
         return await this.campaign(name, term, options);
       } catch (error) {
-        if (finished) throw error;
-        this.#tolerateLoss(error, held, "campaigning again");
+        if (finished || !held?.lostWith(error)) throw error;
+        this.#transport.settings.warn(`campaigning again: ${describeLoss(error)}`);
       }
     }
   }
@@ -288,19 +290,18 @@ export class Client {
   }
 
   /**
-   * Handles items one at a time, forever, acknowledging each unless handle has called `ack` or `retry`.
-   * If an item is lost, the next one is taken. If handle throws, the item returns to the queue and
-   * the call rejects.
+   * Calls handle for each job, and acknowledges the job if handle returns without calling `ack` or
+   * `retry`. If such a call has failed, the job returns after a delay. A job whose signal has aborted
+   * is not acknowledged.
+   *
+   * Without {@link WorkerOptions}, an error from handle returns the job to the queue and rejects the
+   * call. With any of them it is logged, and the job is retried after a delay or moved to `failedQueue`.
+   * The call resolves only after `stop`.
    */
-  async consume(queue: string, handle: Work<Item, unknown>, { signal }: CallOptions = {}): Promise<never> {
-    for (;;) {
-      let held: Item | undefined;
-      const work = async (item: Item) => {
-        await handle((held = item));
-        if (!item.endedByWrite) await item.ack();
-      };
-      await this.take(queue, work, { signal }).catch((error: unknown) => this.#tolerateLoss(error, held, "skipping an item"));
-    }
+  consume(queue: string, handle: Work<Item, unknown>, options?: CallOptions & WorkerOptions & { stop?: undefined }): Promise<never>;
+  consume(queue: string, handle: Work<Item, unknown>, options?: CallOptions & WorkerOptions): Promise<void>;
+  async consume(queue: string, handle: Work<Item, unknown>, options: CallOptions & WorkerOptions = {}): Promise<void> {
+    await new Worker(this.#sessions, queue, handle, options).run();
   }
 
   /** Registers an instance at HOST:PORT. */
@@ -352,13 +353,6 @@ export class Client {
 
   #contender(target: Target): Contender {
     return new Contender(this.#sessions, target);
-  }
-
-  /** Throws error unless it reports the loss of hold. */
-  #tolerateLoss(error: unknown, hold: Hold | undefined, next: string): void {
-    if (!hold?.lostWith(error)) throw error;
-    const { message, cause } = error as Error;
-    this.#transport.settings.warn(`${next}: ${message}${cause ? ` (the work failed with ${cause})` : ""}`);
   }
 
   async #apply(one: op.Op, { signal }: CallOptions): Promise<Result> {

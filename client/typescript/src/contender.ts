@@ -4,7 +4,7 @@ import { AuthFailedError, SessionExpiredError, UnavailableError, WaitTimeoutErro
 import * as op from "./op.js";
 import { hasCode } from "./problem.js";
 import { type Grant, type Session, type Sessions, poll, releaseWait, validShare } from "./session.js";
-import { Scope, atMost, onAbort, sleep } from "./signals.js";
+import { Scope, atMost, onAbort, sleep, until } from "./signals.js";
 import type { Query, Request } from "./transport.js";
 import type { Json } from "./values.js";
 
@@ -46,14 +46,7 @@ export class Contender {
         await this.sessions.transport.pacer.turn();
         const began = performance.now();
         const grant = await this.#step(Math.min(Math.max(deadline - began, 0), poll), scope.signal);
-        if (grant) {
-          this.grant = grant;
-          grant.resource = this.target.path;
-          onAbort(grant.signal, () => {
-            if (grant.loss) this.#abandon(grant).catch(() => {}); // it throws when the session ends
-          });
-          return grant;
-        }
+        if (grant) return this.#keep(grant);
         if (this.#session && performance.now() >= deadline) break;
         if (performance.now() >= checkAt) {
           checkAt = Infinity;
@@ -66,6 +59,28 @@ export class Contender {
       scope.detach();
     }
     throw new WaitTimeoutError(`${this.target.path} did not become available within ${timeoutMs} ms`);
+  }
+
+  /** Returns what an interrupted acquire was granted, if anything. */
+  async collect(signal: AbortSignal): Promise<Grant | undefined> {
+    const session = this.#session;
+    if (!session || session.ended.aborted) return undefined;
+    try {
+      await until(this.#resolve(session), signal);
+      return this.state?.hold ? this.#keep(await session.grant(this.state.hold, signal)) : undefined;
+    } catch (error) {
+      if (error instanceof SessionExpiredError) return undefined;
+      throw error;
+    }
+  }
+
+  #keep(grant: Grant): Grant {
+    this.grant = grant;
+    grant.resource = this.target.path;
+    onAbort(grant.signal, () => {
+      if (grant.loss) this.#abandon(grant).catch(() => {}); // it throws when the session ends
+    });
+    return grant;
   }
 
   /** Reports a possible deadlock once. A hold granted after started shows that the queue advances. */
@@ -136,7 +151,7 @@ export class Contender {
   async #remove(session: Session): Promise<void> {
     const { path } = this.target;
     try {
-      if (this.#unsettled) await this.#resolve(session, { ...this.#unsettled.request, replaysWait: true });
+      await this.#resolve(session);
       const rejected = this.grant && (await this.#giveBack(session, this.grant));
       if (this.state) await this.#leave(session, rejected ? this.grant : undefined);
     } catch (error) {
@@ -192,9 +207,9 @@ export class Contender {
   }
 
   /** Learns what an interrupted request did. If the server rejects it, it did nothing. */
-  async #resolve(session: Session, request: Request): Promise<void> {
+  async #resolve(session: Session): Promise<void> {
     try {
-      await this.#settle(session, request);
+      if (this.#unsettled) await this.#settle(session, { ...this.#unsettled.request, replaysWait: true });
     } catch (error) {
       if (error instanceof SessionExpiredError || error instanceof AuthFailedError) throw error;
       this.#settled();

@@ -65,6 +65,12 @@ export class Hold {
   #releasing?: Error;
   /** @internal */
   endedByWrite = false;
+  /**
+   * The latest write that was to end the hold, whatever its outcome.
+   *
+   * @internal
+   */
+  lastWrite?: Promise<unknown>;
 
   /** @internal */
   constructor(contender: Contender, grant: Grant, signal?: AbortSignal) {
@@ -193,7 +199,13 @@ export class Hold {
    *
    * @internal
    */
-  protected async writeLast<T>(send: (grant: Grant) => Promise<T>, ops: Op[]): Promise<T> {
+  protected writeLast<T>(send: (grant: Grant) => Promise<T>, ops: Op[]): Promise<T> {
+    const write = this.#writeAndEnd(send, ops);
+    this.lastWrite = write;
+    return write;
+  }
+
+  async #writeAndEnd<T>(send: (grant: Grant) => Promise<T>, ops: Op[]): Promise<T> {
     this.#grant.ending = true;
     const results = await this.#write(send, ops).finally(() => (this.#grant.ending = false));
     this.endedByWrite = true;
@@ -252,6 +264,12 @@ export class Hold {
   }
 }
 
+/** @internal */
+export function describeLoss(error: unknown): string {
+  const { message, cause } = error as Error;
+  return `${message}${cause ? ` (the work failed with ${cause})` : ""}`;
+}
+
 function deletes(op: Op, node: string): boolean {
   const target = (op.body as { delete?: { path: string; recursive?: boolean } }).delete;
   if (!target) return false;
@@ -290,6 +308,15 @@ export class Item extends Hold implements Payload {
     return this.#acknowledged;
   }
 
+  /**
+   * Like {@link data}, which a handler may have modified.
+   *
+   * @internal
+   */
+  get storedData(): Buffer {
+    return payloadOf(this.#contender.state).data;
+  }
+
   /** Removes the item and applies ops atomically, so that they take effect exactly once. */
   async ack(...ops: Op[]): Promise<Result[]> {
     const { sessions, target } = this.#contender;
@@ -302,8 +329,8 @@ export class Item extends Hold implements Payload {
   /** Ends the hold, and makes the item available again after delayMs. */
   async retry(delayMs: number): Promise<void> {
     const { sessions, target } = this.#contender;
-    const request = { method: "POST", path: target.path + "/release", query: { delay: delayText(delayMs) } };
-    await this.writeLast((grant) => sessions.transport.write({ ...request, ...guarded(grant) }), []);
+    const request = { method: "POST", path: target.path + "/release" };
+    await this.writeLast((grant) => sessions.transport.write({ ...request, query: { delay: delayText(delayMs) }, ...guarded(grant) }), []);
     this.#contender.state = undefined;
   }
 }

@@ -5,6 +5,7 @@ export * from "./errors.js";
 export { Hold, Item } from "./hold.js";
 export * as op from "./op.js";
 export type { Op } from "./op.js";
+export type { WorkerOptions } from "./policy.js";
 export { Registration } from "./registration.js";
 export type { InstanceOptions } from "./registration.js";
 export type { Options } from "./settings.js";

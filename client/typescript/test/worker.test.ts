@@ -1,0 +1,77 @@
+// The options of consume. TestInteropHandlers checks what happens to a single job.
+
+import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
+import { test } from "node:test";
+import { Client, ClosedError, type Item, type WorkerOptions, op } from "coxswain";
+import { startCluster } from "./cluster.js";
+
+const [server] = [...(await startCluster(1)).keys()] as [string];
+const connect = (warn: (message: string) => void = () => {}) => new Client({ servers: server, warn });
+
+test("bad options are rejected", async () => {
+  await using client = connect();
+  for (const options of [
+    { concurrency: 0 },
+    { concurrency: 1.5 },
+    { concurrency: "2" },
+    { concurrency: 2, maxAttemps: 3 },
+    { maxAttempts: 3 },
+    { failedQueue: "failed" },
+    { maxAttempts: 0, failedQueue: "failed" },
+    { maxAttempts: 3, failedQueue: "/queues/q" },
+    { retryDelayMs: 0 },
+    { retryDelayMs: NaN },
+    { retryDelayMs: Infinity },
+    { retryDelayMs: 2, maxRetryDelayMs: 1 },
+    { stopTimeoutMs: -1 },
+    { stop: new AbortController() },
+  ]) {
+    await assert.rejects(client.consume("q", () => {}, options as WorkerOptions), /^(Type|Range)Error/, JSON.stringify(options));
+  }
+  await assert.rejects(client.consume("q", async function* () {}), /generator/);
+});
+
+test("an ack that the handler did not await is not overtaken", async () => {
+  await using client = connect();
+  const stopping = new AbortController();
+  await client.enqueue("unawaited", "");
+  const handle = (job: Item) => {
+    job.ack(op.delete("/missing")).catch(() => {});
+    stopping.abort();
+  };
+  await client.consume("unawaited", handle, { stop: stopping.signal });
+  assert.equal(await client.queueLength("unawaited"), 1);
+  assert.equal(getEventListeners(stopping.signal, "abort").length, 0);
+});
+
+test("a failing job waits ever longer, and then moves unchanged", async () => {
+  const warnings: string[] = [];
+  await using client = connect((message) => warnings.push(message));
+  const stopping = new AbortController();
+  const id = await client.enqueue("failing", "job");
+  const times: number[] = [];
+  const handle = (job: Item) => {
+    if (times.push(performance.now()) === 3) stopping.abort();
+    job.data.fill(0);
+    return Promise.reject(undefined);
+  };
+  await client.consume("failing", handle, { maxAttempts: 3, failedQueue: "failed", retryDelayMs: 600, stop: stopping.signal });
+  assert.ok(times[2]! - times[1]! >= 1200);
+  assert.equal(await client.take("failed", (job) => job.text, { timeoutMs: 0 }), "job");
+  assert.equal(warnings.filter((message) => message.includes(id)).length, 4);
+});
+
+test("the deadline releases a job whose handler never ends", async () => {
+  await using client = connect();
+  const stopping = new AbortController();
+  await client.enqueue("endless", "");
+  await client.consume("endless", () => new Promise(() => stopping.abort()), { stop: stopping.signal, stopTimeoutMs: 0 });
+  assert.equal(await client.take("endless", (job) => job.attempt, { timeoutMs: 0 }), 2);
+});
+
+test("close ends a worker", async () => {
+  const client = connect();
+  await client.enqueue("closing", "");
+  await assert.rejects(client.consume("closing", () => client.close(), { concurrency: 3 }), ClosedError);
+});
