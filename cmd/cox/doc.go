@@ -77,7 +77,8 @@
 //	observe               {"term", "session", "node", "at", "missed", "data", "encoding"} for each; without a term nobody leads
 //	barrier               {"path", "raised"}
 //	queue                 put {"path"}; length {"path", "length"}; take {"id", "path", "attempt", "data", "encoding"};
-//	                      list {"queues": [{"name", "path", "length", "waiting"}, …]}
+//	                      list {"queues": [{"name", "path", "length", "waiting"}, …]}; items {"id", "path", "state",
+//	                      "priority", "attempts", "added_ms", "due_ms", "data", "encoding"} for each; move {"id", "new_id"} for each
 //	group                 join {"path", "member", "session"}; list {"path", "members": [MEMBER, …]}; watch {"event", "member":
 //	                      MEMBER}, event being Joined, Changed or Left, a MEMBER {"name", "session", "joined", "data",
 //	                      "encoding"}

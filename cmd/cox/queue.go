@@ -1,12 +1,7 @@
 package main
 
 import (
-	"bytes"
-	"context"
-	"errors"
-	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -23,12 +18,22 @@ var (
 	delayOption      = parse.Setting("", "delay", "DURATION", "put: delay before the item becomes available")
 	retryAfterOption = parse.Setting("", "retry-after", "DURATION", "take: delay before redelivery if PROGRAM fails")
 	itemDataOption   = parse.Setting("", "if-data", "DATA", "cancel: only if the item has this data")
+
+	maxAttemptsOption = parse.Setting("", "max-attempts", "NUMBER", "take: deliveries before an item moves to --failed-queue")
+	failedQueueOption = parse.Setting("", "failed-queue", "NAME", "take: the queue for items that have used --max-attempts")
+	moveToOption      = parse.Setting("", "to", "NAME", "move: the queue that receives the items")
+	moveAllOption     = parse.Flag("", "all", "move: every item that is not claimed, instead of one ID")
 )
 
 // queueOptions lists the options of each action.
 var queueOptions = map[string][]parse.Option{
-	"put":    {priorityOption, delayOption, parse.DataFile},
-	"take":   {parse.Flag("", tryOption.Long, "take: do not wait; exit 1 if there is no item"), waitOption, retryAfterOption, sessionOption},
+	"put": {priorityOption, delayOption, parse.DataFile},
+	"take": {
+		parse.Flag("", tryOption.Long, "take: do not wait; exit 1 if there is no item"), waitOption,
+		retryAfterOption, maxAttemptsOption, failedQueueOption, sessionOption,
+	},
+	"move":   {moveToOption, moveAllOption},
+	"items":  nil,
 	"cancel": {itemDataOption},
 	"length": nil,
 	"list":   nil,
@@ -37,19 +42,25 @@ var queueOptions = map[string][]parse.Option{
 func queueVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
-			Name: "queue", Args: "put|take|cancel|length|list [NAME] [DATA|ID]", ArgsMin: 1, ArgsMax: 3, Program: true, Paths: 2,
-			Options: slices.Concat(queueOptions["put"], queueOptions["take"], queueOptions["cancel"]),
+			Name: "queue", Args: "put|take|cancel|move|items|length|list [NAME] [DATA|ID]", ArgsMin: 1, ArgsMax: 3, Program: true, Paths: 2,
+			Options: slices.Concat(queueOptions["put"], queueOptions["take"], queueOptions["cancel"], queueOptions["move"]),
 		},
-		timeoutPerRequest: true, actions: []string{"put", "take", "cancel", "length", "list"}, group: "Coordination",
+		timeoutPerRequest: true, actions: []string{"put", "take", "cancel", "move", "items", "length", "list"}, group: "Coordination",
 		summary: "add to a work queue, or process its next item",
 		details: `take waits for an item and runs PROGRAM with it on standard input. If PROGRAM succeeds the item is
 removed; otherwise, or if cox is interrupted or dies, it returns to the queue. PROGRAM receives COXSWAIN_PATH,
 COXSWAIN_ATTEMPT, and the claim in COXSWAIN_LOCK and COXSWAIN_FENCE. See help lock for how it is
 terminated. Without a program, take prints the item and then removes it.
 
+With --max-attempts, an item whose last attempt fails moves to --failed-queue in one transaction. If
+that attempt was interrupted, the next take moves the item and continues with another one.
+
 When its delay ends, an item goes behind those that are waiting. --retry-after changes its path;
 COXSWAIN_ITEM is its ID, the path that put printed. cancel removes the unclaimed item with an ID.
 IDs are not reused, so an empty queue keeps its counter in NAME/items until you delete that node.
+
+items lists a queue's items by priority and age. move transfers each unclaimed item in one transaction.
+It keeps its data, priority, ACL and remaining delay, gets a new ID, and starts over at attempt 1.
 
 length includes claimed and delayed items. A relative NAME is resolved under /queues. list shows
 the queues under /queues, or under NAME, that have items or waiting consumers.
@@ -57,8 +68,11 @@ the queues under /queues, or under NAME, that have items or waiting consumers.
   cox queue put thumbnails photo-17.jpg
   cox queue put reminders order-9 --delay 1h
   while cox queue take thumbnails -- ./resize; do :; done
+  cox queue take thumbnails --max-attempts 5 --failed-queue failed -- ./resize
+  cox queue items failed
+  cox queue move failed --all --to thumbnails
   queue length thumbnails`,
-		run: runQueue, readOnly: actionIs("length", "list"),
+		run: runQueue, readOnly: actionIs("items", "length", "list"),
 	}
 }
 
@@ -75,24 +89,6 @@ type queuedRecord struct {
 
 func (r *queuedRecord) PrintText(o *render.Output) { o.Printf("Queued %s\n", r.Path) }
 
-type itemRecord struct {
-	Path    string `json:"path"`
-	Attempt int64  `json:"attempt"`
-	render.DataJSON
-	ID string `json:"id"`
-
-	data []byte
-}
-
-func (r *itemRecord) PrintText(o *render.Output) {
-	if o.Terminal {
-		o.Printf("%s", string(r.data))
-	} else {
-		o.PrintBytes(r.data)
-	}
-	o.Printf("\n")
-}
-
 func runQueue(c *call) error {
 	action := c.Args[0]
 	path, err := c.recipePath(layout.QueuesRoot)
@@ -100,8 +96,8 @@ func runQueue(c *call) error {
 	case err != nil:
 		return err
 	case !known:
-		return c.Misuse("queue subcommand must be put, take, cancel, length or list, not %q", action)
-	case action != "put" && action != "cancel" && len(c.Args) > 2:
+		return c.Misuse("queue subcommand must be put, take, cancel, move, items, length or list, not %q", action)
+	case action != "put" && action != "cancel" && action != "move" && len(c.Args) > 2:
 		return c.Misuse("queue %s takes no DATA", action)
 	case action != "take" && c.Program != nil:
 		return c.Misuse("queue %s runs no program", action)
@@ -120,6 +116,10 @@ func runQueue(c *call) error {
 		return c.takeItem(path)
 	case "cancel":
 		return c.cancelItem(path)
+	case "move":
+		return c.moveItems(path)
+	case "items":
+		return c.listItems(path)
 	case "list":
 		return c.queueList(path)
 	}
@@ -198,64 +198,4 @@ func (c *call) itemDelay(option parse.Option) (time.Duration, error) {
 		return 0, c.Misuse("--%s: want at most 34 years, not %q", option.Long, c.Values[option.Long])
 	}
 	return delay, nil
-}
-
-func (c *call) takeItem(path string) error {
-	retryAfter, err := c.itemDelay(retryAfterOption)
-	if err != nil {
-		return err
-	}
-	ctx, cancel, err := c.waitContext()
-	if err != nil {
-		return err
-	}
-	defer cancel()
-	c.shell.asks = c.Has(tryOption.Long)
-	cl, program, err := c.holder(ctx)
-	if err != nil {
-		return err
-	}
-	take := recipes.NewQueue(cl, path).Take
-	if c.Has(tryOption.Long) {
-		take = recipes.NewQueue(cl, path).TryTake
-	}
-	item, err := take(ctx)
-	if errors.Is(err, recipes.ErrEmpty) || errors.Is(err, errWaitTimeout) && cl.Err() == nil {
-		return &heldError{path: path, text: recipes.ErrEmpty.Error(), exit: exitFailed}
-	} else if err != nil {
-		return err
-	}
-	c.shell.asks = false
-	done := false
-	if program == nil {
-		err = c.print(&itemRecord{item.ItemPath(), item.Attempt(), render.NewDataJSON(item.Data()), item.ID(), item.Data()})
-		done = err == nil
-	} else {
-		program.Stdin = bytes.NewReader(item.Data())
-		c.shell.printEvents()
-		exit, runErr := c.session(cl).Hold(item.ItemPath(), item.Hold).Run(c.ctx, program, []string{
-			"COXSWAIN_PATH=" + item.ItemPath(), "COXSWAIN_ITEM=" + item.ID(), "COXSWAIN_ATTEMPT=" + strconv.FormatInt(item.Attempt(), 10),
-			"COXSWAIN_LOCK=" + item.Path(), "COXSWAIN_FENCE=" + strconv.FormatUint(uint64(item.Fence()), 10),
-		})
-		if err = runErr; err == nil {
-			done = exit.Err == nil && !exit.Interrupted
-			err = c.programExited(exit)
-		}
-	}
-	ctx, cancel = context.WithTimeout(context.Background(), max(c.timeout, closeMax))
-	defer cancel()
-	if done {
-		if _, err = item.Ack(ctx); err == nil {
-			return nil
-		}
-		c.shell.programRan = false // the exit status must report this
-		err = fmt.Errorf("%s was processed, but may be delivered again: %w", item.ItemPath(), err)
-	} else if retryAfter > 0 && c.ctx.Err() == nil && item.Context().Err() == nil {
-		if retryErr := item.Retry(ctx, retryAfter); retryErr != nil {
-			c.shell.programRan = false
-			err = fmt.Errorf("%s was not processed, and may be delivered again without the delay: %w", item.ItemPath(), retryErr)
-		}
-	}
-	_ = item.Release(ctx) // otherwise the end of the session requeues it
-	return err
 }

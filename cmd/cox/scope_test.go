@@ -63,6 +63,7 @@ var walk = []walkStep{
 	{"lock y -- true", "", onPath}, {"lock --lease y\nunlock y", "", onPath}, {"elect y v -- true", "", onPath},
 	{"semaphore --permits 1 y -- true", "", onPath}, {"group join y m -- true", "", onPath},
 	{"queue put y job", "/queues/y", onPath}, {"queue length y", "1", onPath}, {"queue take --try y", "job", onPath},
+	{"queue put w job\nqueue items w", `"job"`, onPath}, {"queue move w --all --to v", "/queues/v", onPath},
 	{"queue list", "x", read}, {"config list", "x", read}, {"queue put z job\nqueue cancel z 500-0000000000", "", onPath},
 	{"once y key -- true", "", onPath},
 	{"barrier raise y", "", onPath}, {"barrier lift y", "", onPath}, {"barrier wait y", "", onPath},
