@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/layout"
@@ -28,8 +29,8 @@ const (
 var queueItemRoutes = []route{
 	{
 		method: "GET", path: "/v1/queues", summary: "list the queues below /queues, or below a confined caller's grants",
-		id: "listQueues", answer: getQueues, params: []param{staleParam},
-		returns: []response{{http.StatusOK, mediaJSON, queuesJSON{}}},
+		id: "listQueues", answer: getQueues, params: []param{queuesFormatParam, staleParam},
+		returns: []response{{http.StatusOK, mediaJSON, queuesJSON{}}, {http.StatusOK, mediaText, ""}},
 	},
 	{
 		method: "GET", path: queuePath + "/items", summary: "count a queue's items by state, and list up to 50 in each state",
@@ -85,7 +86,8 @@ type queueSummaryJSON struct {
 }
 
 func getQueues(r *request) error {
-	if err := cmp.Or(r.queryLevel(), r.expectPage("/", 0, false)); err != nil {
+	asMetrics, err := r.wantsMetrics()
+	if err := cmp.Or(err, r.queryLevel(), r.expectPage("/", 0, false)); err != nil {
 		return err
 	}
 	roots, err := r.readableRoots()
@@ -116,6 +118,9 @@ func getQueues(r *request) error {
 			countable -= summary.Length
 		}
 		answer.Queues = append(answer.Queues, summary)
+	}
+	if asMetrics {
+		return r.send(http.StatusOK, mediaMetrics, answer.metrics(time.Now()))
 	}
 	return r.reply(http.StatusOK, answer)
 }

@@ -1,0 +1,86 @@
+package gateway
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+const mediaMetrics = mediaText + "; version=0.0.4; charset=utf-8"
+
+var queuesFormatParam = param{"format", "prometheus: respond in Prometheus's text format, as for its Accept header", enum("json", "prometheus")}
+
+// wantsMetrics reports whether the response must be in Prometheus's text format. Many HTTP libraries
+// accept plain text, so only the format's version identifies a scraper.
+func (r *request) wantsMetrics() (bool, error) {
+	r.w.Header().Add("Vary", "Accept")
+	switch format := r.query.Get(queuesFormatParam.name); {
+	case !r.query.Has(queuesFormatParam.name):
+		return strings.Contains(strings.Join(r.Header.Values("Accept"), ","), "version=0.0.4"), nil
+	case format == "json" || format == "prometheus":
+		return format == "prometheus", nil
+	default:
+		return false, badRequest("format: want json or prometheus, not %q", format)
+	}
+}
+
+// labelEscaper applies the format's only escapes. Prometheus rejects Go's others, such as \u00a0.
+var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+
+// metrics renders the list as gauges. A number that is unknown has no sample, rather than 0.
+func (list *queuesJSON) metrics(now time.Time) []byte {
+	length := newGauge("coxswain_queue_length", "Items in the queue, including claimed and delayed ones.")
+	items := newGauge("coxswain_queue_items", "Items in the queue, by state.")
+	oldest := newGauge("coxswain_queue_oldest_age_seconds", "Time since the oldest ready item was added or retried; 0 if none is ready.")
+	consumers := newGauge("coxswain_queue_consumers", "Consumers that are waiting for an item.")
+	incomplete := newGauge("coxswain_queues_incomplete", "1 if queues or some of their samples are missing.")
+	missing := list.Partial
+	for _, q := range list.Queues {
+		missing = missing || q.Counts == nil
+		if q.Unreadable {
+			continue
+		}
+		queue := `queue="` + labelEscaper.Replace(q.Queue) + `"`
+		length.add(queue, q.Length)
+		consumers.add(queue, q.Consumers)
+		if q.Counts == nil {
+			continue
+		}
+		state := func(state recipes.ItemState) string { return queue + `,state="` + string(state) + `"` }
+		items.add(state(recipes.ItemReady), q.Counts.Ready)
+		items.add(state(recipes.ItemClaimed), q.Counts.Claimed)
+		items.add(state(recipes.ItemDelayed), q.Counts.Delayed)
+		items.add(state(recipes.ItemBlocked), q.Counts.Blocked)
+		var age time.Duration
+		if q.Counts.Ready > 0 {
+			age = max(now.Sub(time.UnixMilli(q.Counts.OldestMS)), 0) // the leader's clock may be ahead
+		}
+		oldest.add(queue, float64(age.Milliseconds())/1000)
+	}
+	if missing {
+		incomplete.add("", 1)
+	} else {
+		incomplete.add("", 0)
+	}
+	return slices.Concat(length.text, items.text, oldest.text, consumers.text, incomplete.text)
+}
+
+// A gauge is the text of one metric, whose samples must be consecutive.
+type gauge struct {
+	name string
+	text []byte
+}
+
+func newGauge(name, help string) *gauge {
+	return &gauge{name, fmt.Appendf(nil, "# HELP %s %s\n# TYPE %[1]s gauge\n", name, help)}
+}
+
+func (g *gauge) add(labels string, value any) {
+	if labels != "" {
+		labels = "{" + labels + "}"
+	}
+	g.text = fmt.Appendf(g.text, "%s%s %v\n", g.name, labels, value)
+}
