@@ -204,6 +204,10 @@ scale: ## report each cost with SIZES=100,1000 participants; SCENARIO=Queue sele
 bench-clients: ## compare the Python client with kazoo on ZooKeeper (needs zookeeper and python3-kazoo)
 	$(GO) test -vet=off -tags interop ./internal/test/clients -run '^$$' -bench Kazoo -benchtime 5x
 
+.PHONY: bench-workers
+bench-workers: ## compare each language's queue worker with a hand-written pool
+	$(GO) test -vet=off -tags interop ./internal/test/clients -run '^$$' -bench WorkerAgainstPool -benchtime 5x -timeout 30m
+
 bench-neighbour: ## measure a team's write latency beside a neighbour with 2,000 writes in flight
 	$(GO) test ./server/process -run '^$$' -bench NoisyNeighbour -benchtime 5x
 

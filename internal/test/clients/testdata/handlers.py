@@ -1,0 +1,116 @@
+"""Runs the cases of TestInteropHandlers, all at once. The argument is blocking or asyncio."""
+
+import asyncio
+import json
+import sys
+import threading
+from typing import Any
+from urllib.parse import quote
+from urllib.request import ProxyHandler, build_opener
+
+import coxswain
+from coxswain import aio, op
+
+CENTURY = 100 * 365 * 86400
+JOB_STEPS = ("ack", "bad ack", "retry", "bad retry", "wait", "fail")
+opener = build_opener(ProxyHandler({}))
+
+
+def tell(case: Any, event: str) -> None:
+    opener.open(case["control"] + quote(event)).close()
+
+
+def options(case: Any) -> coxswain.WorkerOptions:
+    return {"max_attempts": 2, "failed_queue": case["failed"], "stop_timeout": case["stop_timeout"]}
+
+
+def perform(case: Any, job: Any, step: str) -> Any:
+    """Take one of JOB_STEPS. With asyncio, the caller awaits the result."""
+    match step:
+        case "ack":
+            return job.ack(op.incr(case["result"]))
+        case "bad ack":
+            return job.ack(op.incr(case["result"]), op.delete("/missing"))
+        case "retry":
+            return job.retry(3600)
+        case "bad retry":
+            return job.retry(CENTURY)
+        case "wait":
+            return job.sleep()
+    raise LookupError("the handler has failed")
+
+
+def run_blocking(case: Any) -> None:
+    stop = threading.Event()
+
+    def handle(job: coxswain.Item) -> None:
+        if job.text == "next":
+            tell(case, "continues")
+            threading.Event().wait()
+        for step in case["steps"]:
+            name = step.removeprefix("catch ")
+            try:
+                if name in JOB_STEPS:
+                    perform(case, job, name)
+                elif name == "stop":
+                    stop.set()
+                else:
+                    tell(case, name)
+            except coxswain.Error:
+                if name == step:
+                    raise
+
+    client = coxswain.Client(case["address"], ttl=case["ttl"], timeout=case["ttl"])
+    try:
+        if case["worker"]:
+            client.consume(case["queue"], handle, stop=stop, **options(case))
+        else:
+            client.consume(case["queue"], handle)
+        tell(case, "stops")
+    except (coxswain.Error, LookupError):
+        tell(case, "fails")
+    threading.Event().wait()  # closing the client would hide a job that is still claimed
+
+
+async def run_asyncio(case: Any) -> None:
+    stop = asyncio.Event()
+
+    async def handle(job: aio.Item) -> None:
+        if job.text == "next":
+            await asyncio.to_thread(tell, case, "continues")
+            await asyncio.Event().wait()
+        for step in case["steps"]:
+            name = step.removeprefix("catch ")
+            try:
+                if name in JOB_STEPS:
+                    await perform(case, job, name)
+                elif name == "stop":
+                    stop.set()
+                elif name == "abort":
+                    consumer.cancel()
+                else:
+                    await asyncio.to_thread(tell, case, name)
+            except (coxswain.Error, asyncio.CancelledError):
+                if name == step:
+                    raise
+
+    client = aio.Client(case["address"], ttl=case["ttl"], timeout=case["ttl"])
+    if case["worker"]:
+        consumer = asyncio.create_task(client.consume(case["queue"], handle, stop=stop, **options(case)))
+    else:
+        consumer = asyncio.create_task(client.consume(case["queue"], handle))
+    await asyncio.wait([consumer])
+    await asyncio.to_thread(tell, case, "stops" if consumer.cancelled() or not consumer.exception() else "fails")
+    await asyncio.Event().wait()
+
+
+async def run_all(cases: Any) -> None:
+    await asyncio.gather(*map(run_asyncio, cases))
+
+
+if sys.argv[1] == "asyncio":
+    asyncio.run(run_all(json.load(sys.stdin)))
+else:
+    for each in json.load(sys.stdin):
+        threading.Thread(target=run_blocking, args=(each,)).start()
+    threading.Event().wait()
