@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
 	"reflect"
 	"runtime"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +22,9 @@ import (
 )
 
 var _, _ = fmt.Println, strconv.Itoa // for the manual
+
+// The first subscription to a signal starts a goroutine, which must be outside the bubble.
+func init() { signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) }
 
 // callAll calls each function on one new server. Only those named follow… may run until a deadline.
 func callAll(t *testing.T, functions ...any) {

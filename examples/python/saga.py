@@ -5,7 +5,7 @@
 
 The acknowledgement, the step's writes and the next item are one transaction, so an order is always
 at exactly one step, whichever workers crash. A call to another system can still be repeated; give it
-the item's path as an idempotency key.
+the item's ID as an idempotency key.
 """
 
 import json
@@ -33,7 +33,7 @@ def advance(item: coxswain.Item) -> None:
         case "reserve":
             item.ack(op.incr("/reserved"), then("charge"))
         case "charge":
-            item.ack(then("ship" if charge(order["card"], item.path) else "cancel"))
+            item.ack(then("ship" if charge(order["card"], item.id) else "cancel"))
         case "ship":
             item.ack(finish("shipped"))
         case "cancel":  # compensates for reserve
@@ -43,4 +43,4 @@ def advance(item: coxswain.Item) -> None:
 
 
 with coxswain.Client() as client:
-    client.consume("orders", advance)
+    client.consume("orders", advance, max_attempts=10, failed_queue="failed-orders")

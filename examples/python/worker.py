@@ -1,15 +1,15 @@
-# examples/python/worker.py: a pool of eight, on any number of machines.
-import asyncio
+# examples/python/worker.py: eight jobs at a time, on any number of machines.
+import signal
+import threading
+from urllib.parse import quote
 
-from coxswain import aio, op
+from coxswain import Client, Item, op
 
+def handle(job: Item) -> None:  # an error affects only this job
+    store = op.create("/results/" + quote(job.text, safe=""), job.text.upper(), parents=True, if_absent=True)
+    job.ack(store, op.incr("/finished"))
 
-async def handle(job: aio.Item) -> None:  # cancelled if the job is reassigned
-    store = op.create("/results/" + job.text.replace("/", "%2F"), job.text.upper(), parents=True, if_absent=True)
-    await job.ack(store, op.incr("/finished"))
-
-
-async def main() -> None:
-    async with aio.Client() as client:
-        await asyncio.gather(*(client.consume("jobs", handle) for _ in range(8)))
-asyncio.run(main())
+stop = threading.Event()
+signal.signal(signal.SIGTERM, lambda *_: stop.set())
+with Client() as client:
+    client.consume("jobs", handle, concurrency=8, max_attempts=5, failed_queue="failed", stop=stop)

@@ -1,9 +1,9 @@
-// Command worker takes jobs from a queue, one at a time, on any number of machines. Its arguments are put into the queue first.
+// Command worker handles eight jobs at a time, on any number of machines. It first adds its arguments
+// to the queue. After SIGTERM it lets the running jobs finish.
 package main
 
 import (
 	"context"
-	"errors"
 	"log"
 	"net/url"
 	"os"
@@ -29,27 +29,14 @@ func main() {
 			return
 		}
 	}
-	for {
-		err := workOnce(ctx, jobs)
-		if errors.Is(err, recipes.ErrLost) || errors.Is(err, client.ErrSessionExpired) {
-			log.Print(err) // another worker gets the job
-		} else if err != nil {
-			if ctx.Err() == nil {
-				log.Print(err)
-			}
-			return
-		}
+	options := recipes.WorkerOptions{Concurrency: 8, MaxAttempts: 5, FailedQueue: "/queues/failed"}
+	if err := jobs.Consume(ctx, handle, options); err != nil {
+		log.Print(err)
 	}
 }
 
-// workOnce waits for a job and does it. If this process dies before Ack, another worker gets the job.
-func workOnce(ctx context.Context, jobs *recipes.Queue) error {
-	job, err := jobs.Take(ctx)
-	if err != nil {
-		return err
-	}
-	defer job.Release(context.WithoutCancel(ctx)) // gives the job back, unless it was acknowledged
-
+// handle does one job. If it fails, or this process dies before Ack, the job is retried.
+func handle(ctx context.Context, job *recipes.Delivery) error {
 	result := "done: " + string(job.Data())
 	log.Printf("%s (attempt %d)", result, job.Attempt())
 
@@ -57,6 +44,6 @@ func workOnce(ctx context.Context, jobs *recipes.Queue) error {
 	// name that is enqueued again keeps its first result.
 	store := client.CreateOp("/results/"+url.PathEscape(string(job.Data())), []byte(result), client.Parents(), client.IfAbsent())
 	counter := client.CreateOp("/finished", []byte("0"), client.IfAbsent())
-	_, err = job.Ack(ctx, store, counter, client.IncrOp("/finished", 1))
+	_, err := job.Ack(ctx, store, counter, client.IncrOp("/finished", 1))
 	return err
 }

@@ -1,14 +1,15 @@
 package main
 
 import (
+	"context"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
-// TestWorker: three workers do three jobs, and each name has one result.
-func TestWorker(t *testing.T) {
+func TestWorkerStoresOneResultForEachName(t *testing.T) {
 	c := servertest.Start(t, 1, servertest.WithNewestLevel()).Client(t)
 	jobs := recipes.NewQueue(c, "/queues/jobs")
 	for _, job := range []string{"a", "b", "a"} {
@@ -16,14 +17,16 @@ func TestWorker(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error)
-	for range 3 {
-		go func() { ended <- workOnce(t.Context(), jobs) }()
-	}
-	for range 3 {
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
+	go func() { ended <- jobs.Consume(ctx, handle, recipes.WorkerOptions{Concurrency: 3}) }()
+	poll.Eventually(t, "an empty queue", func() bool {
+		left, err := jobs.Len(ctx)
+		return err == nil && left == 0
+	})
+	stop()
+	if err := <-ended; err != nil {
+		t.Error(err)
 	}
 	results, _, err := c.Children(t.Context(), "/results")
 	if left, _ := jobs.Len(t.Context()); len(results) != 2 || left != 0 {
