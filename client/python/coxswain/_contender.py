@@ -66,14 +66,15 @@ class Contender:
         return self._keep(grant)
 
     async def collect(self) -> Grant | None:
-        """Return what an interrupted acquire was granted, if anything."""
+        """Return what an interrupted acquire was granted, if a server says so in time."""
         session = self._session
         if session is None or session.ended.is_set():
             return None
-        with suppress(SessionExpired):
-            await self._resolve(session)
-            if self.state and "hold" in self.state:
-                return self._keep(await session.grant(self.state["hold"]))
+        with suppress(SessionExpired, TimeoutError):
+            async with asyncio.timeout(LAST_ATTEMPT):
+                await self._resolve(session)
+                if self.state and "hold" in self.state:
+                    return self._keep(await session.grant(self.state["hold"]))
         return None
 
     def _keep(self, grant: Grant) -> Grant:

@@ -61,16 +61,21 @@ export class Contender {
     throw new WaitTimeoutError(`${this.target.path} did not become available within ${timeoutMs} ms`);
   }
 
-  /** Returns what an interrupted acquire was granted, if anything. */
+  /** Returns what an interrupted acquire was granted, if a server says so in time. */
   async collect(signal: AbortSignal): Promise<Grant | undefined> {
     const session = this.#session;
     if (!session || session.ended.aborted) return undefined;
+    const scope = new Scope(signal);
+    const stop = scope.abortAfter(lastAttempt, () => undefined);
     try {
-      await until(this.#resolve(session), signal);
-      return this.state?.hold ? this.#keep(await session.grant(this.state.hold, signal)) : undefined;
+      await until(this.#resolve(session), scope.signal);
+      return this.state?.hold ? this.#keep(await session.grant(this.state.hold, scope.signal)) : undefined;
     } catch (error) {
-      if (error instanceof SessionExpiredError) return undefined;
+      if (scope.signal.aborted || error instanceof SessionExpiredError) return undefined;
       throw error;
+    } finally {
+      stop();
+      scope.detach();
     }
   }
 

@@ -100,12 +100,13 @@ export class Worker {
           if (!turn.signal.aborted || aborted.aborted) throw error;
           return contender.collect(aborted); // releasing a job that was just claimed would cost it an attempt
         });
-      return grant && new Item(contender, grant, aborted);
+      if (grant) return new Item(contender, grant, aborted);
     } catch (error) {
-      await contender.release();
-      if (aborted.aborted) return undefined;
-      throw error;
+      if (!aborted.aborted) throw error;
+    } finally {
+      if (!contender.grant) await contender.release();
     }
+    return undefined;
   }
 
   async #process(turn: Turn, item: Item): Promise<void> {
