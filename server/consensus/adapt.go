@@ -165,6 +165,9 @@ func (l *Log) DiskStalled() bool {
 // should be considered lost.
 func (l *Log) CommitTimeout() time.Duration { return l.pacer.commitTimeout(0, 0) }
 
+// Round estimates how long the leader takes to commit a small command.
+func (l *Log) Round() time.Duration { return l.pacer.conditions.Load().Round() }
+
 // Timing returns this replica's measurements and the election timeout derived from them.
 func (l *Log) Timing() *health.Timing {
 	now := time.Now()

@@ -109,6 +109,9 @@ type Config struct {
 	// command to send from then on, or nil to keep it. resend is false until the second attempt. It
 	// must not block or retain cmd. Optional.
 	Revise func(cmd []byte, resend bool) []byte
+	// NoOp is a command without effect, or nil. It is committed before a large command is resent,
+	// which reveals whether the first copy is in the log already.
+	NoOp []byte
 	// LeaderRank returns this replica's position among the preferred leaders, from 1, or 0 (the
 	// default), and whether it is fit to take over. A replica that is fit without a rank takes part
 	// in placement by distance. It must not block.

@@ -141,7 +141,15 @@ func (l *Log) Close() error {
 // After ctx's error or [ErrClosed], the command may still be applied on any replica. After
 // [ErrCommandTooLarge] it is not. cmd is not retained. Sequential calls are ordered; concurrent
 // calls are allowed but unordered.
-func (l *Log) Submit(ctx context.Context, cmd []byte) error { return l.submitter.submit(ctx, cmd) }
+func (l *Log) Submit(ctx context.Context, cmd []byte) error {
+	return l.submitter.submit(ctx, cmd, l.submitter.entries)
+}
+
+// SubmitAside is like Submit for a small command that must not wait while a large one is on its way
+// to the leader. It uses a connection of its own.
+func (l *Log) SubmitAside(ctx context.Context, cmd []byte) error {
+	return l.submitter.submit(ctx, cmd, l.submitter.aside)
+}
 
 // Barrier calls w.BarrierDone once everything that any server acknowledged before this call has
 // been applied here, so that a local read is linearizable. Without a leader that takes

@@ -8,6 +8,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 
 	"github.com/coxswain-io/coxswain/server/consensus/pack"
+	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
 // Window describes how a replica should overlap its commands under the measured round-trip and
@@ -38,7 +39,7 @@ func (l *Log) Window() Window { return *l.pacer.window.Load() }
 // Pipeline returns an unsent submission of cmd, or [ErrCommandTooLarge]. It does not retain cmd.
 // Every member must run a release that supports pipelining, which a feature level can ensure.
 func (l *Log) Pipeline(cmd []byte) (Submission, error) {
-	s, err := l.submitter.newSubmission(cmd)
+	s, err := l.submitter.newSubmission(cmd, l.submitter.entries)
 	if err != nil {
 		return nil, err
 	}
@@ -56,9 +57,11 @@ type submission struct {
 	*submitter
 	seq       uint64
 	entry     []byte
-	buffer    *[]byte // from entryPool; nil after Close
+	buffer    *[]byte                // from entryPool; nil after Close
+	via       *transport.EntrySender // hands the first copy over; if nil, Raft forwards it
 	pipelined bool
-	timeouts  int // proposals that timed out
+	large     bool // it counts in [submissions].large
+	timeouts  int  // proposals that timed out
 
 	// The latest copy.
 	applied    <-chan struct{}
@@ -72,7 +75,7 @@ type submission struct {
 // entryPool recycles the buffers of submissions. Every path that sends an entry copies it first.
 var entryPool = sync.Pool{New: func() any { return new([]byte) }}
 
-func (s *submitter) newSubmission(cmd []byte) (*submission, error) {
+func (s *submitter) newSubmission(cmd []byte, via *transport.EntrySender) (*submission, error) {
 	if len(cmd) == 0 || len(cmd) > CommandBytesMax {
 		return nil, ErrCommandTooLarge
 	}
@@ -80,7 +83,11 @@ func (s *submitter) newSubmission(cmd []byte) (*submission, error) {
 	from := origin{replica: s.cfg.ReplicaID, boot: s.boot, seq: s.submissions.last.Add(1)}
 	buffer := entryPool.Get().(*[]byte)
 	*buffer = appendEntry((*buffer)[:0], from, cmd)
-	return &submission{submitter: s, seq: from.seq, entry: *buffer, buffer: buffer}, nil
+	large := len(cmd) > pack.EntryBytesMax
+	if large {
+		s.submissions.large.Add(1)
+	}
+	return &submission{submitter: s, seq: from.seq, entry: *buffer, buffer: buffer, via: via, large: large}, nil
 }
 
 func (s *submission) Send() {
@@ -97,7 +104,7 @@ func (s *submission) Send() {
 	}
 	s.loaded = s.submissions.nextLoad()
 	s.sentIn, s.request = s.leadership.view(), nil
-	if s.handedOver = first && s.handOver(s.sentIn, s.entry, s.pipelined); s.sentIn.leader == 0 {
+	if s.handedOver = first && s.handOver(s.via, s.sentIn, s.entry, s.pipelined); s.sentIn.leader == 0 {
 		return
 	}
 	if s.stats.proposals.Inc(); !s.handedOver {
@@ -105,9 +112,31 @@ func (s *submission) Send() {
 	}
 }
 
-func (s *submission) Wait(ctx context.Context) (err error) {
+func (s *submission) Wait(ctx context.Context) error {
+	if err := s.awaitCopy(ctx); err != nil || s.done {
+		return err
+	}
+	// A pipelined command is resent with all those behind it.
+	resendsLarge := s.large || s.pipelined && s.submissions.large.Load() > 0
+	if !resendsLarge || s.cfg.NoOp == nil {
+		return nil
+	}
+	// The copy may only be slow, or the new leader may have it. Then it is applied before the no-op.
+	if err := s.submit(ctx, s.cfg.NoOp, nil); err != nil {
+		return err
+	}
+	select {
+	case <-s.applied:
+		s.done = true
+	default:
+	}
+	return nil
+}
+
+// awaitCopy waits until the latest copy has been applied or may be lost.
+func (s *submission) awaitCopy(ctx context.Context) (err error) {
 	if s.handedOver {
-		s.done, err = s.awaitHandedOver(ctx, s.applied, s.loaded, s.sentIn, len(s.entry))
+		s.done, err = s.awaitHandedOver(ctx)
 		return err
 	}
 	// The timeout starts now rather than at Send, because the copy may have queued behind others.
@@ -122,7 +151,33 @@ func (s *submission) Wait(ctx context.Context) (err error) {
 	return ctx.Err()
 }
 
+// awaitHandedOver returns true when the submission has been applied, false when it should be
+// proposed to Raft, because it may be lost.
+func (s *submission) awaitHandedOver(ctx context.Context) (bool, error) {
+	late := time.NewTimer(s.pacer.commitTimeout(len(s.entry), 0))
+	defer late.Stop()
+	select {
+	case <-s.applied:
+		return true, nil
+	case <-s.sentIn.changed:
+		return false, nil
+	case <-s.loaded:
+		return false, nil
+	case <-late.C:
+		s.via.Lost(s.sentIn.leader)
+		return false, nil
+	case <-ctx.Done():
+		return false, ctx.Err()
+	case <-s.closing:
+		return false, ErrClosed
+	}
+}
+
 func (s *submission) Close() {
+	if s.large {
+		s.large = false
+		s.submissions.large.Add(-1)
+	}
 	s.submissions.remove(s.seq)
 	if s.buffer != nil && cap(s.entry) <= pack.EntryBytesMax {
 		entryPool.Put(s.buffer)

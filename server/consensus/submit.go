@@ -14,7 +14,8 @@ import (
 
 // submissions tracks this process's unapplied Submits by sequence number.
 type submissions struct {
-	last atomic.Uint64
+	last  atomic.Uint64
+	large atomic.Int32 // the open ones that exceed [pack.EntryBytesMax]
 
 	mu     sync.Mutex
 	open   map[uint64]openSubmission
@@ -100,13 +101,14 @@ type submitter struct {
 	boot       uint64
 	packer     *pack.Packer           // used while this replica leads
 	entries    *transport.EntrySender // to the leader's packer
+	aside      *transport.EntrySender // likewise, for [Log.SubmitAside]
 
 	submissions submissions
 }
 
-// submit implements [Log.Submit].
-func (s *submitter) submit(ctx context.Context, cmd []byte) error {
-	sub, err := s.newSubmission(cmd)
+// submit implements [Log.Submit]. See [submission] for via.
+func (s *submitter) submit(ctx context.Context, cmd []byte, via *transport.EntrySender) error {
+	sub, err := s.newSubmission(cmd, via)
 	if err != nil {
 		return err
 	}
@@ -131,9 +133,9 @@ func (s *submitter) propose(entry []byte, timeout time.Duration) *dragonboat.Req
 
 // handOver gives an entry to the leader, which packs it with those of other replicas. It reports
 // false if the entry must be proposed to Raft.
-func (s *submitter) handOver(to *view, entry []byte, pipelined bool) bool {
+func (s *submitter) handOver(via *transport.EntrySender, to *view, entry []byte, pipelined bool) bool {
 	leader := to.leader
-	if leader == 0 || s.cfg.PackLevel == 0 || s.cfg.Level() < s.cfg.PackLevel || !pipelined && len(entry) > pack.EntryBytesMax {
+	if via == nil || leader == 0 || s.cfg.PackLevel == 0 || s.cfg.Level() < s.cfg.PackLevel || !pipelined && len(entry) > pack.EntryBytesMax {
 		return false
 	}
 	voters := s.raft.shardInfo().Replicas
@@ -144,9 +146,9 @@ func (s *submitter) handOver(to *view, entry []byte, pipelined bool) bool {
 	case leader == s.cfg.ReplicaID:
 		return s.pack(leader, entry, pipelined)
 	case pipelined:
-		return s.entries.SendPipelined(leader, to.term, name, entry, to.changed)
+		return via.SendPipelined(leader, to.term, name, entry, to.changed)
 	}
-	return s.entries.Send(leader, to.term, name, entry, s.pacer.ticks(handOverTicks))
+	return via.Send(leader, to.term, name, entry, s.pacer.ticks(handOverTicks))
 }
 
 func (s *submitter) pack(from uint64, entry []byte, pipelined bool) bool {
@@ -154,28 +156,6 @@ func (s *submitter) pack(from uint64, entry []byte, pipelined bool) bool {
 		return s.packer.AddPipelined(entry)
 	}
 	return s.packer.Add(from, entry)
-}
-
-// awaitHandedOver returns true when the submission has been applied, false when it should be
-// proposed to Raft, because it may be lost.
-func (s *submitter) awaitHandedOver(ctx context.Context, applied, loaded <-chan struct{}, sentIn *view, entryBytes int) (bool, error) {
-	late := time.NewTimer(s.pacer.commitTimeout(entryBytes, 0))
-	defer late.Stop()
-	select {
-	case <-applied:
-		return true, nil
-	case <-sentIn.changed:
-		return false, nil
-	case <-loaded:
-		return false, nil
-	case <-late.C:
-		s.entries.Lost(sentIn.leader)
-		return false, nil
-	case <-ctx.Done():
-		return false, ctx.Err()
-	case <-s.closing:
-		return false, ErrClosed
-	}
 }
 
 func (s *submitter) takeEntry(from uint64, entry []byte) bool     { return s.take(from, entry, false) }
