@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/measure"
@@ -22,6 +23,7 @@ import (
 // applyTargets are the components that applied entries affect.
 type applyTargets struct {
 	proposer  *proposer.Proposer[waiter]
+	gate      *bulk.Gate
 	conns     *connections
 	watches   *watchTable
 	lease     *lease
@@ -38,7 +40,10 @@ type waiter struct {
 	conn  *conn
 	hello bool         // the command is an Open or Attach rather than a write
 	audit *audit.Write // nil unless the write is audited
-	etcd  *etcdWrite   // instead of the other fields
+	etcd  *etcdWrite   // instead of conn
+
+	ticket *bulk.Ticket // of a large write
+	repeat []byte       // see [conn.omitNeedlessPayload]
 
 	seq      session.Seq
 	closes   bool          // the write closes the session
@@ -87,7 +92,11 @@ func (r *replica) replayTime() time.Duration {
 func (r *replica) applyEntry(entry []byte) {
 	header, commands := r.st.Begin(entry)
 	var waiters []waiter
-	if header.Server == r.me && header.Boot == r.boot && commands > 0 {
+	if header.Number == 0 { // it is not from a proposer
+		if notice, ok := state.NoticeOf(entry); ok {
+			r.gate.Observe(header, notice)
+		}
+	} else if header.Server == r.me && header.Boot == r.boot && commands > 0 {
 		waiters, r.meter.proposed = r.proposer.Claim(header.Number)
 	}
 	for i := range commands {
@@ -104,6 +113,7 @@ func (r *replica) applyEntry(entry []byte) {
 		began := measure.Now()
 		effects := r.st.Step()
 		r.stepTime += measure.Now() - began
+		w.ticket.Applied(len(entry))
 		if w.etcd != nil {
 			w.etcd.reached(zxid)
 		}
@@ -155,6 +165,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 			r.st.history.Append(e.Zxid, e.Changes, int64(r.st.appliedAt))
 		}
 	case state.Replied:
+		w.restoreRepeat(e)
 		if w.conn != nil && !w.hello {
 			w.conn.respondWrite(e)
 			r.touch(w.conn)

@@ -199,16 +199,14 @@ func (c *caller) lookup(path string) (n *znode.Node) {
 	return n
 }
 
-// schedule hands a write to the scheduler, which calls propose now or later. cost is its
-// [proposer.Cost].
-func (c *caller) schedule(req *wire.Request, size, cost int, propose func()) {
-	held := c.scheduler.Submit(&c.scheduled, tenant.Write{
-		Namespace: c.namespace(),
-		Cost:      tenant.Cost(operations(req), size+cost),
-		Release:   tenant.Releases(req, size),
-		Propose:   propose,
-	})
-	if held {
+// loadOf describes a write to the scheduler. cost is its [proposer.Cost].
+func (c *caller) loadOf(req *wire.Request, size, cost int) tenant.Write {
+	return tenant.Write{Namespace: c.namespace(), Cost: tenant.Cost(operations(req), size+cost), Release: tenant.Releases(req, size)}
+}
+
+// schedule hands w to the scheduler, which proposes it now or later.
+func (c *caller) schedule(w tenant.Write) {
+	if c.scheduler.Submit(&c.scheduled, w) {
 		c.counters.Inc(metric.WritesHeld)
 	}
 }

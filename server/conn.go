@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
@@ -25,6 +26,7 @@ type backend struct {
 	replica   *replica
 	watches   *watchTable
 	proposer  *proposer.Proposer[waiter]
+	gate      *bulk.Gate
 	lease     *lease
 	attacher  *attacher
 	freshness *freshness
@@ -65,6 +67,9 @@ type conn struct {
 	wake     chan struct{} // capacity 1: the writer has work
 	written  chan struct{} // closed when the writer exits
 
+	readerDone chan struct{}  // closed when the client sends no more requests
+	holding    sync.WaitGroup // for [conn.proposeHeld]
+
 	lingers       atomic.Bool // drain input before closing: see lingerTimeout
 	done          atomic.Bool // mirrors out.Closed, for use without mu
 	backpressured atomic.Bool // the reader is blocked, so heartbeats may be waiting unread
@@ -100,6 +105,7 @@ type conn struct {
 	attachTries     int
 	out             *outbox.Outbox
 	queue           queue
+	held            []*proposal // see [conn.hold]
 	barrier         barrierState
 	lag             lag
 	replay          *watch.Replay[*conn] // of a partly served AddWatches
@@ -120,7 +126,7 @@ type conn struct {
 func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *conn {
 	c := &conn{
 		socket: socket, request: new(wire.Request), queue: queue{work: b.work},
-		welcomed: make(chan struct{}), wake: make(chan struct{}, 1), written: make(chan struct{}),
+		welcomed: make(chan struct{}), wake: make(chan struct{}, 1), written: make(chan struct{}), readerDone: make(chan struct{}),
 	}
 	c.init(b, c, connectionBytes, c.evict)
 	c.out = outbox.New(postponedEvents{c}, c.holder)
@@ -161,6 +167,8 @@ func (c *conn) run() {
 	go c.writeLoop()
 	c.readLoop()
 	c.frames = nil // without a quorum, the open batch retains c
+	close(c.readerDone)
+	c.holding.Wait()
 	c.mu.Lock()
 	c.closeLocked()
 	c.mu.Unlock()

@@ -237,20 +237,29 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 	}
 	c.work.Add(1, w.bytes)
 	arrived := measure.Now()
+	ticket, err := c.awaitTicket(ctx, len(body))
+	if err != nil {
+		w.finish(nil, nil)
+		return nil, err
+	}
+	deadline = deadline.Add(measure.Now() - arrived)
 	propose := func() {
 		if !c.proposer.Write(&c.writer, 0, func(b *batch) {
 			b.Cost += cost
 			w.number = c.owner.server.writes.Add(1)
 			b.Commands.Etcd(w.number, c.number, c.principal.Identity(), root, body)
-			b.Await(&c.writer, waiter{etcd: w, proposed: arrived})
+			b.Await(&c.writer, waiter{etcd: w, ticket: ticket, proposed: arrived})
 		}) {
+			ticket.Cancel()
 			w.finish(nil, &znode.Error{Code: znode.Code(wire.CodeDraining), Detail: drainingDetail})
 		}
 	}
 	c.submitting.Lock()
 	w.scheduled = c.scheduler.Applies(&c.scheduled)
 	if w.scheduled {
-		c.schedule(outline, len(body), cost, propose)
+		load := c.loadOf(outline, len(body), cost)
+		load.Propose = propose
+		c.schedule(load)
 	} else {
 		propose()
 	}

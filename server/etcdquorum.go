@@ -6,6 +6,7 @@ import (
 
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -78,6 +79,25 @@ func (c *etcdClient) awaitRenewal(ctx context.Context, done <-chan struct{}, quo
 		}
 	}
 	return true
+}
+
+// awaitTicket returns the granted ticket for a write, or nil if it is small. A write waits for its
+// turn for longer than the request timeout only while the log makes progress.
+func (c *etcdClient) awaitTicket(ctx context.Context, bytes int) (*bulk.Ticket, error) {
+	if bytes <= bulk.SmallBytesMax {
+		return nil, nil
+	}
+	ticket := c.gate.Request(bytes)
+	for {
+		index := c.replica.appliedIndex()
+		if c.await(ctx, ticket.Granted(), etcd.RequestTimeout, time.Now().Add(etcd.RequestTimeout)) {
+			return ticket, nil
+		}
+		if ctx.Err() != nil || c.owner.closing.Err() != nil || c.replica.appliedIndex() == index {
+			ticket.Cancel()
+			return nil, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
+		}
+	}
 }
 
 func (c *etcdClient) awaitCurrent(ctx context.Context, deadline time.Time) error {

@@ -56,6 +56,12 @@ type timedLog interface {
 	DiskStalled() bool
 }
 
+// sharedLinkLog is implemented by logs in which a large entry can delay those behind it.
+type sharedLinkLog interface {
+	SubmitAside(ctx context.Context, cmd []byte) error
+	Round() time.Duration
+}
+
 // pipelinedLog is implemented by logs that let a server overlap its entries.
 type pipelinedLog interface {
 	Window() consensus.Window
@@ -98,6 +104,22 @@ func (l *raftLog) forProposer(level func() state.Level) proposer.Log {
 		}
 		return pipelined.Window()
 	}}
+}
+
+// submitAside submits cmd without waiting behind this server's other entries.
+func (l *raftLog) submitAside(ctx context.Context, cmd []byte) error {
+	if shared, ok := l.Log.(sharedLinkLog); ok {
+		return shared.SubmitAside(ctx, cmd)
+	}
+	return l.Submit(ctx, cmd)
+}
+
+// round returns the duration of a small commit at the leader, or 0 if it is unknown.
+func (l *raftLog) round() time.Duration {
+	if shared, ok := l.Log.(sharedLinkLog); ok {
+		return shared.Round()
+	}
+	return 0
 }
 
 // timing returns the log's measurements, or nil if it has none.

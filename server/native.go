@@ -132,10 +132,7 @@ func (c *nativeConn) tooLarge(f *wire.FrameTooLarge) bool {
 // rejectWrite proposes only the header of a write. That consumes its sequence number, without which
 // later writes could not be applied.
 func (c *nativeConn) rejectWrite(req *wire.Request, code wire.Code, detail string) bool {
-	header := wire.AppendArray(nil, 4)
-	for _, field := range []uint64{uint64(req.Kind), uint64(req.Xid), uint64(req.Seq), uint64(req.Ack)} {
-		header = wire.AppendUint(header, field)
-	}
+	header := wire.AppendBareHeader(nil, req.Kind, req.Xid, req.Seq, req.Ack)
 	return c.handleWrite(pending{xid: req.Xid, rejection: &rejection{code: code, detail: detail, numbered: true}}, header)
 }
 

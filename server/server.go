@@ -12,10 +12,12 @@ import (
 
 	"github.com/coxswain-io/coxswain/server/backup/archive"
 	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/measure"
+	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -49,11 +51,12 @@ func newServer(e *env, ports *listeners) *Server {
 		conns: newConnections(e), watches: newWatchTable(e.limits.Load(), &e.budget), meter: newMeter(e),
 		scheduler: tenant.NewScheduler(measure.Now),
 	}
+	s.gate = bulk.NewGate(e.me, s.raft.round)
 	auth := newAuthenticator(login.Config{SuperUserFile: e.config.SuperUserFile, Log: e.log})
 	s.audit = &auditor{env: e, conns: s.conns}
 	s.replica = newReplica(e, applyTargets{
 		proposer: s.proposer, conns: s.conns, watches: s.watches, lease: s.lease, auth: auth, audit: s.audit, meter: s.meter,
-		scheduler: s.scheduler, spareDisk: func() uint64 { return s.resources.spareDisk() },
+		gate: s.gate, scheduler: s.scheduler, spareDisk: func() uint64 { return s.resources.spareDisk() },
 	})
 	s.freshness = newFreshness(e, s.raft, s.replica, s.proposer)
 	s.logins = &loginPolicy{env: e, auth: auth, audit: s.audit, replica: s.replica, freshness: s.freshness}
@@ -118,6 +121,7 @@ func (s *Server) logConfig(accept func()) consensus.Config {
 	c.ReplayTime = s.replica.replayTime
 	c.Level = func() uint64 { return uint64(s.replica.level()) }
 	c.LeaderRank, c.Revise = s.monitor.leaderRank, s.withdrawAbandoned
+	c.NoOp = new(state.Batch).Entry(nil, state.Header{})
 	c.Observes = func(server uint64) bool {
 		observes, _ := s.replica.observes(server)
 		return observes
@@ -134,12 +138,15 @@ func (s *Server) logConfig(accept func()) consensus.Config {
 
 func (s *Server) startTasks(ctx context.Context) {
 	keeper := &housekeeper{backend: &s.backend, leaseLapsed: s.monitor.stalls.leaseLapsed, graceFrom: &s.graceFrom}
-	s.tasks.Go(func() {
-		err := s.proposer.Run(ctx, s.replica.header(), keeper.finishBatch, s.raft.forProposer(s.replica.level))
+	stopped := func(err error) {
 		if ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
 			s.fatal(fmt.Errorf("the log no longer accepts entries: %w", err))
 		}
+	}
+	s.tasks.Go(func() {
+		stopped(s.proposer.Run(ctx, s.replica.header(), keeper.finishBatch, s.raft.forProposer(s.replica.level)))
 	})
+	s.tasks.Go(func() { stopped(s.gate.Run(ctx, s.announce)) })
 	for _, task := range []func(context.Context){
 		s.raiseNewCluster, keeper.run, s.monitor.run, s.logins.closeExpired, s.resources.collectWhileLow, s.keepBackups,
 		s.scheduler.Run, s.tenants.run, s.monitor.watchLinks,

@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/server/audit"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/measure"
@@ -34,12 +35,21 @@ type proposal struct {
 	audit    *audit.Write
 	cost     int           // see [proposer.Cost]
 	delay    time.Duration // see [proposer.LockQueueDelay]
+	load     tenant.Write  // set if the write is held or scheduled
+
+	// For large writes and those held behind them.
+	key      wire.Idempotency
+	repeat   []byte       // the reply that is recorded under key
+	ticket   *bulk.Ticket // nil if the write needs none
+	position uint64       // in the connection's queue
+	arrived  time.Duration
 }
 
 // handleWrite queues and proposes the write in c.request. Like the other handle methods, it returns
 // false if c is closing.
 func (c *conn) handleWrite(p pending, body []byte) bool {
-	cost := max(proposer.Cost(c.request.Ops, c.isSmallTree), proposer.Cost(c.request.Else, c.isSmallTree))
+	w := c.newProposal(&p, body)
+	c.omitNeedlessPayload(&w)
 	c.mu.Lock()
 	if c.queue.reads > readsBeforeWriteMax || c.queue.reads > 0 && c.queue.lastBulky > c.queue.estimated {
 		c.mu.Unlock()
@@ -50,29 +60,22 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 		c.mu.Unlock()
 		return false
 	}
-	w := proposal{session: c.id, seq: c.request.Seq, body: body, identity: p.identity}
 	if c.replica.hasAccess() {
 		w.attempt = c.attempt
 	}
-	p.bytes, p.dataBytes, p.subject = len(body), min(len(body), wire.DataMax), c.subjectOf(c.request)
-	if p.rejection != nil {
-		w.code = p.rejection.code
-	} else if c.request.Mirror != nil {
-		w.cost, p.dataBytes = proposer.TreeCost, wire.DataMax // it may delete or promote a subtree
-	} else if w.cost = cost; cost == proposer.TreeCost {
-		p.dataBytes = wire.DataMax
-	}
-	w.closes = c.request.Kind == wire.CloseSession
-	p.scheduled = c.scheduler.Applies(&c.scheduled)
-	c.queue.push(p)
+	p.subject, p.scheduled = c.subjectOf(c.request), c.scheduler.Applies(&c.scheduled)
+	w.position = c.queue.push(p)
 	c.queue.promised = c.queue.replies
 	c.settle()
+	held := c.hold(&w)
 	c.mu.Unlock()
-	if c.principal.Audit != nil && p.rejection == nil && p.identity == nil {
-		w.audit = audit.WriteOf(c.principal.Audit, c.request)
-	}
-	if p.scheduled { // entries are frequent under contention, so deferring gains nothing
-		c.scheduleWrite(w)
+	switch {
+	case held:
+		return !c.done.Load()
+	case p.scheduled: // entries are frequent under contention, so deferring gains nothing
+		kept := w
+		kept.body, kept.load = bytes.Clone(w.body), c.loadOf(c.request, len(w.body), w.cost)
+		c.scheduleWrite(&kept)
 		return !c.done.Load()
 	}
 	if proposer.MayJoinLockQueue(c.request.Ops) {
@@ -80,6 +83,28 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	}
 	c.writeDeferred = w.delay > 0
 	return c.propose(&w)
+}
+
+// newProposal describes the write in c.request, and sets the sizes in p.
+func (c *conn) newProposal(p *pending, body []byte) proposal {
+	req := c.request
+	w := proposal{session: c.id, seq: req.Seq, key: req.Idempotency, body: body, identity: p.identity, closes: req.Kind == wire.CloseSession}
+	switch {
+	case p.rejection != nil:
+		w.code = p.rejection.code
+	case req.Mirror != nil:
+		w.cost = proposer.TreeCost // it may delete or promote a subtree
+	default:
+		w.cost = max(proposer.Cost(req.Ops, c.isSmallTree), proposer.Cost(req.Else, c.isSmallTree))
+	}
+	p.bytes, p.dataBytes = len(body), min(len(body), wire.DataMax)
+	if w.cost == proposer.TreeCost {
+		p.dataBytes = wire.DataMax
+	}
+	if c.principal.Audit != nil && p.rejection == nil && p.identity == nil {
+		w.audit = audit.WriteOf(c.principal.Audit, req)
+	}
+	return w
 }
 
 func (c *conn) isSmallTree(path string) (small bool) {
@@ -99,14 +124,14 @@ func (c *conn) canQueueWrite() bool {
 }
 
 // scheduleWrite hands w to the scheduler, which may propose it after the reader has moved on.
-func (c *conn) scheduleWrite(w proposal) {
-	w.body = bytes.Clone(w.body)
-	c.schedule(c.request, len(w.body), w.cost, func() { c.propose(&w) })
+func (c *conn) scheduleWrite(w *proposal) {
+	w.load.Propose, w.load.Discard = func() { c.propose(w) }, w.ticket.Cancel
+	c.schedule(w.load)
 }
 
 // propose adds w to the open batch. It returns false if c or the proposer is closed.
 func (c *conn) propose(w *proposal) bool {
-	return c.proposer.Write(&c.writer, w.delay, func(b *batch) {
+	added := c.proposer.Write(&c.writer, w.delay, func(b *batch) {
 		b.Cost += w.cost
 		switch {
 		case w.identity != nil:
@@ -116,8 +141,14 @@ func (c *conn) propose(w *proposal) bool {
 		default:
 			b.Commands.WriteBy(w.session, w.attempt, w.code, w.body)
 		}
-		b.Await(&c.writer, waiter{conn: c, audit: w.audit, seq: w.seq, closes: w.closes, proposed: measure.Now()})
+		b.Await(&c.writer, waiter{
+			conn: c, audit: w.audit, ticket: w.ticket, repeat: w.repeat, seq: w.seq, closes: w.closes, proposed: measure.Now(),
+		})
 	})
+	if !added {
+		w.ticket.Cancel()
+	}
+	return added
 }
 
 // observeLoad reports an applied write, or the end of a session, to the scheduler.

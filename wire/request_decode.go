@@ -22,6 +22,22 @@ func PeekHeader(head []byte) (kind Kind, xid Xid, seq, ack session.Seq, ok bool)
 	return r.Kind, r.Xid, r.Seq, r.Ack, d.Err() == nil
 }
 
+// AppendBareHeader appends a request that consists of only its header. A server proposes that in
+// place of a write whose outcome is decided already.
+func AppendBareHeader(dst []byte, kind Kind, xid Xid, seq, ack session.Seq) []byte {
+	dst = AppendArray(dst, 4)
+	for _, field := range []uint64{uint64(kind), uint64(xid), uint64(seq), uint64(ack)} {
+		dst = AppendUint(dst, field)
+	}
+	return dst
+}
+
+// WithoutBody returns the bare header of an encoded request; see [AppendBareHeader].
+func WithoutBody(request []byte) []byte {
+	kind, xid, seq, ack, _ := PeekHeader(request)
+	return AppendBareHeader(nil, kind, xid, seq, ack)
+}
+
 // DecodeRequest resets r and decodes a request frame body into it. Paths and data are copied, so r
 // does not alias body unless [Request.ShareData] is set.
 //

@@ -34,7 +34,7 @@ var (
 	NamespaceRefused                = declare("counter", "coxswain_namespace_refused_total", "Requests rejected by a namespace limit")
 	NamespaceUsed                   = declare("gauge", "coxswain_namespace_used", "Nodes, bytes, sessions and watches of a namespace")
 	NamespaceUsedRatio              = declare("gauge", "coxswain_namespace_used_ratio", "Usage of a namespace as a fraction of its limit; 0 if unlimited")
-	WritesHeld                      = counter("coxswain_writes_held_total", "Writes delayed by fair scheduling")
+	WritesHeld                      = counter("coxswain_writes_held_total", "Writes delayed by fair scheduling or because they are large")
 )
 
 // Limits and refused clients.

@@ -81,14 +81,8 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 	}
 	switch first := s.keys.records[r.keyID]; {
 	case first != nil && first.precedes(r.sequence):
-	case first != nil && first.sequence != r.sequence:
-		return s.encodeFailure(wire.CodeKeyReused, &znode.Error{Detail: fmt.Sprintf("the key was last used with sequence %d", first.sequence)}), false
-	case first != nil && len(first.reply) == 0:
-		return s.usedBeforeFailover(), false
-	case first != nil && first.request == r.request:
-		return first.reply, true
 	case first != nil:
-		return s.encodeFailure(wire.CodeKeyReused, &znode.Error{Detail: "use a new key for each request"}), false
+		return s.repeat(first, r.sequence, r.request)
 	case s.level < LevelAccounts && (s.keys.bytes >= keyBytesMax || s.ledger.users[r.user][heldKeys] >= userKeyBytesMax):
 		return s.encodeFailure(wire.CodeThrottled, &znode.Error{Detail: "too many recent idempotency keys; retry later"}), false
 	}
@@ -123,6 +117,38 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 	s.keys.add(r)
 	s.charge(r.user, heldKeys, r.size())
 	return reply, false
+}
+
+// repeat returns the reply to a write that reuses the key of first and does not supersede it.
+func (s *State) repeat(first *keyRecord, sequence uint64, request fingerprint) (_ []byte, replayed bool) {
+	detail := "use a new key for each request"
+	switch {
+	case first.sequence != sequence:
+		detail = fmt.Sprintf("the key was last used with sequence %d", first.sequence)
+	case len(first.reply) == 0:
+		return s.usedBeforeFailover(), false
+	case first.request == request:
+		return first.reply, true
+	}
+	return wire.AppendFailure(nil, wire.CodeKeyReused, s.zxid, &znode.Error{Detail: detail}), false
+}
+
+// RepeatedReply returns the reply that a write of session id would get now because its idempotency
+// key is recorded, or nil. request is the encoded write. The state is not modified.
+func (s *State) RepeatedReply(id session.ID, key wire.Idempotency, request []byte) []byte {
+	if key.Key == "" {
+		return nil
+	}
+	first := s.keys.records[keyID{s.UserOf(id), fingerprintOf([]byte(key.Key))}]
+	if first == nil || first.precedes(key.Sequence) {
+		return nil
+	}
+	req := wire.Request{ShareData: true}
+	if wire.DecodeRequest(request, &req) != nil {
+		return nil
+	}
+	reply, _ := s.repeat(first, key.Sequence, requestFingerprint(id, &req))
+	return reply
 }
 
 func (s *State) keyExpiry() session.Clock {

@@ -131,5 +131,5 @@ func (s *State) discardReplies(root string) {
 // usedBeforeFailover returns the reply to a retry whose first attempt belongs to another history.
 func (s *State) usedBeforeFailover() []byte {
 	const detail = "this idempotency key was used before a failover; read the nodes to learn the outcome"
-	return s.encodeFailure(wire.CodeForgotten, &znode.Error{Detail: detail})
+	return wire.AppendFailure(nil, wire.CodeForgotten, s.zxid, &znode.Error{Detail: detail})
 }

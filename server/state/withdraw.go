@@ -13,7 +13,7 @@ type Fate uint8
 const (
 	Kept      Fate = iota
 	Withdrawn      // it has no effect
-	Refused        // a [Batch.Write] fails with [wire.CodeForgotten], and consumes its number
+	Refused        // a [Batch.Write] loses its body, fails with [wire.CodeForgotten], and consumes its number
 )
 
 // withdrawn is a command of kind 0, which has no effect in any release.
@@ -60,7 +60,8 @@ func (f Fate) apply(command []byte) []byte {
 			d.Skip() // the session
 			head := slices.Clone(command[:len(command)-len(d.Rest())])
 			d.Skip() // the refusal
-			return append(wire.AppendInt(head, int64(wire.CodeForgotten)), d.Rest()...)
+			refused := wire.AppendBytes(wire.AppendInt(head, int64(wire.CodeForgotten)), wire.WithoutBody(d.Bytes()))
+			return append(refused, d.Rest()...)
 		}
 	}
 	return command

@@ -50,6 +50,7 @@ type Write struct {
 	Cost      int
 	Release   bool // see [Releases]
 	Propose   func()
+	Discard   func() // called instead of Propose by [Scheduler.Close], under its lock; may be nil
 }
 
 type admission struct {
@@ -123,6 +124,11 @@ func (s *Scheduler) Close(c *Client) {
 	}
 	for _, a := range c.inFlight {
 		f.inFlight -= a.cost
+	}
+	for _, w := range c.held {
+		if w.Discard != nil {
+			w.Discard()
+		}
 	}
 	f.waiting = slices.DeleteFunc(f.waiting, func(other *Client) bool { return other == c })
 	s.dropDrained()

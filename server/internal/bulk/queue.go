@@ -1,0 +1,61 @@
+package bulk
+
+import (
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+)
+
+// missedMax is how many of this server's notices may be applied before a silent peer is skipped.
+// Counting them instead of time keeps a stalled log from making every peer look silent.
+const missedMax = 6
+
+// queue is one server's view of the servers that wait for a turn. Each notice repeats its sender's
+// rank, so views that have missed entries agree again after the next ones.
+type queue struct {
+	self   session.Server
+	places map[session.Server]place
+}
+
+// place is what a server's latest notice said.
+type place struct {
+	boot   session.Boot
+	number uint64
+	rank   uint64 // 0 if the server is not queued
+	missed int
+}
+
+// observe records an applied notice.
+func (q *queue) observe(server session.Server, boot session.Boot, n state.Notice) {
+	if last := q.places[server]; boot < last.boot || boot == last.boot && n.Number <= last.number {
+		return
+	}
+	p := place{boot: boot, number: n.Number, rank: n.Rank}
+	if n.Queued && n.Rank == 0 {
+		for _, other := range q.places {
+			p.rank = max(p.rank, other.rank)
+		}
+		p.rank++
+	}
+	if server == q.self {
+		for id, other := range q.places {
+			other.missed++
+			q.places[id] = other
+		}
+	}
+	q.places[server] = p
+}
+
+// rank returns this server's position, which its next notice repeats.
+func (q *queue) rank() uint64 { return q.places[q.self].rank }
+
+// first reports whether it is this server's turn. Ranks are equal only if views have differed.
+func (q *queue) first() bool {
+	own := q.rank()
+	for id, p := range q.places {
+		ahead := p.rank < own || p.rank == own && id < q.self
+		if ahead && p.rank != 0 && p.missed < missedMax {
+			return false
+		}
+	}
+	return own != 0
+}

@@ -1,0 +1,159 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
+	"github.com/coxswain-io/coxswain/server/measure"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// recheckEvery is how often a held write checks whether its payload is still needed.
+const recheckEvery = 100 * time.Millisecond
+
+func (w *proposal) large() bool { return len(w.body) > bulk.SmallBytesMax }
+
+// omitNeedlessPayload reduces a large write to its header if its outcome no longer depends on the
+// rest. The header still goes through the log, to consume or acknowledge sequence numbers.
+//
+//	The write                            The log records            The client gets
+//	has a recorded idempotency key       that outcome's error code  that outcome
+//	has been applied under its number    nothing                    the session's recorded reply
+//	was revoked by the gateway           CodeForgotten              nothing
+//
+// The caller holds no lock.
+func (c *conn) omitNeedlessPayload(w *proposal) {
+	if !w.large() || !c.protocol.traits().resendsWrites {
+		return
+	}
+	var applied bool
+	c.replica.read(func(st *store) {
+		info, _ := st.Sessions().Get(w.session)
+		applied = w.seq <= info.Last
+		w.repeat = st.RepeatedReply(w.session, w.key, w.body)
+	})
+	switch {
+	case w.repeat != nil:
+		w.code = repeatCode(w.repeat)
+	case applied || c.revoked.contains(w.seq):
+		w.code = wire.CodeForgotten
+	default:
+		return
+	}
+	w.body, w.cost = wire.WithoutBody(w.body), 0
+}
+
+// repeatCode returns the code that the session records in place of a key's reply. It must be true
+// by itself, because a client that loses the connection may get it from an older server or a
+// tombstone.
+func repeatCode(reply []byte) wire.Code {
+	if code := wire.OutcomeCode(reply); code != wire.CodeOK {
+		return code
+	}
+	return wire.CodeAlreadyApplied
+}
+
+// restoreRepeat replaces that code with the key's reply, unless Apply rejected the header for
+// another reason.
+func (w waiter) restoreRepeat(e *state.Effect) {
+	if w.repeat != nil && wire.OutcomeCode(e.Reply) == repeatCode(w.repeat) {
+		e.Reply, e.Replayed = w.repeat, true
+	}
+}
+
+// hold keeps w until the gate admits it and the writes before it, so that the reader can go on
+// serving heartbeats. It returns false if w can be proposed at once. The caller holds c.mu.
+func (c *conn) hold(w *proposal) (held bool) {
+	if len(c.held) == 0 {
+		if !w.large() {
+			return false
+		}
+		w.ticket = c.gate.Request(len(w.body))
+		if isClosed(w.ticket.Granted()) {
+			return false
+		}
+		c.holding.Go(c.proposeHeld)
+	}
+	kept := *w
+	kept.body, kept.load, kept.arrived = bytes.Clone(w.body), c.loadOf(c.request, len(w.body), w.cost), measure.Now()
+	c.held = append(c.held, &kept)
+	c.counters.Inc(metric.WritesHeld)
+	return true
+}
+
+// proposeHeld proposes the held writes in order, and returns when none is left.
+func (c *conn) proposeHeld() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for len(c.held) > 0 {
+		w := c.held[0]
+		c.mu.Unlock()
+		if c.awaitTicket(w) {
+			c.release(w)
+		}
+		c.mu.Lock()
+		c.held[0] = nil
+		c.held = c.held[1:]
+	}
+}
+
+// awaitTicket waits until w may be proposed. It returns false if w must be dropped, because the
+// client has left.
+func (c *conn) awaitTicket(w *proposal) bool {
+	for !isClosed(c.readerDone) {
+		granted := w.ticket != nil && isClosed(w.ticket.Granted())
+		c.omitNeedlessPayload(w)
+		if !w.large() {
+			w.cancelTicket()
+			return true
+		}
+		if granted {
+			return true
+		}
+		if w.ticket == nil {
+			w.ticket = c.gate.Request(len(w.body))
+		}
+		select {
+		case <-w.ticket.Granted():
+		case <-c.readerDone:
+		case <-time.After(recheckEvery):
+		}
+	}
+	// A program that writes asynchronously and exits cannot wait for a turn: see hangUpGrace.
+	w.cancelTicket()
+	return w.closes || measure.Now()-w.arrived < hangUpGrace
+}
+
+func (w *proposal) cancelTicket() {
+	w.ticket.Cancel()
+	w.ticket = nil
+}
+
+// release passes a held write on to the scheduler or the proposer.
+func (c *conn) release(w *proposal) {
+	c.mu.Lock()
+	scheduled := c.scheduler.Applies(&c.scheduled)
+	if !c.out.Closed() { // closing has emptied the queue
+		c.queue.at(w.position).scheduled = scheduled
+	}
+	c.mu.Unlock()
+	if scheduled {
+		c.scheduleWrite(w)
+	} else {
+		c.propose(w)
+	}
+}
+
+// announce implements [bulk.Announce].
+func (s *Server) announce(ctx context.Context, n state.Notice, renew bool) error {
+	var b state.Batch
+	b.Notice(n)
+	if renew {
+		b.Beat(s.lease.beat(s.now()), s.resources.blocksWrites())
+	}
+	return s.raft.submitAside(ctx, b.Entry(nil, s.replica.header()))
+}
