@@ -21,7 +21,7 @@ import (
 // TestRecipesAreSharedWithRelease runs workers of the latest releases beside today's, on servers of
 // either, and kills one of each. No job may be lost, early or done twice, and no limit exceeded.
 func TestRecipesAreSharedWithRelease(t *testing.T) {
-	for _, commit := range []string{level12Release, level13Release} {
+	for _, commit := range []string{level12Release, level13Release, release080} {
 		t.Run(commit[:8], func(t *testing.T) { shareRecipesWith(t, commit) })
 	}
 }

@@ -16,9 +16,9 @@ import (
 )
 
 // releases are the versions that a cluster can be upgraded from, as git names them.
-var releases = []string{level1Release, level6Release, level8Release, level10Release, level11Release, level12Release, level13Release}
+var releases = []string{level1Release, level6Release, level8Release, level10Release, level11Release, level12Release, level13Release, release080}
 
-// The releases, named after their newest feature level.
+// The releases, named after the feature level that they introduced, or else their version.
 const (
 	level1Release  = "7b3f4b7d5e66e54bbdd9c32c42f38e5f2084dc3e"
 	level6Release  = "92e22f8db42414a78d026e12ec906f9bdeb54882"
@@ -27,6 +27,7 @@ const (
 	level11Release = "1e8661df5128ba4b3307bea0901803bd8b433f45"
 	level12Release = "f9c47857031dfa0c64e3ec706383f0dd6bfcb981"
 	level13Release = "ea541d9074a626abf0717b6ef02f24c1eadd5ae0"
+	release080     = "32cbf8ac9d57a82860e78739dff21166207a8a84"
 )
 
 var required = flag.Bool("upgrade.required", false, "fail if git does not have a release, instead of skipping its test")
