@@ -176,7 +176,7 @@ func (p *passage) toServer(next piece, count int) error {
 			p.asked = hello.SessionID
 		}
 	} else if next.frame {
-		if kind, xid, _, _, ok := wire.PeekHeader(next.bytes[4:]); ok && kind.Write() {
+		if _, xid, seq, _, ok := wire.PeekHeader(next.bytes[4:]); ok && seq != 0 { // a write, with or without a key
 			p.writes[xid] = struct{}{}
 		}
 	}
