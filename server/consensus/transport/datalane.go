@@ -22,7 +22,7 @@ type dataLane struct {
 	forwards bool                // proposals have been written to conn
 	reset    bool                // discardProposals has closed conn; see enqueue
 	window   window
-	probed   time.Time // when congested last returned false for a closed window
+	probed   time.Time // when congested last let an append pass as a probe
 }
 
 // carriesEntries reports whether m belongs on the data lane.
@@ -65,16 +65,18 @@ func (d *dataLane) respond(m *raftpb.Message) {
 	}
 }
 
-// congested reports whether the window is closed, except once per probeEvery: an emptied append
-// must still find out whether the entries in flight were lost.
+// congested reports whether the window is closed or the lane is down, so that the leader would read
+// its log in vain. It returns false once per probeEvery: an append must still find out whether the
+// entries in flight were lost, or reconnect.
 func (d *dataLane) congested() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.window.draining && time.Since(d.probed) >= probeEvery {
+	down := d.conn == nil
+	if (down || d.window.draining) && time.Since(d.probed) >= probeEvery {
 		d.probed = time.Now()
 		return false
 	}
-	return d.window.draining && len(d.window.inFlight) > 0
+	return down || d.window.draining && len(d.window.inFlight) > 0
 }
 
 func (d *dataLane) bytesInFlight() int {

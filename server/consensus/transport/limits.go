@@ -40,8 +40,9 @@ const (
 	readStepBytes  = 32 << 10
 	writeStepBytes = 256 << 10
 
-	// paddingBytes precede each probe.
-	paddingBytes = 1500
+	// The padding before each probe fills one packet of the connection: at least an Ethernet frame,
+	// and at most a jumbo frame.
+	paddingBytesMin, paddingBytesMax = 1500, 9216
 
 	// keepBytes is the largest buffer that a connection keeps for its next frame.
 	keepBytes = 1 << 20
@@ -50,7 +51,7 @@ const (
 // Counts.
 const (
 	// inboundMax bounds accepted connections; further ones are closed immediately. A member needs
-	// five, or six while it sends a snapshot.
+	// six, or seven while it sends a snapshot.
 	inboundMax = 256
 
 	// readVotersMax bounds the voters in a read index response.

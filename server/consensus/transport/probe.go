@@ -64,11 +64,12 @@ func (l *sideLink) probe(q peerquery.Question) (Sample, error) {
 	return Sample{Answer: answer, Sent: sent, RTT: time.Since(sent), Connected: l.used}, err
 }
 
-// padding is a keep-alive that fills an Ethernet packet.
-var padding = raftpb.MessageBatch{BinVer: keepAlive.BinVer, SourceAddress: strings.Repeat(" ", paddingBytes)}
+var blanks = strings.Repeat(" ", paddingBytesMax)
 
 // pad makes the next probe fail on a path that drops large packets, which is useless for entries.
 // It is sent well ahead of that probe, so that it does not add to the round trip.
 func (l *sideLink) pad() (sent bool) {
+	size := min(max(segmentSize(l.conn), paddingBytesMin), paddingBytesMax)
+	padding := raftpb.MessageBatch{BinVer: keepAlive.BinVer, SourceAddress: blanks[:size]} // a keep-alive
 	return l.send(frameMessages, padding.SizeUpperLimit(), &padding) == nil
 }

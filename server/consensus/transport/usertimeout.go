@@ -23,6 +23,12 @@ func resetUserTimeout(conn net.Conn, limit time.Duration) {
 // are in flight. Three losses in a row then cost 0.6 s instead of 1.4 s. It works only on Linux.
 func retransmitSteadily(conn net.Conn) { withSocket(conn, setLinearTimeouts) }
 
+// segmentSize returns the most data that conn sends in one packet, or 0. It works only on Linux.
+func segmentSize(conn net.Conn) (bytes int) {
+	withSocket(conn, func(socket syscall.RawConn) { bytes = maxSegment(socket) })
+	return bytes
+}
+
 // withSocket calls f if conn has a socket.
 func withSocket(conn net.Conn, f func(syscall.RawConn)) {
 	if c, ok := socketOf(conn).(syscall.Conn); ok {

@@ -20,3 +20,13 @@ func setLinearTimeouts(socket syscall.RawConn) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_THIN_LINEAR_TIMEOUTS, 1)
 	})
 }
+
+// maxSegment returns TCP_MAXSEG, or 0 after an error.
+func maxSegment(socket syscall.RawConn) (bytes int) {
+	_ = socket.Control(func(fd uintptr) {
+		if mss, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG); err == nil {
+			bytes = mss
+		}
+	})
+	return bytes
+}

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
 	"syscall"
 	"testing"
@@ -65,5 +66,27 @@ func TestTheNetworkMayBeSilentForTwoSeconds(t *testing.T) {
 				t.Errorf("a connection for a snapshot is given up after %d ms in which a slow disk keeps the peer from reading", ms)
 			}
 		})
+	}
+}
+
+func TestPaddingFillsAJumboFrame(t *testing.T) {
+	const jumboSegment = 8949 // with an MTU of 9001
+	peer := listen(t)
+	conn, err := dialTCP(t.Context(), "tcp", peer.Addr().String()) // loopback has larger packets still
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted, err := peer.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer accepted.Close()
+	probed := sideLink{link: &link{conn: conn, stall: frameTimeout}}
+	if !probed.pad() {
+		t.Fatal("the padding was not sent")
+	}
+	conn.Close()
+	if n, err := io.Copy(io.Discard, accepted); err != nil || n < jumboSegment {
+		t.Errorf("the padding has %d bytes, want at least %d: %v", n, jumboSegment, err)
 	}
 }

@@ -11,3 +11,5 @@ import (
 func setUserTimeout(syscall.RawConn, time.Duration) {}
 
 func setLinearTimeouts(syscall.RawConn) {}
+
+func maxSegment(syscall.RawConn) int { return 0 }

@@ -2,7 +2,9 @@ package transport
 
 import (
 	"math/rand/v2"
+	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lni/dragonboat/v4/raftpb"
@@ -124,4 +126,20 @@ func TestWindowResendsDiscardedAppend(t *testing.T) {
 	if w.admit(&rest, now); len(rest.Entries) != 2 {
 		t.Errorf("%d of the 2 discarded entries are sent again", len(rest.Entries))
 	}
+}
+
+func TestLaneWithoutConnectionThrottlesAppends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var d dataLane
+		for range 2 {
+			if d.congested() || !d.congested() {
+				t.Error("want exactly one append per probe interval")
+			}
+			time.Sleep(probeEvery)
+		}
+		d.setConn(new(net.TCPConn), nil)
+		if d.congested() || d.congested() {
+			t.Error("a connected lane is congested")
+		}
+	})
 }
