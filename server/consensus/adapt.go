@@ -155,10 +155,11 @@ func (a *adapter) repeatHeartbeat(leader, term uint64, silent time.Duration) boo
 	return v.leader == leader && v.term == term && silent < timing.ElectionMax && !a.pacer.conditions.Load().Stalled(silent)
 }
 
-// DiskStalled reports whether a log write or sync is hanging while the other servers can continue without
+// DiskStalled reports whether saving the log is hanging while the other servers can continue without
 // this one. Clients should then use another server.
 func (l *Log) DiskStalled() bool {
-	return l.pacer.conditions.Load().Stalled(l.files.RecentSyncs(time.Now()).Running)
+	now := time.Now()
+	return l.pacer.conditions.Load().Stalled(max(l.files.RecentSyncs(now).Running, l.durable.Saving(now)))
 }
 
 // CommitTimeout returns how long a small commit may take under current conditions before it

@@ -18,7 +18,8 @@ type DurableIndex struct {
 	removal  atomic.Uint64 // the first such change that removes this replica, or 0
 	backlog  atomic.Uint64
 	applyLag atomic.Int64
-	db       raftio.ILogDB // the store that updates it
+	saving   atomic.Pointer[time.Time] // when the running save began, or nil
+	db       raftio.ILogDB             // the store that updates it
 
 	background *backgroundLogDB
 	synced     *func(entries []raftpb.Entry) // a pointer keeps the type comparable; may be nil
@@ -65,6 +66,15 @@ func (d *DurableIndex) Backlog() uint64 { return d.backlog.Load() }
 // ApplyLag returns how long committed entries currently wait to be applied.
 func (d *DurableIndex) ApplyLag() time.Duration { return time.Duration(d.applyLag.Load()) }
 
+// Saving returns how long the running save has taken, or 0. Besides its write and sync, a save may
+// wait for a compaction, or close a log file and prepare the next.
+func (d *DurableIndex) Saving(now time.Time) time.Duration {
+	if began := d.saving.Load(); began != nil {
+		return now.Sub(*began)
+	}
+	return 0
+}
+
 // Term returns the term. It is updated before a vote in that term is sent.
 func (d *DurableIndex) Term() uint64 { return d.term.Load() }
 
@@ -76,6 +86,8 @@ type durableIndexLogDB struct {
 
 // SaveRaftState implements ILogDB.
 func (l durableIndexLogDB) SaveRaftState(updates []raftpb.Update, worker uint64) error {
+	l.durable.saving.Store(new(time.Now()))
+	defer l.durable.saving.Store(nil)
 	if err := l.ILogDB.SaveRaftState(updates, worker); err != nil {
 		return err
 	}
