@@ -33,6 +33,7 @@ type Server struct {
 	RaftAddr    string     `json:"raft_addr"`
 	Role        string     `json:"role"` // leader, voter, joining or observer
 	Answers     bool       `json:"answers"`
+	Starting    bool       `json:"starting,omitempty"`     // it answers, but is still loading its data and has no report
 	SilentSince *time.Time `json:"silent_since,omitempty"` // when a member that does not answer was last heard, as far as that is known
 	Error       string     `json:"error,omitempty"`        // why it does not answer, or only on older connections
 	Release     string     `json:"release,omitempty"`
@@ -181,15 +182,16 @@ func (c *Cluster) addSilent(now time.Time) {
 // migration explains it.
 func (c *Cluster) addNotReady(now time.Time) {
 	for _, s := range c.Servers {
-		if s.Report == nil || s.Report.Ready || slices.ContainsFunc(s.Report.Problems, func(p Problem) bool { return p.Code.Critical() }) {
-			continue
-		}
-		if c.Migration != nil && !c.Migration.Serving && s.Report.Leader != 0 {
-			continue
-		}
 		why := "it is starting, catching up or shutting down"
-		if s.Report.Leader == 0 {
+		switch r := s.Report; {
+		case s.Starting:
+			why = "it is starting"
+		case r == nil || r.Ready || slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.Code.Critical() }):
+			continue
+		case r.Leader == 0:
 			why = "it knows no leader"
+		case c.Migration != nil && !c.Migration.Serving:
+			continue
 		}
 		c.Problems = append(c.Problems, Problem{
 			Code: NotReady, Server: s.ID, Since: now, What: fmt.Sprintf("server %d is not ready: %s", s.ID, why),

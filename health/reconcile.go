@@ -111,8 +111,8 @@ func (c *Cluster) reconcileSilence(from uint64, p Problem) (Problem, bool) {
 	if c.hasBrokenLink(p.Server) || s.has(DiskStalled) {
 		return p, false
 	}
-	if s.Report != nil && !s.Report.Ready && s.Report.Leader == 0 {
-		return p, false // its own report says so: it is starting, or has no quorum
+	if s.Starting || s.Report != nil && !s.Report.Ready && s.Report.Leader == 0 {
+		return p, false // it is reported as not ready, or as having no quorum
 	}
 	if s.Answers {
 		p.What = fmt.Sprintf("server %d is running, but its Raft messages do not reach server %d", p.Server, from)

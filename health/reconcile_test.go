@@ -63,3 +63,15 @@ func TestCompleteReportsFailedQueries(t *testing.T) {
 		}
 	}
 }
+
+func TestCompleteBlamesNoNetworkForAStartingServer(t *testing.T) {
+	silent := health.Problem{Code: health.MemberSilent, Server: 2}
+	c := health.Cluster{Asked: 1, Leader: 1, Servers: []health.Server{
+		{ID: 1, Role: "leader", Answers: true, Report: &health.Report{Ready: true, Leader: 1, Problems: []health.Problem{silent}}},
+		{ID: 2, Role: "voter", Answers: true, Starting: true},
+	}}
+	c.Complete()
+	if len(c.Problems) != 1 || c.Problems[0].What != "server 2 is not ready: it is starting" {
+		t.Errorf("problems %+v", c.Problems)
+	}
+}

@@ -1,11 +1,13 @@
 package server_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -215,5 +217,60 @@ func TestHousekeeperOutlastsHungStatfs(t *testing.T) {
 		c.breakOperation(0, dataStatfs)
 		c.HoldSession(session)
 		poll.Eventually(t, "the session to expire", func() bool { return c.Server(0).Status().Sessions == 0 })
+	})
+}
+
+func TestStatusSaysThatAServerIsStarting(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := startFaulty(t, 3)
+		leader := c.Leader()
+		victim := (leader + 1) % 3
+		c.Stop(victim)
+		time.Sleep(diagnosisSettles)
+		c.breakOperation(victim, opening)
+		var starting sync.WaitGroup
+		starting.Go(func() { c.Run(victim) })
+		defer starting.Wait()
+		defer c.breakOperation(victim, "")
+		time.Sleep(time.Second)
+		status := c.Server(leader).Cluster(t.Context())
+		if p := status.Problems; !status.Servers[victim].Starting || len(p) != 1 || p[0].Code != health.NotReady || !strings.HasSuffix(p[0].What, "is starting") {
+			t.Errorf("server %+v, problems %+v", status.Servers[victim], p)
+		}
+	})
+}
+
+func TestStatusIgnoresEarlierCallersCancellation(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := startFaulty(t, 3)
+		c.DelayPeers(10 * time.Millisecond)
+		time.Sleep(diagnosisSettles)
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		c.Server(0).Cluster(canceled)
+		if problems := c.Server(0).Cluster(t.Context()).Problems; len(problems) > 0 {
+			t.Errorf("problems %+v", problems)
+		}
+	})
+}
+
+// It runs in real time, because the log store holds a mutex during the hang.
+func TestStatusReportsDiskThatHangsInNewLogFile(t *testing.T) {
+	slow.Skip(t)
+	c := startFaulty(t, 3)
+	leader := c.Leader()
+	victim := (leader + 1) % 3
+	writer := c.Client(t, func(cfg *client.Config) { cfg.Servers = c.Addrs()[leader : leader+1] })
+	c.breakOperation(victim, logReserve)
+	defer c.repair()
+	for i := range 70 { // a log file holds 64 MiB
+		if _, _, err := writer.Create(t.Context(), fmt.Sprint("/", i), megabyte); err != nil {
+			t.Fatal(err)
+		}
+	}
+	poll.Eventually(t, "the disk is reported", func() bool {
+		return slices.ContainsFunc(c.Server(leader).Cluster(t.Context()).Problems, func(p health.Problem) bool {
+			return p.Code == health.DiskStalled && p.Server == uint64(victim+1)
+		})
 	})
 }

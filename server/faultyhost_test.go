@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -25,6 +26,8 @@ type operation string
 const (
 	logSync        operation = "log sync"
 	logWrite       operation = "log write"
+	logReserve     operation = "preparing a log file"
+	opening        operation = "opening the log"
 	applying       operation = "apply"
 	dataStat       operation = "stat"
 	dataStatfs     operation = "statfs"
@@ -36,12 +39,19 @@ const (
 
 const packetBytesMax = 1400
 
+// segmentBytes is the unit in which connections share a limited uplink. Smaller writes pass at once.
+const segmentBytes = 16 << 10
+
 // faultyCluster is a cluster in which one operation of one server can be broken.
 type faultyCluster struct {
 	*servertest.Cluster
 	t       *testing.T
 	configs []server.Config
 	fault   atomic.Pointer[hostFault]
+
+	uplinkRate atomic.Int64           // of each server, in bytes per second; 0 is unlimited
+	fastUplink atomic.Pointer[string] // the Raft address of a server that is exempt
+	bulkBytes  atomic.Int64           // sent in writes of more than segmentBytes
 }
 
 type hostFault struct {
@@ -53,7 +63,7 @@ func startFaulty(t *testing.T, n int) *faultyCluster {
 	c := &faultyCluster{t: t}
 	c.fault.Store(&hostFault{})
 	c.Cluster = servertest.StartVirtual(t, n, servertest.WithNewestLevel(), func(config *server.Config) {
-		h := faultyHost{nosync.New(), c, config.RaftAddr}
+		h := faultyHost{nosync.New(), c, config.RaftAddr, make(chan struct{}, 1)}
 		config.OpenLog = h.openLog
 		config.BackupDir, config.BackupEvery = t.TempDir(), 20*time.Second
 		config.AuditLog = filepath.Join(t.TempDir(), "audit")
@@ -101,6 +111,18 @@ type faultyHost struct {
 	disk.FileSystem
 	cluster  *faultyCluster
 	raftAddr string
+	uplink   chan struct{} // full while a segment is being sent
+}
+
+// transmit takes as long as the uplink needs for a write.
+func (h faultyHost) transmit(bytes int) {
+	h.cluster.bulkBytes.Add(int64(bytes))
+	rate, fast := h.cluster.uplinkRate.Load(), h.cluster.fastUplink.Load()
+	if rate > 0 && (fast == nil || *fast != h.raftAddr) {
+		h.uplink <- struct{}{}
+		time.Sleep(time.Duration(bytes) * time.Second / time.Duration(rate))
+		<-h.uplink
+	}
 }
 
 // perform hangs while op is broken.
@@ -121,9 +143,11 @@ func (h faultyHost) openLog(config consensus.Config, m consensus.Machine) (serve
 		if err != nil {
 			return nil, err
 		}
-		return faultyConn{conn.(halfCloser), broken}, nil
+		return faultyConn{conn.(halfCloser), h, broken}, nil
 	}
-	return consensus.Open(config.WithFileSystem(h), faultyMachine{m, h})
+	l, err := consensus.Open(config.WithFileSystem(h), faultyMachine{m, h})
+	h.perform(opening) // its peers get responses already
+	return l, err
 }
 
 func (h faultyHost) Stat(name string) (fs.FileInfo, error) {
@@ -147,6 +171,11 @@ type faultyFile struct {
 func (f faultyFile) SyncData() error {
 	f.host.perform(logSync)
 	return f.File.SyncData()
+}
+
+func (f faultyFile) Reserve(bytes int64) error {
+	f.host.perform(logReserve)
+	return f.File.Reserve(bytes)
 }
 
 func (f faultyFile) Write(p []byte) (int, error) {
@@ -176,6 +205,7 @@ type halfCloser interface {
 
 type faultyConn struct {
 	halfCloser
+	host   faultyHost
 	broken func(operation) bool
 }
 
@@ -185,5 +215,16 @@ func (c faultyConn) Write(p []byte) (int, error) {
 		c.Close()
 		return 0, syscall.ETIMEDOUT
 	}
-	return c.halfCloser.Write(p)
+	if len(p) <= segmentBytes {
+		return c.halfCloser.Write(p)
+	}
+	written := 0
+	for segment := range slices.Chunk(p, segmentBytes) {
+		c.host.transmit(len(segment))
+		n, err := c.halfCloser.Write(segment)
+		if written += n; err != nil {
+			return written, err
+		}
+	}
+	return written, nil
 }

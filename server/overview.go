@@ -38,7 +38,8 @@ func (o *pollCache[T]) get(ctx context.Context, poll func(context.Context) T) T 
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if time.Since(o.at) >= overviewAge {
-		o.result, o.at = poll(ctx), time.Now()
+		// The result is shared, and a poll has its own time limit.
+		o.result, o.at = poll(context.WithoutCancel(ctx)), time.Now()
 	}
 	return o.result
 }
@@ -69,6 +70,7 @@ func (m *monitor) pollCluster(ctx context.Context) health.Cluster {
 				continue // it has just been removed
 			}
 			server.Answers, server.Release = peer.Err == nil || peer.Report != nil, peer.Release
+			server.Starting = peer.Starting()
 			if peer.Err != nil {
 				server.Error = peer.Err.Error()
 			}

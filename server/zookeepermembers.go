@@ -81,7 +81,7 @@ func (b *backend) countFollowers(f *zookeeper.Figures) {
 		switch {
 		case voters[m.ID] == "":
 			f.Observers++
-		case err == nil && report != nil && !report.Ready:
+		case m.Starting() || err == nil && !report.Ready:
 			f.Followers++
 		default:
 			f.Followers++

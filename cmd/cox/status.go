@@ -133,6 +133,8 @@ func serverState(s *health.Server) string {
 	switch {
 	case !s.Answers:
 		return "does not answer"
+	case s.Starting:
+		return "not ready"
 	case s.Report == nil:
 		return "answers" // its release has no report
 	case !s.Report.Ready:

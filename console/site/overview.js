@@ -136,7 +136,7 @@ function state(s) {
 	if (!s.answers) {
 		return h("span", {class: "bad", title: s.error}, "unreachable", s.silent_since && [" for ", since(Date.parse(s.silent_since))]);
 	}
-	return s.report && !s.report.ready ? h("span", {class: "bad"}, "not ready") : "ready";
+	return s.starting || (s.report && !s.report.ready) ? h("span", {class: "bad"}, "not ready") : "ready";
 }
 
 function disk(s) {

@@ -54,6 +54,10 @@ type MemberLevel struct {
 	Report  []byte // see Config.Report; nil if the release has none
 }
 
+// Starting reports whether the member responded before its log was open. It has no report until
+// then, whereas the release with only the first feature level never has one.
+func (m MemberLevel) Starting() bool { return m.Err == nil && m.Report == nil && m.Newest > 1 }
+
 // MemberLevels queries all known members, including non-voters, for their highest supported feature
 // level. It takes at most two seconds. The result is sorted by ID.
 func (l *Log) MemberLevels(ctx context.Context) []MemberLevel {
