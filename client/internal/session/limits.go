@@ -56,6 +56,10 @@ const (
 	uploadBytesMin = 32 << 10
 	uploadRateMin  = 125_000
 
+	// turnWaitMax is how long large requests may wait at a server that answers pings. It allows for
+	// 50 writes of 1 MB ahead of them at 20 Mbit/s.
+	turnWaitMax = time.Minute
+
 	// resendsMax is the number of consecutive resends without progress after which the client tries
 	// another connection.
 	resendsMax = 8

@@ -47,7 +47,7 @@ func (l *link) begin(now time.Time, attempt session.Attempt) {
 func (l *link) end() { *l = link{} }
 
 // errSilent closes a connection whose server is presumed dead or suspended. errStuck closes one
-// whose server answers pings but has left the oldest request unanswered for a full session timeout
+// whose server answers pings but has left the oldest request unanswered for [Session.stuckLimit]
 // and may have lost it. False positives are harmless, because a write is never applied twice.
 var (
 	errSilent = errors.New("the server has stopped responding")
@@ -92,6 +92,16 @@ func (s *Session) uploadGrace() time.Duration {
 	return min(time.Duration(s.queue.bytes)*time.Second/uploadRateMin, s.timeout)
 }
 
+// stuckLimit is how long a server may answer only pings. A large write may be waiting for its turn
+// on a slow link between servers, and would lose its place on another connection.
+func (s *Session) stuckLimit() time.Duration {
+	limit := s.timeout + s.uploadGrace()
+	if s.queue.bytes >= uploadBytesMin {
+		return max(limit, turnWaitMax)
+	}
+	return limit
+}
+
 // Receiving records that part of a frame has arrived. The server is alive, although a large
 // response may need longer than the silence limit. The session's validity is not extended.
 func (s *Session) Receiving(now time.Time) { s.link.quietSince = now }
@@ -130,7 +140,7 @@ func (s *Session) checkServer() (time.Duration, error) {
 	case outstanding && silence >= SilenceLimit(s.timeout)+s.uploadGrace():
 		s.uploadCut = s.queue.bytes >= uploadBytesMin
 		return 0, errSilent // it has not answered a ping either, for at least one tick
-	case len(s.queue.inFlight) > 0 && s.now.Sub(l.stuckSince) >= s.timeout+s.uploadGrace():
+	case len(s.queue.inFlight) > 0 && s.now.Sub(l.stuckSince) >= s.stuckLimit():
 		return 0, errStuck
 	case outstanding && s.renewalOverdue(every):
 		s.ping()

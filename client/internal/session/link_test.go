@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // wait ticks for d without a response, and returns the error that closes the connection.
@@ -187,4 +188,18 @@ func TestSessionLeavesOnlyAtSafeMoment(t *testing.T) {
 	for timeout, want := range map[time.Duration]bool{leaveTimeoutMin - 1: false, leaveTimeoutMin: true} {
 		check(t, "movable", newHarness(t, Config{Timeout: timeout}).Movable(), want)
 	}
+}
+
+func TestLargeWriteWaitsForItsTurn(t *testing.T) {
+	h := connected(t)
+	h.pass(2 * time.Second)
+	set := znode.Op{Kind: znode.OpSet, Path: "/a", Data: make([]byte, uploadBytesMin)}
+	h.Submit(request(&wire.Request{Kind: wire.Set, Ops: []znode.Op{set}}), h.now)
+	h.sends(wire.Set)
+	for range turnWaitMax/time.Second - 1 {
+		h.replyWith(wire.ServerFrame{Xid: h.tickAfter(time.Second, wire.Ping)[0].Xid})
+		h.tickAfter(0)
+	}
+	h.tickAfter(time.Second, wire.Ping)
+	check(t, "after the longest wait", h.Tick(h.now), errStuck)
 }
