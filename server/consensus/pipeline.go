@@ -121,7 +121,12 @@ func (s *submission) Wait(ctx context.Context) error {
 	if !resendsLarge || s.cfg.NoOp == nil {
 		return nil
 	}
-	// The copy may only be slow, or the new leader may have it. Then it is applied before the no-op.
+	return s.confirmLoss(ctx)
+}
+
+// confirmLoss commits a no-op. If the latest copy was only slow, or a new leader has it, it is
+// applied first and need not cross the links again.
+func (s *submission) confirmLoss(ctx context.Context) error {
 	if err := s.submit(ctx, s.cfg.NoOp, nil); err != nil {
 		return err
 	}

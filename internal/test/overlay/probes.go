@@ -58,6 +58,22 @@ var probes = []struct{ situation, file, function, condition string }{
 		"(b *batcher) skipUnreadable(failure *znode.Error) (err *znode.Error)", "true",
 	},
 	{
+		"large write takes a turn", "server/internal/bulk/turns.go",
+		"(t *turnTaker) takeTurn(ctx context.Context) error", "true",
+	},
+	{
+		"payload omitted", "wire/request_decode.go",
+		"WithoutBody(request []byte) []byte", "true",
+	},
+	{
+		"key repeated without its payload", "server/largewrite.go",
+		"(w waiter) restoreRepeat(e *state.Effect)", "w.repeat != nil",
+	},
+	{
+		"large entry outlasts its leader", "server/consensus/pipeline.go",
+		"(s *submission) confirmLoss(ctx context.Context) error", "s.sentIn != s.leadership.view()",
+	},
+	{
 		"read on a freed tree", "server/native.go",
 		"(c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseForm) (_ []byte, code wire.Code, complete bool)", "c.replica.st.emptied",
 	},

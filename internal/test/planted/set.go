@@ -18,7 +18,7 @@ func simulated(words string) Suite {
 }
 
 // Bugs is the set.
-var Bugs = slices.Concat(coreBugs, raftBugs, offerBugs, modelBugs, pipelineBugs, deliveryBugs, programBugs, protocolBugs, identityBugs, accountBugs, contextBugs, recoveryBugs)
+var Bugs = slices.Concat(coreBugs, raftBugs, offerBugs, modelBugs, pipelineBugs, deliveryBugs, programBugs, protocolBugs, identityBugs, accountBugs, contextBugs, recoveryBugs, largeWriteBugs)
 
 var coreBugs = []Bug{
 	{
@@ -55,8 +55,8 @@ var coreBugs = []Bug{
 	{
 		Name:   "handed-over-is-done",
 		Breaks: "an acknowledged write is in the log: one that was handed over to a leader that died counts as applied",
-		Edits: []overlay.Replacement{edit("server/consensus/submit.go",
-			"	case <-sentIn.changed:\n		return false, nil", "	case <-sentIn.changed:\n		return true, nil")},
+		Edits: []overlay.Replacement{edit("server/consensus/pipeline.go",
+			"	case <-s.sentIn.changed:\n		return false, nil", "	case <-s.sentIn.changed:\n		return true, nil")},
 		Suite: Suite{Package: "./server/consensus", Run: "^TestWhenAnEntryThatWasHandedOverIsProposed$", Words: `applied true, .* want false`},
 	},
 	{

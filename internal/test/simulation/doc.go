@@ -13,17 +13,18 @@
 // [RunCatchUp] makes followers load snapshots while their clients stay connected, and then cuts off
 // clients until their sessions expire. [RunExpiry] and [RunLongTTL] time each kind of expiry with slow
 // links and disks. [RunHalfFailure] keeps one server or connection half broken.
+// [RunLargeWrites] narrows all links, and adds clients whose large writes are interrupted and resent.
 //
 // The faults include power loss, failing fsyncs, partitions, clock drift and preemption. Clusters
 // start with one to five voters. TestHistories runs 75% of its seeds at the newest feature level,
-// raises the level under faults in 20%, and stays at an older one in 5%. TestStandby and
-// TestCatchUp run half as many seeds, and TestSharedSession and TestExpiry a tenth.
+// raises the level under faults in 20%, and stays at an older one in 5%. TestStandby,
+// TestCatchUp and TestLargeWrites run half as many seeds, and TestSharedSession and TestExpiry a tenth.
 //
 // # Running
 //
 // make simulate needs Linux, and is fastest with TMPDIR on tmpfs. TESTS selects TestLog (the log
 // alone), TestHistories (servers and clients), TestCatchUp, TestStandby, TestSharedSession, TestHalfFailures,
-// TestExpiry (time bounds), or for a TTL of one hour TestLongTTLOnSlowLinks, TestLongTTLOnSlowDisks
+// TestLargeWrites, TestExpiry (time bounds), or for a TTL of one hour TestLongTTLOnSlowLinks, TestLongTTLOnSlowDisks
 // and TestLongTTLWithStalls.
 // A campaign of 40 or more seeds also requires the situations in situations_test.go.
 //

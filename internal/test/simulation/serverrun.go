@@ -24,6 +24,8 @@ import (
 type serverRun struct {
 	*servers
 	cfg     Config
+	faults  []fault
+	large   bool                     // see [RunLargeWrites]
 	workers []string                 // their hosts, and one for the workload itself
 	history *history.History         // nil if the workers took turns at locks
 	uses    map[string][]history.Use // if they did
@@ -34,8 +36,11 @@ type serverRun struct {
 // It needs a deterministic build (see package overlay), Linux, and an empty working directory. It
 // changes global state, so a program can make only one run.
 func RunServers(t *testing.T, cfg Config) *Result {
-	r := &serverRun{cfg: cfg}
-	result := simulate(t, cfg, func(_ *testing.T, c *cluster) {
+	return (&serverRun{cfg: cfg, faults: slices.Concat(machineFaults, serverFaults)}).run(t)
+}
+
+func (r *serverRun) run(t *testing.T) *Result {
+	result := simulate(t, r.cfg, func(_ *testing.T, c *cluster) {
 		r.servers = newServers(c, state.New())
 		for range 5 + c.rng.IntN(5) {
 			r.workers = append(r.workers, c.newClientHost())
@@ -65,6 +70,9 @@ func RunServers(t *testing.T, cfg Config) *Result {
 // work runs the clients under faults, during which the feature level rises to level.
 func (r *serverRun) work(level state.Level) {
 	others, faults := r.startOthers(), newGroup()
+	if r.large {
+		defer r.startLargeWrites(others.ctx)()
+	}
 	stop := func() {
 		others.cancel()
 		faults.stop()
@@ -89,7 +97,7 @@ func (r *serverRun) work(level state.Level) {
 		defer others.cancel()
 		ctx, cancel := context.WithTimeout(ctx, serverFaultsLast)
 		defer cancel()
-		r.disturb(ctx, slices.Concat(machineFaults, serverFaults), r.rng.IntN(2) == 0)
+		r.disturb(ctx, r.faults, r.rng.IntN(2) == 0)
 	})
 	faults.run(func(ctx context.Context) {
 		r.raiseUnderFaults(ctx, level, time.Duration(1+r.rng.Int64N(int64(raisePauseMax))))

@@ -54,6 +54,11 @@ func TestHistories(t *testing.T) {
 	overSeeds(t, *runs, RunServers, serverSituations...)
 }
 
+// TestLargeWrites is TestHistories with large writes on narrow links.
+func TestLargeWrites(t *testing.T) {
+	overSeeds(t, (*runs+1)/2, RunLargeWrites, largeWriteSituations...)
+}
+
 // TestCatchUp makes followers load snapshots while their clients stay connected.
 func TestCatchUp(t *testing.T) {
 	overSeeds(t, (*runs+1)/2, RunCatchUp, catchUpSituations...)

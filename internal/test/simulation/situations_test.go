@@ -39,6 +39,11 @@ var serverSituations = []string{
 	"etcd Lock", "etcd Unlock", "etcd Campaign", "etcd Proclaim", "etcd Resign", "etcd Leader", "etcd Observe",
 }
 
+var largeWriteSituations = []string{
+	"large writes", "large write takes a turn", "payload omitted", "key repeated without its payload", "large write reuses a key",
+	"large entry outlasts its leader", "operations",
+}
+
 var catchUpSituations = []string{
 	"session outlasts a snapshot", "watch fired by a snapshot", "watch gap", "etcd watch compacted",
 	"write applied in a snapshot", "session abandoned in a snapshot", "read before a write in a snapshot",

@@ -1,0 +1,41 @@
+package planted
+
+import "github.com/coxswain-io/coxswain/internal/test/overlay"
+
+func simulatedLargeWrites(words string) Suite {
+	s := simulated(words)
+	s.Run = "^TestLargeWrites$"
+	return s
+}
+
+var largeWriteBugs = []Bug{
+	{
+		Name:   "large-write-twice",
+		Breaks: "a write is applied exactly once: a large one that is resent is applied again",
+		Edits: []overlay.Replacement{edit("server/state/write.go", "	if !s.admit(id, req.Seq, req.Ack, brief) {\n", `
+	if info, ok := s.sessions.Get(id); ok && req.Seq <= info.Last && len(body) > 8<<10 && req.Idempotency.Key == "" {
+		s.carryOut(id, req, s.replyLimit(id))
+	}
+	if !s.admit(id, req.Seq, req.Ack, brief) {
+`)},
+		Suite: simulatedLargeWrites(`P3: large write \d+ is applied twice`),
+	},
+	{
+		Name:   "large-retry-twice",
+		Breaks: "a keyed write is applied once: a large one loses its key, so its retry is applied again",
+		Edits:  []overlay.Replacement{edit("server/state/write.go", `req.Idempotency.Key != "" {`, `req.Idempotency.Key != "" && len(body) <= 8<<10 {`)},
+		Suite:  simulatedLargeWrites(`applied twice \(under a key: true|K2: another large value`),
+	},
+	{
+		Name:   "first-payload-omitted",
+		Breaks: "only a retry loses its payload: the session's next write counts as applied",
+		Edits:  []overlay.Replacement{edit("server/largewrite.go", "w.seq <= info.Last", "w.seq <= info.Last+1")},
+		Suite:  simulatedLargeWrites(`P3: a large write fails`),
+	},
+	{
+		Name:   "reused-key-replayed",
+		Breaks: "a key that is reused with other content is rejected: a large write gets the first result",
+		Edits:  []overlay.Replacement{edit("server/state/idempotency.go", "key.Sequence, requestFingerprint(id, &req))", "key.Sequence, first.request)")},
+		Suite:  simulatedLargeWrites(`K2: another large value`),
+	},
+}
