@@ -38,6 +38,7 @@ type caller struct {
 	token   string          // of that session
 	strict  bool            // the session was opened with renew=requests
 	pooled  bool            // the session is the gateway's; set by [clients.join]
+	uploads bool            // its request has a large body, which must not delay its other requests
 	stale   bool            // it reads without a session, so without a quorum, too
 
 	priority budget.Priority // of its request; a connection has at least [budget.Connect]
@@ -70,6 +71,7 @@ func callerOf(r *http.Request) (caller, error) {
 			return c, badRequest("invalid session token in the %s header; use the one from POST /v1/sessions: %v", sessionHeader, err)
 		}
 	}
+	c.uploads = c.session.IsZero() && r.ContentLength > smallBodyBytes
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
 		return c, fmt.Errorf("invalid client address: %w", err)
@@ -151,7 +153,7 @@ func (c *clients) init(s Server, closing context.Context) {
 // keyOf returns the key of a caller.
 func (c *clients) keyOf(who caller) (k key) {
 	h := hmac.New(sha256.New, c.secret[:])
-	fmt.Fprintf(h, "%d %s %s %t %t %t %s %t %s", len(who.user), who.user, who.secret, who.bearer, who.stale, who.gateway, who.token, who.delegator != nil, who.namespace)
+	fmt.Fprintf(h, "%d %s %s %t %t %t %t %s %t %s", len(who.user), who.user, who.secret, who.bearer, who.stale, who.uploads, who.gateway, who.token, who.delegator != nil, who.namespace)
 	h.Sum(k.login[:0])
 	if who.certificate != nil {
 		k.certificate = sha256.Sum256(who.certificate.Raw)
