@@ -17,6 +17,7 @@
 //     encodes them.
 //   - turnScheduler lets watchers that are behind read the state, one at a time.
 //   - proposer batches commands into log entries.
+//   - gate admits large writes to the log as fast as the links carry them (package bulk).
 //   - scheduler holds back busy tenants' writes, and tenants accounts for namespace usage.
 //   - authenticator verifies and revokes logins; loginPolicy decides when they need a read barrier.
 //   - resources tracks disk space and memory, and freshness the staleness of the state.
@@ -25,8 +26,8 @@
 // # Locks
 //
 // The lock order is replica.mu (the state lock), then caller.mu, then the lock of one other
-// component. The lease's lock may also be taken under the proposer's, and the watch table's under the
-// backlog's.
+// component. The lease's lock may also be taken under the proposer's, the watch table's under the
+// backlog's, and the gate's under the scheduler's.
 //
 // # Writes
 //
@@ -34,6 +35,10 @@
 // applies the committed entry under the exclusive state lock, and in the same step appends events
 // and responses to the outboxes. An entry that may have been lost is proposed again. Applying
 // it twice is harmless, because each session numbers its writes (see package session).
+//
+// A large write first needs a ticket from the gate. Until then its connection holds it and the writes
+// behind it, but keeps serving heartbeats. A retry whose outcome is recorded needs no ticket, because
+// only its header is proposed.
 //
 // An abandoned write is not sent to a leader (C-4). It still gets one attempt within 200 ms of
 // being read, even if its connection has ended or its etcd call is canceled, because some programs

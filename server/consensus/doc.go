@@ -130,6 +130,10 @@
 // copies. The transport checks both before it writes a queued copy, and resets the connections that
 // may hold one when the leader is lost. No replica forwards another's entry.
 //
+// Before a large command is resent, [Config].NoOp is committed. If the first copy was only slow, or a
+// new leader has it, that copy is applied first and no other is sent. [Log.SubmitAside] has its own
+// connection, so that a small command can pass a large one on the way to the leader.
+//
 // [Log.Pipeline] leaves the retries to its caller, which can then overlap commands and resend them
 // in order. The machine must enforce that order.
 //
