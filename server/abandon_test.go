@@ -199,3 +199,51 @@ func TestWriteBehindSlowCommitGetsNoGraceAfterStall(t *testing.T) {
 		do(t, openJute(t, s), jute.Request{Op: jute.OpExists, Path: "/a"}, jute.CodeNoNode)
 	})
 }
+
+func TestLargeWriteGetsOnePromptAttemptAfterHangUp(t *testing.T) {
+	large := func(path string) jute.Request {
+		return jute.Request{Op: jute.OpCreate, Path: path, Data: make([]byte, 200_000), ACL: openToAll}
+	}
+	createB := jute.Request{Op: jute.OpCreate, Path: "/b", ACL: openToAll}
+	for stall, want := range map[time.Duration]jute.Code{hangUpGrace / 4: jute.CodeOK, hangUpGrace * 2: jute.CodeNoNode} {
+		t.Run(stall.String(), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s, log := startSlowLog(t, 0, withZooKeeper)
+				hangUpAfter(t, s, log, stall, large("/a"), createB, jute.Request{Op: jute.OpCloseSession})
+				c := openJute(t, s)
+				do(t, c, jute.Request{Op: jute.OpExists, Path: "/a"}, want)
+				do(t, c, jute.Request{Op: jute.OpExists, Path: "/b"}, want)
+				do(t, c, jute.Request{Op: jute.OpExists, Path: "/e"}, jute.CodeNoNode)
+				do(t, c, large("/c"), jute.CodeOK) // no ticket has leaked
+			})
+		})
+	}
+}
+
+func TestLargeEtcdWriteWaitsWhileSmallOnesPass(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, _ := startSlowLog(t, 0, func(c *Config) { c.EtcdAddr = "127.0.0.1:2379" })
+		client := openEtcd(t, s)
+		put := func(ctx context.Context, bytes int) error {
+			_, _, err := client.Do(ctx, &kv.Op{Kind: kv.Put, Span: kv.Span{Key: "k"}, Value: make([]byte, bytes)}, false, time.Second)
+			return err
+		}
+		ahead := s.gate.Request(1 << 20)
+		<-ahead.Granted()
+		waited := make(chan error, 1)
+		go func() { waited <- put(t.Context(), 200_000) }()
+		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if put(impatient, 200_000) == nil {
+			t.Error("a large write has passed the gate")
+		}
+		if err := put(t.Context(), 100); err != nil {
+			t.Errorf("a small write: %v", err)
+		}
+		time.Sleep(time.Minute) // beyond the request timeout
+		ahead.Cancel()
+		if err := <-waited; err != nil {
+			t.Errorf("the waiting write: %v", err)
+		}
+	})
+}

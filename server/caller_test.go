@@ -41,7 +41,9 @@ func TestCallerAppliesLimitsWithoutAConnection(t *testing.T) {
 		}
 
 		write, proposed := create("/a"), make(chan struct{})
-		c.schedule(&write, 100, 0, func() { close(proposed) })
+		load := c.loadOf(&write, 100, 0)
+		load.Propose = func() { close(proposed) }
+		c.schedule(load)
 		<-proposed
 	})
 }

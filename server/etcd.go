@@ -110,7 +110,7 @@ func (b *backend) checkEtcd() error {
 
 // checkCutOff returns an error if the server has lost the quorum for some time.
 func (b *backend) checkCutOff() error {
-	if b.freshness.cutOffFor() > etcdCutOffAfter+b.raft.leaseGrace() {
+	if late := b.freshness.cutOffFor() - etcdCutOffAfter; late > 0 && late > b.leaseGrace() {
 		return b.notCurrent()
 	}
 	return nil

@@ -123,7 +123,7 @@ func (h *housekeeper) expireSilent(now session.Mono) {
 		for _, c := range h.conns.allBound() {
 			c.disconnect(wire.CodeNoLease, diskStalledDetail)
 		}
-	} else if !covered && !h.lease.overdue(now, h.raft.leaseGrace()) {
+	} else if !covered && !h.lease.overdue(now, h.leaseGrace()) {
 		for _, c := range h.conns.allBound() {
 			h.leaseLapsed()
 			c.disconnect(wire.CodeNoLease, "this server is cut off from the quorum: use another server")

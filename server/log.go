@@ -150,10 +150,6 @@ func (l *raftLog) progressTimeout() time.Duration {
 	return attachTimeout
 }
 
-// leaseGrace is how long clients stay connected, unserved, after the lease has lapsed. It is zero
-// while commits are fast. When they are slow, reattaching would take longer than the late renewal.
-func (l *raftLog) leaseGrace() time.Duration { return 2 * l.slowness() }
-
 // credentials returns the TLS credentials of the Raft port, or nil.
 func (l *raftLog) credentials() *tlsfiles.Credentials {
 	if l.process == nil {

@@ -91,7 +91,7 @@ func (c *conn) heartbeat() bool {
 // hearLate holds a request while the lease renewal is merely late, and then applies the lease rule
 // again. To that rule, the wait is indistinguishable from a network delay.
 func (c *conn) hearLate(id session.ID, attempt session.Attempt) bool {
-	grace := c.raft.leaseGrace()
+	grace := c.leaseGrace()
 	for expired := time.After(grace); ; {
 		renewal := c.lease.awaitedRenewal(c.now(), grace)
 		if renewal == nil {

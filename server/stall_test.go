@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/session"
 )
 
@@ -84,7 +85,7 @@ func TestLateRenewalHoldsRequests(t *testing.T) {
 		"slow commits, not renewed": {sluggishLog{}, false, false},
 		"fast commits":              {nil, true, false},
 	} {
-		c := &conn{caller: caller{backend: &backend{env: testEnv(Config{}), raft: &raftLog{timed: tc.log}, lease: new(lease)}}}
+		c := &conn{caller: caller{backend: &backend{env: testEnv(Config{}), raft: &raftLog{timed: tc.log}, lease: new(lease), gate: bulk.NewGate(1, nil)}}}
 		synctest.Test(t, func(t *testing.T) {
 			began := c.now() - session.LeaseMS
 			c.lease.start(1, 1, began)

@@ -127,3 +127,20 @@ func TestSubmissionMayBeClosedTwice(t *testing.T) {
 		}
 	})
 }
+
+func TestLargeCommandIsNotResentWhileItIsInTheLog(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		nodes, hosts := newSlowCluster(t, 3, steadyElection, func(c *Config) { c.NoOp = []byte("no-op") })
+		hosts[0].setRate(bandwidthMin / 4) // the first copy times out
+		large := strings.Repeat("x", 2*pack.EntryBytesMax)
+		if err := nodes[1].log.Submit(t.Context(), []byte(large)); err != nil {
+			t.Fatal(err)
+		}
+		hosts[0].setRate(0)
+		submit(t, nodes[1], "last")
+		got := sameLedgers(t, nodes)
+		if copies := len(slices.DeleteFunc(slices.Clone(got), func(cmd string) bool { return cmd != large })); copies != 1 || !slices.Contains(got, "no-op") {
+			t.Errorf("applied %.6q", got)
+		}
+	})
+}

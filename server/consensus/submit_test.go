@@ -133,7 +133,7 @@ func TestWhenAnEntryThatWasHandedOverIsProposed(t *testing.T) {
 				defer cancel()
 				applied, start, sentIn := make(chan struct{}), time.Now(), l.leadership.view()
 				c.happens(l, applied, cancel)
-				done, err := l.submitter.awaitHandedOver(ctx, applied, nil, sentIn, 0)
+				done, err := (&submission{submitter: &l.submitter, via: l.submitter.entries, applied: applied, sentIn: sentIn}).awaitHandedOver(ctx)
 				if took := time.Since(start); done != c.done || !errors.Is(err, c.err) || took != c.after {
 					t.Errorf("applied %v, error %v after %v; want %v, %v after %v", done, err, took, c.done, c.err, c.after)
 				}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/wire"
@@ -19,6 +20,9 @@ func TestReviseKeepsOtherCommands(t *testing.T) {
 	revised := Revise(entry, fates)
 	if again := Revise(revised, fates); again != nil || HeaderOf(revised) != HeaderOf(entry) {
 		t.Errorf("revising again gives %x, and the header is %+v", again, HeaderOf(revised))
+	}
+	if bytes.Contains(revised, []byte("/refused")) {
+		t.Error("the refused write keeps its body")
 	}
 	r.s.Begin(revised)
 	for i, want := range []int{0, 1, 2} {

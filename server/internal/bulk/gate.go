@@ -13,6 +13,10 @@ import (
 // elections and registrations.
 const SmallBytesMax = 8 << 10
 
+// busyMax is how long a turn can explain that no notice is applied. A server may have died in the
+// queue, and only a server that joins it would notice.
+const busyMax = 8 * time.Second
+
 // Gate admits the large writes of one server. It is safe for concurrent use, and takes no other
 // lock while it holds its own.
 type Gate struct {
@@ -24,6 +28,7 @@ type Gate struct {
 	inFlight int       // bytes of the granted tickets
 	waiting  []*Ticket // oldest first
 	queue    queue
+	heardAt  time.Time // when the latest notice was applied
 }
 
 // Ticket is a request to send one large write. It must end with Applied or Cancel, which do nothing
@@ -67,7 +72,15 @@ func (g *Gate) Observe(from state.Header, n state.Notice) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.queue.observe(from.Server, from.Boot, n)
+	g.heardAt = time.Now()
 	g.signal()
+}
+
+// Busy reports whether some server may be taking a turn, which would explain slow commits.
+func (g *Gate) Busy() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return !g.queue.empty() && time.Since(g.heardAt) < busyMax
 }
 
 // Granted returns a channel that closes when the write may be proposed.

@@ -48,12 +48,23 @@ func (q *queue) observe(server session.Server, boot session.Boot, n state.Notice
 // rank returns this server's position, which its next notice repeats.
 func (q *queue) rank() uint64 { return q.places[q.self].rank }
 
+func (p place) queued() bool { return p.rank != 0 && p.missed < missedMax }
+
+func (q *queue) empty() bool {
+	for _, p := range q.places {
+		if p.queued() {
+			return false
+		}
+	}
+	return true
+}
+
 // first reports whether it is this server's turn. Ranks are equal only if views have differed.
 func (q *queue) first() bool {
 	own := q.rank()
 	for id, p := range q.places {
 		ahead := p.rank < own || p.rank == own && id < q.self
-		if ahead && p.rank != 0 && p.missed < missedMax {
+		if ahead && p.queued() {
 			return false
 		}
 	}

@@ -13,8 +13,8 @@ const (
 	// noticeEvery is the pause between a queued server's notices, which may have to renew its lease.
 	noticeEvery = session.BeatEveryMS * time.Millisecond
 
-	// A write that took longer than harmlessMax may have let leases lapse. It is followed by a pause
-	// as long as the excess, up to restMax, which covers a client's longest pause between attempts.
+	// A write that delayed a notice by more than harmlessMax may have let leases lapse. It is followed
+	// by a pause as long as the excess, up to restMax, in which clients reconnect.
 	harmlessMax = 1500 * time.Millisecond
 	restMax     = 3 * time.Second
 
@@ -33,6 +33,7 @@ type turnTaker struct {
 	announce   Announce
 	notices    uint64
 	noticedAt  time.Time
+	slowest    time.Duration // of the notices since the turn's write was granted
 	renewUntil time.Time
 	turns      int
 }
@@ -70,14 +71,14 @@ func (t *turnTaker) takeTurn(ctx context.Context) error {
 	}
 	t.turns++
 	for ticket := t.grantNext(); ticket != nil; ticket = t.grantNext() {
-		began := time.Now()
-		t.renewUntil = began.Add(time.Duration(ticket.bytes) * time.Second / uploadRateMin)
+		t.slowest = 0
+		t.renewUntil = time.Now().Add(time.Duration(ticket.bytes) * time.Second / uploadRateMin)
 		if err := t.stayUntil(ctx, func() bool { return ticket.state != inFlight }); err != nil {
 			return err
 		}
 		t.renewUntil = time.Time{}
 		if t.check(func() bool { return ticket.state == applied }) {
-			rested := time.Now().Add(min(time.Since(began)-harmlessMax, restMax))
+			rested := time.Now().Add(min(t.slowest-harmlessMax, restMax))
 			return t.stayUntil(ctx, func() bool { return !time.Now().Before(rested) })
 		}
 	}
@@ -128,5 +129,7 @@ func (t *turnTaker) check(condition func() bool) bool {
 func (t *turnTaker) send(ctx context.Context, n state.Notice) error {
 	t.notices++
 	n.Number, t.noticedAt = t.notices, time.Now()
-	return t.announce(ctx, n, t.noticedAt.Before(t.renewUntil))
+	err := t.announce(ctx, n, t.noticedAt.Before(t.renewUntil))
+	t.slowest = max(t.slowest, time.Since(t.noticedAt))
+	return err
 }

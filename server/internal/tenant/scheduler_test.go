@@ -54,7 +54,9 @@ func TestSchedulerModel(t *testing.T) {
 				}
 			}
 			if scheduled {
-				s.Submit(&c.Client, Write{[]string{"", "a", "b"}[random.IntN(3)], 1 + random.IntN(20), random.IntN(5) == 0, propose})
+				s.Submit(&c.Client, Write{
+					Namespace: []string{"", "a", "b"}[random.IntN(3)], Cost: 1 + random.IntN(20), Release: random.IntN(5) == 0, Propose: propose,
+				})
 			} else {
 				propose()
 			}
@@ -91,7 +93,7 @@ func TestSchedulerAdmitsOtherTenantsAndReleases(t *testing.T) {
 	s := NewScheduler(func() time.Duration { return 0 })
 	s.Contention.light.Store(1)
 	held := func(namespace string, release bool) bool {
-		return s.Submit(new(Client), Write{namespace, 1, release, func() {}})
+		return s.Submit(new(Client), Write{Namespace: namespace, Cost: 1, Release: release, Propose: func() {}})
 	}
 	for i := range 100 {
 		if got := held("busy", false); got != (i >= windowMin) {
