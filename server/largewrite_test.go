@@ -156,7 +156,7 @@ func testSteadyLargeWrites(t *testing.T, megabits int64) {
 				}
 			})
 		}
-		oneWrite := 2 * time.Second * 8 / time.Duration(megabits) // to two followers
+		oneWrite := 3 * time.Second * 8 / time.Duration(megabits) // to the leader, and to two followers
 		for range 30 {
 			began := time.Now()
 			if _, _, err := locker.Create(t.Context(), "/small-", nil, client.Sequential()); err != nil {

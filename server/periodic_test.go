@@ -84,6 +84,14 @@ func startSlowLog(t *testing.T, delay time.Duration, change ...func(*Config)) (*
 	return s, slow
 }
 
+// widenGate makes the log seem fast, so that large writes fill the open batch.
+func widenGate(s *Server) {
+	const committed = 64 << 20
+	ticket := s.gate.Request(committed)
+	<-ticket.Granted()
+	ticket.Applied(committed)
+}
+
 // TestWritesTakeNoRoomFromTime: while clients write so much that each log entry is full, the cluster clock goes on, the lease is
 // renewed, what is due is reaped, and whoever comes is served.
 func TestWritesTakeNoRoomFromTime(t *testing.T) {
@@ -97,6 +105,7 @@ func TestWritesTakeNoRoomFromTime(t *testing.T) {
 		p.want("1 OK", "2 OK", "3 OK", "4 OK")
 		// Replies precede the end of their entry, which must not be mistaken for the next one below.
 		poll.Eventually(t, "no entry is in flight", func() bool { made, applied := s.Proposals(); return made == applied })
+		widenGate(s)
 		before := s.Status()
 
 		<-slow.gate
