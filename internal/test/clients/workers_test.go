@@ -287,33 +287,34 @@ func TestInteropWorkerFinishesItsJobsAfterSIGTERM(t *testing.T) {
 }
 
 // BenchmarkWorkerAgainstPool alternates between a worker and a hand-written pool, each with eight
-// slots and 1,500 empty jobs, once per iteration. It reports the medians and their ratio.
+// slots and 1,500 empty jobs, once per iteration. It reports the median rates, and the worker's
+// rate and CPU time relative to the pool's.
 func BenchmarkWorkerAgainstPool(b *testing.B) {
 	dir, names := buildWorkers(b), numbered("good", 1500)
 	for _, language := range workerLanguages {
 		b.Run(language, func(b *testing.B) {
 			s := startJobService(b, dir)
-			measure := func(mode string) float64 {
+			rates, cpu := map[string][]float64{}, map[string][]float64{}
+			measure := func(mode string) {
 				s.reset()
 				s.add(names...)
 				w := s.start(language, mode)
-				defer w.kill()
 				s.awaitLength(len(names) - 300) // warms up
 				began, jobs := time.Now(), s.length()
 				s.awaitLength(0)
-				return float64(jobs) / time.Since(began).Seconds()
+				rates[mode] = append(rates[mode], float64(jobs)/time.Since(began).Seconds())
+				w.kill()
+				cpu[mode] = append(cpu[mode], (w.ProcessState.UserTime() + w.ProcessState.SystemTime()).Seconds())
 			}
-			modes, rates := []string{"pool", "worker"}, map[string][]float64{}
-			for b.Loop() {
-				for _, mode := range modes {
-					rates[mode] = append(rates[mode], measure(mode))
-				}
-				slices.Reverse(modes)
+			for modes := []string{"pool", "worker"}; b.Loop(); slices.Reverse(modes) {
+				measure(modes[0])
+				measure(modes[1])
 			}
-			median := func(mode string) float64 { return slices.Sorted(slices.Values(rates[mode]))[len(rates[mode])/2] }
-			b.ReportMetric(median("pool"), "pool-jobs/s")
-			b.ReportMetric(median("worker"), "worker-jobs/s")
-			b.ReportMetric(median("worker")/median("pool"), "worker/pool")
+			median := func(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+			b.ReportMetric(median(rates["pool"]), "pool-jobs/s")
+			b.ReportMetric(median(rates["worker"]), "worker-jobs/s")
+			b.ReportMetric(median(rates["worker"])/median(rates["pool"]), "rate-ratio")
+			b.ReportMetric(median(cpu["worker"])/median(cpu["pool"]), "cpu-ratio")
 			b.ReportMetric(0, "ns/op")
 		})
 	}
