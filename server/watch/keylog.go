@@ -76,10 +76,15 @@ func (l *keyLog) dropBefore(zxid znode.Zxid) {
 	}
 }
 
+// after returns the position of the first change after transaction zxid.
+func (l *keyLog) after(zxid znode.Zxid) int {
+	return l.first + sort.Search(l.end-l.first, func(i int) bool { return l.at(l.first+i).zxid > zxid })
+}
+
 // since iterates over the transactions after zxid.
 func (l *keyLog) since(zxid znode.Zxid) iter.Seq2[znode.Zxid, iter.Seq[znode.Change]] {
 	return func(yield func(znode.Zxid, iter.Seq[znode.Change]) bool) {
-		first := l.first + sort.Search(l.end-l.first, func(i int) bool { return l.at(l.first+i).zxid > zxid })
+		first := l.after(zxid)
 		var current znode.Zxid
 		changes := func(yield func(znode.Change) bool) {
 			for at := first; at < l.end && l.at(at).zxid == current; at++ {

@@ -44,11 +44,13 @@ func (r *Ring) KeysFloor(dir string) znode.Zxid {
 	return r.floor
 }
 
-// NeedsArchive reports whether some changes after zxid to the etcd keys in dir may be held only
-// because of [Ring.RetainKeys].
-func (r *Ring) NeedsArchive(dir string, zxid znode.Zxid) bool {
-	log := r.keys.byDir[dir]
-	return log != nil && max(zxid, log.floor) < r.evictedAt(dir)
+// ArchivedSince returns how many changes after zxid to the etcd keys in dir are held only because
+// of [Ring.RetainKeys].
+func (r *Ring) ArchivedSince(dir string, zxid znode.Zxid) int {
+	if log := r.keys.byDir[dir]; log != nil {
+		return max(log.recent-log.after(zxid), 0)
+	}
+	return 0
 }
 
 // CoversKeys reports whether [Ring.KeysSince] yields all changes after zxid to the etcd keys in dir.
@@ -66,8 +68,8 @@ func (r *Ring) KeysSince(dir string, zxid znode.Zxid) iter.Seq2[znode.Zxid, iter
 		if last := r.heads.byDir[dir]; last.zxid == zxid+1 && last.zxid <= from && !yield(last.zxid, last.changes) {
 			return
 		}
-		if r.NeedsArchive(dir, from) {
-			r.keys.byDir[dir].since(from)(yield)
+		if log := r.keys.byDir[dir]; log != nil && from >= log.floor {
+			log.since(from)(yield)
 		} else {
 			r.Since(from)(yield)
 		}

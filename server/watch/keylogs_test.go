@@ -253,7 +253,7 @@ func (m *retentionModel) check() {
 		}
 		got := describeChanges(r.KeysSince(dir, from), isKey)
 		check(m.T, dir, got, describeChanges(recorded.since(from), isKey))
-		if r.NeedsArchive(dir, from) && got != "" {
+		if r.ArchivedSince(dir, from) > 0 && got != "" {
 			m.counts["archive reads"]++
 		}
 		if log := r.keys.byDir[dir]; log != nil && log.first < log.end {

@@ -173,7 +173,7 @@ func (e *evaluation) pastOf(in interval, revision znode.Zxid) (past, *znode.Erro
 	}
 	if was, known := e.rewind(in, revision, &e.budget); known {
 		return was, nil
-	} else if e.budget < 0 && !e.History.NeedsArchive(in.dir, revision) { // clients handle a compaction
+	} else if e.budget < 0 && e.History.ArchivedSince(in.dir, revision) == 0 { // clients handle a compaction
 		return nil, in.tooWide()
 	}
 	return nil, &znode.Error{Code: CodeCompacted}

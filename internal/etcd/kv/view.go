@@ -158,7 +158,8 @@ func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool
 	if v.quietSince(revision) {
 		return past{}, true
 	}
-	if v.History.NeedsArchive(in.dir, revision) { // it may be too long to scan for a quiet interval
+	// Proving that an interval was quiet visits its keys, which may be fewer than the old changes.
+	if int64(v.History.ArchivedSince(in.dir, revision)) > v.count(in) {
 		floor := v.History.Floor()
 		if was, ok := v.changedSince(in, floor, budget); ok && v.unchanged(in, revision, floor, was, budget) {
 			return was, true

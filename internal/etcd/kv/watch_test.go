@@ -372,6 +372,29 @@ func TestLongArchiveDoesNotFailReadsOfQuietKeys(t *testing.T) {
 	}
 }
 
+func TestShortArchiveIsScannedInsteadOfWideRange(t *testing.T) {
+	w := newWorld()
+	w.History = watch.NewRing(watch.RingBytes, 0)
+	w.History.RetainKeys()
+	putKeys := func(prefix string, n int) {
+		w.transact(func(e *znode.Editor) (err *znode.Error) {
+			for i := 0; i < n && err == nil; i++ {
+				_, err = w.Write(&Op{Kind: Put, Span: Span{Key: fmt.Sprint(prefix, i)}}, 0, editor{e})
+			}
+			return err
+		})
+	}
+	putKeys("listed/", readScanMax/OpsMax+1)
+	page := Op{Kind: Range, Span: Span{"listed/", "listed0"}, Revision: int64(w.Revision), Query: Query{Limit: 1}}
+	for range 2 { // the first unrelated change is recent, and then archived
+		w.History.Trim(1)
+		putKeys("unrelated/", 1)
+		if _, err := w.Read(&Op{Kind: Txn, Then: slices.Repeat([]Op{page}, OpsMax)}); err != nil {
+			t.Errorf("reading at the listed revision: %v", err)
+		}
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	op := Op{Kind: Txn, If: []Compare{{Span: Span{"a", "b"}, Value: []byte("v")}}, Else: []Op{{Kind: Range, Query: Query{Limit: 1}}}}
 	f.Add(op.Append(nil))
