@@ -71,7 +71,8 @@ func callerOf(r *http.Request) (caller, error) {
 			return c, badRequest("invalid session token in the %s header; use the one from POST /v1/sessions: %v", sessionHeader, err)
 		}
 	}
-	c.uploads = c.session.IsZero() && r.ContentLength > smallBodyBytes
+	// A streamed PUT is usually a file, whereas some HTTP/2 clients give no length for any request.
+	c.uploads = c.session.IsZero() && (r.ContentLength > smallBodyBytes || r.ContentLength < 0 && r.Method == http.MethodPut)
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
 		return c, fmt.Errorf("invalid client address: %w", err)

@@ -314,7 +314,9 @@ export class Link {
     }
     const { method, target, fields, body } = exchange.message;
     const hasBody = body !== undefined && body.length > 0;
-    const stream = shared.session.request({ ":authority": this.dialer.authority, ":method": method, ":path": target, ...fields }, { endStream: !hasBody });
+    const head = { ":authority": this.dialer.authority, ":method": method, ":path": target, ...fields };
+    // The server keeps a caller's large bodies from delaying its other requests, if it knows their length.
+    const stream = shared.session.request(hasBody ? { ...head, "content-length": Buffer.byteLength(body) } : head, { endStream: !hasBody });
     shared.exchanges.add(exchange);
     exchange.sent = true;
     exchange.detach = () => {
