@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
@@ -202,7 +203,7 @@ func TestWriteBehindSlowCommitGetsNoGraceAfterStall(t *testing.T) {
 
 func TestLargeWriteGetsOnePromptAttemptAfterHangUp(t *testing.T) {
 	large := func(path string) jute.Request {
-		return jute.Request{Op: jute.OpCreate, Path: path, Data: make([]byte, 200_000), ACL: openToAll}
+		return jute.Request{Op: jute.OpCreate, Path: path, Data: make([]byte, 400_000), ACL: openToAll}
 	}
 	createB := jute.Request{Op: jute.OpCreate, Path: "/b", ACL: openToAll}
 	for stall, want := range map[time.Duration]jute.Code{hangUpGrace / 4: jute.CodeOK, hangUpGrace * 2: jute.CodeNoNode} {
@@ -231,16 +232,16 @@ func TestLargeEtcdWriteWaitsWhileSmallOnesPass(t *testing.T) {
 		ahead := s.gate.Request(1 << 20)
 		<-ahead.Granted()
 		waited := make(chan error, 1)
-		go func() { waited <- put(t.Context(), 200_000) }()
+		go func() { waited <- put(t.Context(), 400_000) }()
 		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if put(impatient, 200_000) == nil {
+		if put(impatient, 400_000) == nil {
 			t.Error("a large write has passed the gate")
 		}
 		if err := put(t.Context(), 100); err != nil {
 			t.Errorf("a small write: %v", err)
 		}
-		time.Sleep(time.Minute) // beyond the request timeout
+		time.Sleep(etcd.RequestTimeout - time.Second/2) // with the other, beyond the request timeout
 		ahead.Cancel()
 		if err := <-waited; err != nil {
 			t.Errorf("the waiting write: %v", err)

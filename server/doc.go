@@ -27,7 +27,7 @@
 //
 // The lock order is replica.mu (the state lock), then caller.mu, then the lock of one other
 // component. The lease's lock may also be taken under the proposer's, the watch table's under the
-// backlog's, and the gate's under the scheduler's.
+// backlog's, the gate's under the scheduler's, and the proposer's under the gate's.
 //
 // # Writes
 //

@@ -236,13 +236,14 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 		c.owner.renewer.Do(c.owner.expectReturn)
 	}
 	c.work.Add(1, w.bytes)
-	arrived := measure.Now()
+	asked := time.Now()
 	ticket, err := c.awaitTicket(ctx, len(body))
 	if err != nil {
 		w.finish(nil, nil)
 		return nil, err
 	}
-	deadline = deadline.Add(measure.Now() - arrived)
+	deadline = deadline.Add(time.Since(asked))
+	arrived := measure.Now()
 	propose := func() {
 		if !c.proposer.Write(&c.writer, 0, func(b *batch) {
 			b.Cost += cost

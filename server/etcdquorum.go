@@ -88,16 +88,24 @@ func (c *etcdClient) awaitTicket(ctx context.Context, bytes int) (*bulk.Ticket, 
 		return nil, nil
 	}
 	ticket := c.gate.Request(bytes)
-	for {
+	for waiting := true; waiting && !isClosed(ticket.Granted()); {
 		index := c.replica.appliedIndex()
-		if c.await(ctx, ticket.Granted(), etcd.RequestTimeout, time.Now().Add(etcd.RequestTimeout)) {
-			return ticket, nil
-		}
-		if ctx.Err() != nil || c.owner.closing.Err() != nil || c.replica.appliedIndex() == index {
-			ticket.Cancel()
-			return nil, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
+		select {
+		case <-ticket.Granted():
+		case <-ctx.Done():
+			ticket.Hurry() // see hangUpGrace
+			waiting = false
+		case <-c.owner.closing.Done():
+			waiting = false
+		case <-time.After(etcd.RequestTimeout):
+			waiting = c.replica.appliedIndex() != index
 		}
 	}
+	if !isClosed(ticket.Granted()) {
+		ticket.Cancel()
+		return nil, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
+	}
+	return ticket, nil
 }
 
 func (c *etcdClient) awaitCurrent(ctx context.Context, deadline time.Time) error {

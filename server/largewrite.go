@@ -7,13 +7,18 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
-	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// recheckEvery is how often a held write checks whether its payload is still needed.
-const recheckEvery = 100 * time.Millisecond
+const (
+	// recheckEvery is how often a held write checks whether its payload is still needed.
+	recheckEvery = 100 * time.Millisecond
+
+	// drainHeldMax is how long held writes are still proposed after their client has hung up: see
+	// hangUpGrace. Only those beyond the first megabyte wait at all.
+	drainHeldMax = 2 * time.Second
+)
 
 func (w *proposal) large() bool { return len(w.body) > bulk.SmallBytesMax }
 
@@ -79,7 +84,7 @@ func (c *conn) hold(w *proposal) (held bool) {
 		c.holding.Go(c.proposeHeld)
 	}
 	kept := *w
-	kept.body, kept.load, kept.arrived = bytes.Clone(w.body), c.loadOf(c.request, len(w.body), w.cost), measure.Now()
+	kept.body, kept.load = bytes.Clone(w.body), c.loadOf(c.request, len(w.body), w.cost)
 	c.held = append(c.held, &kept)
 	c.counters.Inc(metric.WritesHeld)
 	return true
@@ -87,12 +92,17 @@ func (c *conn) hold(w *proposal) (held bool) {
 
 // proposeHeld proposes the held writes in order, and returns when none is left.
 func (c *conn) proposeHeld() {
+	var abandoned time.Time
+	dropping := false // the writes behind a dropped one would be out of sequence
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.held) > 0 {
 		w := c.held[0]
 		c.mu.Unlock()
-		if c.awaitTicket(w) {
+		dropping = dropping || !c.awaitTicket(w, &abandoned)
+		if dropping && !w.closes {
+			w.cancelTicket()
+		} else {
 			c.release(w)
 		}
 		c.mu.Lock()
@@ -101,10 +111,10 @@ func (c *conn) proposeHeld() {
 	}
 }
 
-// awaitTicket waits until w may be proposed. It returns false if w must be dropped, because the
-// client has left.
-func (c *conn) awaitTicket(w *proposal) bool {
-	for !isClosed(c.readerDone) {
+// awaitTicket waits until w may be proposed, or returns false if it must be dropped. It records in
+// *abandoned when it first saw that the client had left.
+func (c *conn) awaitTicket(w *proposal, abandoned *time.Time) bool {
+	for !c.done.Load() {
 		granted := w.ticket != nil && isClosed(w.ticket.Granted())
 		c.omitNeedlessPayload(w)
 		if !w.large() {
@@ -117,15 +127,21 @@ func (c *conn) awaitTicket(w *proposal) bool {
 		if w.ticket == nil {
 			w.ticket = c.gate.Request(len(w.body))
 		}
+		readerDone := c.readerDone
+		if !abandoned.IsZero() {
+			if time.Since(*abandoned) > drainHeldMax || !w.ticket.Hurry() {
+				return false
+			}
+			readerDone = nil
+		}
 		select {
 		case <-w.ticket.Granted():
-		case <-c.readerDone:
+		case <-readerDone:
+			*abandoned = time.Now()
 		case <-time.After(recheckEvery):
 		}
 	}
-	// A program that writes asynchronously and exits cannot wait for a turn: see hangUpGrace.
-	w.cancelTicket()
-	return w.closes || measure.Now()-w.arrived < hangUpGrace
+	return false
 }
 
 func (w *proposal) cancelTicket() {

@@ -184,7 +184,7 @@ func TestLargeWriteKeepsItsSessionsOrder(t *testing.T) {
 		for i := range stats {
 			writing.Go(func() {
 				var err error
-				if _, stats[i], err = writer.Create(t.Context(), fmt.Sprint("/", i), megabyte[:(i+1)%2*200_000]); err != nil {
+				if _, stats[i], err = writer.Create(t.Context(), fmt.Sprint("/", i), megabyte[:(i+1)%2*400_000]); err != nil {
 					t.Error(err)
 				}
 			})

@@ -51,7 +51,7 @@ func newServer(e *env, ports *listeners) *Server {
 		conns: newConnections(e), watches: newWatchTable(e.limits.Load(), &e.budget), meter: newMeter(e),
 		scheduler: tenant.NewScheduler(measure.Now),
 	}
-	s.gate = bulk.NewGate(e.me, s.raft.round)
+	s.gate = bulk.NewGate(e.me, bulk.Log{Round: s.raft.round, Backlog: s.proposer.Backlog})
 	auth := newAuthenticator(login.Config{SuperUserFile: e.config.SuperUserFile, Log: e.log})
 	s.audit = &auditor{env: e, conns: s.conns}
 	s.replica = newReplica(e, applyTargets{

@@ -85,7 +85,7 @@ func TestLateRenewalHoldsRequests(t *testing.T) {
 		"slow commits, not renewed": {sluggishLog{}, false, false},
 		"fast commits":              {nil, true, false},
 	} {
-		c := &conn{caller: caller{backend: &backend{env: testEnv(Config{}), raft: &raftLog{timed: tc.log}, lease: new(lease), gate: bulk.NewGate(1, nil)}}}
+		c := &conn{caller: caller{backend: &backend{env: testEnv(Config{}), raft: &raftLog{timed: tc.log}, lease: new(lease), gate: bulk.NewGate(1, bulk.Log{})}}}
 		synctest.Test(t, func(t *testing.T) {
 			began := c.now() - session.LeaseMS
 			c.lease.start(1, 1, began)

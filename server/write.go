@@ -42,7 +42,6 @@ type proposal struct {
 	repeat   []byte       // the reply that is recorded under key
 	ticket   *bulk.Ticket // nil if the write needs none
 	position uint64       // in the connection's queue
-	arrived  time.Duration
 }
 
 // handleWrite queues and proposes the write in c.request. Like the other handle methods, it returns

@@ -29,6 +29,9 @@ func scaled() []Replacement {
 		scale("server/backlog.go", "promptEventsMax", 1),
 		scale("server/internal/outbox/frames.go", "ChunkBytes", 60),
 		scale("server/backlog.go", "turnEvents", 1),
+		scale("server/internal/bulk/window.go", "baseSlow", 12<<10),
+		scale("server/internal/bulk/window.go", "baseUnknown", 48<<10),
+		scale("server/internal/bulk/window.go", "baseFast", 200<<10),
 		scale("internal/etcd/port/watch.go", "progressEvery", int64(400*time.Millisecond)),
 		scale("internal/mirror/mirror.go", "retryPause", int64(200*time.Millisecond)), // it follows each replicateDeletesMax
 		scale("server/consensus/disk/limits.go", "logBufferBytes", 8<<10),

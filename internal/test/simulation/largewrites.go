@@ -17,7 +17,8 @@ import (
 const (
 	largePath = foreignPrefix + "large"
 
-	// A write of largeBytesMax takes 0.4 to 3 s on each link, so some let leases lapse.
+	// A write of largeBytesMax takes 0.4 to 3 s on each link, so some let leases lapse. The overlay
+	// scales the gate's windows to match.
 	largeBytesMin, largeBytesMax = 10_000, 180_000
 	narrowRateMin, narrowRateMax = 60_000, 450_000
 

@@ -6,16 +6,19 @@
 //
 // # Admission
 //
-// Each server admits its large writes by these rules:
+// Each server has a window for its large writes in flight:
 //
-//	The write                                   It enters the log
-//	fits the server's window, and none waits    at once
-//	is the oldest that waits                    when a completed write makes room in the window
-//	waits, and the server has none in flight    in one of the server's turns
+//	The write                    It enters the log
+//	is smaller than the window   in order of arrival, as soon as there is room
+//	exceeds the window           in one of the server's turns
+//	has lost its client          at once or never; see [Ticket.Hurry]
 //
-// The window is 64 KiB plus the bytes that the server has committed in about the last half second.
-// The windows of all servers therefore add up to what the links carry in that time, without any
-// coordination. On fast links they grow like TCP's slow start, and no write waits.
+// The window is a base plus the bytes that the server has committed in about the last half second.
+// Those parts of all windows add up to what the links carry in that time, without any coordination.
+// On fast links they grow like TCP's slow start, and no write waits.
+//
+// The base spares occasional writes a turn. It is 256 KiB, or for a minute after a slow or a fast
+// write, 64 KiB or 1 MiB. The window is closed while the server's commits are overdue.
 //
 // # Turns
 //
@@ -29,7 +32,7 @@
 // lease, because its ordinary entries wait behind that write.
 //
 // A turn follows everything that was in the log before it. A server can therefore tell by then
-// whether a waiting write is the retry of one that another server has sent in an earlier turn.
+// whether a waiting write is the retry of one that has held up the log, or was sent in an earlier turn.
 //
 // # Safety
 //

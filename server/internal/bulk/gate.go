@@ -17,15 +17,21 @@ const SmallBytesMax = 8 << 10
 // queue, and only a server that joins it would notice.
 const busyMax = 8 * time.Second
 
-// Gate admits the large writes of one server. It is safe for concurrent use, and takes no other
-// lock while it holds its own.
+// Log tells a gate how the server's log is doing. Its functions run under the gate's lock.
+type Log struct {
+	Round   func() time.Duration // the usual duration of a small commit at the leader
+	Backlog func() time.Duration // the age of the server's oldest entry in flight
+}
+
+// Gate admits the large writes of one server. It is safe for concurrent use.
 type Gate struct {
-	round func() time.Duration
-	wake  chan struct{} // capacity 1: Run must check what it waits for
+	log  Log
+	wake chan struct{} // capacity 1: Run must check what it waits for
 
 	mu       sync.Mutex
 	window   window
 	inFlight int       // bytes of the granted tickets
+	inTurn   int       // the part that was granted in turns, and does not count against the window
 	waiting  []*Ticket // oldest first
 	queue    queue
 	heardAt  time.Time // when the latest notice was applied
@@ -41,6 +47,7 @@ type Ticket struct {
 	// Guarded by gate.mu.
 	grantedAt time.Time
 	state     ticketState
+	inTurn    bool
 }
 
 type ticketState uint8
@@ -52,9 +59,9 @@ const (
 	canceled
 )
 
-// NewGate returns the gate of a server. round returns the duration of a small commit at the leader.
-func NewGate(self session.Server, round func() time.Duration) *Gate {
-	return &Gate{round: round, wake: make(chan struct{}, 1), queue: queue{self: self, places: map[session.Server]place{}}}
+// NewGate returns the gate of a server.
+func NewGate(self session.Server, log Log) *Gate {
+	return &Gate{log: log, wake: make(chan struct{}, 1), queue: queue{self: self, places: map[session.Server]place{}}}
 }
 
 // Request returns a ticket for a write of the given size. It does not block.
@@ -63,7 +70,9 @@ func (g *Gate) Request(bytes int) *Ticket {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.waiting = append(g.waiting, t)
-	g.fillWindow()
+	if g.fillWindow() {
+		g.signal()
+	}
 	return t
 }
 
@@ -73,6 +82,7 @@ func (g *Gate) Observe(from state.Header, n state.Notice) {
 	defer g.mu.Unlock()
 	g.queue.observe(from.Server, from.Boot, n)
 	g.heardAt = time.Now()
+	g.fillWindow() // a backlog may have ended
 	g.signal()
 }
 
@@ -86,6 +96,25 @@ func (g *Gate) Busy() bool {
 // Granted returns a channel that closes when the write may be proposed.
 func (t *Ticket) Granted() <-chan struct{} { return t.granted }
 
+// Hurry is for a write whose client has left, and which must be sent promptly or never. It grants t
+// out of turn if the server then has at most one large write's bytes in flight. It returns false if
+// the links are slow, in which case the write should be dropped.
+func (t *Ticket) Hurry() (worthWaiting bool) {
+	g := t.gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if t.state != waiting {
+		return true
+	}
+	if g.window.slow(time.Now()) || g.size() == 0 {
+		return false
+	}
+	if g.inFlight == 0 || g.inFlight+t.bytes <= baseFast {
+		g.grant(slices.Index(g.waiting, t))
+	}
+	return true
+}
+
 // Applied reports that the write was applied, in an entry of the given size. The entry is smaller
 // than the write if that was withdrawn.
 func (t *Ticket) Applied(entryBytes int) {
@@ -96,7 +125,7 @@ func (t *Ticket) Applied(entryBytes int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := time.Now()
-	g.window.commit(now, horizon(g.round()), now.Sub(t.grantedAt), min(t.bytes, entryBytes))
+	g.window.commit(now, horizon(g.log.Round()), now.Sub(t.grantedAt), min(t.bytes, entryBytes))
 	g.end(t, applied)
 }
 
@@ -118,23 +147,47 @@ func (g *Gate) end(t *Ticket, outcome ticketState) {
 		g.waiting = slices.DeleteFunc(g.waiting, func(other *Ticket) bool { return other == t })
 	case inFlight:
 		g.inFlight -= t.bytes
+		if t.inTurn {
+			g.inTurn -= t.bytes
+			g.signal()
+		}
 	default:
 		return
 	}
 	t.state = outcome
-	g.fillWindow()
-	g.signal()
-}
-
-// fillWindow grants the oldest tickets while they fit.
-func (g *Gate) fillWindow() {
-	size := g.window.size(time.Now(), horizon(g.round()))
-	for len(g.waiting) > 0 && g.inFlight+g.waiting[0].bytes <= size {
-		g.grant(0)
-	}
-	if g.needsTurn() {
+	if g.fillWindow() {
 		g.signal()
 	}
+}
+
+// size returns the size of the window, which is closed while commits are overdue.
+func (g *Gate) size() int {
+	h := horizon(g.log.Round())
+	if g.log.Backlog() > 2*h {
+		return 0
+	}
+	return g.window.size(time.Now(), h)
+}
+
+// fillWindow grants the oldest tickets while they fit. It passes over those that exceed the
+// window, and reports whether there are any.
+func (g *Gate) fillWindow() (exceeded bool) {
+	if len(g.waiting) == 0 {
+		return false
+	}
+	size := g.size()
+	for i := 0; i < len(g.waiting); {
+		switch bytes := g.waiting[i].bytes; {
+		case bytes > size:
+			exceeded = true
+			i++
+		case g.inFlight-g.inTurn+bytes <= size:
+			g.grant(i)
+		default:
+			return exceeded
+		}
+	}
+	return exceeded
 }
 
 func (g *Gate) grant(i int) *Ticket {
@@ -146,8 +199,11 @@ func (g *Gate) grant(i int) *Ticket {
 	return t
 }
 
-// needsTurn reports whether writes are waiting that no completion can admit.
-func (g *Gate) needsTurn() bool { return len(g.waiting) > 0 && g.inFlight == 0 }
+// needsTurn reports whether a write waits that exceeds the window. A write that has outlasted its
+// turn must complete first.
+func (g *Gate) needsTurn() bool {
+	return g.inTurn == 0 && g.fillWindow()
+}
 
 func (g *Gate) signal() {
 	select {

@@ -26,7 +26,8 @@ type model struct {
 	crash   []context.CancelFunc
 	rate    int // bytes per second
 	round   time.Duration
-	lossy   atomic.Bool // servers miss notices, as in a snapshot, and see old ones again
+	overdue atomic.Int64 // what the gates are told of their servers' backlog
+	lossy   atomic.Bool  // servers miss notices, as in a snapshot, and see old ones again
 
 	mu       sync.Mutex
 	rng      *rand.Rand
@@ -43,7 +44,10 @@ func runModel(t *testing.T, seed uint64, servers, rate int, round time.Duration,
 		defer m.running.Wait()
 		defer cancel()
 		for i := range servers {
-			m.gates = append(m.gates, NewGate(session.Server(i+1), func() time.Duration { return round }))
+			m.gates = append(m.gates, NewGate(session.Server(i+1), Log{
+				Round:   func() time.Duration { return round },
+				Backlog: func() time.Duration { return time.Duration(m.overdue.Load()) },
+			}))
 		}
 		for i, g := range m.gates {
 			alive, crash := context.WithCancel(ctx)
@@ -145,7 +149,7 @@ func TestGateModel(t *testing.T) {
 					}
 				}
 				// A write counts in full when it commits, so the windows can exceed the horizon by one.
-				limit := 2*transfer(largest) + transfer(servers*windowMin) + horizon(round)
+				limit := 2*transfer(largest) + transfer(servers*baseUnknown) + horizon(round)
 				if transfer(largest) > 2*horizon(round) {
 					limit -= transfer(largest)
 				}
@@ -178,7 +182,7 @@ func TestGateIsOpenOnFastLinks(t *testing.T) {
 func TestGateSkipsCrashedServer(t *testing.T) {
 	runModel(t, 1, 2, megabyte, time.Millisecond, func(m *model) {
 		<-m.gates[0].Request(megabyte).Granted()
-		if m.write(1, megabyte, time.Minute) {
+		if m.write(1, megabyte, time.Second) {
 			m.t.Error("a write was admitted during another server's turn")
 		}
 		m.crash[0]()
@@ -218,13 +222,97 @@ func TestGateServesImpatientWriter(t *testing.T) {
 	})
 }
 
-func TestGateRenewsLeaseOnlyForAPlausibleUpload(t *testing.T) {
-	runModel(t, 1, 1, megabyte, time.Millisecond, func(m *model) {
+func TestGateBoundsTheTurnOfAStuckUpload(t *testing.T) {
+	runModel(t, 1, 2, megabyte, time.Millisecond, func(m *model) {
 		<-m.gates[0].Request(megabyte).Granted() // it is never applied
+		m.keepWriting(0, megabyte, time.Hour)
+		if !m.write(1, 100_000, time.Millisecond) {
+			m.t.Error("a write that fits the window waits")
+		}
+		if !m.write(1, megabyte, megabyte/uploadRateMin*time.Second+2*noticeEvery) {
+			m.t.Error("the other server gets no turn")
+		}
 		time.Sleep(time.Minute)
 		want := int(megabyte/uploadRateMin*time.Second/noticeEvery) - 1
-		if _, _, renewals := m.counts(); renewals < want || renewals > want+1 {
+		if _, _, renewals := m.counts(); renewals < want || renewals > want+3 { // the other server has some too
 			m.t.Errorf("%d renewals, want about %d", renewals, want)
+		}
+	})
+}
+
+func TestGateSparesOccasionalWritesATurn(t *testing.T) {
+	for name, tc := range map[string]struct {
+		round time.Duration
+		bytes int
+		turns int // in the first round, after which the links are known
+	}{
+		"distant servers": {250 * time.Millisecond, 200_000, 0},
+		"near servers":    {time.Millisecond, megabyte, 1},
+	} {
+		runModel(t, 1, 5, 100*megabyte, tc.round, func(m *model) {
+			for round := range 5 {
+				_, before, _ := m.counts()
+				var done sync.WaitGroup
+				for i := range m.gates {
+					done.Go(func() { m.write(i, tc.bytes, time.Hour) })
+				}
+				done.Wait()
+				time.Sleep(10 * time.Second)
+				if _, after, _ := m.counts(); after > before && round >= tc.turns {
+					m.t.Errorf("%s: %d notices in round %d", name, after-before, round)
+				}
+			}
+		})
+	}
+}
+
+func TestGateLetsSmallerWritesPassThoseThatNeedATurn(t *testing.T) {
+	runModel(t, 1, 3, megabyte, time.Millisecond, func(m *model) {
+		for i := range 6 {
+			m.keepWriting(i%3, megabyte, time.Hour)
+		}
+		for range 20 {
+			if !m.write(0, 20_000, time.Millisecond) {
+				m.t.Fatal("the smaller write waits")
+			}
+		}
+	})
+}
+
+func TestGateHurriesNoWriteAfterAnotherServersSlowOne(t *testing.T) {
+	runModel(t, 1, 2, megabyte/4, time.Millisecond, func(m *model) {
+		m.running.Go(func() { m.write(0, megabyte, time.Hour) })
+		time.Sleep(time.Second)
+		ticket := m.gates[1].Request(megabyte)
+		time.Sleep(3*time.Second + noticeEvery) // the other server rests
+		if ticket.Hurry() {
+			m.t.Error("an abandoned write follows the slow one")
+		}
+	})
+}
+
+func TestGateHurriesAbandonedWritesUnlessCommitsAreOverdue(t *testing.T) {
+	runModel(t, 1, 1, megabyte, time.Second, func(m *model) {
+		granted := func(t *Ticket) bool {
+			select {
+			case <-t.Granted():
+				return true
+			default:
+				return false
+			}
+		}
+		g := m.gates[0]
+		m.overdue.Store(int64(time.Minute))
+		first := g.Request(10_000)
+		if first.Hurry() || granted(first) {
+			m.t.Error("a write is admitted behind overdue commits")
+		}
+		first.Cancel()
+		m.overdue.Store(0)
+		for i, want := range []bool{true, true, false} {
+			if ticket := g.Request(megabyte / 2); !ticket.Hurry() || granted(ticket) != want {
+				m.t.Errorf("half a megabyte, number %d: granted = %t", i, !want)
+			}
 		}
 	})
 }

@@ -18,8 +18,9 @@ const (
 	harmlessMax = 1500 * time.Millisecond
 	restMax     = 3 * time.Second
 
-	// uploadRateMin, in bytes per second, bounds how long notices renew the lease. After that the
-	// path to the leader may be broken, and clients are better off on another server.
+	// uploadRateMin, in bytes per second, bounds how long a write keeps the turn while notices
+	// pass it. After that the path to the leader may be broken: the other servers must go on, and
+	// the lease must lapse so that clients move to them.
 	uploadRateMin = 125_000
 )
 
@@ -73,11 +74,12 @@ func (t *turnTaker) takeTurn(ctx context.Context) error {
 	for ticket := t.grantNext(); ticket != nil; ticket = t.grantNext() {
 		t.slowest = 0
 		t.renewUntil = time.Now().Add(time.Duration(ticket.bytes) * time.Second / uploadRateMin)
-		if err := t.stayUntil(ctx, func() bool { return ticket.state != inFlight }); err != nil {
+		over := func() bool { return ticket.state != inFlight || time.Now().After(t.renewUntil) }
+		if err := t.stayUntil(ctx, over); err != nil {
 			return err
 		}
 		t.renewUntil = time.Time{}
-		if t.check(func() bool { return ticket.state == applied }) {
+		if t.check(func() bool { return ticket.state != canceled }) {
 			rested := time.Now().Add(min(t.slowest-harmlessMax, restMax))
 			return t.stayUntil(ctx, func() bool { return !time.Now().Before(rested) })
 		}
@@ -85,19 +87,23 @@ func (t *turnTaker) takeTurn(ctx context.Context) error {
 	return nil
 }
 
-// grantNext grants a waiting ticket, or returns nil if there is none. Every other turn goes to the
-// oldest, which bounds the wait. The rest are drawn by lot, because a client that gives up and
+// grantNext grants a waiting ticket, or returns nil if none needs a turn. Every other turn goes to
+// the oldest, which bounds the wait. The rest are drawn by lot, because a client that gives up and
 // retries every few seconds might never become the oldest.
 func (t *turnTaker) grantNext() *Ticket {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch {
-	case len(t.waiting) == 0:
+	if !t.needsTurn() {
 		return nil
-	case t.turns%2 == 1:
-		return t.grant(0)
 	}
-	return t.grant(rand.IntN(len(t.waiting)))
+	next := 0
+	if t.turns%2 == 0 {
+		next = rand.IntN(len(t.waiting))
+	}
+	ticket := t.grant(next)
+	ticket.inTurn = true
+	t.inTurn += ticket.bytes
+	return ticket
 }
 
 // stayUntil keeps the server's place in the queue until done, which runs under the gate's lock,
@@ -130,6 +136,10 @@ func (t *turnTaker) send(ctx context.Context, n state.Notice) error {
 	t.notices++
 	n.Number, t.noticedAt = t.notices, time.Now()
 	err := t.announce(ctx, n, t.noticedAt.Before(t.renewUntil))
-	t.slowest = max(t.slowest, time.Since(t.noticedAt))
+	took := time.Since(t.noticedAt)
+	t.slowest = max(t.slowest, took)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.window.commit(time.Now(), horizon(t.log.Round()), took, 0) // another server's write may show that the links are slow
 	return err
 }
