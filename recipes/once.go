@@ -2,7 +2,6 @@ package recipes
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,8 +52,8 @@ type Once struct {
 
 // A Step is a function run by [Once]. Its context carries the caller's values, has no deadline, and
 // is canceled with the caller's or when the hold is lost. It returns a result of at most 1 MiB and
-// up to 998 operations to commit with it. If it returns neither after its context was canceled, it
-// counts as unfinished, and [Once.Do] fails.
+// up to 998 operations to commit with it. A step that stops early, as when its context is canceled,
+// must return an error; otherwise it may be recorded as finished.
 type Step func(ctx context.Context, h *Hold) (result []byte, ops []client.Op, err error)
 
 // NewOnce returns the Once at path, which need not exist. It does not contact the service. Results
@@ -114,11 +113,6 @@ func (o *Once) run(ctx context.Context, path string, lock *Lock, step Step) (res
 	result, ops, err := step(alive, h)
 	if errors.Is(err, context.Canceled) && ctx.Err() == context.DeadlineExceeded && !errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("%w: %w", ctx.Err(), err) // the step's context has no deadline, and was cancelled by that of ctx
-	}
-	if err == nil && len(result) == 0 && len(ops) == 0 && errors.Is(context.Cause(alive), client.ErrSuspect) {
-		// The session may survive, so the commit alone would record a step that has only stopped.
-		_, err = h.Commit(ctx)
-		err = cmp.Or(err, client.ErrSuspect)
 	}
 	if err != nil {
 		return nil, false, err

@@ -245,25 +245,6 @@ func TestOnceRunsAgainIfTheFirstWasCutOff(t *testing.T) {
 	})
 }
 
-func TestOnceDoesNotRecordAStepThatOnlyStopped(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
-		c := cluster.Client(t)
-		once := recipes.NewOnce(c, "/once", time.Hour)
-		for result, want := range map[string]error{"": client.ErrSuspect, "finished": nil} {
-			_, ran, err := once.Do(t.Context(), "key"+result, func(ctx context.Context, _ *recipes.Hold) ([]byte, []client.Op, error) {
-				cluster.HoldSession(c.Session().ID)
-				<-ctx.Done()
-				cluster.ReleaseSession(c.Session().ID)
-				return []byte(result), nil, nil
-			})
-			if !errors.Is(err, want) || ran != (want == nil) {
-				t.Errorf("result %q: ran %t, %v; want %v", result, ran, err, want)
-			}
-		}
-	})
-}
-
 // The result is written and its answer is lost: it is the answer that is sent again, and not the step that is run again.
 func TestOnceWhateverBreaks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
