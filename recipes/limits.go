@@ -100,6 +100,9 @@ const (
 
 	// workerPause keeps a worker from spinning if it cannot take a job, or cannot delay one.
 	workerPause = time.Second
+
+	// suspectPause is how long a job that may have crashed its worker keeps it from taking others.
+	suspectPause = 10 * time.Second
 )
 
 // DoubleBarrier, TwoPhase

@@ -136,9 +136,14 @@ func (q *Queue) TryTake(ctx context.Context) (*Delivery, error) {
 // ctx's cause. Take can also fail with [client.ErrSessionExpired], or [ErrLost] if the consumer's
 // node is deleted.
 func (q *Queue) Take(ctx context.Context) (*Delivery, error) {
+	return q.next(ctx, true)
+}
+
+// next claims an item. If none is ready, it waits for one or returns nil.
+func (q *Queue) next(ctx context.Context, wait bool) (*Delivery, error) {
 	d, err := retryFrozen(ctx, "take", q.path, q.commit == nil, func() (*Delivery, error) {
 		ctx := withSharedGrace(ctx)
-		if d, err := q.take(ctx); d != nil || err != nil {
+		if d, err := q.take(ctx); d != nil || err != nil || !wait {
 			return d, err
 		}
 		return q.await(ctx)

@@ -1,67 +1,56 @@
 package recipes
 
 import (
-	"cmp"
 	"context"
 	"sync"
+	"time"
 )
 
 // A job that crashes its process interrupts the jobs beside it. They all return together, so they
-// would crash together until none had an attempt left. A worker therefore runs a suspect, which is a
-// job that was interrupted before, while it runs and takes no other.
+// would crash together until none had an attempt left. A worker therefore takes no other job while it
+// runs a suspect, which is a job that was interrupted before, for at most suspectPause.
 //
-// It may have claimed several suspects by then, and a crash costs those that still wait an attempt
-// too. So suspects with equal counts run in name order, reversed at every attempt: a healthy job
-// precedes the harmful one in one of two rounds. With a limit of three or more, one harmful job thus
-// cannot use up the attempts of a job that has not failed itself.
+// Every claim costs an attempt, so a worker never holds a job back, and avoids claiming suspects
+// together. It has one take in flight at first, and one more after each ordinary job. A suspect or
+// an empty queue resets that window to one, and only a take in a window of one waits for a job.
 
-// isSuspect reports whether a job must run alone. An ordinary kill also interrupts jobs, so the first
-// interruption counts only if the job needs its remaining attempts for the two rounds.
+// isSuspect reports whether a job may have crashed its worker. An ordinary kill also interrupts jobs,
+// so the first interruption counts only if the job has at most two attempts left.
 func isSuspect(job *Delivery, maxAttempts int64) bool {
 	_, beforeRetry := splitRetry(job.item.path)
 	interruptions := job.attempt - 1 - beforeRetry
-	switch left := maxAttempts - job.attempt; {
-	case left < 0:
-		return false // it will not run
-	case left <= 1:
-		return interruptions >= 1
-	}
-	return interruptions >= 2
+	return interruptions >= 2 || interruptions == 1 && job.attempt >= maxAttempts-1
 }
 
-// compareSuspects orders suspects by when they run.
-func compareSuspects(a, b *Delivery) int {
-	byName := cmp.Compare(a.item.path, b.item.path)
-	if a.attempt%2 == 1 {
-		byName = -byName
-	}
-	return cmp.Or(cmp.Compare(b.attempt, a.attempt), byName)
-}
-
-// A turn is one slot's passage through a jobGate, from before its take to the end of its job.
-type turn struct {
-	interrupt context.CancelFunc // ends the take
-	job       *Delivery          // nil during the take
-	waiting   bool               // to run alone
-	suspect   bool
-}
-
-// A jobGate tracks what a worker's slots are doing, and isolates suspects.
+// A jobGate decides when a worker's slots may take jobs.
 type jobGate struct {
+	concurrency int
+	maxAttempts int64
+
 	mu       sync.Mutex
-	turns    map[*turn]bool
-	suspects int
-	changed  chan struct{} // closed when a turn ends or starts to wait; nil if nobody waits
+	window   int                       // how many takes may be in flight
+	takes    int                       // in flight
+	running  map[*Delivery]bool        // includes the suspects
+	suspects map[*Delivery]*time.Timer // until they end or their pause does
+	changed  chan struct{}             // closed when a take may have become possible; nil if nobody waits
 }
 
-// await waits until ready, which it calls with g.mu held, returns true. It returns false if ctx is
-// done first.
-func (g *jobGate) await(ctx context.Context, ready func() bool) bool {
+func newJobGate(o WorkerOptions) *jobGate {
+	return &jobGate{
+		concurrency: o.Concurrency, maxAttempts: int64(o.MaxAttempts), window: 1,
+		running: map[*Delivery]bool{}, suspects: map[*Delivery]*time.Timer{},
+	}
+}
+
+// enter waits until a slot may take a job, and reports whether that take may wait for one. Unless it
+// fails, the slot must pass the result of its take to admit.
+func (g *jobGate) enter(ctx context.Context) (mayWait bool, _ error) {
 	for ctx.Err() == nil {
 		g.mu.Lock()
-		if ready() {
-			g.mu.Unlock()
-			return true
+		if len(g.suspects) == 0 && g.takes < g.window {
+			defer g.mu.Unlock()
+			g.takes++
+			return g.window == 1, nil
 		}
 		if g.changed == nil {
 			g.changed = make(chan struct{})
@@ -73,7 +62,47 @@ func (g *jobGate) await(ctx context.Context, ready func() bool) bool {
 		case <-ctx.Done():
 		}
 	}
-	return false
+	return false, ctx.Err()
+}
+
+// admit ends a take, whose job is nil if it got none, and reports whether to run the job. A second
+// suspect must be released instead, unless it would not get another attempt.
+func (g *jobGate) admit(job *Delivery) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	defer g.notifyLocked()
+	g.takes--
+	suspect := job != nil && isSuspect(job, g.maxAttempts)
+	if job == nil || suspect || len(g.suspects) > 0 {
+		g.window = 1
+	} else {
+		g.window = min(g.window+1, g.concurrency)
+	}
+	if job == nil || suspect && len(g.suspects) > 0 && job.attempt < g.maxAttempts {
+		return false
+	}
+	g.running[job] = true
+	if suspect {
+		g.suspects[job] = time.AfterFunc(suspectPause, func() {
+			g.mu.Lock()
+			defer g.mu.Unlock()
+			delete(g.suspects, job)
+			g.notifyLocked()
+		})
+	}
+	return true
+}
+
+// leave records the end of an admitted job.
+func (g *jobGate) leave(job *Delivery) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.running, job)
+	if pause := g.suspects[job]; pause != nil {
+		pause.Stop()
+		delete(g.suspects, job)
+		g.notifyLocked()
+	}
 }
 
 func (g *jobGate) notifyLocked() {
@@ -83,59 +112,13 @@ func (g *jobGate) notifyLocked() {
 	}
 }
 
-// enter waits until t may take a job.
-func (g *jobGate) enter(ctx context.Context, t *turn) bool {
-	return g.await(ctx, func() bool {
-		if g.suspects == 0 {
-			g.turns[t] = true
-		}
-		return g.turns[t]
-	})
-}
-
-// admit records the job that t has taken. For a suspect, it waits until no other job is running or
-// ctx is done.
-func (g *jobGate) admit(ctx context.Context, t *turn, job *Delivery, suspect bool) {
-	g.mu.Lock()
-	t.job, t.suspect, t.waiting = job, suspect, suspect
-	if !suspect {
-		g.mu.Unlock()
-		return
-	}
-	g.suspects++
-	for other := range g.turns {
-		other.interrupt()
-	}
-	g.notifyLocked()
-	g.mu.Unlock()
-	g.await(ctx, func() bool {
-		for other := range g.turns {
-			if !other.waiting || compareSuspects(other.job, job) < 0 {
-				return false
-			}
-		}
-		t.waiting = false
-		return true
-	})
-}
-
-func (g *jobGate) leave(t *turn) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	delete(g.turns, t)
-	if t.suspect {
-		g.suspects--
-	}
-	g.notifyLocked()
-}
-
-// jobs returns the jobs that are running or waiting to, and still held.
+// jobs returns the jobs that are running and still held.
 func (g *jobGate) jobs() (jobs []*Delivery) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for t := range g.turns {
-		if t.job != nil && t.job.Err() == nil {
-			jobs = append(jobs, t.job)
+	for job := range g.running {
+		if job.Err() == nil {
+			jobs = append(jobs, job)
 		}
 	}
 	return jobs

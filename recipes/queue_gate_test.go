@@ -7,43 +7,45 @@ import (
 	"testing"
 )
 
-// TestSuspectsModel restarts a worker that one job keeps crashing. At each start it claims a random
-// part of the jobs together. No other job may use up its attempts.
+// TestSuspectsModel restarts a worker that any number of its jobs keep crashing. It may be busy with
+// other jobs when they first return, and so claim them together. No healthy job may use up its attempts.
 func TestSuspectsModel(t *testing.T) {
 	chance := rand.New(rand.NewPCG(1, 2))
 	for round := range 5000 {
-		maxAttempts := 3 + chance.Int64N(4)
-		var jobs []*Delivery
-		for i := range 2 + chance.IntN(8) {
-			jobs = append(jobs, &Delivery{item: node{path: fmt.Sprintf("/q/items/500-%010d", i)}})
+		options := WorkerOptions{Concurrency: 8, MaxAttempts: 3 + chance.IntN(4)}
+		var queue []*Delivery
+		harmful := map[*Delivery]bool{}
+		for i := range 2 + chance.IntN(7) {
+			job := &Delivery{item: node{path: fmt.Sprintf("/q/items/500-%010d", i)}, attempt: 1}
+			queue = append(queue, job)
+			harmful[job] = chance.IntN(3) == 0
 		}
-		harmful := jobs[chance.IntN(len(jobs))]
-		if harmful.attempt = chance.Int64N(maxAttempts); harmful.attempt > 0 { // it has failed before
-			harmful.item.path += fmt.Sprintf("%s%010d", retryInfix, harmful.attempt)
-		}
-		for len(jobs) > 0 {
-			var together, alone []*Delivery
-			for _, i := range chance.Perm(len(jobs))[:1+chance.IntN(len(jobs))] {
-				job := jobs[i]
-				job.attempt++
-				if job != harmful && job.attempt > maxAttempts {
-					t.Fatalf("round %d: %s has used %d attempts beside %s", round, job.item.path, maxAttempts, harmful.item.path)
-				}
-				if isSuspect(job, maxAttempts) {
-					alone = append(alone, job)
-				} else {
-					together = append(together, job)
+		g := newJobGate(options)
+		g.window = 1 + chance.IntN(options.Concurrency)
+		for len(queue) > 0 {
+			var started []*Delivery
+			for rest := queue; len(rest) > 0 && len(g.suspects) == 0; {
+				claimed := rest[:min(g.window, len(rest))]
+				rest = rest[len(claimed):]
+				g.takes += len(claimed)
+				for _, job := range claimed {
+					job.attempt++
+					if !harmful[job] && job.attempt > g.maxAttempts {
+						t.Fatalf("round %d: %s has used %d attempts", round, job.item.path, g.maxAttempts)
+					}
+					if g.admit(job) {
+						started = append(started, job)
+					}
 				}
 			}
-			slices.SortFunc(alone, compareSuspects)
-			finished := slices.Concat(together, alone)
-			if at := slices.Index(finished, harmful); at >= 0 && harmful.attempt <= maxAttempts {
-				if at < len(together) {
-					at = 0
-				}
-				finished = finished[:at]
+			for _, job := range started {
+				g.leave(job)
 			}
-			jobs = slices.DeleteFunc(jobs, func(job *Delivery) bool { return slices.Contains(finished, job) })
+			if slices.ContainsFunc(started, func(job *Delivery) bool { return harmful[job] && job.attempt <= g.maxAttempts }) {
+				g = newJobGate(options)
+			} else {
+				queue = slices.DeleteFunc(queue, func(job *Delivery) bool { return slices.Contains(started, job) })
+			}
 		}
 	}
 }

@@ -72,8 +72,8 @@ func (o WorkerOptions) delayAfter(attempt int64) time.Duration {
 //
 // If handle returns an error or panics, or if such a call has failed, the job is logged to
 // [slog.Default] and retried after a delay. After its last attempt it moves to the failed queue
-// instead. Deliveries that a crash has interrupted count as attempts, and a job that may have caused
-// the crash runs while no other does.
+// instead. Deliveries that a crash has interrupted count as attempts. While a job that may have caused
+// the crash runs, no other is taken, for at most ten seconds.
 //
 // The handler's context has the values of ctx. It is canceled if the job is lost, and then the job is
 // not acknowledged.
@@ -90,8 +90,7 @@ func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Deliv
 	if handle == nil {
 		return &Error{Op: "consume", Path: q.path, Err: client.ErrBadArguments, Detail: "the handler is nil"}
 	}
-	w := &worker{WorkerOptions: options, queue: &Queue{c: q.c, path: q.path, keepsClaim: true}, handle: handle}
-	w.gate.turns = map[*turn]bool{}
+	w := &worker{WorkerOptions: options, queue: &Queue{c: q.c, path: q.path, keepsClaim: true}, handle: handle, gate: newJobGate(options)}
 	taking, stop := context.WithCancel(patience.Endless(ctx))
 	defer stop()
 	running, abort := context.WithCancel(context.WithoutCancel(ctx))
@@ -135,7 +134,7 @@ type worker struct {
 	WorkerOptions
 	queue  *Queue
 	handle func(context.Context, *Delivery) error
-	gate   jobGate
+	gate   *jobGate
 }
 
 // runSlot handles one job at a time until taking is done. Canceling running interrupts the job.
@@ -158,21 +157,25 @@ func (w *worker) runSlot(taking, running context.Context) error {
 
 // handleNext takes a job and handles it. It returns only the error of the take.
 func (w *worker) handleNext(taking, running context.Context) error {
-	taking, interrupt := context.WithCancel(taking)
-	defer interrupt()
-	t := &turn{interrupt: interrupt}
-	if !w.gate.enter(taking, t) {
+	mayWait, err := w.gate.enter(taking)
+	if err != nil {
 		return nil
 	}
-	defer w.gate.leave(t)
-	job, err := w.queue.Take(taking)
+	job, err := w.queue.next(taking, mayWait)
+	admitted := w.gate.admit(job)
 	if err != nil {
 		if taking.Err() != nil {
 			return nil
 		}
 		return err
 	}
-	defer job.Release(running) // if it fails, the release continues in the background
+	if job != nil {
+		defer job.Release(running) // if it fails, the release continues in the background
+	}
+	if !admitted {
+		return nil
+	}
+	defer w.gate.leave(job)
 
 	// Unlike the hold's context, the handler's outlasts its own Ack.
 	ctx, cancel := context.WithCancelCause(running)
@@ -182,11 +185,13 @@ func (w *worker) handleNext(taking, running context.Context) error {
 			cancel(cause)
 		}
 	})()
-	w.gate.admit(ctx, t, job, isSuspect(job, int64(w.MaxAttempts)))
 	if job.attempt > int64(w.MaxAttempts) {
 		slog.Warn("coxswain: job has used its attempts", "job", job.ID(), "attempts", w.MaxAttempts)
 		w.putBack(patience.Endless(running), job)
 		return nil
+	}
+	if isSuspect(job, int64(w.MaxAttempts)) {
+		slog.Warn("coxswain: job was interrupted before; taking no other while it runs", "job", job.ID(), "limit", suspectPause)
 	}
 	if err = cmp.Or(context.Cause(ctx), job.Err()); err == nil {
 		err = w.call(ctx, job)
@@ -231,9 +236,9 @@ func (w *worker) finish(ctx context.Context, job *Delivery, err error) {
 
 func (w *worker) putBack(ctx context.Context, job *Delivery) {
 	if job.attempt >= int64(w.MaxAttempts) {
-		_, err := job.Move(ctx, w.FailedQueue)
+		moved, err := job.Move(ctx, w.FailedQueue)
 		if err == nil {
-			slog.Error("coxswain: job was moved to the failed queue", "job", job.ID(), "queue", w.FailedQueue)
+			slog.Error("coxswain: job was moved to the failed queue", "job", job.ID(), "to", moved)
 			return
 		}
 		slog.Error("coxswain: cannot move job to the failed queue", "job", job.ID(), "queue", w.FailedQueue, "error", err)

@@ -77,7 +77,6 @@ func TestConsumeDoublesTheDelayOfAPanickingJob(t *testing.T) {
 	})
 }
 
-// How many of the jobs are claimed together varies, so TestSuspectsModel checks their order.
 func TestConsumeRunsSuspectsAlone(t *testing.T) {
 	onVirtualServer(t, func(t *testing.T) {
 		for _, interruptions := range []int{1, 2} {
@@ -110,6 +109,61 @@ func TestConsumeRunsSuspectsAlone(t *testing.T) {
 			awaitLen(t, recipes.NewQueue(c, "/failed"), 0)
 		}
 	})
+}
+
+func TestConsumeLeavesOtherSuspectsAtAStop(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		q := recipes.NewQueue(view(t, tree(t)), "/q")
+		interrupt(t, q, "a", "b", "c", "d")
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		must(t, q.Consume(ctx, func(context.Context, *recipes.Delivery) error {
+			time.Sleep(time.Second) // virtual
+			stop()
+			return nil
+		}, recipes.WorkerOptions{Concurrency: 8, MaxAttempts: 3, FailedQueue: "/failed"}))
+		var attempts []int64
+		for item, err := range q.Items(within(t)) {
+			must(t, err)
+			attempts = append(attempts, item.Attempts)
+		}
+		if !slices.Equal(attempts, []int64{1, 1, 1}) {
+			t.Errorf("the remaining jobs have had %d attempts", attempts)
+		}
+	})
+}
+
+func TestConsumeContinuesBesideALongSuspect(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		q := recipes.NewQueue(view(t, tree(t)), "/q")
+		interrupt(t, q, "long")
+		put(t, q, "next")
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		began := time.Now()
+		must(t, q.Consume(ctx, func(_ context.Context, job *recipes.Delivery) error {
+			if string(job.Data()) == "next" {
+				stop()
+			}
+			<-ctx.Done()
+			return nil
+		}, recipes.WorkerOptions{Concurrency: 2, MaxAttempts: 3, FailedQueue: "/failed"}))
+		if waited := time.Since(began).Truncate(time.Second); waited != 10*time.Second {
+			t.Errorf("the next job waited for %v", waited)
+		}
+	})
+}
+
+// interrupt adds jobs that have been delivered once.
+func interrupt(t *testing.T, q *recipes.Queue, names ...string) {
+	var jobs []*recipes.Delivery
+	for _, name := range names {
+		put(t, q, name)
+		jobs = append(jobs, take(t, q, name))
+	}
+	for _, job := range jobs {
+		must(t, job.Release(within(t)))
+	}
 }
 
 func TestConsumeOutlastsItsSession(t *testing.T) {
