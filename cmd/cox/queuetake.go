@@ -157,11 +157,12 @@ func (c *call) endItem(item *recipes.Delivery, end func(context.Context) error) 
 // putBack moves or delays an item that was not processed, if the policy says so.
 func (c *call) putBack(ctx context.Context, item *recipes.Delivery, policy failurePolicy) error {
 	if item.Attempt() >= policy.maxAttempts {
-		if _, err := item.Move(ctx, policy.failedQueue); err != nil {
+		moved, err := item.Move(ctx, policy.failedQueue)
+		if err != nil {
 			_ = item.Retry(ctx, cmp.Or(policy.retryAfter, unmovedItemDelay)) // otherwise it is released
 			return fmt.Errorf("cannot move %s to %s: %w", item.ID(), policy.failedQueue, err)
 		}
-		c.out.Note("%s has used its attempts, and was moved to %s", item.ID(), policy.failedQueue)
+		c.out.Note("%s has used its attempts, and was moved to %s", item.ID(), moved)
 	} else if policy.retryAfter > 0 {
 		if err := item.Retry(ctx, policy.retryAfter); err != nil {
 			return fmt.Errorf("%s was not processed, and may be delivered again without the delay: %w", item.ItemPath(), err)
