@@ -42,12 +42,11 @@ class Policy:
     def delay_after(self, attempt: int) -> float:
         return min(self.retry_delay * 2.0 ** min(attempt - 1, 64), self.max_retry_delay)
 
-    def runs_alone(self, item: Json) -> bool:
+    def is_suspect(self, item: Json) -> bool:
         """Report whether a claimed item may have crashed its worker. See recipes/queue_gate.go."""
         _, retried, earlier = item["path"].rpartition("/")[2].rpartition("-retry-")
         interruptions: int = item["attempt"] - 1 - (int(earlier) if retried and earlier.isdigit() else 0)
-        left: float = self.max_attempts - item["attempt"]
-        return left >= 0 and interruptions >= (1 if left <= 1 else 2)
+        return interruptions >= (1 if item["attempt"] >= self.max_attempts - 1 else 2)
 
 
 def policy_of(queue: str, options: WorkerOptions) -> Policy:

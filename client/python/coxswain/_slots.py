@@ -3,8 +3,10 @@
 import asyncio
 import contextvars
 import inspect
+import signal
 import threading
 import time
+import traceback
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AbstractContextManager, suppress
 from typing import Any
@@ -13,9 +15,12 @@ from ._entries import _made_here
 from ._errors import Closed, Error
 from ._holds import Item
 from ._locks import Lock
+from ._owners import _own
 from ._worker import Worker
 
 STOP_CHECK = 0.2  # how soon a blocking worker notices that a slot has failed
+
+_slot_tasks: set[asyncio.Task[None]] = set()  # a slot may outlast consume, and the loop holds tasks weakly
 
 
 def check_handler(handle: object) -> None:
@@ -24,6 +29,22 @@ def check_handler(handle: object) -> None:
         raise TypeError(f"the handler must be callable, not {handle!r}")
     if inspect.isgeneratorfunction(handle) or inspect.isasyncgenfunction(handle):
         raise TypeError("the handler must not be a generator function")
+
+
+def _is_from_signal(error: BaseException) -> bool:
+    """Report whether error is the exit of a signal handler, which runs on top of whatever it interrupts."""
+    if not isinstance(error, SystemExit):
+        return False
+    installed = [getattr(signal.getsignal(number), "__code__", None) for number in signal.valid_signals()]
+    for frame, _ in traceback.walk_tb(error.__traceback__):
+        if frame.f_code in installed:
+            return True
+        # One that has uninstalled itself, or is no plain function, still has the interrupted frame.
+        for value in frame.f_locals.values():
+            arguments = value if isinstance(value, tuple) else (value,)
+            if frame.f_back and any(each is frame.f_back for each in arguments):
+                return True
+    return False
 
 
 async def run_tasks(
@@ -36,13 +57,16 @@ async def run_tasks(
 
     async def call(item: Item) -> BaseException | None:
         try:
-            await handle(item)
-        except (Exception, asyncio.CancelledError) as e:
+            work = handle(item)
+            if inspect.isawaitable(work):
+                await work
+                return None
+        except (Exception, SystemExit, asyncio.CancelledError) as e:
             interrupted = worker.aborted or item._grant.was_lost
-            if worker.plain or (interrupted and isinstance(e, asyncio.CancelledError)):
+            if worker.plain or _is_from_signal(e) or (interrupted and isinstance(e, asyncio.CancelledError)):
                 raise
             return e
-        return None
+        raise TypeError("the handler must be async; coxswain.Client takes a blocking one")
 
     async def handle_next() -> None:
         item = None
@@ -60,25 +84,37 @@ async def run_tasks(
             if not (worker.aborted and isinstance(e, asyncio.CancelledError | GeneratorExit)):
                 worker.fail(e)
 
-    slots = [asyncio.create_task(slot()) for _ in range(worker.policy.concurrency)]
+    contexts = [contextvars.copy_context() for _ in range(worker.policy.concurrency)]
+    slots = [asyncio.create_task(slot(), context=context) for context in contexts]
+    for task in slots:
+        _slot_tasks.add(task)
+        task.add_done_callback(_slot_tasks.discard)
     tasks = [*slots, asyncio.create_task((stop or asyncio.Event()).wait())]
     # A single slot acts for the caller, and so may reenter the caller's locks.
     caller = asyncio.current_task()
     lent = [each for each in _made_here.get() if each.runner is caller and len(slots) == 1]
     for each in lent:
         each.runner = slots[0]
+    overdue: set[asyncio.Task[None]] = set()
     try:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         await worker.stop()
-        await asyncio.wait(slots, timeout=worker.policy.stop_timeout)
+        _, overdue = await asyncio.wait(slots, timeout=worker.policy.stop_timeout)
         await worker.report_unfinished()
     finally:
         worker.aborted = True
         for each in lent:
             each.runner = each.runner and caller
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        for each_task in tasks:
+            each_task.cancel()
+        if overdue:
+            await worker.release_all()
+        else:
+            await asyncio.gather(*tasks, return_exceptions=True)
+        if worker.plain:  # as if the handler had run in the caller's task
+            for variable, value in contexts[0].items():
+                if variable is not _own:  # it identifies the task
+                    variable.set(value)
         if worker.error is not None:
             raise worker.error
 
@@ -92,11 +128,11 @@ def run_threads(
 ) -> None:
     """Run the slots as threads, except that a plain consume stays in its caller's."""
 
-    def call(job: object) -> Exception | None:
+    def call(job: object) -> BaseException | None:
         try:
             handle(job)
-        except Exception as e:
-            if worker.plain:
+        except (Exception, SystemExit) as e:
+            if worker.plain or _is_from_signal(e):
                 raise
             return e
         return None

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from . import op
 from ._contender import Contender
-from ._errors import Error, WaitTimeout
+from ._errors import Error, Unavailable, WaitTimeout
 from ._holds import Item
 from ._policy import WorkerOptions, policy_of, queue_resource
 from ._session import Grant, Sessions
@@ -20,7 +20,9 @@ from ._state import log
 from ._values import data_of
 
 PAUSE = 1.0  # before a job that cannot be delayed is released, so that it does not spin
-RECHECK = 1.0  # how soon a slot that waits for its turn notices a loss or a closed client
+RECHECK = 1.0  # how soon a slot that waits for its turn notices a closed client
+RELEASE_WAIT = 1.0  # after the deadline of a stop; the releases then continue in the background
+SUSPECT_PAUSE = 10.0  # how long a job that may have crashed its worker keeps the other slots from taking jobs
 
 
 class Worker:
@@ -39,7 +41,9 @@ class Worker:
         self.error: BaseException | None = None  # that has ended a slot
         self.aborted = False
         self.busy: set[Taker] = set()  # taking or running a job
-        self.suspects: dict[Taker, tuple[int, str]] = {}  # the attempt and path of jobs that run alone
+        self._suspects: dict[Taker, asyncio.TimerHandle] = {}  # until they end or their pause does
+        self._window = 1  # how many takes may be in flight; recipes/queue_gate.go explains the rule
+        self._takes = 0
         self._stop, self._stopped = stop, False
         self._changed = asyncio.Event()
 
@@ -56,7 +60,9 @@ class Worker:
     async def stop(self) -> None:
         """Take no more jobs."""
         self._stopped = True
-        self.interrupt_takes()
+        for taker in self.busy:
+            taker.interrupt()
+        self._notify()
 
     async def report_unfinished(self) -> None:
         for taker in self._holders():
@@ -65,27 +71,60 @@ class Worker:
     async def release_all(self) -> None:
         """Return the unfinished jobs to the queue, although their handlers may still be running."""
         await self.stop()
-        await asyncio.gather(*(taker.release() for taker in self._holders()))
+        with suppress(TimeoutError):
+            async with asyncio.timeout(RELEASE_WAIT):
+                await asyncio.gather(*(taker.release() for taker in self._holders()))
 
     def _holders(self) -> list["Taker"]:
-        return [taker for taker in {*self.busy, *self.suspects} if taker.grant and taker.state]
+        return [taker for taker in self.busy if taker.grant and taker.state]
 
-    def interrupt_takes(self) -> None:
-        for taker in self.busy:
-            taker.interrupt()
-        self.notify()
-
-    def notify(self) -> None:
-        self._changed.set()
-        self._changed.clear()
-
-    async def until(self, condition: Callable[[], bool]) -> None:
-        while not condition():
-            if self.sessions().transport.closed:
-                return
+    async def enter(self, taker: "Taker") -> bool:
+        """Wait until taker may take a job, and report whether it may wait for one. Call admit after that."""
+        while self._suspects or self._takes >= self._window:
+            if self.stopping or self.sessions().transport.closed:
+                break
             with suppress(TimeoutError):
                 async with asyncio.timeout(RECHECK):
                     await self._changed.wait()
+        self._takes += 1
+        self.busy.add(taker)
+        return self._window == 1
+
+    def admit(self, taker: "Taker") -> bool:
+        """End a take, and report whether to run its job.
+
+        A second suspect must be released instead, unless it would not get another attempt.
+        """
+        job = taker.state if taker.grant else {}
+        suspect = job and not self.plain and self.policy.is_suspect(job)
+        self._takes -= 1
+        if not job or suspect or self._suspects:
+            self._window = 1
+        else:
+            self._window = min(self._window + 1, self.policy.concurrency)
+        self._notify()
+        if not suspect:
+            return bool(job)
+        if self._suspects and job["attempt"] < self.policy.max_attempts:
+            return False
+        self._suspects[taker] = asyncio.get_running_loop().call_later(SUSPECT_PAUSE, self._resume, taker)
+        if job["attempt"] <= self.policy.max_attempts:
+            message = "job %s was interrupted before; taking no other while it runs, for up to %g s"
+            log.warning(message, job.get("id"), SUSPECT_PAUSE)
+        return True
+
+    def leave(self, taker: "Taker") -> None:
+        self.busy.discard(taker)
+        self._resume(taker)
+
+    def _resume(self, taker: "Taker") -> None:
+        if pause := self._suspects.pop(taker, None):
+            pause.cancel()
+            self._notify()
+
+    def _notify(self) -> None:
+        self._changed.set()
+        self._changed.clear()
 
     def should_run(self, item: Item) -> bool:
         return item.attempt <= self.policy.max_attempts and item.valid and not self.aborted
@@ -121,8 +160,8 @@ class Worker:
         if failed and item.attempt >= self.policy.max_attempts:
             data = data_of(item._contender.state or {})  # the handler may have replaced item.data
             try:
-                await item.ack(op.enqueue(failed, data, priority=_priority(item)))
-                log.error("job %s was moved to %s", item.id, failed)
+                (moved,) = await item.ack(op.enqueue(failed, data, priority=_priority(item)))
+                log.error("job %s was moved to %s", item.id, moved.path)
                 return
             except Error as e:
                 log.error("cannot move job %s to %s: %s", item.id, failed, e)
@@ -149,7 +188,7 @@ def _priority(item: Item) -> int | None:
 
 
 class Taker(Contender):
-    """Takes one job for a worker, and waits for its turn to run. It raises WaitTimeout if interrupted."""
+    """Takes one job for a worker. It raises WaitTimeout if it has none to run."""
 
     def __init__(self, worker: Worker) -> None:
         super().__init__(worker.sessions(), worker.url, takes_item=True)
@@ -161,43 +200,32 @@ class Taker(Contender):
             self._waiting.reschedule(0)
 
     async def acquire(self, timeout: float | None) -> Grant:
-        worker = self._worker
-        await worker.until(lambda: worker.stopping or not worker.suspects)
-        grant = None if worker.stopping else await self._take()
-        if grant is None:
-            raise WaitTimeout("the worker has stopped taking jobs")
-        if not worker.plain and worker.policy.runs_alone(self.state):
-            await self._await_turn(grant)
+        may_wait = await self._worker.enter(self)
+        try:
+            grant = None if self._worker.stopping else await self._take(may_wait)
+        finally:
+            admitted = self._worker.admit(self)
+        if grant is None or not admitted:
+            raise WaitTimeout("the worker has no job to run")
         return grant
 
-    async def _take(self) -> Grant | None:
-        self._worker.busy.add(self)
+    async def _take(self, may_wait: bool) -> Grant | None:
         try:
             async with asyncio.timeout(None) as self._waiting:
-                return await super().acquire(None)
+                return await super().acquire(None if may_wait else 0)
+        except WaitTimeout:
+            return None
         except TimeoutError:
-            return await self.collect()  # releasing a job that was just claimed would cost it an attempt
+            pass
+        except Unavailable:
+            if may_wait:
+                raise
         finally:
             self._waiting = None
-
-    async def _await_turn(self, grant: Grant) -> None:
-        worker, attempt = self._worker, self.state["attempt"]
-        worker.busy.remove(self)
-        worker.suspects[self] = attempt, self.state["path"]
-        worker.interrupt_takes()
-
-        def is_next() -> bool:
-            most = max(attempts for attempts, _ in worker.suspects.values())
-            paths = [path for attempts, path in worker.suspects.values() if attempts == most]
-            return not worker.busy and worker.suspects[self][1] == (max(paths) if most % 2 else min(paths))
-
-        await worker.until(lambda: not grant.valid() or is_next())
-        worker.busy.add(self)
+        return await self.collect()  # releasing a job that was just claimed would cost it an attempt
 
     async def release(self) -> None:
         try:
             await super().release()
         finally:
-            self._worker.busy.discard(self)
-            self._worker.suspects.pop(self, None)
-            self._worker.notify()
+            self._worker.leave(self)

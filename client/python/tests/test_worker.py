@@ -1,7 +1,11 @@
 """The options of consume. TestInteropHandlers checks what happens to a single job."""
 
 import asyncio
+import contextvars
+import functools
 import math
+import signal
+import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -59,7 +63,7 @@ def test_delay_doubles_up_to_its_limit() -> None:
     assert [policy.delay_after(attempt) for attempt in (1, 2, 3, 10**6)] == [2, 4, 6, 6]
 
 
-def test_largest_job_reaches_the_failed_queue(client: Client) -> None:
+def test_largest_job_reaches_the_failed_queue(client: Client, caplog: pytest.LogCaptureFixture) -> None:
     class Empty(Exception):
         def __len__(self) -> int:
             return 0
@@ -74,9 +78,10 @@ def test_largest_job_reaches_the_failed_queue(client: Client) -> None:
     client.consume("largest", handle, max_attempts=1, failed_queue="largest-failed", stop=stop)
     with client.take("largest-failed", timeout=0) as job:
         assert job.data == data
+        assert f"was moved to {job.id}" in caplog.text
 
 
-def test_close_ends_a_worker_whose_job_waits_to_run_alone(cluster: Cluster) -> None:
+def test_close_ends_a_worker_whose_job_runs_alone(cluster: Cluster) -> None:
     def handle(_: coxswain.Item) -> None:
         started.set()
         closed.wait()
@@ -130,3 +135,54 @@ async def test_plain_handler_reenters_the_callers_lock(cluster: Cluster) -> None
                 await client.consume("reentering", handle)
             async with lock:
                 pass
+
+
+@in_loop
+async def test_plain_handler_sets_the_callers_context_variables(cluster: Cluster) -> None:
+    async def handle(job: aio.Item) -> None:
+        latest.set(job.text)
+        raise LookupError
+
+    latest = contextvars.ContextVar("latest", default="")
+    async with aio.Client(cluster.addresses) as client:
+        await client.enqueue("context", "job")
+        with pytest.raises(LookupError):
+            await client.consume("context", handle)
+        assert latest.get() == "job"
+
+
+@in_loop
+async def test_blocking_handler_ends_an_asyncio_worker(cluster: Cluster) -> None:
+    calls: list[aio.Item] = []
+    handle: Any = calls.append
+    async with aio.Client(cluster.addresses) as client:
+        await client.enqueue("not-async", "")
+        with pytest.raises(TypeError, match="must be async"):
+            await client.consume("not-async", handle, max_attempts=1, failed_queue="failed")
+        assert (len(calls), await client.queue_length("not-async")) == (1, 1)
+
+
+def exit_without_arguments(number: int, frame: object) -> None:
+    del number, frame
+    sys.exit(0)
+
+
+@pytest.mark.parametrize(
+    "on_signal",
+    [exit_without_arguments, functools.partial(lambda *_: sys.exit(0)), signal.default_int_handler],
+)
+def test_signal_handler_that_interrupts_a_job_ends_the_worker(cluster: Cluster, on_signal: Any) -> None:
+    async def handle(_: aio.Item) -> None:
+        signal.raise_signal(signal.SIGTERM)
+
+    async def work() -> None:
+        async with aio.Client(cluster.addresses) as client, asyncio.timeout(30):
+            await client.enqueue("signalled", "")
+            await client.consume("signalled", handle, concurrency=2)
+
+    previous = signal.signal(signal.SIGTERM, on_signal)
+    try:
+        with pytest.raises((SystemExit, KeyboardInterrupt)):
+            asyncio.run(work())
+    finally:
+        signal.signal(signal.SIGTERM, previous)
