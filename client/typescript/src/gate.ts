@@ -1,55 +1,50 @@
-// Running a job alone if it may have crashed its worker. recipes/queue_gate.go explains the rule.
+// When a worker's slots may take jobs. recipes/queue_gate.go explains the rule.
 
 import type { Item } from "./hold.js";
-import { Scope, until } from "./signals.js";
+import type { Policy } from "./policy.js";
+import { until } from "./signals.js";
 
-/** One slot's passage through a gate, from before its take to the end of its job. */
-export class Turn extends Scope {
-  item?: Item;
-}
+/** How long a job that may have crashed its worker keeps the other slots from taking jobs. */
+export const suspectPause = 10_000;
 
 /** @internal */
 export class Gate {
-  readonly #busy = new Set<Turn>(); // taking or running a job
-  readonly #suspects = new Map<Turn, Item>(); // running a job alone, or waiting to
+  readonly running = new Set<Item>();
+  readonly #suspects = new Map<Item, NodeJS.Timeout>(); // until they end or their pause does
   readonly #waiters: (() => void)[] = [];
+  #window = 1; // how many takes may be in flight
+  #takes = 0;
 
-  /** Lists the jobs that are running or waiting to. */
-  get items(): Item[] {
-    return [...new Set([...this.#busy, ...this.#suspects.keys()])].flatMap((turn) => turn.item ?? []);
+  constructor(private readonly policy: Policy) {}
+
+  /** Waits until a slot may take a job, and reports whether that take may wait for one. Call admit after it. */
+  async enter(signal: AbortSignal): Promise<boolean> {
+    while (this.#suspects.size > 0 || this.#takes >= this.#window) await until(new Promise<void>((resolve) => this.#waiters.push(resolve)), signal);
+    this.#takes++;
+    return this.#window === 1;
   }
 
-  /** Waits until a slot may take a job. The gate aborts the turn to interrupt that take. */
-  async enter(turn: Turn): Promise<void> {
-    while (this.#suspects.size > 0) await this.#change(turn.signal);
-    turn.signal.throwIfAborted();
-    this.#busy.add(turn);
-  }
-
-  /** Waits until no other job is running, or the item's signal aborts. */
-  async isolate(turn: Turn, item: Item): Promise<void> {
-    this.#busy.delete(turn);
-    this.#suspects.set(turn, item);
-    for (const other of this.#busy) other.abort();
+  /** Ends a take, and reports whether to run its job. A second suspect must be released, unless it would not get another attempt. */
+  admit(item: Item | undefined): boolean {
+    const suspect = item && this.policy.isSuspect(item);
+    const paused = this.#suspects.size > 0;
+    this.#takes--;
+    this.#window = !item || suspect || paused ? 1 : Math.min(this.#window + 1, this.policy.concurrency);
     this.#notify();
-    while (!item.signal.aborted && (this.#busy.size > 0 || !this.#isFirst(item))) await this.#change(item.signal).catch(() => {});
-    this.#busy.add(turn);
+    if (!item || (suspect && paused && item.attempt < this.policy.maxAttempts)) return false;
+    this.running.add(item);
+    if (suspect) this.#suspects.set(item, setTimeout(() => this.#resume(item), suspectPause).unref());
+    return true;
   }
 
-  leave(turn: Turn): void {
-    turn.detach();
-    this.#busy.delete(turn);
-    this.#suspects.delete(turn);
-    this.#notify();
+  leave(item: Item): void {
+    this.running.delete(item);
+    this.#resume(item);
   }
 
-  #isFirst({ attempt, path }: Item): boolean {
-    const precedes = (other: Item) => (other.attempt !== attempt ? other.attempt > attempt : attempt % 2 ? other.path > path : other.path < path);
-    return ![...this.#suspects.values()].some(precedes);
-  }
-
-  #change(signal: AbortSignal): Promise<void> {
-    return until(new Promise((resolve) => this.#waiters.push(resolve)), signal);
+  #resume(item: Item): void {
+    clearTimeout(this.#suspects.get(item));
+    if (this.#suspects.delete(item)) this.#notify();
   }
 
   #notify(): void {

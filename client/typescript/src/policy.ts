@@ -61,10 +61,9 @@ export class Policy {
   }
 
   /** Reports whether a claimed item may have crashed its worker. See recipes/queue_gate.go. */
-  runsAlone({ path, attempt }: { path: string; attempt: number }): boolean {
+  isSuspect({ path, attempt }: { path: string; attempt: number }): boolean {
     const interruptions = attempt - 1 - Number(/-retry-(\d+)$/.exec(path)?.[1] ?? 0);
-    const left = this.maxAttempts - attempt;
-    return !this.plain && left >= 0 && interruptions >= (left <= 1 ? 1 : 2);
+    return !this.plain && interruptions >= (attempt >= this.maxAttempts - 1 ? 1 : 2);
   }
 }
 

@@ -3,15 +3,16 @@
 
 import { inspect } from "node:util";
 import { Contender } from "./contender.js";
-import { HoldLostError } from "./errors.js";
-import { Gate, Turn } from "./gate.js";
+import { HoldLostError, UnavailableError, WaitTimeoutError } from "./errors.js";
+import { Gate, suspectPause } from "./gate.js";
 import { Item, describeLoss } from "./hold.js";
 import * as op from "./op.js";
 import { Policy, type WorkerOptions, queueResource } from "./policy.js";
 import type { Sessions } from "./session.js";
-import { Scope, onAbort, sleep, until } from "./signals.js";
+import { Scope, atMost, onAbort, sleep, until } from "./signals.js";
 
 const pause = 1000; // before a job that cannot be delayed is released, so that it does not spin
+const releaseWait = 1000; // after the deadline of a stop; the releases then continue in the background
 
 /** Wraps what was thrown, which may be undefined. */
 interface Failure {
@@ -26,7 +27,7 @@ interface Failure {
 export class Worker {
   readonly #path: string;
   readonly #policy: Policy;
-  readonly #gate = new Gate();
+  readonly #gate: Gate;
   readonly #aborted: Scope; // interrupts the running jobs
   readonly #stopping: Scope; // interrupts only the takes
   #failure?: Failure; // that has ended a slot
@@ -41,6 +42,7 @@ export class Worker {
     if (/GeneratorFunction/.test(Object.prototype.toString.call(handle))) throw new TypeError("the handler must not be a generator function");
     this.#path = queueResource(queue);
     this.#policy = new Policy(queue, options);
+    this.#gate = new Gate(this.#policy);
     this.#aborted = new Scope(options.signal);
     this.#stopping = new Scope(this.#aborted.signal, options.stop);
   }
@@ -67,39 +69,42 @@ export class Worker {
 
   /** Returns the unfinished jobs to the queue, although their handlers may still be running. */
   async #releaseAll(reason: unknown): Promise<void> {
-    const items = this.#gate.items.filter((item) => item.valid);
+    const items = [...this.#gate.running].filter((item) => item.valid);
     for (const item of items) this.#warn(`job ${item.id} did not finish within stopTimeoutMs`);
     this.#aborted.abort(reason);
-    await Promise.allSettled(items.map((item) => item.release()));
+    await atMost(releaseWait, Promise.allSettled(items.map((item) => item.release())));
   }
 
   async #slot(): Promise<void> {
     while (!this.#stopping.signal.aborted) {
-      const turn = new Turn(this.#stopping.signal);
       try {
-        turn.item = await this.#take(turn);
-        if (turn.item) await this.#process(turn, turn.item);
+        await this.#handleNext();
       } catch (error) {
         this.#failure ??= { error };
         this.#stopping.abort();
-      } finally {
-        this.#gate.leave(turn);
       }
     }
   }
 
-  /** Returns the next job, or undefined if the turn was interrupted first. */
-  async #take(turn: Turn): Promise<Item | undefined> {
+  async #handleNext(): Promise<void> {
+    const mayWait = await this.#gate.enter(this.#stopping.signal).catch(() => undefined);
+    if (mayWait === undefined) return;
+    const item = await this.#take(mayWait); // an error stops the worker, so the gate need not know
+    if (!this.#gate.admit(item)) await item?.release().catch(() => {}); // it rejects only if the job was lost
+    else if (item) await this.#process(item).finally(() => this.#gate.leave(item));
+  }
+
+  /** Returns the next job, or undefined if there is none or the worker has stopped. */
+  async #take(mayWait: boolean): Promise<Item | undefined> {
     const contender = new Contender(this.sessions, { path: this.#path, takesItem: true });
-    const aborted = this.#aborted.signal;
+    const [stopping, aborted] = [this.#stopping.signal, this.#aborted.signal];
     try {
-      const grant = await this.#gate
-        .enter(turn)
-        .then(() => contender.acquire(Infinity, turn.signal))
-        .catch((error: unknown) => {
-          if (!turn.signal.aborted || aborted.aborted) throw error;
-          return contender.collect(aborted); // releasing a job that was just claimed would cost it an attempt
-        });
+      const grant = await contender.acquire(mayWait ? Infinity : 0, stopping).catch((error: unknown) => {
+        if (error instanceof WaitTimeoutError) return undefined;
+        const interrupted = stopping.aborted || (!mayWait && error instanceof UnavailableError);
+        if (!interrupted || aborted.aborted) throw error;
+        return contender.collect(aborted); // releasing a job that was just claimed would cost it an attempt
+      });
       if (grant) return new Item(contender, grant, aborted);
     } catch (error) {
       if (!aborted.aborted) throw error;
@@ -109,12 +114,12 @@ export class Worker {
     return undefined;
   }
 
-  async #process(turn: Turn, item: Item): Promise<void> {
+  async #process(item: Item): Promise<void> {
+    if (this.#policy.isSuspect(item) && item.attempt <= this.#policy.maxAttempts) {
+      this.#warn(`job ${item.id} was interrupted before; taking no other while it runs, for up to ${suspectPause} ms`);
+    }
     try {
-      await item.run(async () => {
-        if (this.#policy.runsAlone(item)) await this.#gate.isolate(turn, item);
-        await this.#finish(item, await this.#call(item));
-      });
+      await item.run(async () => this.#finish(item, await this.#call(item)));
     } catch (error) {
       if (this.#policy.plain && !item.lostWith(error)) throw error;
       this.#warn(`skipping an item: ${describeLoss(error)} (job ${item.id})`);
@@ -163,8 +168,8 @@ export class Worker {
     if (failedQueue && item.attempt >= maxAttempts) {
       const priority = /\/(\d{3})-[^/]*$/.exec(item.path)?.[1];
       try {
-        await item.ack(op.enqueue(failedQueue, item.storedData, priority ? { priority: Number(priority) } : {}));
-        return this.#warn(`job ${item.id} was moved to ${failedQueue}`);
+        const [moved] = await item.ack(op.enqueue(failedQueue, item.storedData, priority ? { priority: Number(priority) } : {}));
+        return this.#warn(`job ${item.id} was moved to ${moved?.path}`);
       } catch (error) {
         this.#warn(`cannot move job ${item.id} to ${failedQueue}: ${error}`);
       }

@@ -58,7 +58,9 @@ test("a failing job waits ever longer, and then moves unchanged", async () => {
   };
   await client.consume("failing", handle, { maxAttempts: 3, failedQueue: "failed", retryDelayMs: 600, stop: stopping.signal });
   assert.ok(times[2]! - times[1]! >= 1200);
-  assert.equal(await client.take("failed", (job) => job.text, { timeoutMs: 0 }), "job");
+  const moved = await client.take("failed", (job) => job, { timeoutMs: 0 });
+  assert.equal(moved.text, "job");
+  assert.equal(warnings.at(-1), `job ${id} was moved to ${moved.id}`);
   assert.equal(warnings.filter((message) => message.includes(id)).length, 4);
 });
 
@@ -67,7 +69,7 @@ test("the deadline releases a job whose handler never ends", async () => {
   const stopping = new AbortController();
   await client.enqueue("endless", "");
   await client.consume("endless", () => new Promise(() => stopping.abort()), { stop: stopping.signal, stopTimeoutMs: 0 });
-  assert.equal(await client.take("endless", (job) => job.attempt, { timeoutMs: 0 }), 2);
+  assert.equal(await client.take("endless", (job) => job.attempt), 2);
 });
 
 test("close ends a worker", async () => {
