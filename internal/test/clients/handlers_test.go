@@ -291,6 +291,8 @@ func (h *handlerCase) runGo(test context.Context, t *testing.T) {
 			err = ctx.Err()
 		case "fail":
 			err = errors.New("the handler has failed")
+		case "hang":
+			<-test.Done()
 		case "stop":
 			stop()
 		default:

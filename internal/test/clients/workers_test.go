@@ -117,6 +117,16 @@ func (s *jobService) add(names ...string) {
 	}
 }
 
+// addInterrupted adds jobs that have been delivered once.
+func (s *jobService) addInterrupted(names ...string) {
+	s.add(names...)
+	for range names {
+		job, err := s.jobs.Take(s.ctx)
+		check(s, err)
+		defer func() { check(s, job.Release(s.ctx)) }()
+	}
+}
+
 func (s *jobService) await(what string, done func() bool) {
 	s.Helper()
 	for range client.Until(s.ctx, time.Tick(5*time.Millisecond)) {
@@ -234,15 +244,15 @@ func TestInteropWorkersAccountForEveryJob(t *testing.T) {
 	}
 }
 
-// TestInteropWorkerSparesNeighboursOfACrash restarts a worker that one of its eight jobs keeps crashing.
+// TestInteropWorkerSparesNeighboursOfACrash restarts a worker that three of its eight jobs keep crashing.
 func TestInteropWorkerSparesNeighboursOfACrash(t *testing.T) {
 	dir := buildWorkers(t)
 	for i, language := range workerLanguages {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
 			s := startJobService(t, dir)
-			healthy := numbered("slow", 7)
-			s.add(slices.Insert(slices.Clone(healthy), 2*i, "crash")...)
+			healthy, harmful := numbered("slow", 5), numbered("crash", 3)
+			s.add(slices.Concat(harmful[:1], healthy[:i+1], harmful[1:2], healthy[i+1:], harmful[2:])...)
 			w, crashes := s.start(language, "worker"), 0
 			s.await("an empty queue", func() bool {
 				select {
@@ -259,8 +269,13 @@ func TestInteropWorkerSparesNeighboursOfACrash(t *testing.T) {
 					t.Errorf("job %s has the outcome %q", name, outcomes[name])
 				}
 			}
-			if outcomes["crash"] != "failed" || crashes != 3 {
-				t.Errorf("after %d crashes, their job has the outcome %q", crashes, outcomes["crash"])
+			for _, name := range harmful {
+				if outcomes[name] != "failed" {
+					t.Errorf("job %s has the outcome %q", name, outcomes[name])
+				}
+			}
+			if crashes > 3*len(harmful) {
+				t.Errorf("%d jobs with three attempts have caused %d crashes", len(harmful), crashes)
 			}
 		})
 	}
@@ -283,6 +298,45 @@ func TestInteropWorkerFinishesItsJobsAfterSIGTERM(t *testing.T) {
 		if done, left := len(s.outcomes()), s.length(); left == 0 || done+left != 200 {
 			t.Errorf("%s finished %d jobs and left %d", language, done, left)
 		}
+	}
+}
+
+// TestInteropWorkerStopsAmongInterruptedJobs expects a stop to cost the jobs that have not started no attempt.
+func TestInteropWorkerStopsAmongInterruptedJobs(t *testing.T) {
+	s := startJobService(t, buildWorkers(t))
+	for _, language := range workerLanguages {
+		s.reset()
+		s.addInterrupted(numbered("slow", 20)...)
+		w := s.start(language, "worker")
+		s.awaitLength(19)
+		s.stop(w)
+		for item, err := range s.jobs.Items(s.ctx) {
+			if check(t, err); item.Attempts != 1 {
+				t.Errorf("%s left %s %s after %d attempts", language, item.Name, item.State, item.Attempts)
+			}
+		}
+		if done, left := len(s.outcomes()), s.length(); left == 0 || done+left != 20 {
+			t.Errorf("%s finished %d jobs and left %d", language, done, left)
+		}
+	}
+}
+
+// TestInteropWorkerContinuesBesideALongJob expects that of an interrupted job too, after a pause.
+func TestInteropWorkerContinuesBesideALongJob(t *testing.T) {
+	dir := buildWorkers(t)
+	for _, language := range workerLanguages {
+		t.Run(language, func(t *testing.T) {
+			t.Parallel()
+			s := startJobService(t, dir)
+			s.addInterrupted("endless")
+			s.add("good")
+			w := s.start(language, "worker")
+			s.awaitLength(1)
+			w.kill()
+			if outcome := s.outcomes()["good"]; outcome != "1" || !strings.Contains(w.log.String(), "was interrupted before") {
+				t.Errorf("the other job has the outcome %q; the log:\n%s", outcome, w.log.Bytes())
+			}
+		})
 	}
 }
 

@@ -20,6 +20,7 @@ async function run(test) {
     "bad retry": (job) => job.retry(century),
     wait: (job) => job.sleep(),
     fail: () => Promise.reject(new Error("the handler has failed")),
+    hang: () => new Promise(() => {}),
     stop: () => stopping.abort(),
     abort: () => aborting.abort(),
   };

@@ -12,7 +12,7 @@ import coxswain
 from coxswain import aio, op
 
 CENTURY = 100 * 365 * 86400
-JOB_STEPS = ("ack", "bad ack", "retry", "bad retry", "wait", "fail")
+JOB_STEPS = ("ack", "bad ack", "retry", "bad retry", "wait", "fail", "exit")
 opener = build_opener(ProxyHandler({}))
 
 
@@ -37,6 +37,8 @@ def perform(case: Any, job: Any, step: str) -> Any:
             return job.retry(CENTURY)
         case "wait":
             return job.sleep()
+        case "exit":
+            sys.exit(0)
     raise LookupError("the handler has failed")
 
 
@@ -54,6 +56,8 @@ def run_blocking(case: Any) -> None:
                     perform(case, job, name)
                 elif name == "stop":
                     stop.set()
+                elif name == "hang":
+                    threading.Event().wait()
                 else:
                     tell(case, name)
             except coxswain.Error:
@@ -86,6 +90,8 @@ async def run_asyncio(case: Any) -> None:
                     await perform(case, job, name)
                 elif name == "stop":
                     stop.set()
+                elif name == "hang":
+                    await asyncio.Event().wait()
                 elif name == "abort":
                     consumer.cancel()
                 else:

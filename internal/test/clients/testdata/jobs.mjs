@@ -8,6 +8,7 @@ async function handle(job) {
   const [kind] = job.text.split("-");
   if (kind === "bad" || (kind === "flaky" && job.attempt === 1)) throw new Error("the job has failed");
   if (kind === "slow") await setTimeout(500);
+  if (kind === "endless") await setTimeout(3_600_000);
   if (kind === "crash") await setTimeout(200).then(() => process.exit(9));
   await job.ack(op.create(`/results/${job.text}`, String(job.attempt), { parents: true }));
 }

@@ -1,8 +1,8 @@
 """A worker for the tests in workers_test.go: jobs.py worker|pool blocking|asyncio.
 
 A job's name starts with its kind. A bad job always fails, a flaky one fails once, a slow one takes half
-a second, and a crash ends the process. The result is the attempt that succeeded. A pool is the loop that
-programs wrote before consume had options, for comparison.
+a second, an endless one an hour, and a crash ends the process. The result is the attempt that succeeded.
+A pool is the loop that programs wrote before consume had options, for comparison.
 """
 
 import asyncio
@@ -16,7 +16,7 @@ import coxswain
 from coxswain import aio, op
 
 OPTIONS = coxswain.WorkerOptions(concurrency=8, max_attempts=3, failed_queue="failed", retry_delay=0.01)
-DURATIONS = {"slow": 0.5, "crash": 0.2}
+DURATIONS = {"slow": 0.5, "endless": 3600, "crash": 0.2}
 
 
 def result(name: str, attempt: int) -> op.Op:

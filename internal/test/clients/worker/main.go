@@ -26,6 +26,8 @@ func handle(ctx context.Context, job *recipes.Delivery) error {
 		return errors.New("the job has failed")
 	case kind == "slow":
 		time.Sleep(500 * time.Millisecond)
+	case kind == "endless":
+		time.Sleep(time.Hour)
 	case kind == "crash":
 		time.Sleep(200 * time.Millisecond)
 		os.Exit(9)
