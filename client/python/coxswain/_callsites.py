@@ -6,15 +6,32 @@ rely on that. The frame also shows whether a pool runs a bound method as a job o
 """
 
 import inspect
+import itertools
+import sys
 import weakref
-from types import FrameType
+from types import CodeType, FrameType
 from typing import NamedTuple
 
 DELEGATES = {"__enter__", "__exit__", "__aenter__", "__aexit__", "enter_context", "enter_async_context"}
 POOLS = {"concurrent.futures.thread", "multiprocessing.pool"}
 
-Stack = list[tuple[object, int]]
-"""The function and line of each call, outermost first. Unlike frames, it keeps no variable alive."""
+
+class Call(NamedTuple):
+    """A call in progress. Unlike a frame, it keeps no variable alive."""
+
+    function: object
+    code: CodeType
+    offset: int
+
+    def position(self) -> object:
+        """Return the lines and columns. The interpreter may run one call at several offsets."""
+        return next(itertools.islice(self.code.co_positions(), self.offset // 2, None), None)
+
+    def repeats(self, other: "Call") -> bool:
+        return self.function == other.function and self.position() == other.position()
+
+
+Stack = list[Call]  # outermost first
 
 
 class CallSite(NamedTuple):
@@ -24,6 +41,16 @@ class CallSite(NamedTuple):
     @property
     def in_pool(self) -> bool:
         return self.frame.f_globals.get("__name__") in POOLS
+
+    def is_running(self) -> bool:
+        """Report whether some thread is still in the function that has made the call."""
+        for innermost in sys._current_frames().values():
+            frame: FrameType | None = innermost
+            while frame:
+                if frame is self.frame:
+                    return True
+                frame = frame.f_back
+        return False
 
     def is_movable(self) -> bool:
         """Report whether a block that is starting belongs to a generator or ExitStack.
@@ -50,29 +77,33 @@ def call_stack() -> Stack:
     frame = site.frame if site else None
     stack: Stack = []
     while frame:
-        stack.append((_function(frame), frame.f_lineno))
+        stack.append(Call(_function(frame), frame.f_code, frame.f_lasti))
         frame = frame.f_back
     return stack[::-1]
 
 
-def is_same_job(first: Stack, second: Stack) -> bool:
-    """Report whether two stacks part at different lines of one function.
+def fork_of(first: Stack, second: Stack) -> Call | None:
+    """Return the call at which first parts from second, if they part within one function.
 
-    Those of a pool's jobs do not: one line of the pool calls different functions.
+    The stacks of a pool's jobs do not: one call in the pool runs different functions.
     """
-    for (function, line), (other_function, other_line) in zip(first, second, strict=False):
-        if function != other_function:
-            return False
-        if line != other_line:
-            return True
-    return False
+    for call, other in zip(first, second, strict=False):
+        if call.function != other.function:
+            return None
+        if not call.repeats(other):
+            return call
+    return None
 
 
 def _function(frame: FrameType) -> object:
     if frame.f_code.co_name in DELEGATES:
-        return None  # a with statement calls both from one line
-    if frame.f_code.co_qualname == "_WorkItem.run":
-        return weakref.ref(frame.f_locals["self"])  # an executor's jobs may run the same function
+        return None  # a with statement calls both from one position
+    # A pool's jobs may run the same function.
+    match frame.f_globals.get("__name__"), frame.f_code.co_qualname:
+        case "concurrent.futures.thread", "_WorkItem.run":
+            return weakref.ref(frame.f_locals["self"])
+        case "multiprocessing.pool", "worker":
+            return frame.f_locals.get("job"), frame.f_locals.get("i")
     return frame.f_code
 
 

@@ -11,7 +11,7 @@ from typing import Generic, TypeVar
 from weakref import WeakKeyDictionary
 
 from ._blocks import Block
-from ._callsites import CallSite, Stack, call_site, is_same_job
+from ._callsites import Call, CallSite, Stack, call_site, fork_of
 from ._owners import (
     Owner,
     current_owner,
@@ -54,6 +54,18 @@ class Caller:
         if self.submitted and other.submitted:
             return self.owner is other.owner
         return bool(self.local_owner and other.local_owner)
+
+    def competes_with(self, attempt: Call) -> bool:
+        """Report whether this acquisition serves its own caller, not the one whose attempt has failed.
+
+        A function that acquires for another thread or task returns, and is not called from there.
+        """
+        site, runner = self.site, self.runner
+        if any(call.repeats(attempt) for call in self.stack or ()):
+            return True
+        if isinstance(runner, asyncio.Task):
+            return not runner.done()
+        return site is not None and not site.in_pool and site.is_running()
 
     def end(self) -> None:
         self.runner = None
@@ -166,7 +178,7 @@ class Entries(Generic[T]):
         """Report whether a release follows a failed acquire, or is handling its exception.
 
         A hold that was requested after that may be the owner's, through a function that it gave to
-        a pool or task, so only earlier holds are protected.
+        a pool or task, so it is protected only if its caller is a competitor.
         """
         failure = pending_failures().get(id(self))
         if not owner.is_running:
@@ -175,9 +187,13 @@ class Entries(Generic[T]):
             failure = submitted_failures().get(id(self))
         if self._has_acquired(owner):
             return False
-        order, stack = self._failed.get(owner, (None, []))
-        follows_failure = _all_precede(acquired, order) and is_same_job(stack, owner_stack())
-        return follows_failure or _all_precede(acquired, failure)
+        if _all_precede(acquired, failure):
+            return True
+        order, stack = self._failed.get(owner, (0, []))
+        attempt = fork_of(stack, owner_stack()) if stack else None
+        return attempt is not None and all(
+            entry.caller.order < order or entry.caller.competes_with(attempt) for entry in acquired
+        )
 
     def release_value(self, value: T) -> None:
         """Remove the latest entry that acquire has made for value."""

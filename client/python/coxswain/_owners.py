@@ -6,8 +6,9 @@ These rules apply to threads, pools, tasks, greenlets and atexit alike:
   __exit__ must be paired in one function call, wrapper or ExitStack.
 - lock.release() ends the latest hold that the same function call, or else the same thread or task,
   got from acquire. Any other caller may end the object's only such hold. It raises RuntimeError if
-  it would have to choose among other callers' holds, or if the caller's own acquire has failed
-  since that hold was requested. A failure in an earlier job of a pool's thread does not count.
+  it would have to choose among other callers' holds, or if the caller's own acquire has failed,
+  unless a function that has since returned may have acquired for it. A failure in an earlier job of
+  a pool's thread does not count.
 - In pool.submit(lock.acquire) or asyncio.to_thread(lock.release), the caller is the submitter. A
   thread that calls a stored lock.acquire, as threading.Condition does, reenters its own hold.
 - A thread that holds a reentrant lock around asyncio.run admits one of its tasks at a time. Neither

@@ -13,9 +13,10 @@ import re
 import threading
 import weakref
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
+from multiprocessing.pool import ThreadPool
 from typing import Any, Literal, NamedTuple
 
 import pytest
@@ -157,16 +158,58 @@ def earlier_job_failed(lock: AnyLock) -> None:
         pool.submit(give, lock).result()
 
 
-def earlier_job_failed_in_same_function(lock: AnyLock) -> None:
-    def job(acquires: bool) -> None:
-        if acquires:
-            lock.acquire(blocking=False)
-        else:
-            lock.release()
+def dispatch(lock: AnyLock, acquires: bool) -> None:
+    if acquires:
+        lock.acquire(blocking=False)
+    else:
+        lock.release()
 
+
+def earlier_job_failed_in_same_function(lock: AnyLock) -> None:
     with ThreadPoolExecutor(1) as pool:
         for acquires in True, False:
-            pool.submit(job, acquires).result()
+            pool.submit(dispatch, lock, acquires).result()
+
+
+def earlier_job_failed_in_thread_pool(lock: AnyLock) -> None:
+    with ThreadPool(1) as pool:
+        for acquires in True, False:
+            pool.apply(dispatch, (lock, acquires))
+
+
+def try_fails_in_thread_pool(lock: AnyLock) -> None:
+    with ThreadPool(1) as pool:
+        pool.apply(try_fails, (lock,))
+
+
+def try_fails_on_same_line(lock: AnyLock) -> None:
+    _ = take(lock) or lock.release()
+
+
+def own_pool_dispatches(lock: AnyLock) -> None:
+    """Correct, but its stacks are those of try_fails."""
+    for acquires in True, False:
+        dispatch(lock, acquires)
+
+
+def submitter_releases_for_holder(lock: AnyLock) -> None:
+    """Correct if the hold is that of an earlier job, but its stacks are those of submitted_try_fails."""
+    with ThreadPool(1) as pool:
+        pool.apply(lock.acquire, (False,))
+        pool.apply(lock.release)
+
+
+def try_fails_in_hook(lock: AnyLock) -> None:
+    """Wrong, but its stacks are those of earlier_job_failed_in_own_pool."""
+    for hook in take, give:
+        hook(lock)
+
+
+def with_fails(lock: AnyLock) -> None:
+    """A with statement needs no release, so this one counts as meant for the holder."""
+    with suppress(WaitTimeout), lock:
+        pass
+    lock.release()
 
 
 def earlier_job_failed_in_own_pool(lock: AnyLock) -> None:
@@ -186,6 +229,55 @@ def threads_take_turns(lock: AnyLock) -> None:
             taker.submit(lock.acquire).result()
             assert giver.submit(lock.acquire, False).result() is None
             giver.submit(lock.release).result()
+
+
+def contend_with_later_holder(lock: AnyLock, rival: Callable[[Callable[[], object]], None] | None) -> None:
+    """Fail to acquire, let rival or else the same code acquire in another thread, and release."""
+
+    def contend(work: Callable[[], object]) -> None:
+        try:
+            take(lock)
+            work()
+        finally:
+            lock.release()
+
+    def hand_over() -> None:
+        assert first
+        first.release()
+        jobs.append(pool.submit(rival or contend, lambda: (barrier.wait(), barrier.wait())))
+        barrier.wait()
+
+    barrier = threading.Barrier(2, timeout=60)
+    jobs: list[Future[None]] = []
+    with ThreadPoolExecutor(1) as pool:
+        first = pool.submit(take, lock).result()
+        try:
+            with pytest.raises(RuntimeError, match="failed to acquire"):
+                contend(hand_over)
+        finally:
+            barrier.wait()
+        jobs[0].result()
+
+
+def later_holder_runs_same_code(lock: AnyLock) -> None:
+    contend_with_later_holder(lock, None)
+
+
+def later_holder_runs_other_code(lock: AnyLock) -> None:
+    def rival(work: Callable[[], object]) -> None:
+        lock.acquire()
+        work()
+        lock.release()
+
+    contend_with_later_holder(lock, rival)
+
+
+def later_holder_has_returned(lock: AnyLock) -> None:
+    """Wrong if the later hold is a competitor's, but it looks like pool_waits_after_failed_try."""
+    with lock:
+        take(lock)
+    in_thread(take, lock)
+    lock.release()
 
 
 def stored_release_in_holder(lock: AnyLock) -> None:
@@ -299,9 +391,14 @@ CASES = [
     Case(submitted_try_fails, "held", REFUSED),
     Case(submitted_failure_propagates, "held", REFUSED),
     Case(wrapped_failure_propagates, "held", REFUSED),
+    Case(try_fails_in_thread_pool, "held", REFUSED),
+    Case(try_fails_on_same_line, "held", REFUSED),
+    Case(later_holder_runs_same_code, "free", None),
+    Case(later_holder_runs_other_code, "free", None),
     Case(give, "held", None),
     Case(earlier_job_failed, "held", None),
     Case(earlier_job_failed_in_same_function, "held", None),
+    Case(earlier_job_failed_in_thread_pool, "held", None),
     Case(earlier_job_failed_in_own_pool, "held", None),
     Case(threads_take_turns, "free", None),
     Case(stored_release_in_holder, "free", None),
@@ -313,6 +410,12 @@ CASES = [
     Case(handler_acquires_after_failure, "free", None),
     Case(requests_share_a_thread, "reentrant", "WaitTimeout"),
     Case(child_task_would_freeze_holder, "reentrant", "RuntimeError.*deadlock"),
+    # Known limits: each looks like a program above that needs the opposite outcome.
+    Case(own_pool_dispatches, "held", REFUSED),
+    Case(submitter_releases_for_holder, "held", REFUSED),
+    Case(try_fails_in_hook, "held", None),
+    Case(with_fails, "held", None),
+    Case(later_holder_has_returned, "free", None),
 ]
 
 
@@ -355,6 +458,26 @@ async def test_async_release_after_a_failed_acquire_is_refused(cluster: Cluster,
         with pytest.raises(RuntimeError, match="failed to acquire"):
             await asyncio.create_task(contend())
         assert hold and hold.valid
+
+
+@in_loop
+async def test_async_release_spares_a_later_holder(cluster: Cluster) -> None:
+    async def rival() -> None:
+        await lock.acquire()
+        await barrier.wait()
+        await barrier.wait()
+        await lock.release()
+
+    async with aio.Client(cluster.addresses) as client:
+        lock, barrier = client.lock("later"), asyncio.Barrier(2)
+        async with client.lock("later"):
+            assert await lock.acquire(blocking=False) is None
+        holder = asyncio.create_task(rival())
+        await barrier.wait()
+        with pytest.raises(RuntimeError, match="failed to acquire"):
+            await lock.release()
+        await barrier.wait()
+        await holder
 
 
 def test_failed_acquire_keeps_no_variable_alive(client: Client) -> None:
