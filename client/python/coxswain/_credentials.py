@@ -1,4 +1,4 @@
-"""Rereading credential files, and deciding when a rejected certificate is final."""
+"""Rereading credential files, and deciding when an expired certificate is final."""
 
 import asyncio
 import math
@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from typing import Any
 
-from ._exchange import CERTIFICATE_ALERT, Failure
+from ._exchange import Failure
 from ._runtime import in_thread
 from ._settings import Settings
 from ._state import log
@@ -58,28 +58,26 @@ class Reloader:
 async def _logging_errors(reload: Callable[[], Coroutine[Any, Any, None]]) -> None:
     try:
         await reload()
-    except (OSError, ValueError, RuntimeError) as e:  # RuntimeError: no thread is available
+    except (OSError, ValueError) as e:
         log.warning("cannot reload the credentials: %s", e)
 
 
 class Rejections:
     """How the servers have treated the client's certificate since any of them last responded.
 
-    Retrying is futile once all of them reject it. If it has expired, those that are down will too.
+    Retrying is futile once it has expired, because servers that are down will reject it too. Any other
+    rejection may be a mistake in the servers' settings, which the client outlasts.
     """
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self.reason = ""
         self._failed: set[str] = set()
-        self._rejecting: set[str] = set()
         self.clear()
 
     def clear(self, patience: float = REJECTION_PATIENCE) -> None:
         self._tls, self._patience = self._settings.tls, patience
         self._failed.clear()
-        self._rejecting.clear()
-        self._expired = False
         self._first, self._last = math.inf, -math.inf
 
     def note(self, url: str, failure: Failure) -> None:
@@ -87,9 +85,7 @@ class Rejections:
             self.clear(self._settings.timeout)  # by a server's clock, a new one may not be valid yet
         if failure.cause in ("unreachable", "untrusted", "broken", "silent"):
             self._failed.add(url)
-        if CERTIFICATE_ALERT.search(str(failure)):
-            self._rejecting.add(url)
-            self._expired |= "CERTIFICATE_EXPIRED" in str(failure)
+        if "ALERT_CERTIFICATE_EXPIRED" in str(failure):
             self._last = time.monotonic()
             self._first = min(self._first, self._last)
             self.reason = f"{url} rejects this client's certificate; renew it: {failure}"
@@ -97,6 +93,5 @@ class Rejections:
     def are_final(self, give_up: float) -> bool:
         """Report whether a request that would be retried until give_up should fail now."""
         now = time.monotonic()
-        unusable = self._failed if self._expired else self._rejecting
         is_due = now >= min(self._first + self._patience, give_up - REJECTION_FRESH)
-        return is_due and now < self._last + REJECTION_FRESH and unusable.issuperset(self._settings.urls)
+        return is_due and now < self._last + REJECTION_FRESH and self._failed.issuperset(self._settings.urls)

@@ -61,7 +61,10 @@ async def in_thread(work: Callable[[], T]) -> T:
         with suppress(RuntimeError):  # the loop is closed
             loop.call_soon_threadsafe(settle, done)
 
-    start_thread("coxswain reader", run)
+    try:
+        start_thread("coxswain reader", run)
+    except RuntimeError:  # Python 3.12 starts no thread during exit handlers
+        run()
     await done
     if errors:
         raise errors.pop()

@@ -555,7 +555,7 @@ class Transport:
                 self.settings.adopt_tls(renewed)
                 self._link = None
                 link.close()
-        except (OSError, ValueError, RuntimeError) as e:  # half-replaced files, or no thread
+        except (OSError, ValueError) as e:  # the files may be half replaced
             log.debug("cannot reload the certificate: %s", e)
         finally:
             self._certificate_pause = pause

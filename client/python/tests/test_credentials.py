@@ -55,3 +55,13 @@ async def test_stalled_token_file_is_read_once_and_awaited(tmp_path: Path) -> No
         asyncio.get_running_loop().call_soon(recovered.set)
         assert await reloader.finds_other(rejected, login=True, timeout=60)
     assert read.call_count == 1
+
+
+@in_loop
+async def test_token_file_is_read_when_no_thread_can_start(tmp_path: Path) -> None:
+    (tmp_path / "token").write_text("old")
+    settings = Settings("a", {"token_file": tmp_path / "token"})
+    reloader, rejected = Reloader(settings, asyncio.create_task), settings.credentials()
+    (tmp_path / "token").write_text("new")
+    with mock.patch("threading.Thread.start", side_effect=RuntimeError("can't create new thread")):
+        assert await reloader.finds_other(rejected, login=True, timeout=60)

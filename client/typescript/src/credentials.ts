@@ -1,4 +1,4 @@
-// Reading credential files, and deciding when a rejected certificate is final.
+// Reading credential files, and deciding when an expired certificate is final.
 
 import { readFile } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
@@ -55,15 +55,14 @@ export class Reloader {
 
 /**
  * How the servers have treated the client's certificate since any of them last responded. Retrying is
- * futile once all of them reject it. If it has expired, those that are down will too.
+ * futile once it has expired, because servers that are down will reject it too. Any other rejection may
+ * be a mistake in the servers' settings, which the client outlasts.
  */
 export class Rejections {
   reason = "";
   readonly #failed = new Set<string>();
-  readonly #rejecting = new Set<string>();
   #tls: Credentials["tls"];
   #patience = rejectionPatience;
-  #expired = false;
   #first = Infinity;
   #last = -Infinity;
 
@@ -75,8 +74,6 @@ export class Rejections {
     this.#tls = this.settings.credentials.tls;
     this.#patience = patience;
     this.#failed.clear();
-    this.#rejecting.clear();
-    this.#expired = false;
     this.#first = Infinity;
     this.#last = -Infinity;
   }
@@ -85,20 +82,16 @@ export class Rejections {
     // By a server's clock, a new certificate may not be valid yet.
     if (this.#tls !== this.settings.credentials.tls) this.clear(this.settings.timeoutMs);
     if (["unreachable", "untrusted", "broken", "silent"].includes(cause)) this.#failed.add(url);
-    const alert = /alert (\w* ?certificate( \w+)?|unknown ca)/.exec(message)?.[1];
-    if (!alert) return;
-    this.#rejecting.add(url);
-    this.#expired ||= alert === "certificate expired";
+    if (!message.includes("alert certificate expired")) return;
     this.#last = performance.now();
     this.#first = Math.min(this.#first, this.#last);
-    this.reason = `${url} rejects this client's certificate; renew it: ${alert}`;
+    this.reason = `${url} rejects this client's certificate; renew it: certificate expired`;
   }
 
   /** Reports whether a request that would be retried until giveUp should fail now. */
   areFinal(giveUp: number): boolean {
     const now = performance.now();
-    const unusable = this.#expired ? this.#failed : this.#rejecting;
     const isDue = now >= Math.min(this.#first + this.#patience, giveUp - rejectionFresh);
-    return isDue && now < this.#last + rejectionFresh && this.settings.urls.every((url) => unusable.has(url));
+    return isDue && now < this.#last + rejectionFresh && this.settings.urls.every((url) => this.#failed.has(url));
   }
 }
