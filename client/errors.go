@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/client/internal/conn"
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
@@ -44,7 +45,8 @@ var (
 	ErrSessionExpired          error = wire.CodeSessionExpired
 
 	// ErrAuthFailed terminates a client whose credentials are rejected, or missing when the cluster
-	// requires login. A certificate must have been rejected for 30 seconds, and for a session timeout.
+	// requires login. An expired certificate does so only once the session has expired too, and never
+	// with Config.Renew. Until then, the error of a call that stops waiting matches ErrAuthFailed.
 	ErrAuthFailed error = wire.CodeAuthFailed
 
 	// ErrKeyReused rejects a write whose idempotency key was used for a different request.
@@ -171,7 +173,8 @@ func (e *WaitError) Error() string {
 
 // Unwrap returns the context's error, Cause and Last. It omits errors that could be mistaken for
 // this call's result: a Cause that is another call's [Error], and the previous session's expiry
-// during renewal. Both remain available in the fields.
+// during renewal. Both remain available in the fields. It adds [ErrAuthFailed] if the client
+// cannot reconnect because its certificate has expired.
 func (e *WaitError) Unwrap() []error {
 	var all []error
 	if e.ctx != nil {
@@ -182,6 +185,9 @@ func (e *WaitError) Unwrap() []error {
 	}
 	if e.Last != nil && e.State != Renewing {
 		all = append(all, e.Last)
+	}
+	if e.State != Connecting && errors.Is(e.Last, conn.ErrCertificateExpired) {
+		all = append(all, ErrAuthFailed)
 	}
 	return all
 }

@@ -75,9 +75,8 @@ const (
 	// contents. rereadWaitMax applies instead if those have expired or were rejected.
 	rereadWait, rereadWaitMax = 100 * time.Millisecond, 30 * time.Second
 
-	// certificatePatience is the least time for which all servers must reject a certificate before
-	// the client ends. It allows for a late renewal, because an ended client cannot recover.
-	certificatePatience = 30 * time.Second
+	// expiryMargin is the time allowed for an election, and for committing a session's expiry.
+	expiryMargin = 20 * time.Second
 
 	// relocateVariable names the environment variable that sets Config.Relocate.
 	relocateVariable = "COXSWAIN_RELOCATE"

@@ -141,7 +141,7 @@ type logins struct {
 	sent, accepted, rejected Secret // the latest of each
 	rejections               int    // since the latest success
 
-	certificateRejected time.Time // when all servers first did so, since the latest success
+	expiredSince time.Time // since when most servers have found the certificate expired
 }
 
 // choose returns the configured secret, unless it was just rejected. A move always uses the
@@ -179,36 +179,40 @@ func (c *core) logIn(hello *wire.Hello, nc net.Conn, secret Secret) error {
 // loginFailed ends the client because a server has refused its user, as others would too, unless
 // there is another secret to try.
 func (c *core) loginFailed(err error) {
-	if c.cfg.secret != nil {
-		c.cfg.secret.within(rereadWaitMax) // a slow file may hold a successor
+	if c.cfg.secret != nil && c.logins.sent == c.logins.accepted {
+		c.cfg.secret.within(rereadWaitMax) // there is no fallback, but a slow file may hold a successor
 	}
 	if !c.logins.failed(c.secret()) {
 		c.endRejected(err)
 	}
 }
 
-// checkCertificate ends the client if no server has accepted its certificate for so long that it is
-// unlikely to be renewed. A server that is down would also reject one that has expired.
+// checkCertificate ends a client whose expired certificate has cost it its session, because a
+// renewal would not help it. Sessions do not expire without a quorum, so most servers must be up.
 func (c *core) checkCertificate() {
+	if c.cfg.Renew || c.cfg.Level == Stale || c.cfg.Handover.takeover(time.Now()).Lasting {
+		return // it can continue after any renewal
+	}
 	var rejection error
-	expired := false
+	rejecting := map[string]bool{}
 	for _, a := range c.dialer.Failures() {
-		if _, responded := errors.AsType[*machine.Rejection](a.Err); responded {
-			c.logins.certificateRejected = time.Time{}
-			return
-		}
-		if conn.RejectsCertificate(a.Err) {
+		if errors.Is(a.Err, conn.ErrCertificateExpired) {
 			rejection = a.Err
-			expired = expired || conn.CertificateExpired(a.Err)
+			rejecting[a.Server] = true
 		}
 	}
-	if !c.dialer.AllFailed(func(err error) bool { return expired || conn.RejectsCertificate(err) }) {
+	if 2*len(rejecting) <= len(c.cfg.Servers) {
+		c.logins.expiredSince = time.Time{}
 		return
 	}
-	if c.logins.certificateRejected.IsZero() {
-		c.logins.certificateRejected = time.Now()
+	if c.logins.expiredSince.IsZero() {
+		c.logins.expiredSince = time.Now()
 	}
-	if time.Since(c.logins.certificateRejected) >= max(certificatePatience, c.cfg.SessionTimeout) {
+	c.mu.Lock()
+	timeout := c.session.Timeout()
+	c.mu.Unlock()
+	// A new leader grants every session a full timeout.
+	if time.Since(c.logins.expiredSince) >= 2*timeout+expiryMargin {
 		c.endRejected(&machine.Rejection{Code: wire.CodeAuthFailed, Detail: rejection.Error()})
 	}
 }

@@ -33,3 +33,21 @@ func TestRereaderDoesNotWaitForAStalledFile(t *testing.T) {
 		}
 	})
 }
+
+func TestRejectedSecretFallsBackWithoutWaitingForItsFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		next, recovered := NewSecret("next"), make(chan struct{})
+		defer close(recovered)
+		c := &core{logins: logins{sent: next, accepted: NewSecret("accepted")}}
+		c.cfg.secret = newRereader(next, nil, func() (Secret, bool) {
+			<-recovered
+			return next, true
+		})
+		c.cfg.secret.used.Store(true)
+		began := time.Now()
+		c.loginFailed(ErrAuthFailed)
+		if waited := time.Since(began); waited > rereadWait {
+			t.Errorf("waited %v although the accepted secret remains", waited)
+		}
+	})
+}

@@ -58,7 +58,7 @@ func (c *core) run(ctx context.Context) {
 		}
 		c.unreached()
 		c.checkCertificate()
-		if err := c.rejectedAtLimit(); err != nil {
+		if err := c.lastingRejection(); err != nil {
 			rejections.Note("reconnect", "/", err)
 		}
 		if pause := c.dialer.Backoff(); pause > 0 {
@@ -67,13 +67,15 @@ func (c *core) run(ctx context.Context) {
 	}
 }
 
-// rejectedAtLimit returns an error if a limit keeps the client from reconnecting or renewing its
-// session, which stalls all its recipes. [Dial] reports on the first connection.
-func (c *core) rejectedAtLimit() error {
+// lastingRejection returns an error if a limit or an expired certificate keeps the client from
+// reconnecting or renewing its session, which stalls all its recipes. [Dial] reports on the first
+// connection.
+func (c *core) lastingRejection() error {
 	err := dialError(c.dialer.Failures())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.status.state != Connecting && (errors.Is(err, wire.CodeTooMany) || errors.Is(err, wire.CodeBusy)) {
+	atLimit := errors.Is(err, wire.CodeTooMany) || errors.Is(err, wire.CodeBusy)
+	if c.status.state != Connecting && (atLimit || errors.Is(err, conn.ErrCertificateExpired)) {
 		return err
 	}
 	return nil

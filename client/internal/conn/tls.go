@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 )
@@ -88,6 +87,13 @@ type TLSError struct {
 func (e *TLSError) Error() string { return e.advice }
 func (e *TLSError) Unwrap() error { return e.cause }
 
+// ErrCertificateExpired matches a server's rejection of the client's certificate for its dates.
+var ErrCertificateExpired = errors.New("client certificate expired")
+
+func (e *TLSError) Is(target error) bool {
+	return target == ErrCertificateExpired && e.cause.Error() == alertCertificateExpired.Error()
+}
+
 // TLS alerts that a server may send (RFC 8446, section 6). Errors carry them as an unexported type
 // with the same text.
 const (
@@ -131,19 +137,6 @@ func explainTLS(err error) error {
 			"): it must be unexpired and signed by the server's --tls-client-ca", remote.Err}
 	}
 	return err
-}
-
-// RejectsCertificate reports whether err is a server's rejection of the client's certificate.
-func RejectsCertificate(err error) bool {
-	return isAlert(err, alertBadCertificate, alertCertificateExpired, alertUnknownCA, alertCertificateRequired)
-}
-
-// CertificateExpired reports whether a server has rejected the client's certificate for its dates.
-func CertificateExpired(err error) bool { return isAlert(err, alertCertificateExpired) }
-
-func isAlert(err error, alerts ...tls.AlertError) bool {
-	e, ok := errors.AsType[*TLSError](err)
-	return ok && slices.ContainsFunc(alerts, func(alert tls.AlertError) bool { return e.cause.Error() == alert.Error() })
 }
 
 // namesOf lists the names of a certificate that count.

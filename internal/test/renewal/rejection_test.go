@@ -37,17 +37,37 @@ func TestEveryCallReportsAnExpiredOrRevokedCredential(t *testing.T) {
 	s.installCertificates(0, time.Hour)
 	s.run(nil, "coxswain", "tls", "client", s.certs, "certificate")
 	s.installCertificates(0, lifetime)
-	awaitFailures := s.startCalls("certificate", "token", "member", "password", "neglected")
+	calls := s.startCalls("certificate", "token", "member", "password", "neglected")
+	config := s.config("certificate")
+	config.Renew = true
+	config.SessionTimeout = 2 * time.Second // it would be the first to end
+	renewing, err := client.Dial(s.Context(), config)
+	s.check(err)
+	defer renewing.Detach()
 
 	// The credentials of the first two expire by themselves.
 	s.cox("root", "user token member --revoke default")
 	s.cox("root", "user password password --new-password-file root.secret")
 	s.cox("root", "user delete neglected")
 	s.check(s.cluster.Stop(0)) // it cannot reject anything
-	awaitFailures()
+	s.awaitFailures(calls)
+
+	if err := s.getWithin(renewing, time.Second); !errors.Is(err, client.ErrAuthFailed) || !strings.Contains(err.Error(), "expired certificate") {
+		t.Errorf("with Renew, got %v, want ErrAuthFailed that names the certificate", err)
+	}
+	s.run(nil, "coxswain", "tls", "client", s.certs, "certificate")
+	s.installCertificates(0, time.Hour)
+	poll.Eventually(s, "the late renewal to take effect", func() bool { return s.getWithin(renewing, time.Second) == nil })
 }
 
-func TestEveryCallReportsAWithdrawnAuthority(t *testing.T) {
+// getWithin returns the error of one read.
+func (s *site) getWithin(c *client.Client, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(s.Context(), timeout)
+	defer cancel()
+	return errorOf(c.Get(ctx, root+"/tick"))
+}
+
+func TestEveryCallOutlastsAWrongAuthority(t *testing.T) {
 	s := startSite(t)
 	original := s.read("ca.pem")
 	s.certs = t.TempDir()
@@ -57,11 +77,22 @@ func TestEveryCallReportsAWithdrawnAuthority(t *testing.T) {
 	s.install("client-certificate.pem", s.read(issued+".pem"), s.read(issued+".key"))
 	s.install("ca.pem", original, s.read(filepath.Join(s.certs, "ca.pem")))
 	s.restartServers()
-	awaitFailures := s.startCalls("certificate")
+	calls, c := s.startCalls("certificate"), s.dial("certificate")
+	both := s.read("ca.pem")
 
 	s.install("ca.pem", original)
 	s.restartServers()
-	awaitFailures()
+	// That is longer than Python and TypeScript tolerate an expired certificate.
+	if err := s.getWithin(c, 5*time.Second); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, client.ErrAuthFailed) {
+		t.Errorf("got %v, want only a timeout", err)
+	}
+	s.install("ca.pem", both)
+	s.restartServers()
+	for w := range calls {
+		if log := string(s.read(w.log.Name())); strings.Contains(log, "AuthFailed") {
+			t.Errorf("%s has given up:\n%s", w.name, log)
+		}
+	}
 }
 
 // restartServers restarts one server after another, so that every client reconnects.
@@ -73,9 +104,9 @@ func (s *site) restartServers() {
 	}
 }
 
-// startCalls starts the long-running calls of each client as each user. They never succeed, and
-// awaitFailures verifies that each logs a line that reports AuthFailed.
-func (s *site) startCalls(users ...string) (awaitFailures func()) {
+// startCalls starts the long-running calls of each client as each user, and returns their numbers.
+// They never succeed, and each logs a line when it fails.
+func (s *site) startCalls(users ...string) map[*worker]int {
 	ctx, admin, cox := s.Context(), s.dial("root"), binaries.Path(s, "cox")
 	s.install("rejected.py", pythonCalls)
 	s.install("rejected.mjs", nodeCalls)
@@ -94,6 +125,9 @@ func (s *site) startCalls(users ...string) (awaitFailures func()) {
 		}
 		w := s.newWorker("cox", user, 0)
 		for _, command := range []string{"watch /tick", "queue take empty", "lock line -- true"} {
+			if user == "certificate" && command == "watch /tick" {
+				continue // it renews its session, and so waits for a new certificate
+			}
 			s.start(w, nil, cox, strings.Fields("--json -n team "+command)...)
 			calls[w]++
 		}
@@ -101,23 +135,26 @@ func (s *site) startCalls(users ...string) (awaitFailures func()) {
 		calls[w] = s.startGoCalls(w)
 	}
 	poll.Eventually(s, "every client to wait for the lock", func() bool { return len(s.contenders(admin)) == 1+len(calls) })
-	return func() {
-		defer func() {
-			for w, n := range calls {
-				if log := string(s.read(w.log.Name())); strings.Count(log, "AuthFailed") != n {
-					s.Errorf("%s: want AuthFailed from %d calls:\n%s", w.name, n, log)
-				}
-			}
-		}()
+	return calls
+}
+
+// awaitFailures verifies that each of the calls reports AuthFailed.
+func (s *site) awaitFailures(calls map[*worker]int) {
+	defer func() {
 		for w, n := range calls {
-			poll.Eventually(s, "the calls of "+w.name, func() bool { return strings.Count(string(s.read(w.log.Name())), "AuthFailed") >= n })
+			if log := string(s.read(w.log.Name())); strings.Count(log, "AuthFailed") != n {
+				s.Errorf("%s: want AuthFailed from %d calls:\n%s", w.name, n, log)
+			}
 		}
+	}()
+	for w, n := range calls {
+		poll.Eventually(s, "the calls of "+w.name, func() bool { return strings.Count(string(s.read(w.log.Name())), "AuthFailed") >= n })
 	}
 }
 
 func (s *site) startGoCalls(w *worker) int {
 	ctx, config := s.Context(), s.config(w.user)
-	config.Renew = true
+	config.Renew = w.user != "certificate" // with it, calls wait for a new certificate
 	c, err := client.Dial(ctx, config)
 	s.check(err)
 	s.Cleanup(c.Detach)
