@@ -35,6 +35,7 @@ func (c *core) recycle(cl *machine.Call) {
 // ([*Error], [ErrClosed]) or the service. On success cl holds the reply; after an error it must not
 // be used.
 func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) error {
+	c.warnOfIgnoredNamespace(ctx)
 	addIdempotencyKey(ctx, cl)
 	cl.Revocable = patience.Of(ctx).Revocable
 	if c.cfg.Observe == nil {

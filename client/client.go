@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client/internal/conn"
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
-	"github.com/coxswain-io/coxswain/internal/clientenv"
 	"github.com/coxswain-io/coxswain/internal/reach"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -63,6 +63,8 @@ type core struct {
 
 	calls sync.Pool // of *machine.Call
 
+	namespaceChosen atomic.Bool // by a first request, or by Client.Namespace
+
 	mu sync.Mutex
 	// guarded by mu
 	session       *machine.Session
@@ -86,9 +88,6 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	clientenv.WarnOnce(string(cfg.root), func(warning string) {
-		slog.WarnContext(ctx, "coxswain: "+warning+"; or call Client.Namespace")
-	})
 	dialer := conn.NewDialer(cfg.Servers, cfg.DialContext)
 	dialer.TLS, dialer.Roots, dialer.Trace = cfg.TLS, cfg.roots, reach.TraceOf(ctx)
 	dialer.Nearest = cfg.Relocate

@@ -28,7 +28,8 @@ type Config struct {
 	// If empty, it defaults to the comma-separated COXSWAIN_SERVERS environment variable, which cox
 	// sets for child processes, or else 127.0.0.1:7181. A path suffix in the variable, as in
 	// HOST:PORT/app, applies [Client.Chroot]. The client ignores COX_NAMESPACE and
-	// COXSWAIN_NAMESPACE, and logs a warning if they name another namespace than that suffix.
+	// COXSWAIN_NAMESPACE, and also that suffix if Servers is set. It logs a warning if its first
+	// request is outside their namespace, unless [Client.Namespace] was called.
 	Servers []string
 
 	// Preferred optionally lists the Servers to try first, such as those in the local zone. A
@@ -122,6 +123,8 @@ type Config struct {
 	root   chroot                // from COXSWAIN_SERVERS
 	secret *rereader[Secret]     // rereads PasswordFile or TokenFile; nil without them
 	roots  func() *x509.CertPool // rereads CAFile; nil without it
+
+	ownServers bool // the program has set Servers
 }
 
 // A Trace is a W3C trace context. The zero value means no trace.
@@ -137,7 +140,8 @@ type CallEnd struct {
 
 // validate returns cfg with its defaults, or the first thing that is wrong with it.
 func (cfg Config) validate() (Config, error) {
-	if len(cfg.Servers) == 0 {
+	cfg.ownServers = len(cfg.Servers) > 0
+	if !cfg.ownServers {
 		servers, root, err := addr.ParseCluster(os.Getenv(serversVariable))
 		if err != nil {
 			return cfg, fmt.Errorf("environment variable %s: %w: %w", serversVariable, ErrBadAddress, err)

@@ -3,9 +3,11 @@ package client
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/clientenv"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -17,6 +19,7 @@ type NamespaceEntry = wire.NamespaceEntry
 // if the client has no role that grants anything in it.
 // An invalid name returns [ErrBadArguments].
 func (c *Client) Namespace(ctx context.Context, name string) (*Client, error) {
+	c.namespaceChosen.Store(true)
 	if err := access.CheckNamespaceName(name); err != nil {
 		return nil, &Error{Code: wire.CodeBadArguments, Op: "namespace", Detail: err.Error()}
 	}
@@ -41,6 +44,17 @@ func (c *Client) Namespace(ctx context.Context, name string) (*Client, error) {
 		}
 	}
 	return &Client{core: c.core, root: chroot(root), acl: c.acl}, nil
+}
+
+// warnOfIgnoredNamespace logs a warning if the session's first request is outside a namespace that
+// the environment selects for other clients. Dial is too early, because Namespace may follow.
+func (c *Client) warnOfIgnoredNamespace(ctx context.Context) {
+	if c.namespaceChosen.Load() || c.namespaceChosen.Swap(true) {
+		return
+	}
+	clientenv.WarnOnce(string(c.root), c.cfg.ownServers, func(warning string) {
+		slog.WarnContext(ctx, "coxswain: "+warning)
+	})
 }
 
 // Namespaces returns the namespaces whose roots the client may read, sorted by name. A view returns

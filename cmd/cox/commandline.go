@@ -70,7 +70,7 @@ func (s *shell) configure(c *cli.Context) error {
 	if err := s.configureNamespace(c); err != nil {
 		return err
 	}
-	s.namespaceWarning = clientenv.IgnoredNamespace(s.root, clientenv.Namespace, clientenv.HTTPServers)
+	s.namespaceWarning = s.ignoredNamespace(c)
 	if s.tls, err = client.LoadTLS(c.String("ca"), c.String("cert"), c.String("key")); err != nil {
 		return &parse.UsageError{Text: "--ca, --cert and --key: " + err.Error()}
 	}
@@ -108,6 +108,16 @@ func (s *shell) configureNamespace(c *cli.Context) error {
 	default:
 		return s.selectNamespace(name)
 	}
+}
+
+// ignoredNamespace returns a warning if the environment selects another namespace for other clients.
+func (s *shell) ignoredNamespace(c *cli.Context) string {
+	ownServers := c.String("servers") != os.Getenv(clientenv.Servers)
+	if c.IsSet("namespace") || ownServers && s.root != "" && s.namespace == "" {
+		return "" // the command line has chosen
+	}
+	return clientenv.IgnoredNamespace(s.root, ownServers, "pass --namespace or also set "+namespaceVariable,
+		clientenv.Namespace, clientenv.Servers, clientenv.HTTPServers)
 }
 
 // reconfigure takes the options of a command line that is being typed.

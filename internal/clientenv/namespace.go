@@ -15,20 +15,22 @@ import (
 const (
 	CoxNamespace = "COX_NAMESPACE"
 	Namespace    = "COXSWAIN_NAMESPACE"
+	Servers      = "COXSWAIN_SERVERS"
 	HTTPServers  = "COXSWAIN_HTTP_SERVERS"
 )
 
 var namespaceInAddress = regexp.MustCompile(`[^/]/namespaces/([^/,\s]+)`)
 
 // IgnoredNamespace returns a warning about those of variables that select a namespace outside of
-// which root lies, or "" if there are none.
-func IgnoredNamespace(root string, variables ...string) string {
+// which root lies, or "" if there are none. remedy is how the program can select one itself, which
+// is the only way if it names its own servers.
+func IgnoredNamespace(root string, ownServers bool, remedy string, variables ...string) string {
 	var ignored []string
 	selected := ""
 	for _, variable := range variables {
 		value := os.Getenv(variable)
 		name := value
-		if variable == HTTPServers {
+		if variable == Servers || variable == HTTPServers {
 			name = ""
 			if match := namespaceInAddress.FindStringSubmatch(value); match != nil {
 				name = match[1]
@@ -42,18 +44,23 @@ func IgnoredNamespace(root string, variables ...string) string {
 	if ignored == nil {
 		return ""
 	}
-	return fmt.Sprintf("ignoring %s; every client reads COXSWAIN_SERVERS=HOST:PORT%s",
-		strings.Join(ignored, " and "), access.NamespacePath(selected))
+	warning := fmt.Sprintf("ignoring %s; to use it, %s", strings.Join(ignored, " and "), remedy)
+	if ownServers {
+		return warning
+	}
+	return fmt.Sprintf("%s, or also set %s=HOST:PORT%s, which every client reads unless it names its own servers",
+		warning, Servers, access.NamespacePath(selected))
 }
 
-var dialWarning sync.Once
+var clientWarning sync.Once
 
 // WarnOnce passes the warning for a Go client with root to warn, at most once in a process.
-func WarnOnce(root string, warn func(string)) {
-	if warning := IgnoredNamespace(root, CoxNamespace, Namespace, HTTPServers); warning != "" {
-		dialWarning.Do(func() { warn(warning) })
+func WarnOnce(root string, ownServers bool, warn func(string)) {
+	const remedy = "call Client.Namespace before the first request"
+	if warning := IgnoredNamespace(root, ownServers, remedy, CoxNamespace, Namespace, Servers, HTTPServers); warning != "" {
+		clientWarning.Do(func() { warn(warning) })
 	}
 }
 
 // Silence disables [WarnOnce], for a program that chooses its clients' namespaces itself.
-func Silence() { dialWarning.Do(func() {}) }
+func Silence() { clientWarning.Do(func() {}) }

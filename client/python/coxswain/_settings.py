@@ -60,9 +60,24 @@ def _default_namespace() -> str | None:
     if (ignored := os.environ.get("COX_NAMESPACE")) and ignored != chosen:
         _warn_once(
             f"ignoring namespace {ignored!r} in COX_NAMESPACE, because COXSWAIN_NAMESPACE is set; "
-            "every client reads COXSWAIN_SERVERS=HOST:PORT/namespaces/NAME"
+            "give both the same value"
         )
     return chosen
+
+
+def _warn_of_dropped_namespace(used: str | None) -> None:
+    for variable in "COXSWAIN_SERVERS", "COXSWAIN_HTTP_SERVERS":
+        match = re.search(r"[^/]/namespaces/([^/,\s]+)", os.environ.get(variable, ""))
+        if match and match[1] != used:
+            _warn_once(
+                f"ignoring namespace {match[1]!r} in {variable}, because this client names its own servers; "
+                "to use it, pass the option namespace or also set COX_NAMESPACE"
+            )
+            return
+
+
+def _are_test_servers(urls: list[str]) -> bool:
+    return all(url.replace("//localhost:", "//127.0.0.1:") in test_servers for url in urls)
 
 
 @functools.cache
@@ -104,8 +119,10 @@ class Settings:
             if root := re.search(r"(?<![:/])/[^,]*", native):  # its namespace applies to either list
                 self._url("COXSWAIN_SERVERS" + root[0].strip(), secure=False)
         self.urls = self._urls(servers, bool(ca or cert))
+        if not self._is_default and "namespace" not in options and self.namespace == _variable("namespace"):
+            _warn_of_dropped_namespace(self.namespace)
         if test_servers and default_servers() not in test_servers.values():  # the test has set them
-            self._is_default &= set(self.urls) <= test_servers.keys()  # a later test has another server
+            self._is_default &= _are_test_servers(self.urls)  # a later test has another server
         preferred = self._urls(options.get("preferred") or (), bool(ca or cert))
         self.preferred = [url for url in self.urls if url in preferred]
         if "relocate" in options:
@@ -126,7 +143,7 @@ class Settings:
 
     def check_isolated(self) -> None:
         """Keep a test from reaching the developer's own cluster through the default servers."""
-        if (test_servers or server_tests) and self._is_default and set(self.urls) - test_servers.keys():
+        if (test_servers or server_tests) and self._is_default and not _are_test_servers(self.urls):
             raise RuntimeError(
                 f"a test server is running, but this client defaults to {self.urls[0]}; pass it an "
                 "address, or create it during a test that uses the coxswain_server fixture"
@@ -144,8 +161,13 @@ class Settings:
             raise ValueError(f"{address} is plaintext, but a CA or certificate is configured")
         if parts.path.strip("/"):
             parent, _, name = parts.path.strip("/").partition("/")
-            if parent != "namespaces" or not name or "/" in name or self.namespace not in (None, name):
+            if parent != "namespaces" or not name or "/" in name:
                 raise ValueError(f"{address}: the only path allowed is /namespaces/NAME, for one namespace")
+            if self.namespace not in (None, name):
+                raise ValueError(
+                    f"{address} conflicts with namespace {self.namespace!r}, which another address, "
+                    "the option namespace, COXSWAIN_NAMESPACE or COX_NAMESPACE selects"
+                )
             self.namespace = name
         if parts.port != NATIVE_PORT and (parts.port or "://" in address):
             return f"{parts.scheme}://{parts.netloc}"

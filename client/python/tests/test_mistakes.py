@@ -65,6 +65,12 @@ def test_client_of_an_earlier_test_server_is_guarded(monkeypatch: pytest.MonkeyP
         cached.get("/")
 
 
+def test_localhost_names_a_test_server(coxswain_server: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COXSWAIN_HTTP_SERVERS", coxswain_server.replace("127.0.0.1", "localhost"))
+    with testing.server(), Client() as default:
+        assert default.exists("/")
+
+
 class TestReplacedFixture:
     @pytest.fixture
     def coxswain_server(self, cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -65,3 +65,10 @@ def test_relocate_variable(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COXSWAIN_RELOCATE", "yes")
     with pytest.raises(ValueError, match="COXSWAIN_RELOCATE"):
         Settings("a,b", {})
+
+
+def test_conflict_names_both_namespaces(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COXSWAIN_SERVERS", "a/namespaces/pay")
+    monkeypatch.setenv("COX_NAMESPACE", "ads")
+    with pytest.raises(ValueError, match=r"COXSWAIN_SERVERS/namespaces/pay .*'ads'.*COX_NAMESPACE"):
+        Settings(None, {})

@@ -53,18 +53,32 @@ function variable(name: string): string | undefined {
   return process.env["COXSWAIN_" + name] || process.env["COX_" + name] || undefined;
 }
 
-let warnedOfNamespace = false;
+const warnings = new Set<string>();
+
+function warnOnce(warn: (message: string) => void, message: string): void {
+  if (warnings.has(message)) return;
+  warnings.add(message);
+  warn(message);
+}
 
 function defaultNamespace(warn: (message: string) => void): string | undefined {
   const [chosen, ignored] = [variable("NAMESPACE"), process.env.COX_NAMESPACE];
-  if (ignored && ignored !== chosen && !warnedOfNamespace) {
-    warnedOfNamespace = true;
-    warn(
-      `ignoring namespace ${JSON.stringify(ignored)} in COX_NAMESPACE, because COXSWAIN_NAMESPACE is set; ` +
-        "every client reads COXSWAIN_SERVERS=HOST:PORT/namespaces/NAME",
-    );
+  if (ignored && ignored !== chosen) {
+    warnOnce(warn, `ignoring namespace ${JSON.stringify(ignored)} in COX_NAMESPACE, because COXSWAIN_NAMESPACE is set; give both the same value`);
   }
   return chosen;
+}
+
+function warnOfDroppedNamespace(warn: (message: string) => void, used: string | undefined): void {
+  for (const name of ["COXSWAIN_SERVERS", "COXSWAIN_HTTP_SERVERS"]) {
+    const dropped = /[^/]\/namespaces\/([^/,\s]+)/.exec(process.env[name] ?? "")?.[1];
+    if (!dropped || dropped === used) continue;
+    return warnOnce(
+      warn,
+      `ignoring namespace ${JSON.stringify(dropped)} in ${name}, because this client names its own servers; ` +
+        "to use it, pass the option namespace or also set COX_NAMESPACE",
+    );
+  }
 }
 
 function flag(name: string): boolean {
@@ -114,6 +128,7 @@ export class Settings {
     if (root) this.#url("COXSWAIN_SERVERS" + root[0].trim()); // its namespace applies to either list
     this.#isDefault = !options.servers;
     this.urls = this.#urls(servers);
+    if (options.servers && !options.namespace && this.namespace === variable("NAMESPACE")) warnOfDroppedNamespace(warn, this.namespace);
     const preferred = this.#urls(options.preferred ?? []);
     this.preferred = this.urls.filter((url) => preferred.includes(url));
     this.relocate = options.relocate ?? (flag("COXSWAIN_RELOCATE") || this.preferred.length > 0);

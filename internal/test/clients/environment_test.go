@@ -25,8 +25,8 @@ func TestEnvironmentMatchesTheManual(t *testing.T) {
 	programs := [][]string{
 		{filepath.Join(dir, "cox"), "get", "/"},
 		{filepath.Join(dir, "environment")},
-		{clients.Python(t), "-c", "import coxswain\nfor _ in range(2):\n with coxswain.Client() as c: c.get('/')"},
-		{"node", "-e", "for (const _ of [1, 2]) new (require('coxswain').Client)().get('/')"},
+		{clients.Python(t), "-c", "import coxswain, os\nfor _ in range(2):\n with coxswain.Client(os.getenv('URL')) as c: c.get('/')"},
+		{"node", "-e", "for (const _ of [1, 2]) new (require('coxswain').Client)({servers: process.env.URL}).get('/')"},
 	}
 	run := func(program []string, variables ...string) (string, error) {
 		cmd := exec.CommandContext(t.Context(), program[0], program[1:]...)
@@ -36,8 +36,7 @@ func TestEnvironmentMatchesTheManual(t *testing.T) {
 		return string(out), err
 	}
 	warnsOnce := func(out, variable string) bool {
-		return strings.Count(out, "ignoring") == 1 && strings.Contains(out, " in "+variable) &&
-			strings.Contains(out, "COXSWAIN_SERVERS=HOST:PORT/namespaces/")
+		return strings.Count(out, "ignoring") == 1 && strings.Contains(out, " in "+variable)
 	}
 	for i, program := range programs {
 		if out, err := run(program); err != nil || strings.Contains(out, "ignoring") {
@@ -66,7 +65,7 @@ func TestEnvironmentMatchesTheManual(t *testing.T) {
 			switch {
 			case err != nil && (len(variables) == 1 || strings.Contains(out, "/namespaces/missing")):
 				got = "yes"
-			case warnsOnce(out, variable):
+			case warnsOnce(out, variable) && strings.Contains(out, "also set COXSWAIN_SERVERS=HOST:PORT/namespaces/"):
 				got = "warns"
 			}
 			if want := cells[2+i]; got != want {
@@ -84,6 +83,24 @@ func TestEnvironmentMatchesTheManual(t *testing.T) {
 			if out, _ := run(program, "COX_NAMESPACE=pay", "COXSWAIN_NAMESPACE=ads"); !warnsOnce(out, "COX_NAMESPACE") {
 				t.Errorf("%s does not warn of the variable that loses:\n%s", columns[i], out)
 			}
+		}
+	}
+
+	// Programs that name their own servers drop the suffix. The advice must suit them, and work.
+	programs[0] = slices.Insert(programs[0], 1, "-s", cluster.Addrs()[0])
+	own := []string{"COXSWAIN_SERVERS=" + cluster.Addrs()[0] + "/namespaces/missing", "SERVER=" + cluster.Addrs()[0], "URL=" + cluster.http[0]}
+	for i, program := range programs {
+		advice := "also set COX_NAMESPACE"
+		if columns[i] == "Go" {
+			advice = "call Client.Namespace"
+		}
+		out, err := run(program, own...)
+		if err != nil || !warnsOnce(out, "COXSWAIN_SERVERS") || !strings.Contains(out, advice) || strings.Contains(out, "HOST:PORT") {
+			t.Errorf("%s with its own servers: %v; want one warning that advises to %s:\n%s", columns[i], err, advice, out)
+		}
+		out, err = run(program, append(own, "COX_NAMESPACE=missing", "NAMESPACE=missing")...)
+		if err == nil || strings.Contains(out, "ignoring") {
+			t.Errorf("%s has followed the advice: %v; want no warning, and a missing namespace:\n%s", columns[i], err, out)
 		}
 	}
 }

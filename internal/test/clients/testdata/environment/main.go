@@ -1,9 +1,12 @@
-// Command environment reads the root node with two clients that have no settings of their own.
+// Command environment reads the root node with two clients whose only settings are SERVER and
+// NAMESPACE, if those variables are set.
 package main
 
 import (
 	"context"
 	"log"
+	"os"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
 )
@@ -11,7 +14,10 @@ import (
 func main() {
 	ctx := context.Background()
 	for range 2 {
-		c, err := client.Dial(ctx, client.Config{})
+		c, err := client.Dial(ctx, client.Config{Servers: strings.Fields(os.Getenv("SERVER"))})
+		if name := os.Getenv("NAMESPACE"); err == nil && name != "" {
+			c, err = c.Namespace(ctx, name)
+		}
 		if err != nil {
 			log.Fatal(err)
 		}
