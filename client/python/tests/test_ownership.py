@@ -183,7 +183,7 @@ def try_fails_in_thread_pool(lock: AnyLock) -> None:
 
 
 def try_fails_on_same_line(lock: AnyLock) -> None:
-    _ = take(lock) or lock.release()
+    take(lock); give(lock)  # noqa: E702  # fmt: skip
 
 
 def own_pool_dispatches(lock: AnyLock) -> None:
