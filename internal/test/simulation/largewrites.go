@@ -130,11 +130,11 @@ func (l *largeWriter) check(w *largeWrite, stat client.Stat, err error) {
 
 // writeInSession makes one write, which its client resends after each reconnect.
 func (l *largeWriter) writeInSession(ctx context.Context, host string) {
-	c, err := l.dial(ctx, host, client.Config{SessionTimeout: 2 * sessionTimeout})
+	c, err := l.dial(ctx, host, client.Config{SessionTimeout: sessionTimeout})
 	if err != nil {
 		return
 	}
-	defer c.Detach()
+	defer closeClient(c)
 	_, w := l.draw(false)
 	stat, err := c.Set(ctx, largePath, w.value)
 	l.check(w, stat, err)
@@ -153,7 +153,7 @@ func (l *largeWriter) writeUnderKey(ctx context.Context, host string) {
 			<-call.Done()
 			return client.Stat{}, call.Err()
 		}
-		defer c.Detach()
+		defer func() { _ = c.Close(call) }() // after a timeout, the session is left to expire
 		return c.Set(call, largePath, value)
 	}
 	for timeout := callWithin / 4; ctx.Err() == nil; timeout = min(2*timeout, 4*callWithin) {

@@ -45,7 +45,11 @@ func (r *serverRun) run(t *testing.T) *Result {
 		for range 5 + c.rng.IntN(5) {
 			r.workers = append(r.workers, c.newClientHost())
 		}
-		if !c.found(oneOf(c.rng, 1, 2, 3, 3, 3, 3, 3, 4, 5)) {
+		voters := oneOf(c.rng, 1, 2, 3, 3, 3, 3, 3, 4, 5)
+		if r.large {
+			voters = max(voters, 2) // so that there are links
+		}
+		if !c.found(voters) {
 			return
 		}
 		first, last := chooseLevels(c.rng)
