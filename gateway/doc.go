@@ -11,7 +11,7 @@
 //
 // A caller is a password, token or certificate login, or an anonymous user, at one address. Its
 // requests share a client, which is opened on demand and closed after two idle minutes. Those with
-// a body over 4 KiB share a second one, because a large write delays the later requests of its session.
+// a body over 4 KiB share a second one, because a large write delays its session's later requests.
 //
 // Event streams that follow the same thing share a [feed], which reads and encodes it once. Large
 // bodies and responses, streams and feeds are charged to the server's memory budget (package budget)

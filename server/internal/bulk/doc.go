@@ -11,7 +11,7 @@
 //	The write                    It enters the log
 //	is smaller than the window   in order of arrival, as soon as there is room
 //	exceeds the window           in one of the server's turns
-//	has lost its client          at once or never; see [Ticket.Hurry]
+//	has lost its client          promptly or never; see [Ticket.Hurry]
 //
 // The window is a base plus the bytes that the server has committed in about the last half second.
 // Those parts of all windows add up to what the links carry in that time, without any coordination.
@@ -32,7 +32,8 @@
 // lease, because its ordinary entries wait behind that write.
 //
 // A turn follows everything that was in the log before it. A server can therefore tell by then
-// whether a waiting write is the retry of one that has held up the log, or was sent in an earlier turn.
+// whether a waiting write is the retry of one that has held up the log, or was sent in an earlier
+// turn.
 //
 // # Safety
 //

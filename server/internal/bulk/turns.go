@@ -140,6 +140,7 @@ func (t *turnTaker) send(ctx context.Context, n state.Notice) error {
 	t.slowest = max(t.slowest, took)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.window.commit(time.Now(), horizon(t.log.Round()), took, 0) // another server's write may show that the links are slow
+	// A notice that waited behind another server's write shows that the links are slow.
+	t.window.commit(time.Now(), horizon(t.log.Round()), took, 0)
 	return err
 }
