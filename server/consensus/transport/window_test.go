@@ -138,8 +138,10 @@ func TestLaneWithoutConnectionThrottlesAppends(t *testing.T) {
 			time.Sleep(probeEvery)
 		}
 		d.setConn(new(net.TCPConn), nil)
-		if d.congested() || d.congested() {
-			t.Error("a connected lane is congested")
+		for range 2 {
+			if d.congested() {
+				t.Error("a connected lane is congested")
+			}
 		}
 	})
 }
