@@ -32,7 +32,7 @@ type jobGate struct {
 	takes    int                       // in flight
 	running  map[*Delivery]bool        // includes the suspects
 	suspects map[*Delivery]*time.Timer // until they end or their pause does
-	changed  chan struct{}             // closed when a take may have become possible; nil if nobody waits
+	changed  chan struct{}             // closed when a take may have become possible; nil without waiters
 }
 
 func newJobGate(o WorkerOptions) *jobGate {

@@ -222,7 +222,8 @@ func (c faultyConn) Write(p []byte) (int, error) {
 	for segment := range slices.Chunk(p, segmentBytes) {
 		c.host.transmit(len(segment))
 		n, err := c.halfCloser.Write(segment)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 	}

@@ -70,7 +70,7 @@ func (w waiter) restoreRepeat(e *state.Effect) {
 	}
 }
 
-// hold keeps w until the gate admits it and the writes before it, so that the reader can go on
+// hold keeps w until the gate admits it and the writes before it, so that the reader keeps
 // serving heartbeats. It returns false if w can be proposed at once. The caller holds c.mu.
 func (c *conn) hold(w *proposal) (held bool) {
 	if len(c.held) == 0 {

@@ -148,7 +148,8 @@ func TestWatchModel(t *testing.T) {
 					for _, b := range stream.Poll(&w.View) {
 						f := followers[b.Watch]
 						if b.Err != nil {
-							if compacted++; f.next > w.History.KeysFloor(w.Keys) {
+							compacted++
+							if f.next > w.History.KeysFloor(w.Keys) {
 								t.Fatalf("seed %d: %+v is compacted above the floor", seed, f)
 							}
 							if w.Deletions != nil && f.span.End == "" && len(w.events(f.span, f.next, w.Revision)) == 0 {

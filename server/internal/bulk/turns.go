@@ -19,7 +19,7 @@ const (
 	restMax     = 3 * time.Second
 
 	// uploadRateMin, in bytes per second, bounds how long a write keeps the turn while notices
-	// pass it. After that the path to the leader may be broken: the other servers must go on, and
+	// pass it. After that the path to the leader may be broken: the other servers must proceed, and
 	// the lease must lapse so that clients move to them.
 	uploadRateMin = 125_000
 )
