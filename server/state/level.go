@@ -28,6 +28,7 @@ const (
 	LevelBreaks                       // guards and idempotency keys hold across a break in history: see breaks.go
 	LevelHeads                        // each etcd keyspace has its own revision: see etcdheads.go
 	LevelProgress                     // work that has begun can finish at a limit; the aliases below name its rules
+	LevelRecipes                      // unused queues leave no node, and the cluster refills rate limiters
 
 	LevelObservers = LevelIncr // servers can be observers, which have no vote: see [Batch.Observe]
 
@@ -67,7 +68,7 @@ const (
 
 	levelReadOnly = LevelProgress // a freeze is retryable, and superseded data unreadable: see readonly.go
 
-	LevelNewest = LevelProgress // the newest one that this release knows
+	LevelNewest = LevelRecipes // the newest one that this release knows
 )
 
 // changes describes each level for operators who are about to raise it. Every change to Apply's
@@ -116,6 +117,9 @@ var changes = [LevelNewest + 1]string{
 		"TTLs keep time when commits take longer than 400 ms, " +
 		"the HTTP gateway's own sessions do not count against session limits, " +
 		"and an etcd watch can start at a header's revision after a restart or a break in history",
+
+	LevelRecipes: "an unused queue leaves no node and still never reuses an ID, " +
+		"and the cluster refills rate limiters, so that no process can starve another",
 }
 
 // Changes describes what the level changes. It returns "" for an unknown level.
