@@ -46,6 +46,7 @@ require (
 	golang.org/x/net v0.61.0 // listener limits
 	golang.org/x/sync v0.24.0 // weighted semaphores, error groups
 	golang.org/x/sys v0.49.0 // system calls
+	golang.org/x/time v0.15.0 // tests: the reference for the rate limiter
 	google.golang.org/genproto/googleapis/api v0.0.0-20261208174415-ec42e8b014cb // the etcd port's JSON routes
 	google.golang.org/grpc v1.84.0 // the etcd port and the gRPC resolver
 	google.golang.org/protobuf v1.36.12 // the etcd port's messages

@@ -1,0 +1,70 @@
+package tokenbucket
+
+const (
+	// skewMS is the difference between wall clocks that a refill by timestamps alone allows for.
+	skewMS = 100
+
+	// foreverMS, about 35 years, bounds durations so that they can be added to a clock.
+	foreverMS = 1 << 40
+)
+
+// Time is when a request is applied.
+type Time struct {
+	Cluster int64 // identifies the cluster, and so its clock; never 0
+	ClockMS int64 // the cluster clock
+	SlackMS int64 // how far the cluster clock may lag
+	WallMS  int64 // the log entry's timestamp
+}
+
+// refill adds the tokens for the time until now. mtimeMS is the timestamp of b's node.
+func (b *Bucket) refill(now Time, mtimeMS int64) {
+	if b.Cluster != now.Cluster || b.RefilledMS > now.ClockMS+now.SlackMS {
+		b.adopt(now, mtimeMS)
+		return
+	}
+	byWall := now.WallMS - b.WallMS
+	byClock := now.ClockMS - b.RefilledMS
+	switch {
+	case abs(byWall-byClock) <= now.SlackMS:
+		b.advance(byWall)
+		b.WallMS = max(b.WallMS, now.WallMS) // a distant server's entries arrive late
+	case abs(byWall) > now.SlackMS && byClock <= 0:
+		// This server disagrees with one whose timestamps keep the bucket up to date.
+	default:
+		b.advance(byClock)
+		b.WallMS = now.WallMS
+	}
+}
+
+// adopt refills a bucket whose time is not on this cluster's clock.
+func (b *Bucket) adopt(now Time, mtimeMS int64) {
+	sinceMS := b.WallMS
+	if b.Cluster == 0 && !b.Idle {
+		sinceMS = max(sinceMS, mtimeMS)
+	}
+	b.advance(now.WallMS - sinceMS - skewMS)
+	b.Cluster, b.RefilledMS, b.WallMS, b.Idle = now.Cluster, now.ClockMS, now.WallMS, false
+}
+
+func (b *Bucket) advance(ms int64) {
+	if ms > 0 {
+		b.Level = b.LevelAfter(float64(ms) / 1000)
+		b.RefilledMS += ms
+	}
+}
+
+// LevelAfter returns the level after refilling for the given time.
+func (b Bucket) LevelAfter(seconds float64) float64 {
+	// The conversion keeps the compiler from fusing the two operations, which rounds differently.
+	return min(b.Level+float64(seconds*b.Rate), float64(b.Burst))
+}
+
+// FullMS returns the cluster time at which b is full, unless more is reserved.
+func (b Bucket) FullMS() int64 { return b.RefilledMS + int64(b.waitMS(b.Burst)) + 1 }
+
+// waitMS returns how long it takes until n tokens are available.
+func (b Bucket) waitMS(n int64) float64 {
+	return min(max(float64(n)-b.Level, 0)/b.Rate*1000, foreverMS)
+}
+
+func abs(x int64) int64 { return max(x, -x) }

@@ -1,0 +1,150 @@
+package tokenbucket
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"math"
+)
+
+const (
+	// CallsMax is the most calls in one request. It bounds the work of Apply.
+	CallsMax = 1 << 14
+
+	// yieldMS is how long clients refill a bucket after [Yield].
+	yieldMS = 5 * 60 * 1000
+
+	// roundingMS, a nanosecond, keeps a rounding error from denying a token that is due.
+	roundingMS = 1e-6
+)
+
+// The errors of [Apply]. Their text is recorded in replies.
+var (
+	ErrBadRequest    = errors.New("invalid token bucket request")
+	ErrClientsRefill = errors.New("the node is not a token bucket that the cluster refills")
+)
+
+// A request is a series of unsigned varints: one of these actions, followed by its arguments.
+const (
+	actionReserve  = 1 // tokens and patience, for each call
+	actionRefund   = 2 // tokens, taken
+	actionSetLimit = 3 // the IEEE 754 bits of the rate, burst
+	actionYield    = 4
+)
+
+// A Call asks for tokens that are available within PatienceMS.
+type Call struct{ Tokens, PatienceMS int64 }
+
+// Reserve returns a request that reserves tokens for calls in order, up to the first one that
+// exceeds the burst or its patience. Its count is the number of calls granted.
+func Reserve(calls ...Call) []byte {
+	request := []byte{actionReserve}
+	for _, c := range calls {
+		request = appendPair(request, c.Tokens, c.PatienceMS)
+	}
+	return request
+}
+
+// Refund returns a request that cancels the last tokens of a reservation, after which the bucket's
+// Taken had the given value. Its count is the number of tokens restored. If that is zero, the
+// reservation remains valid.
+func Refund(tokens, taken int64) []byte { return appendPair([]byte{actionRefund}, tokens, taken) }
+
+// SetLimit returns a request that changes the limit. The level stays, up to the new burst.
+func SetLimit(rate float64, burst int64) []byte {
+	return appendPair([]byte{actionSetLimit}, int64(math.Float64bits(rate)), burst)
+}
+
+// Yield returns a request that stops reservations, and leaves the refill to clients if there is no
+// debt.
+func Yield() []byte { return []byte{actionYield} }
+
+func appendPair(request []byte, a, b int64) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(request, uint64(a)), uint64(b))
+}
+
+// decodeRequest returns the action 0 for a malformed request.
+func decodeRequest(request []byte) (action byte, args []int64) {
+	if len(request) == 0 {
+		return 0, nil
+	}
+	for rest := request[1:]; len(rest) > 0; {
+		arg, size := binary.Uvarint(rest)
+		if size <= 0 || len(args) == 2*CallsMax {
+			return 0, nil
+		}
+		args = append(args, int64(arg))
+		rest = rest[size:]
+	}
+	return request[0], args
+}
+
+// Apply refills the bucket in data, whose node has the timestamp mtimeMS, and runs request on it.
+// It returns the bucket to store, and the request's count.
+func Apply(data []byte, mtimeMS int64, request []byte, now Time) (b Bucket, count int64, err error) {
+	b, valid := Parse(data)
+	// Clients before 0.7.0 drop DrawsMS, so its absence dates their latest write.
+	yielded := now.WallMS-cmp.Or(b.DrawsMS, mtimeMS) < yieldMS
+	if !valid || b.Cluster == 0 && yielded {
+		return Bucket{}, 0, ErrClientsRefill
+	}
+	b.Yielding = b.Yielding && yielded
+	b.refill(now, mtimeMS)
+
+	action, args := decodeRequest(request)
+	switch {
+	case action == actionReserve && len(args)%2 == 0:
+		for len(args) > 0 && b.grants(Call{args[0], args[1]}) {
+			b.Level -= float64(args[0])
+			b.Taken += args[0]
+			count++
+			args = args[2:]
+		}
+	case action == actionRefund && len(args) == 2:
+		count = b.refund(args[0], args[1])
+	case action == actionSetLimit && len(args) == 2:
+		err = b.setLimit(math.Float64frombits(uint64(args[0])), args[1])
+	case action == actionYield && len(args) == 0:
+		b.yield(now)
+	default:
+		err = ErrBadRequest
+	}
+	return b, count, err
+}
+
+func (b *Bucket) grants(c Call) bool {
+	return !b.Yielding && c.Tokens > 0 && c.Tokens <= b.Burst && b.waitMS(c.Tokens) <= float64(c.PatienceMS)+roundingMS
+}
+
+// refund restores tokens, less those that were reserved afterwards: their callers still sleep until
+// their original times, and must not share those with new callers.
+func (b *Bucket) refund(tokens, taken int64) int64 {
+	later := b.Taken - taken
+	if later < 0 || later >= tokens {
+		return 0
+	}
+	// If the refund is late, the tokens may have overflowed before the later ones were reserved.
+	b.Level = max(b.Level, min(b.Level+float64(tokens-later), float64(b.Burst-later)))
+	if later == 0 {
+		b.Taken -= tokens // the previous reservation is the last one again
+	}
+	return tokens - later
+}
+
+func (b *Bucket) setLimit(rate float64, burst int64) error {
+	if !isLimit(rate, burst) {
+		return ErrBadRequest
+	}
+	b.Rate, b.Burst, b.Level = rate, burst, min(b.Level, float64(burst))
+	b.Limit++
+	return nil
+}
+
+func (b *Bucket) yield(now Time) {
+	b.Limit++
+	b.DrawsMS = now.WallMS
+	b.Yielding = b.Level < 0
+	if !b.Yielding {
+		b.Cluster, b.RefilledMS = 0, 0
+	}
+}
