@@ -49,6 +49,13 @@ func DrawOp(path string, bucket []byte, n int64, opts ...WriteOption) Op {
 	return guarded(znode.Op{Kind: znode.OpDraw, Path: path, Data: bucket, Delta: n}, opts)
 }
 
+// ReserveOp refills the token bucket of a recipes.RateLimiter and runs a request that the recipe has
+// encoded. [Result].Data contains the stored bucket. It fails with [ErrMismatch] if the node is not a
+// bucket or older clients use it, and with [ErrUnimplemented] below feature level 14.
+func ReserveOp(path string, request []byte, opts ...WriteOption) Op {
+	return guarded(znode.Op{Kind: znode.OpReserve, Path: path, Data: request}, opts)
+}
+
 // WithCounters returns a copy of a create or set operation after which the node has at least the given
 // version, and gives its next sequential child at least the given number. It is for programs that copy
 // nodes. Clusters below feature level 12 ignore the counters, which shows in the result's stat.
@@ -115,7 +122,7 @@ type Result struct {
 	Path    string // node's final path; the destination for a copy or move
 	Stat    Stat   // as of this operation; zero for deletes, checks and missing nodes
 	Existed bool   // whether GetOp, IncrOp or CreateOp with [IfAbsent] found the node
-	Data    []byte // for GetOp and DrawOp; nil if empty; owned by the caller
+	Data    []byte // for GetOp, DrawOp and ReserveOp; nil if empty; owned by the caller
 	Count   int64  // node count for DeleteTreeOp, CopyTreeOp and MoveTreeOp; sum for IncrOp
 }
 

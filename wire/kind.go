@@ -6,8 +6,8 @@ import "strconv"
 type Kind uint8
 
 // Request kinds. Writes are numbered and go through the log, reads are served from the server's
-// tree, and the rest affect only the connection. 4 (check), 12 (read) and 21 (draw) are
-// transaction operations, not requests.
+// tree, and the rest affect only the connection. 4 (check), 12 (read), 21 (draw) and 22 (reserve)
+// are transaction operations, not requests.
 const (
 	Create       Kind = 1
 	Delete       Kind = 2

@@ -56,6 +56,9 @@ func appendOp(dst []byte, op *znode.Op) []byte {
 	case znode.OpDraw:
 		dst = AppendBytes(AppendString(AppendArray(dst, 4), op.Path), op.Data)
 		return appendGuard(AppendInt(dst, op.Delta), op.Guard)
+	case znode.OpReserve:
+		dst = AppendBytes(AppendString(AppendArray(dst, 3), op.Path), op.Data)
+		return appendGuard(dst, op.Guard)
 	case znode.OpIncr:
 		dst = AppendString(AppendArray(dst, optional(3, 4, op.Flags != 0)), op.Path)
 		dst = appendGuard(AppendInt(dst, op.Delta), op.Guard)
@@ -179,6 +182,8 @@ func knownOp(k znode.OpKind, r *Request) bool {
 		return !r.NoIncr
 	case znode.OpDraw:
 		return !r.NoProgress
+	case znode.OpReserve:
+		return !r.NoReserve
 	case znode.OpCreate, znode.OpDelete, znode.OpSet, znode.OpCheck, znode.OpDeleteTree, znode.OpCopyTree, znode.OpMoveTree, znode.OpRead:
 		return true
 	}
@@ -249,6 +254,9 @@ func decodeOp(d *Decoder, r *Request, op *znode.Op) (hasACL bool) {
 		if f.Next() {
 			op.Delta = d.Int()
 		}
+	}
+	if op.Kind == znode.OpReserve && f.Next() {
+		op.Data = d.BytesCopy()
 	}
 	if op.Kind == znode.OpIncr {
 		if f.Next() {

@@ -69,6 +69,10 @@ type Request struct {
 	// Stamps of Changes. Reset keeps it.
 	NoProgress bool
 
+	// NoReserve makes Decode treat [znode.OpReserve] as unknown, as below feature level 14. Reset
+	// keeps it.
+	NoReserve bool
+
 	Rotation Rotation       // RotateToken
 	Mirror   *MirrorCommand // Mirror
 	Source   Cluster        // Changes: the expected cluster, or zero; Since and After hold the checkpoint
@@ -187,6 +191,7 @@ func (r *Request) Reset() {
 		NoCounters:   r.NoCounters,
 		NoSwitch:     r.NoSwitch,
 		NoProgress:   r.NoProgress,
+		NoReserve:    r.NoReserve,
 		ZooKeeper:    r.ZooKeeper,
 		Ops:          emptied(r.Ops),
 		Reads:        emptied(r.Reads),

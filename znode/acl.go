@@ -108,7 +108,7 @@ func (t *Tree) mayChange(c *access.Caller, op *Op, n *Node) *Error {
 	switch op.Kind {
 	case OpDelete, OpDeleteTree, OpMoveTree:
 		want, on = access.Delete, t.Get(nodepath.Parent(n.at.path))
-	case OpSet, OpIncr, OpDraw:
+	case OpSet, OpIncr, OpDraw, OpReserve:
 		want = access.Write
 	case OpSetACL:
 		want = access.Admin
@@ -116,7 +116,7 @@ func (t *Tree) mayChange(c *access.Caller, op *Op, n *Node) *Error {
 	if err := permit(c, want, on); err != nil {
 		return err
 	}
-	if want != access.Read && (!op.Guard.VersionOnly() || op.Kind == OpIncr || op.Kind == OpDraw) { // the answer tells something about the data
+	if want != access.Read && (!op.Guard.VersionOnly() || op.Kind == OpIncr || op.Kind == OpDraw || op.Kind == OpReserve) { // the answer tells something about the data
 		return permit(c, access.Read, n)
 	}
 	return nil

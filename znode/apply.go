@@ -29,6 +29,7 @@ import (
 //	incr:   mode, TTL, flags and path as create · guard · CodeNoNode · CodeBadVersion · CodeMismatch · CodeNotNumber ·
 //	        CodeOverflow; if it creates the node, as create
 //	draw:   as set · CodeBadArguments bucket · CodeMismatch
+//	reserve: as set · CodeMismatch bucket · CodeBadArguments request
 //	check:  path · guard · CodeNodeExists if it is to be absent · CodeNoNode · CodeBadVersion · CodeMismatch
 //	delete tree: as delete, and CodeTooMany instead of CodeNotEmpty
 //	copy tree, move tree: both paths · guard · CodeNoNode, CodeBadVersion, CodeMismatch original ·
@@ -195,6 +196,8 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 		return t.increment(txn, op, n, changes)
 	case OpDraw:
 		return t.draw(txn, op, n, changes)
+	case OpReserve:
+		return t.reserve(txn, op, n, changes)
 	case OpDeleteTree:
 		return t.deleteTree(txn, op, n, changes)
 	case OpCopyTree, OpMoveTree:

@@ -56,7 +56,7 @@ func (t *Tree) traits(txn *Txn, ops []Op) traits {
 	}
 	for i := range ops {
 		switch op := &ops[i]; {
-		case op.Kind == OpIncr, op.Kind == OpDraw, op.Kind == OpSet && op.Guard != (Guard{}):
+		case op.Kind == OpIncr, op.Kind == OpDraw, op.Kind == OpReserve, op.Kind == OpSet && op.Guard != (Guard{}):
 			tr.conditional = true
 		case op.Kind == OpCheck:
 			if n := t.Get(op.Path); n != nil && n.Kind() == Ephemeral {

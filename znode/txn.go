@@ -12,9 +12,12 @@ import (
 // the replicated state, so it is the same on every replica.
 type Txn struct {
 	Zxid    Zxid   // of the transaction; larger than all before
-	TimeMS  int64  // the proposer's wall clock, ms since 1970; only for Stat
+	TimeMS  int64  // the proposer's wall clock, ms since 1970; for Stat and OpReserve
 	ClockMS int64  // the cluster clock, ms; expiry depends on it alone (M-11)
 	Owner   uint64 // the session that writes; it owns the ephemeral nodes that are created
+
+	SlackMS int32  // for OpReserve: the padding in ClockMS
+	Cluster uint32 // for OpReserve: distinguishes ClockMS from other clusters' clocks
 
 	Caller *access.Caller // who writes; nil may write everywhere, but for what is reserved
 
@@ -139,6 +142,7 @@ const (
 	OpSetACL     OpKind = 13 // replaces the access control list of a node
 	OpIncr       OpKind = 15 // adds to the number in a node, which are its data in decimal digits; no data are 0
 	OpDraw       OpKind = 21 // takes tokens from the token bucket in a node, without conflicting with other draws
+	OpReserve    OpKind = 22 // refills the token bucket in a node, and reserves tokens
 )
 
 // String returns the name of the operation in lower case.
@@ -166,6 +170,8 @@ func (k OpKind) String() string {
 		return "incr"
 	case OpDraw:
 		return "draw"
+	case OpReserve:
+		return "reserve"
 	}
 	return "op(" + strconv.Itoa(int(k)) + ")"
 }
@@ -188,7 +194,7 @@ const (
 type Op struct {
 	Kind  OpKind
 	Path  string      // of the node; for a sequential create, without the digits
-	Data  []byte      // OpCreate, OpSet, OpDraw; empty and nil are the same
+	Data  []byte      // OpCreate, OpSet, OpDraw, OpReserve; empty and nil are the same
 	Null  bool        // OpCreate, OpSet: there are no data, not even empty ones; Data is ignored. See [Node.Null]
 	Mode  Mode        // OpCreate, and OpIncr with CreateIfAbsent
 	TTLMS int64       // as Mode: 1 to MaxTTLMS for the TTL modes, else 0
@@ -213,8 +219,8 @@ type Result struct {
 	Kind OpKind
 
 	Existed bool   // OpIncr, and OpCreate with CreateIfAbsent: the node existed before. OpRead: it exists
-	Data    []byte // OpRead, OpDraw; shared, must not be modified
-	Count   int64  // OpDeleteTree, OpCopyTree, OpMoveTree: number of nodes deleted or created. OpIncr: the sum
+	Data    []byte // OpRead, OpDraw, OpReserve; shared, must not be modified
+	Count   int64  // OpDeleteTree, OpCopyTree, OpMoveTree: number of nodes deleted or created. OpIncr: the sum. OpReserve: the request's count
 }
 
 // ChangeType is what happened to a node. The numbers are those of ZooKeeper's events;

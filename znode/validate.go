@@ -47,7 +47,7 @@ func (op *Op) validate(admin bool, etcdMax, pathMax int) *Error {
 				Detail: "only the version of the access control list can be expected; put a check in front of this operation"}
 		}
 		return nil
-	case OpSet, OpDraw:
+	case OpSet, OpDraw, OpReserve:
 		if err := validateWritePath(op.Path, false, admin && op.Kind == OpSet, pathMax); err != nil {
 			return err
 		}

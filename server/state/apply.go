@@ -219,6 +219,7 @@ func (s *State) paddedClock() session.Clock { return s.sessions.Clock() + s.sess
 func (s *State) txn(owner session.ID) znode.Txn {
 	return znode.Txn{
 		Zxid: s.zxid + 1, TimeMS: s.header.TimeMS, ClockMS: int64(s.paddedClock()), Owner: uint64(owner),
+		SlackMS: int32(s.sessions.Slack()), Cluster: s.cluster.short(),
 		Caller: s.caller(owner), Strict: s.level >= LevelStrict, Metadata: s.level >= LevelAccounts,
 		Breaks: s.level >= LevelBreaks, LongPaths: s.level >= LevelLongPaths, SkipsVersions: s.level >= LevelSkips,
 		SparesReleases: s.level >= LevelSwitch, SharesParents: s.level >= LevelBulkDeletes,

@@ -34,7 +34,7 @@ type Header struct {
 	Server session.Server
 	Boot   session.Boot
 	Number uint64 // sequence number within this boot; unchanged on retries
-	TimeMS int64  // wall clock of the proposer, ms since 1970: only for ctime and mtime
+	TimeMS int64  // wall clock of the proposer, ms since 1970: for ctime, mtime and rate limiters
 	Order  Order
 }
 

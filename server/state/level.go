@@ -2,6 +2,7 @@ package state
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 
@@ -67,6 +68,8 @@ const (
 	levelRevocations = LevelProgress // see mirroraccess.go
 
 	levelReadOnly = LevelProgress // a freeze is retryable, and superseded data unreadable: see readonly.go
+
+	levelRefills = LevelRecipes // see package tokenbucket
 
 	LevelNewest = LevelRecipes // the newest one that this release knows
 )
@@ -140,6 +143,9 @@ func (id ClusterID) String() string {
 	}
 	return hex.EncodeToString(id[:])
 }
+
+// short returns 32 bits from the half of the ID that a restore changes.
+func (id ClusterID) short() uint32 { return binary.BigEndian.Uint32(id[len(id)/2:]) }
 
 // Level returns the feature level of the cluster.
 func (s *State) Level() Level { return s.level }

@@ -34,6 +34,7 @@ type Snapshot struct {
 	cluster    ClusterID
 	clock      session.Clock
 	extraSlack session.Clock // beyond session.MaxStepMS
+	refills    session.Clock // State.refillsUntil
 	servers    []session.ServerRecord
 	sessions   []session.Record
 	tombstones []session.Grave
@@ -60,6 +61,7 @@ func (s *State) Snapshot() *Snapshot {
 	n := &Snapshot{tree: s.tree.Snapshot(), zxid: s.zxid, mark: s.mark, digest: s.Digest(), level: s.level, cluster: s.cluster}
 	n.clock, n.servers, n.sessions, n.tombstones = s.sessions.Snapshot()
 	n.extraSlack = s.sessions.Slack() - session.MaxStepMS
+	n.refills = s.refillsUntil
 	n.callers, n.imported, n.observers = maps.Clone(s.callers.known), s.imported, s.observers
 	n.keys, n.refounding = s.keys.all(), s.refounding
 	n.overdrafts = s.tree.Overdrafts()
@@ -120,6 +122,7 @@ const (
 	sectionElection   = 21 // [21, term, clock]
 	sectionSlack      = 22 // [22, ms]: the clock's slack beyond the default, if any
 	sectionOverdraft  = 23 // [23, path, limit, amount]: see [znode.Overdraft]
+	sectionRefills    = 25 // [25, clock]: when all token buckets are full
 )
 
 // WriteTo writes the snapshot to w in the format described in chunk.go. It holds shared only while
@@ -218,6 +221,9 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	n.heads.write(out)
 	if n.election != (election{}) {
 		out.end(n.election.appendTo(out.begin(electionFields, sectionElection)))
+	}
+	if n.refills != 0 {
+		out.end(wire.AppendInt(out.begin(2, sectionRefills), int64(n.refills)))
 	}
 	if n.extraSlack > 0 {
 		out.end(wire.AppendInt(out.begin(2, sectionSlack), int64(n.extraSlack)))
@@ -441,6 +447,8 @@ func (l *restorer) value(d *wire.Decoder) error {
 		l.state.heads.decode(d)
 	case section == sectionElection && l.state.level >= LevelHeads:
 		want, l.state.election = electionFields, election{d.Uint(), d.Int()}
+	case section == sectionRefills && l.state.level >= levelRefills:
+		want, l.state.refillsUntil = 2, session.Clock(d.Int())
 	case section == sectionSlack && l.state.level >= levelSlack:
 		want, l.extraSlack = 2, session.Clock(d.Int())
 	case section == sectionOverdraft && l.state.level >= levelHeadroom:

@@ -34,6 +34,8 @@ type State struct {
 	heads     heads
 	election  election
 
+	refillsUntil session.Clock // see trackRefills
+
 	refounding bool // between Refound and the first entry
 	omitsKeys  bool // see ListEtcdKeys
 
@@ -88,11 +90,13 @@ func (s *State) ReplacedACLs() []*znode.Node { return s.replacedACLs }
 // ReplacedAt returns the transaction of [State.ReplacedACLs]. An empty one may have followed it.
 func (s *State) ReplacedAt() znode.Zxid { return s.replacedAt }
 
-// NeedsClock reports whether the cluster clock must run: there are sessions, containers, TTL nodes
-// or idempotency keys. Otherwise an idle cluster writes nothing to its log, and keeps session
-// tombstones for longer. A migration stops the clock while the cluster does not serve.
+// NeedsClock reports whether the cluster clock must run: there are sessions, containers, TTL nodes,
+// idempotency keys or refilling token buckets. Otherwise an idle cluster writes nothing to its log,
+// and keeps session tombstones for longer. A migration stops the clock while the cluster does not
+// serve.
 func (s *State) NeedsClock() bool {
-	return s.serves() && (s.sessions.Len() > 0 || s.tree.HasExpiring() || len(s.keys.records)+len(s.inherited.records) > 0)
+	return s.serves() && (s.sessions.Len() > 0 || s.tree.HasExpiring() || len(s.keys.records)+len(s.inherited.records) > 0 ||
+		s.sessions.Clock() < s.refillsUntil)
 }
 
 // Digest returns a hash of the whole replicated state. It is always current, and independent of the
@@ -138,6 +142,9 @@ func (s *State) Digest() uint64 {
 	}
 	if digest := s.deletions.Digest(); digest != 0 {
 		b = wire.AppendUint(b, digest)
+	}
+	if s.refillsUntil != 0 {
+		b = wire.AppendInt(b, int64(s.refillsUntil))
 	}
 	if s.level >= LevelHeads {
 		b = s.election.appendTo(wire.AppendUint(b, s.heads.digest()))

@@ -33,6 +33,7 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 	req.NoCounters = s.level < LevelSkips
 	req.NoSwitch = s.level < LevelSwitch
 	req.NoProgress = s.level < LevelProgress
+	req.NoReserve = s.level < levelRefills
 	var detail string
 	if err := req.Decode(body, &s.body); err != nil && refusal == wire.CodeOK {
 		refusal, detail = RefusalOf(err)
@@ -140,6 +141,9 @@ func (s *State) carryOut(id session.ID, req *wire.Request, limit resultLimit) ou
 	if failed := s.vetoSuperseded(id, req); failed != nil {
 		return failure(failed)
 	}
+	if failed := s.yieldToOlderClient(id, req, limit); failed != nil {
+		return failure(failed)
+	}
 	if req.Kind == wire.Txn {
 		return s.choose(id, req, limit)
 	}
@@ -183,6 +187,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	if failed == nil && (len(s.changes) > 0 || slices.ContainsFunc(s.results, isSetACL)) { // checks and reads are not transactions
 		s.commit(txn, s.changes)
 		s.recordMetadata(replaced)
+		s.trackRefills()
 		if guard != nil {
 			s.accessMirror().Revoked = guard.revoked
 		}
