@@ -69,8 +69,8 @@
 //     name.
 //   - Goroutines exit on their owner's Release, Close or Leave, unless they are cleaning up after a
 //     canceled call.
-//   - No decision depends on another machine's clock, except that a [RateLimiter] credits idle time
-//     using server timestamps.
+//   - No decision depends on another machine's clock, except that a [RateLimiter] refills by the
+//     servers' clocks.
 //
 // A canceled call waits up to 500 ms for its nodes to be deleted, and leaves the rest to the
 // background. Background work that keeps being rejected is logged after five seconds, and then once

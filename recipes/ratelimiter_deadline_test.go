@@ -8,9 +8,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
-	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // Two workers keep the bucket empty, so a third process rarely wins a race for its tokens.
@@ -28,8 +27,8 @@ func TestRateLimiterServesDeadlinesBesideBacklog(t *testing.T) {
 		{"large and patient", 20, 10, 10, near, 1200 * time.Millisecond, 3 * time.Second},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
-				cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+			atLimiterLevels(t, func(t *testing.T, level state.Level) {
+				cluster := startAtLevel(t, 3, level)
 				cluster.Delay(near/2, 0)
 				cluster.Delay(test.rtt/2, 1)
 				limiterAt := func(server int) *recipes.RateLimiter {

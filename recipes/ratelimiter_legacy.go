@@ -4,17 +4,43 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/tokenbucket"
 )
+
+// legacyLimiter is the algorithm of 0.8.0, in which clients refill the bucket. A [RateLimiter] runs it
+// below feature level 14, and while an older client uses the bucket. It must behave like those
+// clients, so do not tune it. docs/older-releases.md lists its weaknesses.
+//
+// Each process credits locally measured time, minus 1% for clock drift, and subtracts the tokens
+// taken by others. A new or infrequent caller that finds too few tokens spends one write to measure
+// the bucket's idle time from server timestamps. Processes that compete queue in a [tokenLine].
+type legacyLimiter struct {
+	node atomicNode
+	new  bucketState
+
+	bucket bucket
+	seen   content // the content that bucket.state comes from
+	known  bool    // seen is the newest content, as far as is known
+
+	others       tokenLine
+	overtaken    bool          // another process has taken tokens since this one did
+	latency      time.Duration // of its latest attempt to take tokens
+	compareUntil time.Time     // the cluster could not draw a short time ago
+	reported     client.Zxid   // the mzxid for which observe last returned errClusterRefills
+}
+
+// errClusterRefills means that other processes reserve from the bucket. It is returned only once
+// per version of the node, because the bucket may be a copy from a cluster with a higher level.
+var errClusterRefills = errors.New("the cluster refills the bucket")
 
 // takeTokens takes tokens for all satisfiable requests in one write and returns how long the first
 // remaining request must wait. It rejects a request only on the basis of freshly read state.
-func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
+func (l *legacyLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 	ctx := detach(batch[0].ctx) // a caller's context ends its wait, not the write for all
 	// A new or infrequent caller cannot tell how long ago others took their tokens.
 	mayProbe, taken := time.Since(l.bucket.at) > bucketIdleMin, l.bucket.state.Taken
@@ -84,7 +110,7 @@ func (l *RateLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 }
 
 // look reads the bucket and its line from the connected server.
-func (l *RateLimiter) look(ctx context.Context) error {
+func (l *legacyLimiter) look(ctx context.Context) error {
 	now, err := l.node.read(ctx, local)
 	if err == nil {
 		err = l.observe(now)
@@ -98,7 +124,7 @@ func (l *RateLimiter) look(ctx context.Context) error {
 
 // canDraw reports whether the service can draw from the bucket. It cannot before DrawsMS, or if
 // the node is missing or was edited by hand, until a conditional write has repaired it.
-func (l *RateLimiter) canDraw() bool {
+func (l *legacyLimiter) canDraw() bool {
 	state, err := decodeBucket(l.seen.data)
 	agreed := err == nil && state.DrawsMS != 0 && state.DrawsMS <= l.seen.mtimeMS
 	inRange := state.Tokens <= float64(state.Burst) && state.Taken >= 0
@@ -106,7 +132,7 @@ func (l *RateLimiter) canDraw() bool {
 }
 
 // take takes n tokens and leaves the line. Unless it draws, any other write makes it conflict.
-func (l *RateLimiter) take(ctx context.Context, n int, draws bool) error {
+func (l *legacyLimiter) take(ctx context.Context, n int, draws bool) error {
 	path, next := l.node.path, l.bucket.afterTaking(n).encode()
 	write := client.SetOp(path, next, client.IfMzxid(l.seen.mzxid))
 	if draws {
@@ -139,7 +165,7 @@ func (l *RateLimiter) take(ctx context.Context, n int, draws bool) error {
 
 // hasWaitedEnough reports whether r justifies a place in the line. A turn takes about two writes,
 // during which a small bucket overflows, so a slow process must not get one for every token.
-func (l *RateLimiter) hasWaitedEnough(r *tokenRequest) bool {
+func (l *legacyLimiter) hasWaitedEnough(r *tokenRequest) bool {
 	unused := 2*l.latency.Seconds() - float64(l.bucket.state.Burst-r.n)/l.bucket.state.Rate
 	return time.Since(r.began).Seconds() >= tokenPatience*unused
 }
@@ -163,7 +189,7 @@ func spread(batch []*tokenRequest, pause time.Duration) time.Duration {
 }
 
 // probe rewrites the node without taking tokens. The new mtime shows how long the bucket was idle.
-func (l *RateLimiter) probe(ctx context.Context) error {
+func (l *legacyLimiter) probe(ctx context.Context) error {
 	state, err := decodeBucket(l.seen.data)
 	if err != nil {
 		return err
@@ -176,12 +202,17 @@ func (l *RateLimiter) probe(ctx context.Context) error {
 }
 
 // observe updates the bucket by the content of the node. A bucket that does not exist yet is full.
-func (l *RateLimiter) observe(now content) error {
+func (l *legacyLimiter) observe(now content) error {
+	if b, _ := tokenbucket.Parse(now.data); b.Reserves() && now.mzxid != l.reported {
+		l.reported = now.mzxid
+		return errClusterRefills
+	}
 	state, err := l.new, error(nil)
 	if now.mzxid != 0 {
 		state, err = decodeBucket(now.data)
 	}
-	if l.known = err == nil; !l.known {
+	l.known = err == nil
+	if !l.known {
 		return err
 	}
 	if now.czxid == l.seen.czxid && state.Taken != l.bucket.state.Taken {
@@ -206,13 +237,13 @@ func (b *bucket) allot(batch []*tokenRequest, reserved int, scarce bool) (total 
 		case r.ctx.Err() != nil:
 			r.err = contextError(r.ctx)
 		case r.n > b.state.Burst:
-			r.err = fmt.Errorf("%w: %d tokens requested, but the burst is %d", client.ErrBadArguments, r.n, b.state.Burst)
+			r.err = exceedsBurst(r.n, int64(b.state.Burst))
 		case pause == 0 && wait <= 0 && (r.waits || !scarce):
 			total, asked = total+r.n, asked+r.n
 		case !r.waits:
 			r.err = errNotEnough
 		case limited && b.at.Add(wait).After(deadline):
-			r.err = fmt.Errorf("%w: tokens will be available in %v", context.DeadlineExceeded, wait.Round(time.Millisecond))
+			r.err = exceedsDeadline(wait)
 		default:
 			r.decided, asked = false, asked+r.n
 			if pause == 0 {
@@ -221,4 +252,27 @@ func (b *bucket) allot(batch []*tokenRequest, reserved int, scarce bool) (total 
 		}
 	}
 	return total, pause
+}
+
+// storeLimit stores a new limit. It uses only l.node, so any goroutine may call it.
+func (l *legacyLimiter) storeLimit(ctx context.Context, next bucketState) error {
+	now, err := l.node.read(ctx)
+	for conflicts, swapped := 0, false; err == nil && !swapped; conflicts++ {
+		old, broken := decodeBucket(now.data)
+		switch {
+		case now.mzxid == 0:
+			next.Tokens = float64(next.Burst)
+		case conflicts > 0 && old.Rate == next.Rate && old.Burst == next.Burst:
+			return nil
+		case broken != nil || conflicts >= counterConflictsMax: // constant draws leave no gap
+			next.Tokens, next.Limit = 0, int(rand.Int32N(1<<30)) // no process has a level for that limit
+			_, err = l.node.set(ctx, next.encode())
+			return err
+		default:
+			next.Tokens, next.Taken = min(old.Tokens, float64(next.Burst)), old.Taken
+			next.Limit, next.DrawsMS = old.Limit+1, old.DrawsMS
+		}
+		now, swapped, err = l.node.compareAndSet(ctx, now.mzxid, next.encode(), nil, nil)
+	}
+	return err
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
-	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // seldom is a rate that brings no token during a test.
 const seldom = 1.0 / 3600
 
 func TestRateLimiterKeepsAllBelowTheRate(t *testing.T) {
-	onVirtualServer(t, func(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
 		const rate, burst = 200, 10
 		path := tree(t)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -55,7 +55,7 @@ func TestRateLimiterKeepsAllBelowTheRate(t *testing.T) {
 }
 
 func TestRateLimiterAllowsTheBurstAndNoMore(t *testing.T) {
-	onVirtualServer(t, func(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
 		path := tree(t)
 		limiters := []*recipes.RateLimiter{recipes.NewRateLimiter(dial(t), path, seldom, 20), recipes.NewRateLimiter(dial(t), path, seldom, 20)}
 		var yes atomic.Int64
@@ -88,95 +88,99 @@ func TestRateLimiterAllowsTheBurstAndNoMore(t *testing.T) {
 }
 
 func TestRateLimiterHasTheLimitOfTheNode(t *testing.T) {
-	c := dial(t)
-	path := tree(t)
-	first, other := recipes.NewRateLimiter(c, path, seldom, 3), recipes.NewRateLimiter(dial(t), path, 1000, 1000)
-	if ok, err := first.Allow(within(t), 1); !ok || err != nil {
-		t.Fatal(ok, err)
-	}
-	if _, err := other.Allow(within(t), 4); !errors.Is(err, client.ErrBadArguments) {
-		t.Errorf("more than there is room for: %v", err)
-	}
-	if ok, err := other.Allow(within(t), 3); ok || err != nil {
-		t.Errorf("%v %v", ok, err)
-	}
-	if err := other.SetLimit(within(t), 1000, 5); err != nil {
-		t.Fatal(err)
-	}
-	if err := first.Wait(within(t), 5); err != nil {
-		t.Error(err)
-	}
-	if err := other.SetLimit(within(t), seldom, 1); err != nil {
-		t.Fatal(err)
-	}
-	if ok, err := first.Allow(within(t), 2); ok || !errors.Is(err, client.ErrBadArguments) {
-		t.Errorf("%v %v", ok, err)
-	}
-	if _, err := c.Set(within(t), path, []byte(`{"rate":-1}`)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := first.Allow(within(t), 1); !errors.Is(err, recipes.ErrInvalid) {
-		t.Error(err)
-	}
-	if err := first.SetLimit(within(t), 1000, 1000); err != nil {
-		t.Fatal(err)
-	}
-	if err := first.Wait(within(t), 2); err != nil {
-		t.Error(err)
-	}
-	if err := c.Delete(within(t), path); err != nil {
-		t.Fatal(err)
-	}
-	if ok, err := other.Allow(within(t), 1000); !ok || err != nil {
-		t.Errorf("made anew: %v %v", ok, err)
-	}
-	for _, bad := range []*recipes.RateLimiter{
-		recipes.NewRateLimiter(c, path, 0, 1), recipes.NewRateLimiter(c, path, -1, 1), recipes.NewRateLimiter(c, path, 1, 0),
-	} {
-		if _, err := bad.Allow(within(t), 1); !errors.Is(err, client.ErrBadArguments) {
+	onLimiterServer(t, func(t *testing.T) {
+		c := dial(t)
+		path := tree(t)
+		first, other := recipes.NewRateLimiter(c, path, seldom, 3), recipes.NewRateLimiter(dial(t), path, 1000, 1000)
+		if ok, err := first.Allow(within(t), 1); !ok || err != nil {
+			t.Fatal(ok, err)
+		}
+		if _, err := other.Allow(within(t), 4); !errors.Is(err, client.ErrBadArguments) {
+			t.Errorf("more than there is room for: %v", err)
+		}
+		if ok, err := other.Allow(within(t), 3); ok || err != nil {
+			t.Errorf("%v %v", ok, err)
+		}
+		if err := other.SetLimit(within(t), 1000, 5); err != nil {
+			t.Fatal(err)
+		}
+		if err := first.Wait(within(t), 5); err != nil {
 			t.Error(err)
 		}
-	}
-	if _, err := first.Allow(within(t), -1); !errors.Is(err, client.ErrBadArguments) {
-		t.Error(err)
-	}
-	if err := first.SetLimit(within(t), 1, 0); !errors.Is(err, client.ErrBadArguments) {
-		t.Error(err)
-	}
+		if err := other.SetLimit(within(t), seldom, 1); err != nil {
+			t.Fatal(err)
+		}
+		if ok, err := first.Allow(within(t), 2); ok || !errors.Is(err, client.ErrBadArguments) {
+			t.Errorf("%v %v", ok, err)
+		}
+		if _, err := c.Set(within(t), path, []byte(`{"rate":-1}`)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := first.Allow(within(t), 1); !errors.Is(err, recipes.ErrInvalid) {
+			t.Error(err)
+		}
+		if err := first.SetLimit(within(t), 1000, 1000); err != nil {
+			t.Fatal(err)
+		}
+		if err := first.Wait(within(t), 2); err != nil {
+			t.Error(err)
+		}
+		if err := c.Delete(within(t), path); err != nil {
+			t.Fatal(err)
+		}
+		if ok, err := other.Allow(within(t), 1000); !ok || err != nil {
+			t.Errorf("made anew: %v %v", ok, err)
+		}
+		for _, bad := range []*recipes.RateLimiter{
+			recipes.NewRateLimiter(c, path, 0, 1), recipes.NewRateLimiter(c, path, -1, 1), recipes.NewRateLimiter(c, path, 1, 0),
+		} {
+			if _, err := bad.Allow(within(t), 1); !errors.Is(err, client.ErrBadArguments) {
+				t.Error(err)
+			}
+		}
+		if _, err := first.Allow(within(t), -1); !errors.Is(err, client.ErrBadArguments) {
+			t.Error(err)
+		}
+		if err := first.SetLimit(within(t), 1, 0); !errors.Is(err, client.ErrBadArguments) {
+			t.Error(err)
+		}
+	})
 }
 
 // Whoever waits for many tokens is not overtaken by those of his process who want few, and who gives up is in nobody's way.
 func TestRateLimiterServesAProcessInOrder(t *testing.T) {
-	l := recipes.NewRateLimiter(dial(t), tree(t), seldom, 10)
-	if ok, err := l.Allow(within(t), 4); !ok || err != nil {
-		t.Fatal(ok, err)
-	}
-	first, giveUp := context.WithCancel(t.Context())
-	gone, next := make(chan error), make(chan error)
-	go func() { gone <- l.Wait(first, 10) }()
-	poll.Eventually(t, "somebody who waits", func() bool { // takes one token or two before
-		ok, err := l.Allow(within(t), 1)
-		return !ok && err == nil
+	onLimiterServer(t, func(t *testing.T) {
+		l := recipes.NewRateLimiter(dial(t), tree(t), seldom, 10)
+		if ok, err := l.Allow(within(t), 4); !ok || err != nil {
+			t.Fatal(ok, err)
+		}
+		first, giveUp := context.WithCancel(t.Context())
+		gone, next := make(chan error), make(chan error)
+		go func() { gone <- l.Wait(first, 10) }()
+		poll.Eventually(t, "somebody who waits", func() bool { // takes one token or two before
+			ok, err := l.Allow(within(t), 1)
+			return !ok && err == nil
+		})
+		if err := l.Wait(within(t), 1); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("one that is there, and not for him: %v", err)
+		}
+		go func() { next <- l.Wait(t.Context(), 2) }()
+		giveUp()
+		if err := <-gone; !errors.Is(err, context.Canceled) {
+			t.Error(err)
+		}
+		if err := l.SetLimit(within(t), 1000, 10); err != nil { // should the tokens have been used up
+			t.Fatal(err)
+		}
+		if err := <-next; err != nil {
+			t.Error(err)
+		}
 	})
-	if err := l.Wait(within(t), 1); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("one that is there, and not for him: %v", err)
-	}
-	go func() { next <- l.Wait(t.Context(), 2) }()
-	giveUp()
-	if err := <-gone; !errors.Is(err, context.Canceled) {
-		t.Error(err)
-	}
-	if err := l.SetLimit(within(t), 1000, 10); err != nil { // should the tokens have been used up
-		t.Fatal(err)
-	}
-	if err := <-next; err != nil {
-		t.Error(err)
-	}
 }
 
 // Tokens that nobody waits for any more are there for the next caller at once.
 func TestRateLimiterGivesTheNextCallerWhatWasWaitedFor(t *testing.T) {
-	onVirtualServer(t, func(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
 		c := dial(t)
 		for _, each := range []struct {
 			name string
@@ -215,8 +219,8 @@ func TestRateLimiterGivesTheNextCallerWhatWasWaitedFor(t *testing.T) {
 }
 
 func TestRateLimiterForgetsCallersWhoGiveUp(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+	atLimiterLevels(t, func(t *testing.T, level state.Level) {
+		cluster := startAtLevel(t, 1, level)
 		c := cluster.Client(t)
 		l := recipes.NewRateLimiter(c, "/l", 1e6, 1000)
 		must(t, l.Wait(within(t), 1))
@@ -229,7 +233,7 @@ func TestRateLimiterForgetsCallersWhoGiveUp(t *testing.T) {
 
 // Who waits for tokens, and not for the service, is told at once as well that the client is closed.
 func TestRateLimiterEndsWithItsClient(t *testing.T) {
-	onVirtualServer(t, func(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
 		c := dial(t)
 		l := recipes.NewRateLimiter(c, tree(t), seldom, 1)
 		must(t, l.Wait(within(t), 1))
@@ -247,8 +251,8 @@ func TestRateLimiterEndsWithItsClient(t *testing.T) {
 }
 
 func TestRateLimiterEndsWithItsSession(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+	atLimiterLevels(t, func(t *testing.T, level state.Level) {
+		cluster := startAtLevel(t, 1, level)
 		c := cluster.Client(t)
 		l := recipes.NewRateLimiter(c, "/l", 100, 1)
 		if err := l.Wait(within(t), 1); err != nil {
@@ -269,7 +273,7 @@ func TestRateLimiterEndsWithItsSession(t *testing.T) {
 }
 
 func TestRateLimiterRefillsForShortLivedProcesses(t *testing.T) {
-	onVirtualServer(t, func(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
 		c, path := dial(t), tree(t)
 		for range 3 {
 			poll.Eventually(t, "a token for a new limiter", func() bool {
@@ -282,16 +286,18 @@ func TestRateLimiterRefillsForShortLivedProcesses(t *testing.T) {
 }
 
 func TestRateLimiterObeysEditByHand(t *testing.T) {
-	c := dial(t)
-	for _, rest := range []string{`"tokens":999,"taken":1`, `"tokens":1e+30,"taken":1`, `"tokens":5,"taken":-100`} {
-		path := tree(t)
-		l := recipes.NewRateLimiter(c, path, 1000, 1000)
-		must(t, l.Wait(within(t), 1))
-		must(t, errorOf(c.Set(within(t), path, []byte(`{"rate":0.0001,"burst":5,"limit":0,"draws_ms":1,`+rest+`}`))))
-		for i := range 7 {
-			if ok, err := l.Allow(within(t), 1); ok != (i < 5) || err != nil {
-				t.Errorf("%s: call %d: %t, %v", rest, i, ok, err)
+	onLimiterServer(t, func(t *testing.T) {
+		c := dial(t)
+		for _, rest := range []string{`"tokens":999,"taken":1`, `"tokens":1e+30,"taken":1`, `"tokens":5,"taken":-100`} {
+			path := tree(t)
+			l := recipes.NewRateLimiter(c, path, 1000, 1000)
+			must(t, l.Wait(within(t), 1))
+			must(t, errorOf(c.Set(within(t), path, []byte(`{"rate":0.0001,"burst":5,"limit":0,"draws_ms":1,`+rest+`}`))))
+			for i := range 7 {
+				if ok, err := l.Allow(within(t), 1); ok != (i < 5) || err != nil {
+					t.Errorf("%s: call %d: %t, %v", rest, i, ok, err)
+				}
 			}
 		}
-	}
+	})
 }

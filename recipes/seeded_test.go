@@ -11,20 +11,26 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // These tests run random participants with slow commits, and kill some of them. All sleeps are on
 // virtual time.
 
 func withSeeds(t *testing.T, f func(*testing.T, *distant, *rand.Rand)) {
+	withSeedsAt(t, state.LevelNewest, f)
+}
+
+func withSeedsAt(t *testing.T, level state.Level, f func(*testing.T, *distant, *rand.Rand)) {
 	seeds := uint64(5)
 	if testing.Short() {
 		seeds = 1
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			onDistantServers(t, func(t *testing.T, d *distant) { f(t, d, rand.New(rand.NewPCG(seed, 99))) })
+			onDistantServersAt(t, level, func(t *testing.T, d *distant) { f(t, d, rand.New(rand.NewPCG(seed, 99))) })
 		})
 	}
 }
@@ -76,14 +82,14 @@ func TestSemaphoreKeepsLimitAmongDeaths(t *testing.T) {
 }
 
 func TestRateLimiterKeepsLimitAmongDeaths(t *testing.T) {
-	withSeeds(t, func(t *testing.T, d *distant, random *rand.Rand) {
+	t.Run("legacy", func(t *testing.T) { keepLimitAmongDeaths(t, legacyLevel) })
+	keepLimitAmongDeaths(t, state.LevelNewest)
+}
+
+func keepLimitAmongDeaths(t *testing.T, level state.Level) {
+	withSeedsAt(t, level, func(t *testing.T, d *distant, random *rand.Rand) {
 		const rate, burst, seconds = 30, 10, 10
-		type call struct {
-			began, ended time.Time
-			n            int
-		}
-		var mu sync.Mutex
-		var calls []call // in the order of their ends
+		var taken history.Tokens
 		d.mortals(8, seconds*time.Second, random, func(c *client.Client, random *rand.Rand) workStep {
 			l := recipes.NewRateLimiter(c, "/r", rate, burst)
 			return func(ctx context.Context) error {
@@ -93,29 +99,14 @@ func TestRateLimiterKeepsLimitAmongDeaths(t *testing.T) {
 					began = time.Now()
 					err = l.Wait(ctx, n)
 				}
-				mu.Lock()
-				defer mu.Unlock()
 				if err == nil {
-					calls = append(calls, call{began, time.Now(), n})
+					taken.Add(began, n)
 				}
 				return err
 			}
 		})
-		total := 0
-		for _, first := range calls {
-			total += first.n
-			tokens := 0
-			for _, c := range calls {
-				if c.began.Before(first.began) {
-					continue
-				}
-				tokens += c.n
-				if interval := c.ended.Sub(first.began); float64(tokens) > burst+rate*interval.Seconds() {
-					t.Fatalf("%d tokens within %v", tokens, interval)
-				}
-			}
-		}
-		if total < rate*seconds/2 {
+		must(t, taken.Check(rate, burst))
+		if total := taken.Total(); total < rate*seconds/2 {
 			t.Errorf("only %d tokens", total)
 		}
 	})

@@ -1,0 +1,68 @@
+package recipes
+
+import (
+	"log/slog"
+	"runtime"
+	"sync"
+	"time"
+	"weak"
+
+	"github.com/coxswain-io/coxswain/client"
+)
+
+// limitWarningsMax is the most buckets per client whose different limit is logged.
+const limitWarningsMax = 1000
+
+// limiterNotes is what the rate limiters of one client share. Some programs create a limiter per
+// call, and must not pay for a rejected write or log a warning each time.
+type limiterNotes struct {
+	mu       sync.Mutex
+	lowLevel time.Time       // until then, the cluster is assumed to be below feature level 14
+	warned   map[string]bool // by path
+}
+
+var allLimiterNotes sync.Map // weak.Pointer[client.Client] to *limiterNotes
+
+func limiterNotesOf(c *client.Client) *limiterNotes {
+	var key any = weak.Make(c)
+	notes, existed := allLimiterNotes.LoadOrStore(key, &limiterNotes{warned: map[string]bool{}})
+	if !existed {
+		runtime.AddCleanup(c, allLimiterNotes.Delete, key)
+	}
+	return notes.(*limiterNotes)
+}
+
+func (n *limiterNotes) lowLevelUntil() time.Time {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.lowLevel
+}
+
+func (n *limiterNotes) setLowLevelUntil(t time.Time) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.lowLevel = t
+}
+
+// claimWarning reports whether the caller should warn about the bucket at path.
+func (n *limiterNotes) claimWarning(path string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.warned[path] || len(n.warned) == limitWarningsMax {
+		return false
+	}
+	n.warned[path] = true
+	return true
+}
+
+// checkLimit warns once if the stored limit is not the one that l was created with.
+func (l *RateLimiter) checkLimit(rate float64, burst int64) {
+	if l.quiet.Load() || rate == l.new.Rate && burst == int64(l.new.Burst) {
+		return
+	}
+	l.quiet.Store(true)
+	if limiterNotesOf(l.node.c).claimWarning(l.node.path) {
+		slog.Warn("coxswain: rate limiter uses the stored limit, not the one passed to NewRateLimiter; call SetLimit to change it",
+			"path", l.node.path, "stored_rate", rate, "stored_burst", burst, "rate", l.new.Rate, "burst", l.new.Burst)
+	}
+}

@@ -1,0 +1,234 @@
+package recipes
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/tokenbucket"
+)
+
+// rereadTimeout bounds the read with which a long sleeper checks for a new limit.
+const rereadTimeout = time.Second
+
+// A reserver takes tokens from a bucket that the cluster refills. It holds one reservation at a
+// time, so callers that keep canceling cannot run up debt.
+type reserver struct {
+	node       atomicNode
+	new        bucketState
+	checkLimit func(rate float64, burst int64)
+
+	view   bucketView
+	held   reservation
+	scarce bool // the latest write did not grant all of its requests
+}
+
+func newReserver(node atomicNode, full bucketState, checkLimit func(float64, int64)) reserver {
+	v := reserver{node: node, new: full, checkLimit: checkLimit}
+	v.forget()
+	return v
+}
+
+// forget drops the reservation and assumes a new bucket, so that the next request is sent.
+func (v *reserver) forget() {
+	v.view = bucketView{Bucket: tokenbucket.Bucket{Rate: v.new.Rate, Burst: int64(v.new.Burst), Level: v.new.Tokens}}
+	v.held = reservation{}
+}
+
+// takeTokens finishes the requests that can be decided now, and returns how long to sleep before the
+// next call. It rejects a request only on the basis of a current bucket.
+func (v *reserver) takeTokens(batch []*tokenRequest) (time.Duration, error) {
+	ctx := detach(batch[0].ctx) // a caller's context ends its wait, not the write for all
+	for _, r := range batch {
+		if r.ctx.Err() != nil {
+			r.finish(contextError(r.ctx))
+		}
+	}
+	if state, _ := v.node.c.State(); state.Final() {
+		v.forget() // the next write reports why
+	}
+	if v.held.tokens > 0 {
+		return v.useReservation(ctx, batch)
+	}
+	if !v.view.isRecent() {
+		return v.reserve(ctx, batch, pendingOf(batch))
+	}
+	viable, hopeless := v.triage(batch, v.view.highestLevel())
+	writesNow := len(viable) > 0 && v.view.pauseBefore(viable[0]) <= 0
+	if len(hopeless) > 0 && !writesNow || len(viable) > 0 && !viable[0].waits && v.scarce {
+		if err := v.read(ctx); err != nil || !v.view.isRecent() {
+			return 0, err
+		}
+		viable = v.reject(batch, v.view.highestLevel())
+	}
+	if len(viable) > 0 {
+		if pause := v.view.pauseBefore(viable[0]); pause > 0 {
+			return pause, nil
+		}
+	}
+	return v.reserve(ctx, batch, viable)
+}
+
+func pendingOf(batch []*tokenRequest) []*tokenRequest {
+	return slices.DeleteFunc(slices.Clone(batch), func(r *tokenRequest) bool { return !r.pending() })
+}
+
+// useReservation is takeTokens while a reservation is held.
+func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (time.Duration, error) {
+	if offline, _ := isOffline(v.node.c); !offline && time.Until(v.held.due) > 2*rereadTimeout {
+		ctx, cancel := context.WithTimeout(ctx, rereadTimeout)
+		defer cancel()
+		if err := v.read(ctx); err != nil && ctx.Err() == nil {
+			return 0, err
+		}
+	}
+	pause := v.held.deliver(batch)
+	if pause == 0 && !v.held.kept {
+		v.refund()
+		return 0, nil
+	}
+	if pause == 0 { // a later call may still use the tokens
+		pause = time.Until(v.held.due)
+	}
+	if pause <= 0 {
+		v.held = reservation{}
+		return 0, nil
+	}
+	waiting := pendingOf(batch)
+	if viable := v.reject(waiting, v.view.highestLevel()); len(viable) == 0 || len(viable) < len(waiting) {
+		return 0, nil // the next delivery may be another one
+	}
+	return pause, nil
+}
+
+// triage separates the requests that the reservation and a bucket at level could serve in time from
+// the others, whose err it sets.
+func (v *reserver) triage(batch []*tokenRequest, level float64) (viable, hopeless []*tokenRequest) {
+	ahead := 0
+	for _, r := range pendingOf(batch) {
+		wait := refillTime(float64(ahead+r.n-v.held.tokens)-level, v.view.Rate)
+		if ahead+r.n <= v.held.tokens {
+			wait = v.held.timeUntil(ahead + r.n)
+		}
+		switch {
+		case int64(r.n) > v.view.Burst:
+			r.err = exceedsBurst(r.n, v.view.Burst)
+		case !r.waits && (wait > 0 || v.held.tokens > 0 && time.Now().Before(v.held.due)):
+			r.err = errNotEnough
+		case wait > r.timeLeft():
+			r.err = exceedsDeadline(wait)
+		default:
+			ahead += r.n
+			viable = append(viable, r)
+			continue
+		}
+		hopeless = append(hopeless, r)
+	}
+	return viable, hopeless
+}
+
+// reject fails the requests that triage finds hopeless, and returns the others.
+func (v *reserver) reject(batch []*tokenRequest, level float64) []*tokenRequest {
+	viable, hopeless := v.triage(batch, level)
+	for _, r := range hopeless {
+		r.finish(r.err)
+	}
+	return viable
+}
+
+// reserve asks for the tokens of viable, which is a part of batch, and acts on the response.
+func (v *reserver) reserve(ctx context.Context, batch, viable []*tokenRequest) (time.Duration, error) {
+	result, err := v.sendCalls(ctx, viable)
+	if errors.Is(err, client.ErrNoNode) {
+		v.forget()
+		viable = v.reject(batch, v.view.Level)
+		result, err = v.sendCalls(ctx, viable, client.CreateOp(v.node.path, v.new.encode(), client.Parents(), client.IfAbsent()))
+	}
+	if err != nil || len(viable) == 0 {
+		return 0, err
+	}
+	if v.view.Yielding {
+		return 0, client.ErrMismatch
+	}
+	v.scarce = int(result.Count) < len(viable)
+	v.held = reservation{sent: v.view.sent, czxid: result.Stat.Czxid, taken: v.view.Taken}
+	v.schedule()
+	for _, r := range batch {
+		r.reserved = false
+	}
+	for _, r := range viable[:result.Count] {
+		r.reserved = true
+		v.held.tokens += r.n
+	}
+	pause := v.held.deliver(viable)
+	v.reject(batch, v.view.Level)
+	return pause, nil
+}
+
+// sendCalls sends a reservation for requests, if there are any, after the operations in first.
+func (v *reserver) sendCalls(ctx context.Context, requests []*tokenRequest, first ...client.Op) (client.Result, error) {
+	if len(requests) == 0 {
+		return client.Result{}, nil
+	}
+	return v.write(droppable(ctx), append(first, client.ReserveOp(v.node.path, tokenbucket.Reserve(v.view.callsFor(requests)...)))...)
+}
+
+// schedule computes from the view when the reservation is due.
+func (v *reserver) schedule() {
+	later := v.view.Taken - v.held.taken
+	wait := max(refillTime(-v.view.Level-float64(later), v.view.Rate), 0)
+	v.held.rate = v.view.Rate
+	v.held.earliest = v.view.refilled().Add(wait)
+	v.held.due = v.held.earliest.Add(v.view.latency)
+}
+
+// refund offers the rest of the reservation back to the bucket, unless it has done so before.
+func (v *reserver) refund() {
+	if !v.held.refundable() {
+		return
+	}
+	request := tokenbucket.Refund(int64(v.held.tokens), v.held.taken)
+	result, err := v.write(detach(context.Background()), client.ReserveOp(v.node.path, request, client.IfCzxid(v.held.czxid)))
+	v.held.kept = true
+	if err != nil || result.Count > 0 { // after an error, the tokens may have been restored
+		v.held = reservation{}
+	}
+}
+
+// write applies ops, the last of which is a ReserveOp, and updates the view from its result.
+func (v *reserver) write(ctx context.Context, ops ...client.Op) (client.Result, error) {
+	sent := time.Now()
+	results, err := v.node.c.Multi(ctx, ops...)
+	if err != nil {
+		return client.Result{}, err
+	}
+	result := results[len(ops)-1]
+	b, valid := tokenbucket.Parse(result.Data)
+	if !valid {
+		return client.Result{}, ErrInvalid
+	}
+	v.view = bucketView{Bucket: b, czxid: result.Stat.Czxid, sent: sent, sentMS: b.RefilledMS, latency: time.Since(sent)}
+	v.checkLimit(b.Rate, b.Burst)
+	return result, nil
+}
+
+// read updates the view and the reservation, or forgets them if the bucket was replaced.
+func (v *reserver) read(ctx context.Context) error {
+	now, err := v.node.read(ctx)
+	if err != nil {
+		return err
+	}
+	b, _ := tokenbucket.Parse(now.data)
+	if now.czxid != v.view.czxid || b.Cluster != v.view.Cluster {
+		v.forget()
+		return nil
+	}
+	v.view.Bucket = b
+	v.checkLimit(b.Rate, b.Burst)
+	if v.held.tokens > 0 && b.Rate != v.held.rate {
+		v.schedule()
+	}
+	return nil
+}

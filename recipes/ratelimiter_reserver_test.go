@@ -1,0 +1,209 @@
+package recipes_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	xrate "golang.org/x/time/rate"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/tokenbucket"
+	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/state"
+)
+
+// All sleeps in this file are on virtual time.
+
+// Each call comes from an idle process. Waits are for one token, because larger ones defer.
+func TestRateLimiterMatchesXTimeRate(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		const tolerance = 5 * time.Millisecond
+		c := dial(t)
+		for seed := range uint64(8) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			limit, burst, path := 2+20*random.Float64(), 1+random.IntN(8), tree(t)
+			reference := xrate.NewLimiter(xrate.Limit(limit), burst)
+			idle := make(chan *recipes.RateLimiter, 8)
+			for range cap(idle) {
+				idle <- recipes.NewRateLimiter(c, path, limit, burst)
+			}
+			var waiting sync.WaitGroup
+			for step := range 80 {
+				l := <-idle
+				time.Sleep(time.Until(time.Now().Truncate(time.Millisecond)) + time.Duration(10+random.IntN(150))*time.Millisecond)
+				if n := random.IntN(2 * burst); n < burst {
+					want := reference.AllowN(time.Now(), n+1)
+					if got, err := l.Allow(within(t), n+1); got != want || err != nil {
+						t.Errorf("seed %d, step %d: Allow returned %t, %v", seed, step, got, err)
+					}
+					idle <- l
+					continue
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(20+random.IntN(1000))*time.Millisecond)
+				waiting.Go(func() {
+					defer cancel()
+					var wantAt time.Time
+					want := background(func() error {
+						defer func() { wantAt = time.Now() }()
+						return reference.Wait(ctx)
+					})
+					err, at := l.Wait(ctx, 1), time.Now()
+					if want := <-want; (err == nil) != (want == nil) || at.Sub(wantAt).Abs() > tolerance {
+						t.Errorf("seed %d, step %d: Wait returned %v, want %v, %v late", seed, step, err, want, at.Sub(wantAt))
+					}
+					idle <- l
+				})
+			}
+			waiting.Wait()
+		}
+	})
+}
+
+func TestRateLimiterRefundsCanceledWaitBeforeExit(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		c := d.dial()
+		l := recipes.NewRateLimiter(c, "/r", 0.1, 1)
+		must(t, l.Wait(within(t), 1))
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(5*time.Second, cancel)
+		if err := l.Wait(ctx, 1); !errors.Is(err, context.Canceled) {
+			t.Fatal(err)
+		}
+		must(t, c.Close(within(t)))
+		d.takes(4*time.Second, 5*time.Second, waitingForTokens(0.1, 1, 1)(d.dial()))
+	})
+}
+
+func TestRateLimiterWaiterFollowsNewLimit(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		path := tree(t)
+		l, operator := recipes.NewRateLimiter(dial(t), path, seldom, 1), recipes.NewRateLimiter(dial(t), path, seldom, 1)
+		must(t, l.Wait(within(t), 1))
+		waits := background(func() error { return l.Wait(t.Context(), 1) })
+		time.Sleep(time.Second)
+		must(t, operator.SetLimit(within(t), 10, 1))
+		changed := time.Now()
+		if err := <-waits; err != nil || time.Since(changed) > 10*time.Second {
+			t.Errorf("%v after %v", err, time.Since(changed))
+		}
+	})
+}
+
+// The cluster clock normally stops when the last session ends.
+func TestRateLimiterRefillsWithoutSessions(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		for run := range 3 {
+			c := dial(t)
+			if allowed, err := recipes.NewRateLimiter(c, "/r", 0.1, 2).Allow(within(t), 2); !allowed {
+				t.Errorf("run %d was denied: %v", run, err)
+			}
+			must(t, c.Close(within(t)))
+			time.Sleep(30 * time.Second)
+		}
+	})
+}
+
+// It replaces the default logger's output, so it must not run in parallel.
+func TestRateLimiterWarnsOnceOfStoredLimit(t *testing.T) {
+	defer log.SetOutput(log.Writer())
+	for _, level := range []state.Level{legacyLevel, state.LevelNewest} {
+		c := startAtLevel(t, 1, level).Client(t)
+		var logged bytes.Buffer
+		log.SetOutput(&logged)
+		first := recipes.NewRateLimiter(c, "/r", 1, 1)
+		must(t, first.SetLimit(within(t), 100, 50))
+		must(t, first.Wait(within(t), 1))
+		for range 3 {
+			must(t, recipes.NewRateLimiter(c, "/r", 100, 50).Wait(within(t), 1))
+			must(t, recipes.NewRateLimiter(c, "/r", 5, 2).Wait(within(t), 1))
+		}
+		const want = "call SetLimit to change it path=/r stored_rate=100 stored_burst=50 rate=5 burst=2"
+		if got := logged.String(); strings.Count(got, "rate limiter") != 1 || !strings.Contains(got, want) {
+			t.Errorf("level %d: logged %q", level, got)
+		}
+	}
+}
+
+func clusterRefills(t *testing.T, c *client.Client) bool {
+	n, err := c.Get(within(t), "/r", client.AtLevel(client.Linearizable))
+	must(t, err)
+	b, _ := tokenbucket.Parse(n.Data)
+	return b.Reserves()
+}
+
+// Older clients arrive while the bucket is deep in debt, which they cannot see.
+func TestRateLimiterKeepsLimitBesideOlderClients(t *testing.T) {
+	withSeeds(t, func(t *testing.T, d *distant, random *rand.Rand) {
+		const limit = 5
+		burst := 2 + random.IntN(10)
+		var taken history.Tokens
+		taking := func(take func(context.Context, *recipes.RateLimiter, int) error) func(*client.Client) workStep {
+			return func(c *client.Client) workStep {
+				l, n := recipes.NewRateLimiter(c, "/r", limit, burst), 1+random.IntN(2)
+				return func(ctx context.Context) error {
+					began := time.Now()
+					err := take(ctx, l, n)
+					if err == nil {
+						taken.Add(began, n)
+					}
+					return err
+				}
+			}
+		}
+		wait := func(ctx context.Context, l *recipes.RateLimiter, n int) error { return l.Wait(ctx, n) }
+		d.compete(10, taking(wait), func() {
+			time.Sleep(3 * time.Second)
+			if counts := d.compete(2, taking(recipes.TakeAsOlderClient), sleeping(20*time.Second)); min(counts[0], counts[1]) < 2 {
+				t.Errorf("the older clients made %v calls", counts)
+			}
+			if clusterRefills(t, d.dial()) {
+				t.Error("the cluster refills the bucket beside older clients")
+			}
+		})
+		must(t, taken.Check(limit, float64(burst)))
+	})
+}
+
+func TestRateLimiterSwitchesAlgorithms(t *testing.T) {
+	atLimiterLevels(t, func(t *testing.T, level state.Level) {
+		d := &distant{Cluster: startAtLevel(t, 1, level), t: t}
+		c, began := d.dial(), time.Now()
+		counts := d.compete(3, waitingForTokens(1, 3, 1), func() {
+			time.Sleep(5 * time.Second)
+			if level == legacyLevel {
+				must(t, d.Server(0).RaiseLevel(within(t), uint64(state.LevelNewest)))
+			} else {
+				must(t, recipes.TakeAsOlderClient(within(t), recipes.NewRateLimiter(c, "/r", 1, 3), 1))
+				time.Sleep(5 * time.Minute)
+			}
+			time.Sleep(70 * time.Second)
+			if stat, _, err := c.Exists(within(t), "/r"); !clusterRefills(t, c) || stat.NumChildren > 0 {
+				t.Errorf("the legacy algorithm still runs, with %d waiters: %v", stat.NumChildren, err)
+			}
+		})
+		if earned := time.Since(began).Seconds() + 3; float64(sumOf(counts)) > earned || float64(sumOf(counts)) < 0.9*earned {
+			t.Errorf("%v tokens of %g", counts, earned)
+		}
+	})
+}
+
+// A mirror or an import can bring a bucket from level 14 to a cluster that cannot refill it.
+func TestRateLimiterUsesBucketFromAnotherCluster(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		c, began := dial(t), time.Now()
+		copied := tokenbucket.Bucket{Rate: 1, Burst: 100, DrawsMS: 1, Cluster: 7, RefilledMS: 1e12, WallMS: began.UnixMilli()}
+		must(t, errorOf(c.Multi(within(t), client.CreateOp("/r", copied.Encode()))))
+		must(t, recipes.NewRateLimiter(c, "/r", 1, 100).Wait(within(t), 3))
+		if took := time.Since(began); took < 3*time.Second || took > 4*time.Second {
+			t.Errorf("three tokens took %v", took)
+		}
+	})
+}
