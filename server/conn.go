@@ -85,9 +85,9 @@ type conn struct {
 	arrived       time.Duration // of request, by [measure.Now]
 	trace         *wire.Trace   // of request; may be nil
 	writeDeferred bool          // the latest write is waiting to share an entry
-	readingInput  bool          // see panic.go
+	readingInput  bool          // see conn_panic.go
 
-	sendingOutput bool // owned by the writer; see panic.go
+	sendingOutput bool // owned by the writer; see conn_panic.go
 	touched       bool // guarded by the state lock; see [replica.touch]
 
 	// Set by the reader before it proposes the handshake. Afterwards only hello.Attempt changes,
@@ -120,7 +120,7 @@ type conn struct {
 	// restoresByReading is set for a ZooKeeper client until it sends setWatches. kazoo never does.
 	restoresByReading bool
 
-	inWatches bool // see panic.go
+	inWatches bool // see conn_panic.go
 }
 
 func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *conn {

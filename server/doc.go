@@ -151,7 +151,7 @@
 //  2. Add a fixed, reloadable or boolean entry to the table in cmd/coxswain/settings.go. It defines
 //     the flag, environment variable and YAML key. Parsers are in cmd/coxswain/values.go.
 //  3. If it is reloadable, add it to the limits struct, Config.limits and the SetLimits comment in
-//     limits.go, and read it with limits.Load. Otherwise read it from config.
+//     config_limits.go, and read it with limits.Load. Otherwise read it from config.
 //  4. Replace deploy/coxswain.yaml from "# All settings" onward with the output of "go run
 //     ./cmd/coxswain config".
 //  5. Regenerate docs/settings.md with "go test ./cmd/coxswain -run TestSettingsReference -update".

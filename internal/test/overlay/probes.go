@@ -66,7 +66,7 @@ var probes = []struct{ situation, file, function, condition string }{
 		"WithoutBody(request []byte) []byte", "true",
 	},
 	{
-		"key repeated without its payload", "server/largewrite.go",
+		"key repeated without its payload", "server/conn_largewrite.go",
 		"(w waiter) restoreRepeat(e *state.Effect)", "w.repeat != nil",
 	},
 	{
@@ -74,7 +74,7 @@ var probes = []struct{ situation, file, function, condition string }{
 		"(s *submission) confirmLoss(ctx context.Context) error", "s.sentIn != s.leadership.view()",
 	},
 	{
-		"read on a freed tree", "server/native.go",
+		"read on a freed tree", "server/native_conn.go",
 		"(c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseForm) (_ []byte, code wire.Code, complete bool)", "c.replica.st.emptied",
 	},
 	{

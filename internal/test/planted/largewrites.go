@@ -29,7 +29,7 @@ var largeWriteBugs = []Bug{
 	{
 		Name:   "first-payload-omitted",
 		Breaks: "only a retry loses its payload: the session's next write counts as applied",
-		Edits:  []overlay.Replacement{edit("server/largewrite.go", "w.seq <= info.Last", "w.seq <= info.Last+1")},
+		Edits:  []overlay.Replacement{edit("server/conn_largewrite.go", "w.seq <= info.Last", "w.seq <= info.Last+1")},
 		Suite:  simulatedLargeWrites(`P3: a large write fails`),
 	},
 	{

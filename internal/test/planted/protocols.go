@@ -57,7 +57,7 @@ var protocolBugs = []Bug{
 	{
 		Name:   "revoked-token-stays-connected",
 		Breaks: "revocation affects open connections: logins are checked only once",
-		Edits:  []overlay.Replacement{edit("server/authenticator.go", "	a.logins[c] = l\n", "")},
+		Edits:  []overlay.Replacement{edit("server/login_authenticator.go", "	a.logins[c] = l\n", "")},
 		Suite:  contract("TestRevokedTokenStops/^native$/^administrator$", `revoked token (wrote|read|received)|waiting for the watch to end`), // each case waits a minute
 	},
 }

@@ -116,7 +116,7 @@ var coreBugs = []Bug{
 	{
 		Name:   "event-dropped",
 		Breaks: "a watch tells every change: now and then one is not told",
-		Edits: []overlay.Replacement{edit("server/apply.go",
+		Edits: []overlay.Replacement{edit("server/replica_apply.go",
 			"r.firing = append(r.firing, fired{c, n})",
 			"if n.Event.Zxid%32 != 0 { r.firing = append(r.firing, fired{c, n}) }")},
 		Suite: simulated(`\bP6`),
@@ -131,7 +131,7 @@ var coreBugs = []Bug{
 	{
 		Name:   "local-read",
 		Breaks: "a read is linearizable by default: it is answered from the server's own state, however old that is",
-		Edits: []overlay.Replacement{edit("server/reader.go",
+		Edits: []overlay.Replacement{edit("server/conn_reader.go",
 			"if c.queue.len() == 0 && req.Level == wire.Session && c.outSpace() > 0 {",
 			"if c.queue.len() == 0 && c.outSpace() > 0 {")},
 		Suite: simulated(`\bP1\b`),
@@ -139,7 +139,7 @@ var coreBugs = []Bug{
 	{
 		Name:   "barrier-of-another",
 		Breaks: "a read waits for a barrier that began behind it: one that was under way already counts for it too",
-		Edits: []overlay.Replacement{edit("server/barrier.go",
+		Edits: []overlay.Replacement{edit("server/conn_barrier.go",
 			"c.barrier.confirmed = c.barrier.armed[0]", "c.barrier.confirmed = c.barrier.wanted")},
 		Suite: simulated(`\bP1\b`),
 	},

@@ -16,8 +16,8 @@
 //     list the result in decoders in wire/bombs_test.go, and run go test ./wire -append-golden.
 //  5. Serve it in dispatch in responder.go, and add it to readsNode to require read permission.
 //     Adjust validatePaths if it has no path.
-//  6. If responses can be large, add it to bulky in server/queue.go and to estimateResponse in
-//     server/respond.go.
+//  6. If responses can be large, add it to bulky in server/conn_queue.go and to estimateResponse in
+//     server/conn_respond.go.
 //  7. Add the client method to client/read.go. Older servers return Unimplemented.
 //  8. Add a command in its own file, like cmd/cox/getallchildrennumber.go. Register it in
 //     cmd/cox/verb.go, and list its JSON fields in cmd/cox/doc.go. Run go test ./cmd/cox -run

@@ -23,7 +23,7 @@ type watchClass struct {
 
 	// held counts the client's watches. If it is nil, the change neither earns nor uses headroom.
 	held func(*watch.Table[*conn]) int
-	// headroom is called at a limit, and may be nil. See watchheadroom.go.
+	// headroom is called at a limit, and may be nil. See conn_watchheadroom.go.
 	headroom func() (watches int, eligible bool)
 }
 
@@ -88,7 +88,7 @@ func (w *watchTable) drop(c *conn) {
 // zookeeper.Watches. The caller holds the state lock and conn.mu.
 type connWatches struct{ c *conn }
 
-// with is like [watchTable.with], but makes a panic in f fatal: see panic.go.
+// with is like [watchTable.with], but makes a panic in f fatal: see conn_panic.go.
 func (w connWatches) with(f func(*watch.Table[*conn])) {
 	w.c.inWatches = true
 	w.c.watches.with(f)
