@@ -1,14 +1,5 @@
 package server
 
-import (
-	"time"
-
-	"github.com/coxswain-io/coxswain/internal/budget"
-)
-
-// absentWatchesAge is how often absentWatches ages. It remembers for once to twice as long.
-const absentWatchesAge = 15 * time.Second
-
 // absentWatches is the memory of watches that have just fired or lost their connection, in bytes.
 // Their clients will probably set them again. Until then other clients may take the memory, but the
 // data may not, because it would never give it back. The watch table's lock guards it.
@@ -35,36 +26,3 @@ func (a *absentWatches) measure(resident int64) int64 {
 }
 
 func (a *absentWatches) age() { a.recent, a.older = watchPeriod{}, a.recent }
-
-func (w *watchTable) measureAbsent(resident int64) int64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.absent.measure(resident)
-}
-
-func (w *watchTable) ageAbsent() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.absent.age()
-}
-
-// chargeWatches sets the memory of c's watches. Those that return get what was kept for absent ones,
-// even if the pool has shrunk. The caller holds the watch table's lock.
-func (c *caller) chargeWatches(bytes int, priority budget.Priority) error {
-	bytes -= bytes % budget.Quantum // as the pool does
-	absent, growth := &c.watches.absent, int64(bytes-c.chargedWatches)
-	err := c.holder.Charge(c.fixedBytes+bytes, priority)
-	if err != nil && priority >= budget.Restore && growth <= absent.measure(c.budget.Held(budget.Resident)) {
-		err = c.holder.Charge(c.fixedBytes+bytes, budget.Always)
-	}
-	if err != nil {
-		return err
-	}
-	if growth > 0 {
-		absent.take(growth)
-	} else if !c.sessionEnded.Load() {
-		absent.leave(-growth)
-	}
-	c.chargedWatches = bytes
-	return nil
-}

@@ -9,7 +9,6 @@ import (
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
-	"github.com/coxswain-io/coxswain/wire"
 )
 
 // attacher proposes the commands that open and attach sessions.
@@ -60,26 +59,4 @@ func (a *attacher) nextAttempt(st *store, id session.ID) session.Attempt {
 			return session.Attempt(next)
 		}
 	}
-}
-
-// sessionsShare divides the memory limit; see [conn.checkSessionMemory].
-const sessionsShare = 16
-
-// checkSessionMemory reports whether c may open a session. A full cluster needs new sessions for
-// its repair, so they are rejected only when they are themselves about to break the memory limit.
-func (c *conn) checkSessionMemory() bool {
-	limit := c.limits.Load().MemoryLimit
-	if used, _ := c.resources.memory.Used(); !critical(used, limit) {
-		return true
-	}
-	var allowed bool
-	c.replica.read(func(st *store) {
-		allowed = uint64(st.SessionsFootprint()) < limit/sessionsShare || st.CallerOf(c.principal.Who()).Administrator()
-	})
-	if !allowed {
-		reason := "too many sessions for the memory limit: " + c.resources.memoryLeft()
-		c.refused("memory", reason)
-		c.disconnect(wire.CodeTooMany, reason)
-	}
-	return allowed
 }

@@ -210,3 +210,9 @@ func (c *caller) schedule(w tenant.Write) {
 		c.counters.Inc(metric.WritesHeld)
 	}
 }
+
+// attribute names the client in o.
+func (c *caller) attribute(o *measure.Operation) {
+	m := c.principal.Membership()
+	o.Client, o.User, o.Namespace = c.addr().String(), m.User, m.Namespace.Name
+}

@@ -16,12 +16,6 @@ import (
 // Every rejection at a limit is reported through this file, so that each is counted, logged and
 // shown in the cluster status.
 
-// refused reports a rejection at a server limit. limit is a label of [metric.Refused].
-func (e *env) refused(limit, reason string) {
-	e.counters.Inc(metric.Refused.With(limit))
-	e.refusals.Add(time.Now(), problem.Refusal{Code: health.LimitReached, Limit: limitTitle("", limit)}, reason)
-}
-
 // refusedInNamespace reports a rejection at a limit of c's namespace.
 func (c *caller) refusedInNamespace(limit tenant.Limit, reason string) {
 	m := c.principal.Membership()
@@ -81,9 +75,4 @@ func (c *caller) reportSessionRefusal(e *state.Effect) {
 	default:
 		c.refused("sessions", attachFailure(e))
 	}
-}
-
-// ReportHTTPLimit raises the problem [health.HTTPFull] for a minute. reason names the limit.
-func (s *Server) ReportHTTPLimit(reason string) {
-	s.refusals.Add(time.Now(), problem.Refusal{Code: health.HTTPFull, Limit: reason}, reason)
 }

@@ -352,3 +352,20 @@ func (c *Config) CheckFiles() (superUser, auditLog, backups error) {
 	}
 	return superUser, auditLog, backups
 }
+
+// newHistory returns an empty history. etcd never discards a revision unasked, and its clients rely
+// on that, so only an explicit age limit applies to their keys.
+func (c *Config) newHistory() *watch.Ring {
+	age := cmp.Or(c.HistoryAge, watch.RingAgeMS*time.Millisecond)
+	history := watch.NewRing(c.HistorySize, age.Milliseconds())
+	if c.EtcdAddr != "" && c.HistoryAge == 0 {
+		history.RetainKeys()
+	}
+	return history
+}
+
+// leaderRank returns this server's position in PreferredLeaders, from 1, or 0.
+func (c *Config) leaderRank() uint { return uint(slices.Index(c.PreferredLeaders, c.ID) + 1) }
+
+// mayLead reports whether PreferredLeaders lets this server ask for the leadership.
+func (c *Config) mayLead() bool { return len(c.PreferredLeaders) == 0 || c.leaderRank() > 0 }

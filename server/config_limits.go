@@ -56,28 +56,6 @@ func (c *Config) limits() *limits {
 	}
 }
 
-// SetLimits applies these fields of config to a running server: ConnectionsMax,
-// ConnectionsPerAddressMax, ConnectionsPerUserMax, SessionsPerUserMax, WatchesMax,
-// WatchesPerConnectionMax, RequestsInFlightMax, BytesInFlightMax, DiskWatermark, MemoryLimit,
-// SlowLog and PreferredLeaders. Lowering a limit does not revoke what clients already hold.
-func (s *Server) SetLimits(config Config) error {
-	if err := config.validateLimits(); err != nil {
-		return err
-	}
-	config.ID, config.openFiles = s.config.ID, s.config.openFiles
-	lowered, err := config.boundConnections()
-	if err != nil {
-		return err
-	}
-	if lowered != "" {
-		s.log.Info().Msg(lowered)
-	}
-	s.limits.Store(config.limits())
-	s.work.SetLimits(config.RequestsInFlightMax, config.BytesInFlightMax)
-	s.watches.with(func(t *watch.Table[*conn]) { t.Max, t.PerWatcher = config.WatchesMax, config.WatchesPerConnectionMax })
-	return nil
-}
-
 // validateLimits checks the fields that [Server.SetLimits] uses, and fills in their defaults.
 func (c *Config) validateLimits() error {
 	if c.ConnectionsMax < 0 {
@@ -135,8 +113,3 @@ func openFiles() (uint64, error) {
 	}
 	return uint64(limit.Cur), nil
 }
-
-// GuestLoad returns 1, which means that the server admits no guests.
-//
-// Deprecated: A client that has moved is an ordinary client.
-func (s *Server) GuestLoad() float64 { return 1 }

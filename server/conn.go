@@ -1,53 +1,19 @@
 package server
 
 import (
-	"context"
 	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
-	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
-	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
-
-// backend is the set of components that serve a connection.
-type backend struct {
-	*env
-	raft      *raftLog
-	replica   *replica
-	watches   *watchTable
-	proposer  *proposer.Proposer[waiter]
-	gate      *bulk.Gate
-	lease     *lease
-	attacher  *attacher
-	freshness *freshness
-	conns     *connections
-	logins    *loginPolicy
-	audit     *auditor
-	resources *resources
-	meter     *meter
-	tenants   *tenants
-	scheduler *tenant.Scheduler
-	cluster   reporter
-}
-
-// reporter describes the server to health checks and four-letter words.
-type reporter interface {
-	ClientAddr() string
-	IsReady() bool
-	Status() Status
-	clusterFor(ctx context.Context, visible func(user string) bool) health.Cluster
-	watchers(context.Context) clusterWatchers
-}
 
 // conn is a client connection, which carries at most one session. The reader goroutine decodes
 // requests and serves or queues them. Responses and events collect in out, from which the reader or

@@ -6,9 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
-	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/wire"
-	"github.com/coxswain-io/coxswain/znode"
 )
 
 // What a connection is charged to the memory budget, in bytes.
@@ -129,11 +127,24 @@ func (s frameSource) Read(p []byte) (int, error) {
 	return s.c.socket.Read(p)
 }
 
-// abandonValues charges the values that changes have replaced to the connections that are still sending them.
-func (r *replica) abandonValues(changes []znode.Change) {
-	for i := range changes {
-		if old := changes[i].Old; old != nil && len(old.Data()) >= native.SharedValueBytes {
-			r.budget.Abandon(old.Data())
-		}
+// sessionsShare divides the memory limit; see [conn.checkSessionMemory].
+const sessionsShare = 16
+
+// checkSessionMemory reports whether c may open a session. A full cluster needs new sessions for
+// its repair, so they are rejected only when they are themselves about to break the memory limit.
+func (c *conn) checkSessionMemory() bool {
+	limit := c.limits.Load().MemoryLimit
+	if used, _ := c.resources.memory.Used(); !critical(used, limit) {
+		return true
 	}
+	var allowed bool
+	c.replica.read(func(st *store) {
+		allowed = uint64(st.SessionsFootprint()) < limit/sessionsShare || st.CallerOf(c.principal.Who()).Administrator()
+	})
+	if !allowed {
+		reason := "too many sessions for the memory limit: " + c.resources.memoryLeft()
+		c.refused("memory", reason)
+		c.disconnect(wire.CodeTooMany, reason)
+	}
+	return allowed
 }

@@ -2,8 +2,6 @@ package server
 
 import (
 	"cmp"
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -119,27 +117,6 @@ func (c *conn) mayHoldLock(id session.ID) (may bool) {
 func (c *conn) assignAttempt() {
 	c.serverAssignsAttempt = true
 	c.replica.read(func(st *store) { c.hello.Attempt = c.attacher.nextAttempt(st, c.hello.SessionID) })
-}
-
-// reportHealth sends the cluster's health or its watchers, and closes c. It needs no session.
-func (c *conn) reportHealth() {
-	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
-	defer cancel()
-	var report any
-	if c.hello.Capabilities&wire.CanListWatchers != 0 {
-		report = map[string]clusterWatchers{"watchers": c.visibleWatchers(ctx)}
-	} else {
-		report = c.cluster.clusterFor(ctx, c.seesUser)
-	}
-	text, err := json.Marshal(report)
-	if err != nil {
-		c.disconnect(wire.CodeRuntimeInconsistency, err.Error())
-		return
-	}
-	c.respondAndClose(wire.AppendWelcome(nil, &wire.Welcome{
-		Code: wire.CodeOK, Version: wire.ProtocolVersion, Server: c.me, Zxid: c.replica.zxid(),
-		Cluster: c.replica.clusterID(), Health: string(text),
-	}))
 }
 
 // welcomeStale completes the handshake of a sessionless client, which needs no quorum.
@@ -271,4 +248,22 @@ func attachFailure(e *state.Effect) string {
 		return "the server lost its quorum while attaching the session: try again"
 	}
 	return ""
+}
+
+// checkSessionAllowed rejects a handshake in standby, and a guessable password on the native port.
+func (c *conn) checkSessionAllowed() bool {
+	switch {
+	case c.replica.standby():
+		c.disconnect(wire.CodeBusy, standbyDetail)
+	case hasDerivedPassword(&c.hello) && !c.policy.acceptsDerived:
+		c.disconnect(wire.CodeSessionExpired, "a session with a ZooKeeper password can be resumed only on a ZooKeeper port")
+	default:
+		return true
+	}
+	return false
+}
+
+// hasDerivedPassword reports whether h resumes a session with a password that anyone can compute.
+func hasDerivedPassword(h *wire.Hello) bool {
+	return h.SessionID != 0 && h.Password == session.ZooKeeperPassword(h.SessionID)
 }

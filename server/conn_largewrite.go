@@ -2,12 +2,10 @@ package server
 
 import (
 	"bytes"
-	"context"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
-	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -60,14 +58,6 @@ func repeatCode(reply []byte) wire.Code {
 		return code
 	}
 	return wire.CodeAlreadyApplied
-}
-
-// restoreRepeat replaces that code with the key's reply, unless Apply rejected the header for
-// another reason.
-func (w waiter) restoreRepeat(e *state.Effect) {
-	if w.repeat != nil && wire.OutcomeCode(e.Reply) == repeatCode(w.repeat) {
-		e.Reply, e.Replayed = w.repeat, true
-	}
 }
 
 // hold keeps w until the gate admits it and the writes before it, so that the reader keeps
@@ -162,14 +152,4 @@ func (c *conn) release(w *proposal) {
 	} else {
 		c.propose(w)
 	}
-}
-
-// announce implements [bulk.Announce].
-func (s *Server) announce(ctx context.Context, n state.Notice, renew bool) error {
-	var b state.Batch
-	b.Notice(n)
-	if renew {
-		b.Beat(s.lease.beat(s.now()), s.resources.blocksWrites())
-	}
-	return s.raft.submitAside(ctx, b.Entry(nil, s.replica.header()))
 }

@@ -2,7 +2,6 @@ package server
 
 import (
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -27,9 +26,6 @@ const (
 	readsBeforeWriteMax   = 16
 	repliesBeforeWriteMax = 8 << 20
 )
-
-// requests recycles the requests of queued reads.
-var requests = sync.Pool{New: func() any { return new(wire.Request) }}
 
 // readRequests handles requests until c closes. It flushes all responses before it blocks.
 func (c *conn) readRequests() {
@@ -141,64 +137,6 @@ func (c *conn) waitUntil(ready func() bool) bool {
 	return !c.out.Closed()
 }
 
-// handleRead serves a read immediately if nothing is queued and it needs no barrier. Otherwise it
-// queues the read, which counts as the given number of bytes.
-func (c *conn) handleRead(req *wire.Request, form responseForm, bytes int) (open bool) {
-	switch {
-	case req.Level != wire.AtLeast:
-		req.AtLeast = 0
-	case c.replica.zxid() >= req.AtLeast:
-		req.Level = wire.Session
-	default:
-		req.Level = wire.Linearizable // only a barrier can tell whether the zxid exists
-	}
-	c.mu.Lock()
-	if c.queue.len() == 0 && req.Level == wire.Session && c.outSpace() > 0 {
-		// Retake the locks in order. The queue stays empty, because only the reader adds to it.
-		c.mu.Unlock()
-		c.replica.read(func(*store) {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			if open = !c.out.Closed(); !open {
-				return
-			}
-			if !c.reserveResponse(req) {
-				c.enqueue(req, form, bytes)
-			} else if code, complete := c.respond(req.Xid, req, form); complete {
-				subject := c.subjectOf(req)
-				c.meter.served(&c.caller, &subject, code)
-			} else {
-				c.enqueue(req, form, bytes)
-			}
-			c.wakeIfLarge()
-		})
-		return open
-	}
-	defer c.mu.Unlock()
-	if !c.waitUntil(c.canQueue) {
-		return false
-	}
-	position := c.enqueue(req, form, bytes)
-	if req.Level == wire.Linearizable {
-		c.barrier.wanted = position
-	}
-	return true
-}
-
-// enqueue queues a read and takes ownership of req. The caller holds c.mu.
-func (c *conn) enqueue(req *wire.Request, form responseForm, bytes int) (position uint64) {
-	position = c.queue.push(pending{xid: req.Xid, bytes: bytes, read: req, form: form, subject: c.subjectOf(req)})
-	c.request = requests.Get().(*wire.Request)
-	// The requests ahead may have completed already, so make requestBarrier resume the queue.
-	c.stalled = true
-	if c.writeDeferred && c.queue.len() > c.queue.reads { // the read must not wait for a deferred write
-		c.proposer.Flush()
-	}
-	c.writeDeferred = false
-	c.settle()
-	return position
-}
-
 // handlePing responds ahead of any queued request and most output: a pong only confirms the server's lease.
 func (c *conn) handlePing(xid wire.Xid) bool {
 	c.mu.Lock()
@@ -232,4 +170,15 @@ func (c *conn) handleRejected(p pending, code wire.Code, detail string) bool {
 	}
 	c.settle()
 	return true
+}
+
+// subjectOf describes the current request. Only the reader calls it.
+func (c *conn) subjectOf(req *wire.Request) subject {
+	r := subject{kind: req.Kind, path: req.Path, arrived: c.arrived, trace: c.trace}
+	if len(req.Ops) > 0 {
+		r.path = req.Ops[0].Path
+	} else if req.Mirror != nil {
+		r.path = req.Mirror.Path
+	}
+	return r
 }

@@ -2,87 +2,16 @@ package server
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
-	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/internal/native"
-	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
-
-// watchClass decides which limits apply to a change of watches.
-type watchClass struct {
-	priority budget.Priority
-	exempt   bool // from --max-watches and the namespace's watch limit
-
-	// held counts the client's watches. If it is nil, the change neither earns nor uses headroom.
-	held func(*watch.Table[*conn]) int
-	// headroom is called at a limit, and may be nil. See conn_watchheadroom.go.
-	headroom func() (watches int, eligible bool)
-}
-
-var (
-	newWatch      = watchClass{priority: budget.Ordinary}
-	ownWatch      = watchClass{priority: budget.Resume, exempt: true}
-	restoredWatch = watchClass{priority: budget.Restore, exempt: true}
-)
-
-// watchTable holds the watches of all connections.
-type watchTable struct {
-	mu      sync.Mutex
-	table   *watch.Table[*conn]
-	leaving map[*conn]*watch.Leaving[*conn] // closed connections that still have watches
-	etcd    kv.Index                        // changed only under the state lock, so Apply reads it without mu
-
-	etcdWatchers map[*etcdClient]struct{} // those that have watches
-	absent       absentWatches
-
-	backlog   *backlog
-	redirects redirects
-}
-
-func newWatchTable(l *limits, pool *budget.Pool) *watchTable {
-	table := watch.NewTable[*conn]()
-	table.Max, table.PerWatcher = l.WatchesMax, l.WatchesPerConnectionMax
-	table.Charge = func(c *conn, bytes int) error { return c.chargeWatches(bytes, budget.Always) }
-	return &watchTable{
-		table: table, backlog: newBacklog(pool), leaving: map[*conn]*watch.Leaving[*conn]{}, etcdWatchers: map[*etcdClient]struct{}{},
-	}
-}
-
-// with calls f with the table locked. f must take no other lock.
-func (w *watchTable) with(f func(*watch.Table[*conn])) {
-	w.mu.Lock()
-	f(w.table)
-	w.mu.Unlock()
-}
-
-// dropSome removes some watches of a closed connection and reports whether none are left.
-func (w *watchTable) dropSome(c *conn) (done bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.leaving[c] == nil {
-		w.leaving[c] = w.table.Leave(c)
-	}
-	if done = w.table.DropSome(w.leaving[c]); done {
-		delete(w.leaving, c)
-	}
-	return done
-}
-
-// drop removes all watches and postponed events of a closed connection, in steps so as not to block
-// Apply.
-func (w *watchTable) drop(c *conn) {
-	for !w.dropSome(c) {
-	}
-	w.backlog.discard(c)
-}
 
 // connWatches is one connection's part of the watch table. It implements native.Watches and
 // zookeeper.Watches. The caller holds the state lock and conn.mu.
@@ -250,39 +179,4 @@ func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done 
 		w.c.replay = nil
 	}
 	return done
-}
-
-// addWatches calls f with the watch table locked, and reports a rejection.
-func (c *caller) addWatches(class watchClass, f func(watch.Adder[*conn]) error) (err error) {
-	c.watches.with(func(t *watch.Table[*conn]) {
-		terms := watch.Terms{
-			Group: c.principal.Membership().WatchGroup(), Exempt: class.exempt,
-			Charge: func(bytes int) error { return c.chargeWatches(bytes, class.priority) },
-		}
-		switch err = f(t.Under(terms)); err.(type) {
-		case nil:
-			if class.held != nil {
-				c.admittedWatches = max(c.admittedWatches, class.held(t))
-			}
-		case *watch.Full, *watch.GroupFull, *budget.Full:
-			if c.fitsWatchHeadroom(t, class) {
-				class.priority = max(class.priority, budget.Contend)
-				terms.Exempt = true
-				err = f(t.Under(terms))
-			}
-		}
-	})
-	switch err.(type) {
-	case *watch.Full:
-		c.refused("watches", err.Error())
-	case *budget.Full:
-		c.refusedForMemory(err)
-	case *watch.GroupFull:
-		c.refusedInNamespace(tenant.Watches, err.Error())
-	default:
-		if err == watch.ErrTooMany {
-			c.refused("watches_per_connection", err.Error())
-		}
-	}
-	return err
 }

@@ -2,10 +2,7 @@ package server
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -24,15 +21,6 @@ const (
 	// belong to no connection.
 	etcdWaitsMax = 256
 )
-
-// fitsWatchHeadroom reports whether c may add one watch beyond a limit. The caller has locked t.
-func (c *caller) fitsWatchHeadroom(t *watch.Table[*conn], class watchClass) bool {
-	if class.headroom == nil {
-		return false
-	}
-	headroom, eligible := class.headroom()
-	return eligible && class.held(t) < c.admittedWatches+headroom
-}
 
 // counted returns class with the count of the connection's watches.
 func (w connWatches) counted(class watchClass) watchClass {
@@ -68,11 +56,4 @@ func (w connWatches) queuedIn(queue string) (queued bool) {
 		return false
 	})
 	return queued
-}
-
-// isEtcdContender reports whether span is one key that is named after a lease, as those of etcd's
-// locks and elections are.
-func isEtcdContender(v *kv.View, span kv.Span) bool {
-	lease, err := strconv.ParseInt(span.Key[strings.LastIndexByte(span.Key, '/')+1:], 16, 64)
-	return span.End == "" && err == nil && v.Tree.Get(v.Space.Lease(lease)) != nil
 }

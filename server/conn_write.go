@@ -11,7 +11,6 @@ import (
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/measure"
-	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -148,27 +147,4 @@ func (c *conn) propose(w *proposal) bool {
 		w.ticket.Cancel()
 	}
 	return added
-}
-
-// observeLoad reports an applied write, or the end of a session, to the scheduler.
-func (r *replica) observeLoad(effects []state.Effect) {
-	if len(effects) == 0 {
-		return
-	}
-	switch last := &effects[len(effects)-1]; last.Kind {
-	case state.Ended:
-		r.scheduler.Contention.Forget(last.Session)
-	case state.Replied, state.RepliedEtcd:
-		req, size := r.st.LastWrite(), 0 // failed writes load the log too
-		for i := range req.Ops {
-			size += len(req.Ops[i].Data)
-		}
-		cost := tenant.Cost(max(operations(req), int(last.Number), len(effects[0].Changes)), size)
-		r.scheduler.Contention.Observe(time.Duration(r.st.appliedAt)*time.Millisecond, last.Session, cost, func(id session.ID) string {
-			if last.Kind == state.RepliedEtcd {
-				return last.Detail
-			}
-			return r.st.NamespaceOf(id)
-		})
-	}
 }

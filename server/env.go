@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/clientcerts"
 	"github.com/coxswain-io/coxswain/internal/metric"
@@ -67,4 +68,10 @@ func (e *env) warnOnce(peer net.Addr, text string) {
 	if _, logged := e.warned.LoadOrStore(text, true); !logged {
 		e.log.Warn().Stringer("peer", peer).Msg(text)
 	}
+}
+
+// refused reports a rejection at a server limit. limit is a label of [metric.Refused].
+func (e *env) refused(limit, reason string) {
+	e.counters.Inc(metric.Refused.With(limit))
+	e.refusals.Add(time.Now(), problem.Refusal{Code: health.LimitReached, Limit: limitTitle("", limit)}, reason)
 }

@@ -1,21 +1,15 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
-	"encoding/binary"
-	"fmt"
 	"net"
-	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
-	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/server/clientport"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/login"
@@ -40,107 +34,8 @@ const (
 	etcdResponseShare, etcdResponseBytesMax = 8, 1 << 30
 )
 
-// Etcd returns the server's side of the port at [Config].EtcdAddr, for the serve command.
-func (s *Server) Etcd() etcd.Server { return &s.etcd }
-
-type etcdServer struct {
-	server  *Server
-	clients atomic.Uint32 // made so far
-	writes  atomic.Uint64 // proposed in this boot
-
-	arrivals atomic.Uint64 // see [etcdStream.Start]
-	recent   recentWrites
-}
-
-func (e *etcdServer) Serve(handle func(etcd.Conn)) {
-	s := e.server
-	s.conns.unlessDraining(func() {
-		s.tasks.Go(func() {
-			acceptLoop(s.running, s.ports.etcd, s.log, func(socket net.Conn) {
-				if !s.replica.hasServed() { // clients keep to the other servers while they cannot connect
-					socket.Close()
-					return
-				}
-				c := &etcdConn{Conn: socket, backend: &s.backend, server: e, accepted: s.now(), copies: 1, logins: map[string]*etcdClient{}}
-				c.closing, c.cancel = context.WithCancel(context.Background())
-				if s.conns.register(c) != nil {
-					socket.Close()
-					return
-				}
-				s.tasks.Go(func() { handle(c) })
-			})
-		})
-	})
-}
-
-func (e *etcdServer) Cluster(ctx context.Context) health.Cluster { return e.server.Cluster(ctx) }
-
-func (e *etcdServer) Status() etcd.Status {
-	s := e.server
-	id := s.replica.clusterID()
-	leader, term, _ := s.raft.Leader()
-	return etcd.Status{
-		Cluster: binary.BigEndian.Uint64(id[8:]), Member: uint64(s.me), Leader: leader, Term: term,
-		Err: cmp.Or(s.checkEtcd(), s.checkCutOff()),
-	}
-}
-
-func (e *etcdServer) TxnOpsMax() int {
-	limit := e.server.config.EtcdTxnOpsMax
-	if e.server.replica.level() < state.LevelBreaks {
-		return min(limit, kv.OpsMax)
-	}
-	return limit
-}
-
 func etcdError(code wire.Code, detail string) error {
 	return &znode.Error{Code: znode.Code(code), Detail: detail}
-}
-
-// checkEtcd returns why the server cannot serve etcd clients at all, or nil.
-func (b *backend) checkEtcd() error {
-	switch level := b.replica.level(); {
-	case level < state.LevelEtcd:
-		return etcdError(wire.CodeVersionMismatch, fmt.Sprintf("the etcd port requires a newer feature level; run coxswain members level %d", state.LevelEtcd))
-	case b.replica.standby():
-		return etcdError(wire.CodeBusy, standbyDetail)
-	}
-	return nil
-}
-
-// checkCutOff returns an error if the server has lost the quorum for some time.
-func (b *backend) checkCutOff() error {
-	if late := b.freshness.cutOffFor() - etcdCutOffAfter; late > 0 && late > b.leaseGrace() {
-		return b.notCurrent()
-	}
-	return nil
-}
-
-// notCurrent returns the error of a server that cannot catch up. Only a missing leader makes some
-// clients give up rather than try another server.
-func (b *backend) notCurrent() error {
-	if _, _, known := b.raft.Leader(); known {
-		return etcdError(wire.CodeBusy, "this server is behind the leader; try another server")
-	}
-	return etcdError(wire.CodeNoQuorum, b.freshness.noQuorum())
-}
-
-// etcdURL returns the URL of the etcd port, or "" if it is disabled. It has no host if the port
-// listens on all addresses.
-func (l *listeners) etcdURL(config *Config) string {
-	if l.etcd == nil {
-		return ""
-	}
-	host, _, _ := net.SplitHostPort(config.EtcdAddr)
-	if net.ParseIP(host).IsUnspecified() {
-		host = ""
-	}
-	_, port, _ := net.SplitHostPort(l.etcd.Addr().String())
-	u := url.URL{Scheme: "http", Host: cmp.Or(config.AdvertiseEtcdAddr, net.JoinHostPort(host, port))}
-	if l.tls != nil {
-		u.Scheme = "https"
-	}
-	return u.String()
 }
 
 // etcdConn implements [etcd.Conn]. Each request carries its own login, so a socket can have several

@@ -3,11 +3,16 @@ package server
 import (
 	"context"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -202,4 +207,21 @@ func (c *etcdConn) Read(p []byte) (int, error) {
 		c.downloads.Add(budget.ProgressBytes)
 	}
 	return n, err
+}
+
+// opFitsObserver is fitsObserver for an etcd write to the keyspace at root.
+func (c *etcdClient) opFitsObserver(op *kv.Op, root string, outline *wire.Request) bool {
+	return c.fitsObserver(outline, func() (grows, locks bool) {
+		op.Each(func(op *kv.Op) {
+			switch op.Kind {
+			case kv.Grant:
+				grows, locks = true, true
+			case kv.Put:
+				n := c.lookup(nodepath.Join(keyspace.At(root).Keys, keyspace.Name(op.Key)))
+				grows = grows || n == nil || len(op.Value) > len(n.Data())
+				locks = locks || op.Lease != 0 && strings.HasSuffix(op.Key, strconv.FormatInt(op.Lease, 16))
+			}
+		})
+		return grows, locks
+	})
 }

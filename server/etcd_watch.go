@@ -1,6 +1,9 @@
 package server
 
 import (
+	"net/netip"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -192,4 +195,37 @@ func (s *etcdStream) Close() {
 	for w := range s.keyBytes {
 		s.Remove(w)
 	}
+}
+
+// isEtcdContender reports whether span is one key that is named after a lease, as those of etcd's
+// locks and elections are.
+func isEtcdContender(v *kv.View, span kv.Span) bool {
+	lease, err := strconv.ParseInt(span.Key[strings.LastIndexByte(span.Key, '/')+1:], 16, 64)
+	return span.End == "" && err == nil && v.Tree.Get(v.Space.Lease(lease)) != nil
+}
+
+// etcdOrigin identifies a client across connections, since the protocol has no sessions.
+type etcdOrigin struct {
+	user string
+	addr netip.Addr
+}
+
+// redirect reports whether c should try another server with a watch that does not fit. Clients do
+// that without telling the application, so it stops after etcdResumeTime.
+func (c *etcdClient) redirect() bool {
+	origin := etcdOrigin{c.principal.Who().User, remoteAddr(c.addr())}
+	if _, age := c.watches.redirects.record(origin); age >= etcdResumeTime {
+		return false
+	}
+	conn := c.owner
+	select {
+	case <-time.After(redirectDelay):
+	case <-conn.closing.Done():
+	}
+	// Behind a load balancer, only a new connection reaches another server. An older connection has
+	// not failed over, and may carry lock waits.
+	if c.within(etcdResumeTime, conn.accepted) {
+		conn.Conn.Close()
+	}
+	return true
 }

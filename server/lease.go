@@ -7,24 +7,6 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-// largeWriteGrace is the lease grace while a large write is replicated. With the lease it spans the
-// 6.7 s for which a ZooKeeper client with a 10 s session waits for a response.
-const largeWriteGrace = 4 * time.Second
-
-// leaseGrace is how long clients stay connected, unserved, after the lease has lapsed. It is zero
-// while commits are fast. When they are slow, reattaching would take longer than the late renewal,
-// and a large write delays all servers alike.
-func (b *backend) leaseGrace() time.Duration {
-	grace := 2 * b.raft.slowness()
-	if !b.gate.Busy() {
-		return grace
-	}
-	if _, _, known := b.raft.Leader(); !known {
-		return grace
-	}
-	return max(grace, largeWriteGrace)
-}
-
 // lease is a concurrency-safe [session.Host]: this server's view of its lease and its sessions.
 type lease struct {
 	mu   sync.Mutex

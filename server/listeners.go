@@ -1,11 +1,13 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"slices"
 	"syscall"
 	"time"
@@ -159,37 +161,20 @@ func acceptLoop(ctx context.Context, listener net.Listener, log zerolog.Logger, 
 	}
 }
 
-// ClientAddr returns the address of the client port, including the port chosen for port 0.
-func (s *Server) ClientAddr() string { return s.ports.native.Addr().String() }
-
-// ZooKeeperAddr returns the address of the ZooKeeper port, or "" if it is disabled.
-func (s *Server) ZooKeeperAddr() string { return listenAddr(s.ports.zookeeper) }
-
-// ZooKeeperSecureAddr returns the address of the TLS-only ZooKeeper port, or "" if it is disabled.
-func (s *Server) ZooKeeperSecureAddr() string { return listenAddr(s.ports.zookeeperSecure) }
-
-// EtcdAddr returns the address of the etcd port, or "" if it is disabled.
-func (s *Server) EtcdAddr() string { return listenAddr(s.ports.etcd) }
-
-func listenAddr(l net.Listener) string {
-	if l == nil {
+// etcdURL returns the URL of the etcd port, or "" if it is disabled. It has no host if the port
+// listens on all addresses.
+func (l *listeners) etcdURL(config *Config) string {
+	if l.etcd == nil {
 		return ""
 	}
-	return l.Addr().String()
-}
-
-// ReloadTLS rereads the TLS files of all ports, even if they appear unchanged. If files are invalid
-// it returns an error and keeps the previous credentials. Open connections are unaffected.
-func (s *Server) ReloadTLS() error {
-	var clients, servers error
-	if s.ports.tls != nil {
-		clients = s.ports.tls.Reload()
+	host, _, _ := net.SplitHostPort(config.EtcdAddr)
+	if net.ParseIP(host).IsUnspecified() {
+		host = ""
 	}
-	if s.ports.zookeeperTLS != nil {
-		clients = errors.Join(clients, s.ports.zookeeperTLS.Reload())
+	_, port, _ := net.SplitHostPort(l.etcd.Addr().String())
+	u := url.URL{Scheme: "http", Host: cmp.Or(config.AdvertiseEtcdAddr, net.JoinHostPort(host, port))}
+	if l.tls != nil {
+		u.Scheme = "https"
 	}
-	if raft, ok := s.raft.Log.(interface{ ReloadTLS() error }); ok {
-		servers = raft.ReloadTLS()
-	}
-	return errors.Join(clients, servers)
+	return u.String()
 }

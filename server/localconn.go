@@ -3,13 +3,17 @@ package server
 import (
 	"bytes"
 	"net"
+	"slices"
+	"sync"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/inprocess"
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/internal/visible"
+	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -118,4 +122,30 @@ func (l *localConn) asClient(f func(*store, *access.Caller)) {
 			f(st, c.access())
 		}
 	})
+}
+
+// revokedWrites holds the numbers of the writes that an in-process client has abandoned.
+type revokedWrites struct {
+	mu   sync.Mutex
+	seqs []session.Seq
+}
+
+func (r *revokedWrites) contains(seq session.Seq) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Contains(r.seqs, seq)
+}
+
+// Revoke stops the sending of write seq, although the connection stays open for other HTTP requests.
+// The client has the responses up to acked.
+func (l *localConn) Revoke(seq, acked session.Seq) {
+	r := &l.conn.revoked
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.seqs = append(slices.DeleteFunc(r.seqs, func(s session.Seq) bool { return s <= acked }), seq)
+}
+
+// Moved implements [inprocess.MoveReporter].
+func (l *localConn) Moved(path string) bool {
+	return slices.ContainsFunc(l.server.replica.movedRoots(), func(root string) bool { return nodepath.Within(path, root) })
 }

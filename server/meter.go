@@ -39,17 +39,6 @@ type appliedWrite struct {
 	code wire.Code
 }
 
-// subjectOf describes the current request. Only the reader calls it.
-func (c *conn) subjectOf(req *wire.Request) subject {
-	r := subject{kind: req.Kind, path: req.Path, arrived: c.arrived, trace: c.trace}
-	if len(req.Ops) > 0 {
-		r.path = req.Ops[0].Path
-	} else if req.Mirror != nil {
-		r.path = req.Mirror.Path
-	}
-	return r
-}
-
 // traceOf returns the sampled trace of a request, or nil.
 func (m *meter) traceOf(frame []byte) *wire.Trace {
 	if m.config.Traced == nil {
@@ -127,12 +116,6 @@ func (m *meter) describe(c *caller, r *subject, code wire.Code, o measure.Operat
 		o.Trace = *r.trace
 		m.config.Traced(o)
 	}
-}
-
-// attribute names the client in o.
-func (c *caller) attribute(o *measure.Operation) {
-	m := c.principal.Membership()
-	o.Client, o.User, o.Namespace = c.addr().String(), m.User, m.Namespace.Name
 }
 
 // sent records how long a client took to accept output.

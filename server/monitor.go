@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -13,7 +12,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/duty"
-	"github.com/coxswain-io/coxswain/internal/tlsfiles"
+	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/server/backup/archive"
 )
 
@@ -129,45 +129,6 @@ func (m *monitor) checkDescriptors(now time.Time) {
 	}, "file descriptors are available again")
 }
 
-// portCredentials returns the credentials of the ports that use TLS, by port name.
-func (m *monitor) portCredentials() map[string]*tlsfiles.Credentials {
-	all := map[string]*tlsfiles.Credentials{"client port": m.ports.tls, "ZooKeeper port": m.ports.zookeeperTLS, "raft port": m.raft.credentials()}
-	maps.DeleteFunc(all, func(_ string, c *tlsfiles.Credentials) bool { return c == nil })
-	return all
-}
-
-// reloadCertificates reports TLS files that hang. Unusable ones are only logged, because they are
-// normal while a certificate and its key are replaced one by one.
-func (m *monitor) reloadCertificates() {
-	for port, credentials := range m.portCredentials() {
-		_ = m.problems.Task(uint64(m.me), "reading the TLS files of the "+port).Run(duty.StallLimit, func() error {
-			credentials.Refresh()
-			return nil
-		})
-	}
-}
-
-const rotateCAAdvice = "renewing the certificate under this CA does not help; follow Rotating a CA in docs/security.md"
-
-func (m *monitor) checkCertificates(now time.Time) {
-	var ends, warn time.Time
-	of, isCA := "", false
-	for port, credentials := range m.portCredentials() {
-		if end, from := credentials.Ends(); ends.IsZero() || now.After(from) && (!now.After(warn) || end.Before(ends)) {
-			ends, warn, of = end, from, port+" ("+credentials.FirstToExpire()+")"
-			isCA = credentials.CAExpiresFirst()
-		}
-	}
-	do := fmt.Sprintf("move its files out of the CA's directory and renew it with coxswain tls init DIR --server %d=HOST, or at your own CA, "+
-		"and replace its files; the server reloads them automatically", m.me)
-	if isCA {
-		do = rotateCAAdvice
-	}
-	m.problems.Set(now, of != "" && now.After(warn), health.Problem{
-		Code: health.CertificateExpires, Server: uint64(m.me), What: expiryText("the certificate for the "+of, ends, now), Do: do,
-	}, "the certificate was renewed")
-}
-
 func (m *monitor) checkBackups(now time.Time) {
 	if m.archive == nil {
 		return
@@ -223,4 +184,39 @@ func (m *monitor) checkMembers(ctx context.Context, now time.Time, l *laggards) 
 		l.behind = behind
 	}
 	l.applied = status.Applied
+}
+
+// leaderRank implements [consensus.Config].LeaderRank. A transfer blocks writes until its target
+// has caught up, so a lagging server is not fit.
+func (m *monitor) leaderRank() (rank uint, fit bool) {
+	limits := m.limits.Load()
+	// Until the server has served, the log may still be opening.
+	return limits.leaderRank, limits.mayLead && m.replica.hasServed() && m.ready() && m.freshness.recentlyCurrent()
+}
+
+func (m *monitor) checkLockMixes(now time.Time) {
+	var mix lockMix
+	var found bool
+	m.replica.read(func(st *store) { mix, found = m.replica.lockMixes.current(st.Tree(), now) })
+	// Every user can read problems, so the path appears only in the log.
+	if _, reported := m.problems.Has(health.UnsafeLockMix, uint64(m.me)); found && !reported {
+		m.log.Warn().Str("path", mix.path).Str("library", mix.library).Msg("lock shared with a ZooKeeper library that ignores native contenders")
+	}
+	m.problems.Set(now, found, health.Problem{
+		Code: health.UnsafeLockMix, Server: uint64(m.me),
+		What: "a lock or election is shared with " + mix.library + " clients, which ignore native holders by default",
+		Do:   "find its path in the server log or with cox why -r, then " + layout.MixAdvice(mix.library),
+	}, "no locks are shared unsafely")
+}
+
+func (m *monitor) checkMigration(now time.Time) {
+	st := m.replica.migration()
+	m.problems.Set(now, st.Paused(), health.Problem{
+		Code: health.MigrationPaused, Server: uint64(m.me), What: "neither ZooKeeper nor coxswain is serving clients", Do: st.NextStep(),
+	}, "the migration is not blocking clients")
+	active := st.Names(func(m migration.Member) bool { return m.Condition == migration.Active && !m.Dead })
+	m.problems.Set(now, st.Phase == migration.Serving && active != "", health.Problem{
+		Code: health.MigrationSplit, Server: uint64(m.me), What: "ZooKeeper is serving outdated data again, on " + active,
+		Do: "retire and stop it at once; its writes do not reach this cluster",
+	}, "ZooKeeper has stopped serving")
 }

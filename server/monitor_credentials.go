@@ -9,8 +9,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/clientcerts"
-	"github.com/coxswain-io/coxswain/server/internal/native"
 )
 
 // Anyone can read a server's problems in /readyz, so those about clients' credentials omit user names.
@@ -34,9 +32,6 @@ func expiryText(subject string, expiry, now time.Time) string {
 	}
 	return fmt.Sprintf("%s %s on %s", subject, verb, expiry.UTC().Format(time.DateTime))
 }
-
-// ClientCertificates returns the record of TLS handshakes, for the use of packages gateway and admin.
-func (s *Server) ClientCertificates() *clientcerts.Tracker { return s.certificates }
 
 func (m *monitor) expiringCertificates(now time.Time) (expiring []expiringCredential) {
 	for _, use := range m.certificates.Expiring(now) {
@@ -139,15 +134,4 @@ func nameCredentials(c health.Cluster, visible func(user string) bool) health.Cl
 		c.Notices = append(c.Notices, report.Notices...)
 	}
 	return c
-}
-
-// seesUser reports whether c could list the sessions of user.
-func (c *conn) seesUser(user string) (sees bool) {
-	c.replica.read(func(st *store) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		home, _ := st.Access().Home(user)
-		sees = !st.emptied && native.SeesClient(st.State, c.access(), user, home.Name)
-	})
-	return sees
 }

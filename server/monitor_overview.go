@@ -17,17 +17,6 @@ import (
 // overviewAge is how long the result of [Server.Cluster] is cached.
 const overviewAge = time.Second
 
-// Cluster collects the health of all members. It needs no quorum and takes at most two seconds. The
-// result is cached for a second to limit the load on the members.
-func (s *Server) Cluster(ctx context.Context) health.Cluster {
-	return s.clusterFor(ctx, func(string) bool { return false })
-}
-
-// clusterFor is like Cluster, and names the expiring credentials of visible users.
-func (s *Server) clusterFor(ctx context.Context, visible func(user string) bool) health.Cluster {
-	return nameCredentials(s.monitor.overview.get(ctx, s.monitor.pollCluster), visible)
-}
-
 type pollCache[T any] struct {
 	mu     sync.Mutex // held while polling
 	at     time.Time

@@ -8,9 +8,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/watch"
-	"github.com/coxswain-io/coxswain/session"
 )
 
 // watchersMax bounds the watchers in a response, to a peer or a client. At up to 300 bytes each, they fit
@@ -19,10 +17,6 @@ const watchersMax = 12_000
 
 // clusterWatchers holds the watchers of each server that has reported them.
 type clusterWatchers = map[uint64]health.Watchers
-
-func (s *Server) watchers(ctx context.Context) clusterWatchers {
-	return s.monitor.watchers.get(ctx, s.monitor.pollWatchers)
-}
 
 func (m *monitor) pollWatchers(ctx context.Context) clusterWatchers {
 	all := clusterWatchers{uint64(m.me): m.ownWatchers()}
@@ -65,31 +59,4 @@ func (m *monitor) encodedWatchers() []byte {
 
 func largest(w health.Watchers, n int) health.Watchers {
 	return health.Watchers{List: w.List[:min(n, len(w.List))], Truncated: w.Truncated || len(w.List) > n}
-}
-
-// visibleWatchers returns the watchers that c could list as sessions. Outdated permissions might show
-// too many, so it returns nothing without a quorum.
-func (c *conn) visibleWatchers(ctx context.Context) clusterWatchers {
-	all, visible := c.cluster.watchers(ctx), clusterWatchers{}
-	if !c.freshness.awaitCurrent() {
-		return nil
-	}
-	for server, w := range all {
-		c.replica.read(func(st *store) {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			if st.emptied {
-				return
-			}
-			w.List = slices.DeleteFunc(slices.Clone(w.List), func(w health.Watcher) bool {
-				if id := session.ID(w.Session); id != 0 {
-					_, live := st.Sessions().Get(id) // or its user is no longer known
-					return !live || !native.SeesClient(st.State, c.access(), st.UserOf(id), st.NamespaceOf(id))
-				}
-				return !native.SeesClient(st.State, c.access(), w.User, w.Namespace)
-			})
-			visible[server] = largest(w, watchersMax/len(all))
-		})
-	}
-	return visible
 }

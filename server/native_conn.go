@@ -198,3 +198,19 @@ func (c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseF
 func (c *nativeConn) appendEvent(out []byte, n watch.Notification) []byte {
 	return c.responder.AppendEvent(out, c.replica.locked().Tree(), c.access(), &n)
 }
+
+// redirectWatches reports whether a session whose watches do not fit should try another server. It
+// does so once, because it needs a connection to release its locks.
+func (c *nativeConn) redirectWatches() bool {
+	repeated, _ := c.watches.redirects.record(c.id)
+	return !repeated
+}
+
+// redirect logs that a client uses the wrong port, and replies in its protocol if possible.
+func (c *nativeConn) redirect(f *foreign) {
+	text := fmt.Sprintf("%s is coxswain's client port: %s", c.cluster.ClientAddr(), f.advice)
+	c.warnOnce(c.socket.RemoteAddr(), "a client speaks "+f.name+": "+text)
+	if f.reply != nil {
+		c.respondAndClose([]byte(f.reply(text + "\n")))
+	}
+}

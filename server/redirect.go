@@ -2,7 +2,6 @@ package server
 
 import (
 	"maps"
-	"net/netip"
 	"sync"
 	"time"
 )
@@ -44,37 +43,4 @@ func (r *redirects) record(client any) (repeated bool, age time.Duration) {
 	}
 	r.failovers[client] = failover{f.first, now}
 	return repeated, now.Sub(f.first)
-}
-
-// redirectWatches reports whether a session whose watches do not fit should try another server. It
-// does so once, because it needs a connection to release its locks.
-func (c *nativeConn) redirectWatches() bool {
-	repeated, _ := c.watches.redirects.record(c.id)
-	return !repeated
-}
-
-// etcdOrigin identifies a client across connections, since the protocol has no sessions.
-type etcdOrigin struct {
-	user string
-	addr netip.Addr
-}
-
-// redirect reports whether c should try another server with a watch that does not fit. Clients do
-// that without telling the application, so it stops after etcdResumeTime.
-func (c *etcdClient) redirect() bool {
-	origin := etcdOrigin{c.principal.Who().User, remoteAddr(c.addr())}
-	if _, age := c.watches.redirects.record(origin); age >= etcdResumeTime {
-		return false
-	}
-	conn := c.owner
-	select {
-	case <-time.After(redirectDelay):
-	case <-conn.closing.Done():
-	}
-	// Behind a load balancer, only a new connection reaches another server. An older connection has
-	// not failed over, and may carry lock waits.
-	if c.within(etcdResumeTime, conn.accepted) {
-		conn.Conn.Close()
-	}
-	return true
 }

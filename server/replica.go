@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -207,3 +208,14 @@ func (r *replica) users() *login.Cluster {
 }
 
 func (r *replica) resizeHistory(bytes int64) { r.update(func() { r.st.history.Resize(bytes) }) }
+
+// logLoginRequired warns about the clients that are locked out when the cluster starts requiring
+// logins. The caller holds the state lock.
+func (r *replica) logLoginRequired() {
+	if r.config.SuperUserFile == "" {
+		r.log.Info().Msg("the cluster requires a login, and this server has no --super-user-file: the super user cannot log in here")
+	}
+	if n := len(slices.DeleteFunc(r.conns.allBound(), func(c *conn) bool { return !c.lacksLogin() })); n > 0 {
+		r.log.Warn().Int("clients", n).Msg("a login is required from now on: requests from connected anonymous clients are rejected")
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
+	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/measure"
@@ -34,23 +35,6 @@ type applyTargets struct {
 
 	spareDisk func() uint64 // see [resources.spareDisk]
 }
-
-// waiter is the connection that awaits the result of a command, or zero.
-type waiter struct {
-	conn  *conn
-	hello bool         // the command is an Open or Attach rather than a write
-	audit *audit.Write // nil unless the write is audited
-	etcd  *etcdWrite   // instead of conn
-
-	ticket *bulk.Ticket // of a large write
-	repeat []byte       // see [conn.omitNeedlessPayload]
-
-	seq      session.Seq
-	closes   bool          // the write closes the session
-	proposed time.Duration // by [measure.Now]
-}
-
-type batch = proposer.Batch[waiter]
 
 // Apply applies entries, delivers or postpones their events and responds to this server's writes, all
 // under the state lock, so that no client sees a change before its event.
@@ -283,58 +267,48 @@ func (r *replica) closeRevoked() {
 	}
 }
 
-// fire delivers the events of one transaction. It unlocks the watch table after each change,
-// because there can be 100,000 changes with many watchers each.
-func (r *replica) fire(zxid znode.Zxid, changes []znode.Change) {
-	for i, watched := 0, true; i < len(changes) && watched; i++ {
-		r.watches.with(func(t *watch.Table[*conn]) {
-			t.Backlog.Postpone = r.delivered >= promptEventsMax
-			t.Fire(zxid, changes[i:i+1], r.addFired)
-			r.watches.backlog.publish(t)
-			watched = t.Len() > 0 || len(r.firing) > 0 // a withheld event sets its watch again
-		})
-		r.deliverFired()
+// withdrawn runs in Apply, when w's command has had no effect. Another copy may have applied within a
+// snapshot, or may still apply without a waiter, so the audit log records an unknown outcome.
+func (r *replica) withdrawn(w waiter) {
+	if w.etcd != nil {
+		if client := w.etcd.client.principal.Audit; client != nil && !w.etcd.renews {
+			w.audit = audit.WriteOf(client, &wire.Request{Kind: wire.Multi})
+		}
+		w.etcd.finish(nil, &znode.Error{Code: znode.Code(wire.CodeForgotten)})
+	}
+	if w.audit != nil {
+		r.audit.applied(w.audit, &state.Effect{Code: wire.CodeForgotten, Zxid: r.st.Zxid()})
 	}
 }
 
-// fired buffers an event, because conn.mu cannot be taken under the watch table's lock.
-type fired struct {
-	conn         *conn
-	notification watch.Notification
-}
-
-func (r *replica) addFired(c *conn, n watch.Notification) {
-	r.firing = append(r.firing, fired{c, n})
-}
-
-// deliverSkipped is like deliverFired for the events of a break or a snapshot, which must follow the
-// postponed ones.
-func (r *replica) deliverSkipped() {
-	for _, f := range r.firing {
-		f.conn.skippedEvent(f.notification)
-		r.touch(f.conn)
-	}
-	r.endFiring()
-}
-
-func (r *replica) deliverFired() {
-	if len(r.firing) == 0 {
+// observeLoad reports an applied write, or the end of a session, to the scheduler.
+func (r *replica) observeLoad(effects []state.Effect) {
+	if len(effects) == 0 {
 		return
 	}
-	for i := range r.firing {
-		if c := r.firing[i].conn; c.event(r.firing[i].notification) {
-			r.touch(c)
-		} else {
-			c.wakeWriter()
-			r.watches.dropSome(c) // so that a closed connection soon stops matching
+	switch last := &effects[len(effects)-1]; last.Kind {
+	case state.Ended:
+		r.scheduler.Contention.Forget(last.Session)
+	case state.Replied, state.RepliedEtcd:
+		req, size := r.st.LastWrite(), 0 // failed writes load the log too
+		for i := range req.Ops {
+			size += len(req.Ops[i].Data)
 		}
+		cost := tenant.Cost(max(operations(req), int(last.Number), len(effects[0].Changes)), size)
+		r.scheduler.Contention.Observe(time.Duration(r.st.appliedAt)*time.Millisecond, last.Session, cost, func(id session.ID) string {
+			if last.Kind == state.RepliedEtcd {
+				return last.Detail
+			}
+			return r.st.NamespaceOf(id)
+		})
 	}
-	r.endFiring()
 }
 
-func (r *replica) endFiring() {
-	r.counters.Add(metric.WatchEvents, len(r.firing))
-	r.delivered += len(r.firing)
-	clear(r.firing)
-	r.firing = r.firing[:0]
+// abandonValues charges the values that changes have replaced to the connections that are still sending them.
+func (r *replica) abandonValues(changes []znode.Change) {
+	for i := range changes {
+		if old := changes[i].Old; old != nil && len(old.Data()) >= native.SharedValueBytes {
+			r.budget.Abandon(old.Data())
+		}
+	}
 }

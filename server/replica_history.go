@@ -1,12 +1,10 @@
 package server
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
@@ -29,17 +27,6 @@ const logGrowthBytes = 128 << 20
 // changes of the 20,000 small entries between two snapshots. It scales up with a history above the
 // default size.
 const savedHistoryExtraBytes = 8 << 20
-
-// newHistory returns an empty history. etcd never discards a revision unasked, and its clients rely
-// on that, so only an explicit age limit applies to their keys.
-func (c *Config) newHistory() *watch.Ring {
-	age := cmp.Or(c.HistoryAge, watch.RingAgeMS*time.Millisecond)
-	history := watch.NewRing(c.HistorySize, age.Milliseconds())
-	if c.EtcdAddr != "" && c.HistoryAge == 0 {
-		history.RetainKeys()
-	}
-	return history
-}
 
 // savedHistoryLimit bounds the recent changes in a snapshot, and separately the changes to etcd keys.
 // The caller holds the state lock.

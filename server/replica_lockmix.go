@@ -4,7 +4,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
@@ -91,19 +90,4 @@ func (d *mixDetector) current(tree *znode.Tree, now time.Time) (lockMix, bool) {
 		}
 	}
 	return d.latest, d.latest.path != ""
-}
-
-func (m *monitor) checkLockMixes(now time.Time) {
-	var mix lockMix
-	var found bool
-	m.replica.read(func(st *store) { mix, found = m.replica.lockMixes.current(st.Tree(), now) })
-	// Every user can read problems, so the path appears only in the log.
-	if _, reported := m.problems.Has(health.UnsafeLockMix, uint64(m.me)); found && !reported {
-		m.log.Warn().Str("path", mix.path).Str("library", mix.library).Msg("lock shared with a ZooKeeper library that ignores native contenders")
-	}
-	m.problems.Set(now, found, health.Problem{
-		Code: health.UnsafeLockMix, Server: uint64(m.me),
-		What: "a lock or election is shared with " + mix.library + " clients, which ignore native holders by default",
-		Do:   "find its path in the server log or with cox why -r, then " + layout.MixAdvice(mix.library),
-	}, "no locks are shared unsafely")
 }

@@ -14,42 +14,6 @@ import (
 // This file keeps a subtree that has moved to another cluster from appearing current. The server stays
 // ready, because it may have other data, and cox mirror reset must be able to reach it.
 
-// supersededRead returns the error for a read or watch of a superseded subtree, or nil. Its code must not
-// be NoAuth, because caches take an unreadable node for an absent one. The caller holds the state lock
-// and c.mu.
-func (c *conn) supersededRead(req *wire.Request) (err *znode.Error) {
-	st := c.replica.locked()
-	if c.stale || len(st.Mirrors()) == 0 {
-		return nil
-	}
-	check := func(path string, below bool) {
-		if m := st.Superseded(path, below); m != nil && c.access().MayAsk(path) && (nodepath.Within(path, m.Path) || c.access().MayAsk(m.Path)) {
-			err = &znode.Error{Code: znode.Code(wire.CodeNotReached), Path: path, Detail: m.ReadOnlyDetail()}
-		}
-	}
-	switch req.Kind {
-	case wire.Get, wire.Exists, wire.Children, wire.GetACL, wire.Descendants, wire.Find:
-		check(req.Path, false)
-	case wire.List:
-		check(req.Path, true)
-	case wire.MultiRead:
-		for i := range req.Reads {
-			check(req.Reads[i].Path, false)
-		}
-	case wire.AddWatches, wire.SetWatches:
-		if (connWatches{c}).Replaying() { // a replay must finish
-			return nil
-		}
-		for _, spec := range req.WatchList {
-			check(spec.Path, spec.Mode == wire.Recursive)
-		}
-		for _, path := range slices.Concat(req.DataPaths, req.ExistPaths, req.ChildPaths) {
-			check(path, false)
-		}
-	}
-	return err
-}
-
 // supersededKeys is like [conn.supersededRead] for an etcd keyspace, where NotReached has another meaning.
 func (st *store) supersededKeys(v *kv.View) *znode.Error {
 	if m := st.Superseded(v.Keys, false); m != nil {
@@ -94,9 +58,4 @@ func (r *replica) disconnectWatchers(m *wire.MirrorState) {
 	for c := range watchers {
 		r.closeConn(c, wire.CodeBusy, m.ReadOnlyDetail())
 	}
-}
-
-// Moved implements [inprocess.MoveReporter].
-func (l *localConn) Moved(path string) bool {
-	return slices.ContainsFunc(l.server.replica.movedRoots(), func(root string) bool { return nodepath.Within(path, root) })
 }

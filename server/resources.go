@@ -37,9 +37,6 @@ type resources struct {
 	gcPercent int // owned by paceGC
 }
 
-// WritesRefused returns why the cluster rejects writes that add data, or "" if it accepts them.
-func (s *Server) WritesRefused() string { return s.resources.shortage() }
-
 func (r *resources) shortage() (reason string) {
 	switch {
 	case r.lowDisk.Load():

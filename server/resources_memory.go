@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // Shares of the memory limit, as divisors.
@@ -149,4 +151,29 @@ func (r *resources) memoryLeft() string {
 	}
 	return fmt.Sprintf("server %d has %s in memory, %s the %s that --memory-limit (%s) leaves for data", r.me, binaryBytes(used), than, binaryBytes(usable),
 		binaryBytes(r.limits.Load().MemoryLimit))
+}
+
+// standbyShare is how much more of the memory for data a cluster with a standby may fill, as a divisor.
+// That is three quarters of the limit in all, which stays below [criticalShare].
+const standbyShare = 8
+
+// standbyFloor returns the size that the data may reach on account of a standby, or 0 without one. A
+// source accepts writes until its own measurement says that it is full. With the same threshold, its
+// standby would be full too, and could neither take the last of them nor free memory to resume.
+func (r *resources) standbyFloor(data uint64) uint64 {
+	var following bool
+	r.replica.read(func(st *store) {
+		following = slices.ContainsFunc(st.Mirrors(), func(m wire.MirrorState) bool { return m.Phase == wire.MirrorStandby })
+	})
+	if !following {
+		return 0
+	}
+	used, usable := r.memory.Used()
+	extra := usable / standbyShare
+	if r.full.Load() {
+		// A full standby must free some memory before it accepts data again, but not so much that
+		// it would have to hold less than its source.
+		extra -= extra / 4
+	}
+	return data + usable + extra - min(used, usable+extra)
 }

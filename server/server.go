@@ -262,3 +262,13 @@ func (s *Server) Close() error {
 	})
 	return s.closeErr
 }
+
+// announce implements [bulk.Announce].
+func (s *Server) announce(ctx context.Context, n state.Notice, renew bool) error {
+	var b state.Batch
+	b.Notice(n)
+	if renew {
+		b.Beat(s.lease.beat(s.now()), s.resources.blocksWrites())
+	}
+	return s.raft.submitAside(ctx, b.Entry(nil, s.replica.header()))
+}

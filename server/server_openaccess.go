@@ -9,17 +9,6 @@ import (
 	"github.com/coxswain-io/coxswain/server/state"
 )
 
-// logLoginRequired warns about the clients that are locked out when the cluster starts requiring
-// logins. The caller holds the state lock.
-func (r *replica) logLoginRequired() {
-	if r.config.SuperUserFile == "" {
-		r.log.Info().Msg("the cluster requires a login, and this server has no --super-user-file: the super user cannot log in here")
-	}
-	if n := len(slices.DeleteFunc(r.conns.allBound(), func(c *conn) bool { return !c.lacksLogin() })); n > 0 {
-		r.log.Warn().Int("clients", n).Msg("a login is required from now on: requests from connected anonymous clients are rejected")
-	}
-}
-
 // openToAll returns a warning if other machines can use the cluster without a login or a client
 // certificate, and "" otherwise.
 func (s *Server) openToAll(st *store) string {

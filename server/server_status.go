@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"strconv"
 	"strings"
 
@@ -116,4 +117,19 @@ func decimalKeys(addrs map[uint64]string) map[string]string {
 		converted[strconv.FormatUint(id, 10)] = addr
 	}
 	return converted
+}
+
+// Cluster collects the health of all members. It needs no quorum and takes at most two seconds. The
+// result is cached for a second to limit the load on the members.
+func (s *Server) Cluster(ctx context.Context) health.Cluster {
+	return s.clusterFor(ctx, func(string) bool { return false })
+}
+
+// clusterFor is like Cluster, and names the expiring credentials of visible users.
+func (s *Server) clusterFor(ctx context.Context, visible func(user string) bool) health.Cluster {
+	return nameCredentials(s.monitor.overview.get(ctx, s.monitor.pollCluster), visible)
+}
+
+func (s *Server) watchers(ctx context.Context) clusterWatchers {
+	return s.monitor.watchers.get(ctx, s.monitor.pollWatchers)
 }

@@ -56,12 +56,3 @@ func foreignHello(body []byte) *foreign {
 	}
 	return nil
 }
-
-// redirect logs that a client uses the wrong port, and replies in its protocol if possible.
-func (c *nativeConn) redirect(f *foreign) {
-	text := fmt.Sprintf("%s is coxswain's client port: %s", c.cluster.ClientAddr(), f.advice)
-	c.warnOnce(c.socket.RemoteAddr(), "a client speaks "+f.name+": "+text)
-	if f.reply != nil {
-		c.respondAndClose([]byte(f.reply(text + "\n")))
-	}
-}

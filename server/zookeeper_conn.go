@@ -195,11 +195,6 @@ func (c *zookeeperConn) dispatch(a zookeeper.Action, p pending, bytes int) bool 
 	return false
 }
 
-// readOnlyMode reports whether read-only mode is enabled and the quorum is lost.
-func (b *backend) readOnlyMode() bool {
-	return b.config.ZooKeeper.ReadOnly && !b.replica.standby() && b.freshness.stalled()
-}
-
 // finish counts the frame that was appended at out[mark:], if any, and closes the connection after
 // it if next says so. It returns out.
 func (c *zookeeperConn) finish(out []byte, mark int, next zookeeper.Next) []byte {

@@ -1,22 +1,15 @@
 package server
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
-	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
-
-// followerPollTimeout keeps mntr well within the one-second timeout of common probes.
-const followerPollTimeout = 200 * time.Millisecond
 
 // ensembleConfig returns the data of /zookeeper/config, which is empty for a standalone server. It
 // omits client addresses, because Curator would replace its connect string with them.
@@ -60,32 +53,4 @@ func (c *zookeeperConn) refreshConfig(req *wire.Request) {
 		})
 		c.settle()
 	})
-}
-
-// countFollowers counts the live members for a leader's mntr. Members that are too distant to
-// report in time are judged by their Raft traffic.
-func (b *backend) countFollowers(f *zookeeper.Figures) {
-	if b.raft.process == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), followerPollTimeout)
-	defer cancel()
-	voters := b.raft.Status().Members
-	traffic, _ := b.raft.Log.(interface{ LastHeard(uint64) time.Time })
-	for _, m := range b.raft.process.MemberLevels(ctx) {
-		heard := traffic != nil && time.Since(traffic.LastHeard(m.ID)) < session.LeaseMS*time.Millisecond
-		if m.ID == uint64(b.me) || m.Err != nil && !heard {
-			continue
-		}
-		report, err := health.UnmarshalReport(m.Report)
-		switch {
-		case voters[m.ID] == "":
-			f.Observers++
-		case m.Starting() || err == nil && !report.Ready:
-			f.Followers++
-		default:
-			f.Followers++
-			f.SyncedFollowers++
-		}
-	}
 }

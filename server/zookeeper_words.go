@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"time"
 
@@ -106,21 +105,6 @@ func (p *zookeeperPort) figures(b *backend, word string) zookeeper.Figures {
 		}
 	}
 	return f
-}
-
-// ZooKeeperCommand returns the JSON response to a read-only command of ZooKeeper's AdminServer, and
-// whether it exists. Connections are listed only if the corresponding four-letter word is enabled.
-func (s *Server) ZooKeeperCommand(name string) (response map[string]any, known bool) {
-	if s.ZooKeeperAddr() == "" && s.ZooKeeperSecureAddr() == "" {
-		return map[string]any{"command": name, "error": "the ZooKeeper port is disabled"}, false
-	}
-	return zookeeper.Command(name, func(word string) zookeeper.Figures {
-		f := s.zookeeper.figures(&s.backend, word)
-		if !slices.Contains(s.config.ZooKeeperWords, word) && !slices.Contains(s.config.ZooKeeperWords, "*") {
-			f.Clients = nil
-		}
-		return f
-	})
 }
 
 // portOf returns the port of a listener, or -1, as ZooKeeper does, if there is none.

@@ -66,7 +66,7 @@ var probes = []struct{ situation, file, function, condition string }{
 		"WithoutBody(request []byte) []byte", "true",
 	},
 	{
-		"key repeated without its payload", "server/conn_largewrite.go",
+		"key repeated without its payload", "server/waiter.go",
 		"(w waiter) restoreRepeat(e *state.Effect)", "w.repeat != nil",
 	},
 	{

@@ -14,13 +14,13 @@ var programBugs = []Bug{
 	{
 		Name:   "abandoned-write-resent",
 		Breaks: "a failed write stays failed: an etcd put is resent when its server returns",
-		Edits:  []overlay.Replacement{edit("server/server_abandon.go", "w.etcd.abandoned()", "false")},
+		Edits:  []overlay.Replacement{edit("server/waiter.go", "w.etcd.abandoned()", "false")},
 		Suite:  afterCatchUp(`A1: .*/etcd/`),
 	},
 	{
 		Name:   "closed-connection-resent",
 		Breaks: "a failed write stays failed: the write of a closed connection is resent",
-		Edits:  []overlay.Replacement{edit("server/server_abandon.go", "w.conn.done.Load() &&", "false &&")},
+		Edits:  []overlay.Replacement{edit("server/waiter.go", "w.conn.done.Load() &&", "false &&")},
 		Suite:  afterCatchUp(`A1: .*/other-`),
 	},
 	{
@@ -32,7 +32,7 @@ var programBugs = []Bug{
 	{
 		Name:   "lease-lost-at-election",
 		Breaks: "an election costs no lease: its TTL is not restarted",
-		Edits:  []overlay.Replacement{edit("server/housekeeper.go", "b.Commands.Elected(term)", "_ = term")},
+		Edits:  []overlay.Replacement{edit("server/housekeeper_batch.go", "b.Commands.Elected(term)", "_ = term")},
 		Suite:  afterCatchUp(`S9`),
 	},
 	{

@@ -116,7 +116,7 @@ var coreBugs = []Bug{
 	{
 		Name:   "event-dropped",
 		Breaks: "a watch tells every change: now and then one is not told",
-		Edits: []overlay.Replacement{edit("server/replica_apply.go",
+		Edits: []overlay.Replacement{edit("server/replica_events.go",
 			"r.firing = append(r.firing, fired{c, n})",
 			"if n.Event.Zxid%32 != 0 { r.firing = append(r.firing, fired{c, n}) }")},
 		Suite: simulated(`\bP6`),
@@ -131,7 +131,7 @@ var coreBugs = []Bug{
 	{
 		Name:   "local-read",
 		Breaks: "a read is linearizable by default: it is answered from the server's own state, however old that is",
-		Edits: []overlay.Replacement{edit("server/conn_reader.go",
+		Edits: []overlay.Replacement{edit("server/conn_read.go",
 			"if c.queue.len() == 0 && req.Level == wire.Session && c.outSpace() > 0 {",
 			"if c.queue.len() == 0 && c.outSpace() > 0 {")},
 		Suite: simulated(`\bP1\b`),
@@ -213,7 +213,7 @@ var coreBugs = []Bug{
 	{
 		Name:   "abandoned-for-ever",
 		Breaks: "a session without a client ends: its server finds it silent, and asks the others to end it only if there are more",
-		Edits: []overlay.Replacement{edit("server/housekeeper.go",
+		Edits: []overlay.Replacement{edit("server/housekeeper_expiry.go",
 			"	if len(expiries) > 0 {\n", "	if len(expiries) > 1 {\n")},
 		Suite: simulated(`P4: .* after all clients have gone`),
 	},

@@ -1,0 +1,128 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
+	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/server/zookeeper"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// backend is the set of components that serve a connection.
+type backend struct {
+	*env
+	raft      *raftLog
+	replica   *replica
+	watches   *watchTable
+	proposer  *proposer.Proposer[waiter]
+	gate      *bulk.Gate
+	lease     *lease
+	attacher  *attacher
+	freshness *freshness
+	conns     *connections
+	logins    *loginPolicy
+	audit     *auditor
+	resources *resources
+	meter     *meter
+	tenants   *tenants
+	scheduler *tenant.Scheduler
+	cluster   reporter
+}
+
+// reporter describes the server to health checks and four-letter words.
+type reporter interface {
+	ClientAddr() string
+	IsReady() bool
+	Status() Status
+	clusterFor(ctx context.Context, visible func(user string) bool) health.Cluster
+	watchers(context.Context) clusterWatchers
+}
+
+// largeWriteGrace is the lease grace while a large write is replicated. With the lease it spans the
+// 6.7 s for which a ZooKeeper client with a 10 s session waits for a response.
+const largeWriteGrace = 4 * time.Second
+
+// leaseGrace is how long clients stay connected, unserved, after the lease has lapsed. It is zero
+// while commits are fast. When they are slow, reattaching would take longer than the late renewal,
+// and a large write delays all servers alike.
+func (b *backend) leaseGrace() time.Duration {
+	grace := 2 * b.raft.slowness()
+	if !b.gate.Busy() {
+		return grace
+	}
+	if _, _, known := b.raft.Leader(); !known {
+		return grace
+	}
+	return max(grace, largeWriteGrace)
+}
+
+// checkEtcd returns why the server cannot serve etcd clients at all, or nil.
+func (b *backend) checkEtcd() error {
+	switch level := b.replica.level(); {
+	case level < state.LevelEtcd:
+		return etcdError(wire.CodeVersionMismatch, fmt.Sprintf("the etcd port requires a newer feature level; run coxswain members level %d", state.LevelEtcd))
+	case b.replica.standby():
+		return etcdError(wire.CodeBusy, standbyDetail)
+	}
+	return nil
+}
+
+// checkCutOff returns an error if the server has lost the quorum for some time.
+func (b *backend) checkCutOff() error {
+	if late := b.freshness.cutOffFor() - etcdCutOffAfter; late > 0 && late > b.leaseGrace() {
+		return b.notCurrent()
+	}
+	return nil
+}
+
+// notCurrent returns the error of a server that cannot catch up. Only a missing leader makes some
+// clients give up rather than try another server.
+func (b *backend) notCurrent() error {
+	if _, _, known := b.raft.Leader(); known {
+		return etcdError(wire.CodeBusy, "this server is behind the leader; try another server")
+	}
+	return etcdError(wire.CodeNoQuorum, b.freshness.noQuorum())
+}
+
+// readOnlyMode reports whether read-only mode is enabled and the quorum is lost.
+func (b *backend) readOnlyMode() bool {
+	return b.config.ZooKeeper.ReadOnly && !b.replica.standby() && b.freshness.stalled()
+}
+
+// followerPollTimeout keeps mntr well within the one-second timeout of common probes.
+const followerPollTimeout = 200 * time.Millisecond
+
+// countFollowers counts the live members for a leader's mntr. Members that are too distant to
+// report in time are judged by their Raft traffic.
+func (b *backend) countFollowers(f *zookeeper.Figures) {
+	if b.raft.process == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), followerPollTimeout)
+	defer cancel()
+	voters := b.raft.Status().Members
+	traffic, _ := b.raft.Log.(interface{ LastHeard(uint64) time.Time })
+	for _, m := range b.raft.process.MemberLevels(ctx) {
+		heard := traffic != nil && time.Since(traffic.LastHeard(m.ID)) < session.LeaseMS*time.Millisecond
+		if m.ID == uint64(b.me) || m.Err != nil && !heard {
+			continue
+		}
+		report, err := health.UnmarshalReport(m.Report)
+		switch {
+		case voters[m.ID] == "":
+			f.Observers++
+		case m.Starting() || err == nil && !report.Ready:
+			f.Followers++
+		default:
+			f.Followers++
+			f.SyncedFollowers++
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package server
+
+import (
+	"time"
+
+	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/server/measure"
+)
+
+// finishBatch encodes the periodic commands of a sealed batch.
+func (h *housekeeper) finishBatch(b *batch) {
+	if len(b.Waiters) > 0 {
+		h.drainAfterStall()
+	}
+	b.Commands.SetCapacity(h.resources.capacity())
+	h.replica.headroom.full.Store(h.resources.isFullObserver())
+	if b.Periodic&proposer.Beat != 0 {
+		b.Commands.Beat(h.lease.beat(h.now()), h.resources.blocksWrites())
+	}
+	if leader, term, _ := h.raft.Leader(); leader == uint64(h.me) && b.Periodic&(proposer.Advance|proposer.Reap) != 0 {
+		h.replica.read(func(st *store) {
+			if st.AwaitsElected(term) && st.NeedsClock() {
+				b.Commands.Elected(term)
+			}
+		})
+	}
+	if b.Periodic&proposer.Advance != 0 {
+		// If several servers propose a step from the same value, only one takes effect.
+		h.replica.read(func(st *store) {
+			step, slack := h.replica.timekeeper.Step(st.Sessions(), h.now())
+			if step <= 0 || !st.NeedsClock() {
+				h.replica.timekeeper.Cancel()
+				return
+			}
+			from := st.Sessions().Clock()
+			b.Commands.AdvanceWithSlack(from, from+step, slack, st.Mark())
+		})
+	}
+	if b.Periodic&proposer.Reap != 0 {
+		// A node that changes before the command is applied survives.
+		behind := false
+		h.replica.read(func(st *store) { behind = h.replica.reaper.Round(st.State, h.now(), &b.Commands) })
+		if behind {
+			h.proposer.Schedule(proposer.Reap)
+		}
+	}
+}
+
+// stallDrain is how long a server reads its sockets after a stall before it sends writes. Requests
+// have waited there for an unknown time, and a cancellation or hang-up may be right behind them.
+const stallDrain = 100 * time.Millisecond
+
+// drainAfterStall delays a sealed batch of writes until stallDrain after a stall, and denies the
+// grace to all writes that were read by then.
+func (h *housekeeper) drainAfterStall() {
+	now := h.now()
+	resumedAt := h.lease.checkStall(now)
+	if resumedAt == h.drainedStall {
+		return
+	}
+	h.drainedStall = resumedAt
+	wait := stallDrain - time.Duration(now-resumedAt)*time.Millisecond // negative if it is over
+	h.graceFrom.Store(int64(measure.Now() + wait))
+	time.Sleep(wait)
+}

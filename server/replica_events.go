@@ -1,0 +1,63 @@
+package server
+
+import (
+	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// fire delivers the events of one transaction. It unlocks the watch table after each change,
+// because there can be 100,000 changes with many watchers each.
+func (r *replica) fire(zxid znode.Zxid, changes []znode.Change) {
+	for i, watched := 0, true; i < len(changes) && watched; i++ {
+		r.watches.with(func(t *watch.Table[*conn]) {
+			t.Backlog.Postpone = r.delivered >= promptEventsMax
+			t.Fire(zxid, changes[i:i+1], r.addFired)
+			r.watches.backlog.publish(t)
+			watched = t.Len() > 0 || len(r.firing) > 0 // a withheld event sets its watch again
+		})
+		r.deliverFired()
+	}
+}
+
+// fired buffers an event, because conn.mu cannot be taken under the watch table's lock.
+type fired struct {
+	conn         *conn
+	notification watch.Notification
+}
+
+func (r *replica) addFired(c *conn, n watch.Notification) {
+	r.firing = append(r.firing, fired{c, n})
+}
+
+// deliverSkipped is like deliverFired for the events of a break or a snapshot, which must follow the
+// postponed ones.
+func (r *replica) deliverSkipped() {
+	for _, f := range r.firing {
+		f.conn.skippedEvent(f.notification)
+		r.touch(f.conn)
+	}
+	r.endFiring()
+}
+
+func (r *replica) deliverFired() {
+	if len(r.firing) == 0 {
+		return
+	}
+	for i := range r.firing {
+		if c := r.firing[i].conn; c.event(r.firing[i].notification) {
+			r.touch(c)
+		} else {
+			c.wakeWriter()
+			r.watches.dropSome(c) // so that a closed connection soon stops matching
+		}
+	}
+	r.endFiring()
+}
+
+func (r *replica) endFiring() {
+	r.counters.Add(metric.WatchEvents, len(r.firing))
+	r.delivered += len(r.firing)
+	clear(r.firing)
+	r.firing = r.firing[:0]
+}

@@ -1,0 +1,54 @@
+package server
+
+import (
+	"time"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+const standbyDetail = "the cluster is not serving clients because of a ZooKeeper migration; see cox status"
+
+func (r *replica) migration() (m migration.State) {
+	r.read(func(st *store) { m = st.Migration() })
+	return m
+}
+
+// migrated passes the first result of a command to [Server.Migrate].
+func (r *replica) migrated(e *state.Effect) {
+	if refusal, waiting := r.migrations.LoadAndDelete(e.Number); waiting {
+		refusal.(chan string) <- e.Detail
+	}
+}
+
+// standby reports whether a migration keeps this server from serving sessions.
+func (r *replica) standby() bool { return r.published.standby.Load() }
+
+// publishStandby closes all connections when the cluster freezes. The caller holds the state lock.
+func (r *replica) publishStandby() {
+	phase := r.st.Migration().Phase
+	standby := !phase.Serves() || phase == migration.None && r.config.ZooKeeper.TakeOver
+	if !r.published.standby.Swap(standby) && standby {
+		for _, c := range r.conns.all() {
+			c.disconnect(wire.CodeBusy, standbyDetail)
+		}
+	}
+	if phase == migration.Serving && !isClosed(r.tookOver) {
+		close(r.tookOver)
+	}
+}
+
+// migrationHealth returns nil if there is no migration.
+func (r *replica) migrationHealth() *health.Migration {
+	m := r.migration()
+	if m.Phase == migration.None {
+		return nil
+	}
+	h := &health.Migration{Phase: string(m.Phase), Serving: m.Phase.Serves(), Next: m.NextStep()}
+	if m.Phase.BeforeSwitch() && m.CaughtUpMS != 0 {
+		h.LagSeconds = max(time.Since(time.UnixMilli(m.CaughtUpMS)), time.Millisecond).Seconds()
+	}
+	return h
+}

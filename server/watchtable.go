@@ -1,0 +1,76 @@
+package server
+
+import (
+	"sync"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/server/watch"
+)
+
+// watchTable holds the watches of all connections.
+type watchTable struct {
+	mu      sync.Mutex
+	table   *watch.Table[*conn]
+	leaving map[*conn]*watch.Leaving[*conn] // closed connections that still have watches
+	etcd    kv.Index                        // changed only under the state lock, so Apply reads it without mu
+
+	etcdWatchers map[*etcdClient]struct{} // those that have watches
+	absent       absentWatches
+
+	backlog   *backlog
+	redirects redirects
+}
+
+func newWatchTable(l *limits, pool *budget.Pool) *watchTable {
+	table := watch.NewTable[*conn]()
+	table.Max, table.PerWatcher = l.WatchesMax, l.WatchesPerConnectionMax
+	table.Charge = func(c *conn, bytes int) error { return c.chargeWatches(bytes, budget.Always) }
+	return &watchTable{
+		table: table, backlog: newBacklog(pool), leaving: map[*conn]*watch.Leaving[*conn]{}, etcdWatchers: map[*etcdClient]struct{}{},
+	}
+}
+
+// with calls f with the table locked. f must take no other lock.
+func (w *watchTable) with(f func(*watch.Table[*conn])) {
+	w.mu.Lock()
+	f(w.table)
+	w.mu.Unlock()
+}
+
+// dropSome removes some watches of a closed connection and reports whether none are left.
+func (w *watchTable) dropSome(c *conn) (done bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.leaving[c] == nil {
+		w.leaving[c] = w.table.Leave(c)
+	}
+	if done = w.table.DropSome(w.leaving[c]); done {
+		delete(w.leaving, c)
+	}
+	return done
+}
+
+// drop removes all watches and postponed events of a closed connection, in steps so as not to block
+// Apply.
+func (w *watchTable) drop(c *conn) {
+	for !w.dropSome(c) {
+	}
+	w.backlog.discard(c)
+}
+
+// absentWatchesAge is how often absentWatches ages. It remembers for once to twice as long.
+const absentWatchesAge = 15 * time.Second
+
+func (w *watchTable) measureAbsent(resident int64) int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.absent.measure(resident)
+}
+
+func (w *watchTable) ageAbsent() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.absent.age()
+}

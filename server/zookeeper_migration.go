@@ -1,0 +1,53 @@
+package server
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// switchWaitMax is the longest that a ZooKeeper handshake waits for an imminent switch.
+const switchWaitMax = 2 * time.Second
+
+// checkMigration reports whether a ZooKeeper handshake may proceed, and chooses the kind of
+// password for a new session.
+func (c *zookeeperConn) checkMigration() bool {
+	if c.replica.standby() && !c.awaitSwitch() {
+		c.respondAndClose(nil) // the client retries elsewhere, and does not count it as a timeout
+		return false
+	}
+	var m migration.State
+	var live bool
+	c.replica.read(func(st *store) {
+		m = st.Migration()
+		_, live = st.Sessions().Get(c.hello.SessionID)
+	})
+	if live && m.Lost(c.lastZxid) && hasDerivedPassword(&c.hello) {
+		what := fmt.Sprintf("session %v has seen ZooKeeper's zxid %v, but the take-over ended at %v", c.hello.SessionID, c.lastZxid, m.Zxid)
+		c.problems.Begin(health.Problem{
+			Code: health.MigrationLostWrites, Server: uint64(c.me), Since: time.Now(), What: what,
+			Do: "stop any running ZooKeeper member and keep its files; restart this server to clear the problem",
+		})
+		c.disconnect(wire.CodeZxidAhead, what)
+		return false
+	}
+	c.policy.derivesPasswords = c.config.ZooKeeper.KeepWayBack && m.Phase == migration.Serving
+	return true
+}
+
+// awaitSwitch holds a handshake once the source is retired, and reports whether the cluster took
+// over meanwhile. A rejected client would try every other server and then back off. ZooKeeper may
+// still be serving, so the wait leaves the client most of its timeout to go there.
+func (c *zookeeperConn) awaitSwitch() bool {
+	if m := c.replica.migration(); m.Phase == migration.Armed && m.Member(m.Source).Retired {
+		select {
+		case <-c.replica.tookOver:
+		case <-time.After(min(switchWaitMax, time.Duration(c.hello.TimeoutMS)*time.Millisecond/8)):
+		}
+	}
+	// A client that gave up may have attached its session elsewhere.
+	return !c.replica.standby() && !c.send.hungUp()
+}
