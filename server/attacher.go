@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coxswain-io/coxswain/server/internal/lease"
 	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -15,7 +16,7 @@ import (
 type attacher struct {
 	*env
 	proposer  *proposer.Proposer[waiter]
-	lease     *lease
+	lease     *lease.Lease
 	resources *resources
 
 	opens   atomic.Uint64 // sessions opened in this boot
@@ -26,7 +27,7 @@ type attacher struct {
 func (a *attacher) propose(c *conn) bool {
 	return a.proposer.AddHandshake(func(b *batch) {
 		// Attaching requires a live lease, which a server without sessions does not renew.
-		if number, due := a.lease.beatFirst(a.now()); due {
+		if number, due := a.lease.BeatFirst(a.now()); due {
 			b.Commands.Beat(number, a.resources.blocksWrites())
 		}
 		if h := &c.hello; h.SessionID == 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
+	"github.com/coxswain-io/coxswain/server/internal/lease"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -23,7 +24,7 @@ type backend struct {
 	watches   *watchTable
 	proposer  *proposer.Proposer[waiter]
 	gate      *bulk.Gate
-	lease     *lease
+	lease     *lease.Lease
 	attacher  *attacher
 	freshness *freshness
 	conns     *connections

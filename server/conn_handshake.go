@@ -173,7 +173,7 @@ func (c *conn) finishHandshake(e *state.Effect) {
 			// may have renewed a shared session while this attachment was in flight.
 			heard = st.appliedAt
 		}
-		c.lease.attached(e.Session, e.Attempt, e.TimeoutMS, heard)
+		c.lease.Attached(e.Session, e.Attempt, e.TimeoutMS, heard)
 	}
 	if e.Code == wire.CodeLateAttempt && c.serverAssignsAttempt && c.retryAttach() {
 		return

@@ -77,7 +77,7 @@ func (c *conn) heartbeat() bool {
 	if closing {
 		return false
 	}
-	if !c.lease.hear(id, attempt, c.now()) && !c.hearLate(id, attempt) {
+	if !c.lease.Hear(id, attempt, c.now()) && !c.hearLate(id, attempt) {
 		c.disconnect(wire.CodeNoLease, "this server's lease has expired, or the session has timed out: reconnect to any server")
 		return false
 	}
@@ -89,9 +89,9 @@ func (c *conn) heartbeat() bool {
 func (c *conn) hearLate(id session.ID, attempt session.Attempt) bool {
 	grace := c.leaseGrace()
 	for expired := time.After(grace); ; {
-		renewal := c.lease.awaitedRenewal(c.now(), grace)
+		renewal := c.lease.AwaitedRenewal(c.now(), grace)
 		if renewal == nil {
-			return c.lease.hear(id, attempt, c.now())
+			return c.lease.Hear(id, attempt, c.now())
 		}
 		select {
 		case <-renewal:

@@ -54,12 +54,12 @@ func (h *housekeeper) run(ctx context.Context) {
 			paused = grace.check(h.replica.migration().Phase, elapsed) || paused
 		}
 		if paused {
-			h.lease.refresh(now)
+			h.lease.Refresh(now)
 		}
 		h.expireSilent(now)
 		h.expireLoggedOut(now)
 		var next proposer.Periodic
-		if h.lease.beatDue(now, h.resources.blocksWrites()) {
+		if h.lease.BeatDue(now, h.resources.blocksWrites()) {
 			next |= proposer.Beat
 		}
 		leader := h.raft.IsLeader()

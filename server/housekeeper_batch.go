@@ -15,7 +15,7 @@ func (h *housekeeper) finishBatch(b *batch) {
 	b.Commands.SetCapacity(h.resources.capacity())
 	h.replica.headroom.full.Store(h.resources.isFullObserver())
 	if b.Periodic&proposer.Beat != 0 {
-		b.Commands.Beat(h.lease.beat(h.now()), h.resources.blocksWrites())
+		b.Commands.Beat(h.lease.Beat(h.now()), h.resources.blocksWrites())
 	}
 	if leader, term, _ := h.raft.Leader(); leader == uint64(h.me) && b.Periodic&(proposer.Advance|proposer.Reap) != 0 {
 		h.replica.read(func(st *store) {
@@ -54,7 +54,7 @@ const stallDrain = 100 * time.Millisecond
 // grace to all writes that were read by then.
 func (h *housekeeper) drainAfterStall() {
 	now := h.now()
-	resumedAt := h.lease.checkStall(now)
+	resumedAt := h.lease.CheckStall(now)
 	if resumedAt == h.drainedStall {
 		return
 	}

@@ -13,12 +13,12 @@ func (h *housekeeper) expireSilent(now session.Mono) {
 	for _, c := range h.conns.allBound() {
 		if c.mayHaveUnreadHeartbeats() { // assuming so only delays expiry, and only while the client reads
 			id, attempt := c.session()
-			h.lease.hear(id, attempt, now)
+			h.lease.Hear(id, attempt, now)
 		}
 	}
 	var expiries []session.Expiry
 	var covered bool
-	h.replica.read(func(st *store) { expiries, covered = h.lease.tick(now, st.EphemeralCount) })
+	h.replica.read(func(st *store) { expiries, covered = h.lease.Tick(now, st.EphemeralCount) })
 	for _, e := range expiries {
 		// Stop serving the session before its expiry is proposed.
 		if c := h.conns.bound(e.ID); c != nil {
@@ -38,7 +38,7 @@ func (h *housekeeper) expireSilent(now session.Mono) {
 		for _, c := range h.conns.allBound() {
 			c.disconnect(wire.CodeNoLease, diskStalledDetail)
 		}
-	} else if !covered && !h.lease.overdue(now, h.leaseGrace()) {
+	} else if !covered && !h.lease.Overdue(now, h.leaseGrace()) {
 		for _, c := range h.conns.allBound() {
 			h.leaseLapsed()
 			c.disconnect(wire.CodeNoLease, "this server is cut off from the quorum: use another server")

@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
+	"github.com/coxswain-io/coxswain/server/internal/lease"
 	"github.com/coxswain-io/coxswain/session"
 )
 
@@ -85,16 +86,16 @@ func TestLateRenewalHoldsRequests(t *testing.T) {
 		"slow commits, not renewed": {sluggishLog{}, false, false},
 		"fast commits":              {nil, true, false},
 	} {
-		c := &conn{caller: caller{backend: &backend{env: testEnv(Config{}), raft: &raftLog{timed: tc.log}, lease: new(lease), gate: bulk.NewGate(1, bulk.Log{})}}}
+		c := &conn{caller: caller{backend: &backend{env: testEnv(Config{}), raft: &raftLog{timed: tc.log}, lease: new(lease.Lease), gate: bulk.NewGate(1, bulk.Log{})}}}
 		synctest.Test(t, func(t *testing.T) {
 			began := c.now() - session.LeaseMS
-			c.lease.start(1, 1, began)
-			c.lease.renewed(c.lease.beat(began))
-			c.lease.attached(7, 1, 10_000, began)
+			c.lease.Start(1, 1, began)
+			c.lease.Renewed(c.lease.Beat(began))
+			c.lease.Attached(7, 1, 10_000, began)
 			served := make(chan bool, 1)
 			go func() { served <- c.hearLate(7, 1) }()
 			if synctest.Wait(); tc.renewed {
-				c.lease.renewed(c.lease.beat(c.now()))
+				c.lease.Renewed(c.lease.Beat(c.now()))
 			}
 			if got := <-served; got != tc.served {
 				t.Errorf("%s: served = %t", name, got)

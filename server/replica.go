@@ -102,7 +102,7 @@ func (r *replica) start(boot session.Boot) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.boot = boot
-	r.lease.start(r.me, boot, r.now())
+	r.lease.Start(r.me, boot, r.now())
 }
 
 // header returns the header for this server's entries. Its Boot is zero before start.

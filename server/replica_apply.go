@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
+	"github.com/coxswain-io/coxswain/server/internal/lease"
 	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
@@ -27,7 +28,7 @@ type applyTargets struct {
 	gate      *bulk.Gate
 	conns     *connections
 	watches   *watchTable
-	lease     *lease
+	lease     *lease.Lease
 	auth      *authenticator
 	audit     *auditor
 	meter     *meter
@@ -175,10 +176,10 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 			r.touch(w.conn)
 		case e.Code == wire.CodeOK && e.Server == r.me && e.Boot == r.boot:
 			// A duplicate proposal has no waiter, but its session must still time out.
-			r.lease.attached(e.Session, e.Attempt, e.TimeoutMS, r.now())
+			r.lease.Attached(e.Session, e.Attempt, e.TimeoutMS, r.now())
 		}
 	case state.Ended:
-		r.lease.forget(e.Session)
+		r.lease.Forget(e.Session)
 		if c := r.conns.bound(e.Session); c != nil {
 			c.sessionEnded.Store(true)
 			c.reportSessionRefusal(e)
@@ -190,14 +191,14 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		}
 	case state.Renewed:
 		if e.Server == r.me && e.Boot == r.boot {
-			r.lease.renewed(e.Number)
+			r.lease.Renewed(e.Number)
 			if !isClosed(r.registered) {
 				close(r.registered)
 			}
 		}
 	case state.LeaseEnded:
 		if e.Server == r.me {
-			r.lease.ended()
+			r.lease.Ended()
 			r.closeSessions(wire.CodeNoLease, "this server was cut off from the quorum and its lease has expired; try another server")
 		}
 	case state.Ticked:
@@ -240,7 +241,7 @@ func (r *replica) moved(e *state.Effect, to *conn) {
 		}
 	}
 	if e.Server != r.me || e.Boot != r.boot {
-		r.lease.forget(e.Session) // last, or a request could close the connection with NoLease
+		r.lease.Forget(e.Session) // last, or a request could close the connection with NoLease
 	}
 }
 

@@ -154,7 +154,7 @@ func (r *replica) resync(before *store) {
 	}
 	r.deliverSkipped()
 	r.proposer.SnapshotInstalled()
-	r.lease.reconcile(r.st.Sessions(), r.now())
+	r.lease.Reconcile(r.st.Sessions(), r.now())
 	for _, c := range r.conns.allBound() {
 		c.skippedEntries()
 		id, attempt := c.session()

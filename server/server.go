@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/backup/archive"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
+	"github.com/coxswain-io/coxswain/server/internal/lease"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/login"
@@ -47,7 +48,7 @@ type Server struct {
 func newServer(e *env, ports *listeners) *Server {
 	s := &Server{ports: ports, zookeeper: newZooKeeperPort(ports)}
 	s.backend = backend{
-		env: e, cluster: s, raft: new(raftLog), lease: new(lease), proposer: proposer.New[waiter](),
+		env: e, cluster: s, raft: new(raftLog), lease: new(lease.Lease), proposer: proposer.New[waiter](),
 		conns: newConnections(e), watches: newWatchTable(e.limits.Load(), &e.budget), meter: newMeter(e),
 		scheduler: tenant.NewScheduler(measure.Now),
 	}
@@ -268,7 +269,7 @@ func (s *Server) announce(ctx context.Context, n state.Notice, renew bool) error
 	var b state.Batch
 	b.Notice(n)
 	if renew {
-		b.Beat(s.lease.beat(s.now()), s.resources.blocksWrites())
+		b.Beat(s.lease.Beat(s.now()), s.resources.blocksWrites())
 	}
 	return s.raft.submitAside(ctx, b.Entry(nil, s.replica.header()))
 }

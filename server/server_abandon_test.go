@@ -190,7 +190,7 @@ func TestWriteBehindSlowCommitGetsNoGraceAfterStall(t *testing.T) {
 		s.proposer.Schedule(proposer.Beat)
 		synctest.Wait()
 		clock.skipped.Add(int64(time.Second))
-		s.lease.checkStall(s.now())
+		s.lease.CheckStall(s.now())
 		request := createA
 		if err := errors.Join(leaving.Send(&request), leaving.Cut()); err != nil {
 			t.Fatal(err)

@@ -1,4 +1,4 @@
-package server
+package lease
 
 import (
 	"math/rand/v2"
@@ -9,14 +9,14 @@ import (
 
 func TestLeaseOutageExpiresNoSession(t *testing.T) {
 	const timeout, healed = 10_000, 60_000
-	var l lease
-	l.start(1, 1, 0)
-	l.attached(7, 1, timeout, 0)
+	var l Lease
+	l.Start(1, 1, 0)
+	l.Attached(7, 1, timeout, 0)
 	for now := session.Mono(0); now <= healed+timeout; now += 100 {
 		if now == 0 || now > healed {
-			l.renewed(l.beat(now))
+			l.Renewed(l.Beat(now))
 		}
-		if expiries, _ := l.tick(now, nil); len(expiries) > 0 != (now == healed+timeout) {
+		if expiries, _ := l.Tick(now, nil); len(expiries) > 0 != (now == healed+timeout) {
 			t.Fatalf("expiries at %d ms: %v", now, expiries)
 		}
 	}
@@ -26,16 +26,16 @@ func TestRecurringLeaseLapsesDoNotKeepSilentSession(t *testing.T) {
 	const timeout = 10_000
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		var l lease
-		l.start(1, 1, 0)
-		l.attached(7, 1, timeout, 0)
+		var l Lease
+		l.Start(1, 1, 0)
+		l.Attached(7, 1, timeout, 0)
 		var renewal, served session.Mono // served is the time with a valid lease
 		for now := session.Mono(0); ; now += 100 {
 			if now >= renewal {
-				l.renewed(l.beat(now))
+				l.Renewed(l.Beat(now))
 				renewal = now + session.LeaseMS + session.Mono(rng.Int64N(3000))
 			}
-			expiries, covered := l.tick(now, nil)
+			expiries, covered := l.Tick(now, nil)
 			if len(expiries) > 0 {
 				if served < timeout {
 					t.Errorf("seed %d: expired after only %d ms of service", seed, served)

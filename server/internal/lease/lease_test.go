@@ -1,4 +1,4 @@
-package server
+package lease
 
 import (
 	"testing"
@@ -10,19 +10,19 @@ import (
 // it heard before that is not silent. Found by the simulation: it was expired while its client believed in it.
 func TestSleepBeforeTheFirstTick(t *testing.T) {
 	const timeout = 4000
-	var l lease
-	l.start(1, 1, 10)
-	l.attached(7, 1, timeout, 20)
-	if ended, _ := l.tick(20+2*timeout, nil); len(ended) > 0 {
+	var l Lease
+	l.Start(1, 1, 10)
+	l.Attached(7, 1, timeout, 20)
+	if ended, _ := l.Tick(20+2*timeout, nil); len(ended) > 0 {
 		t.Errorf("%v ended at the first tick after a sleep", ended)
 	}
-	if ended, _ := l.tick(20+2*timeout+100, nil); len(ended) > 0 {
+	if ended, _ := l.Tick(20+2*timeout+100, nil); len(ended) > 0 {
 		t.Errorf("%v ended right behind it", ended)
 	}
 	var ended []session.Expiry
 	for now := session.Mono(20 + 2*timeout + 200); now <= 20+3*timeout+300; now += 100 {
-		l.renewed(l.beat(now)) // silence counts only under a lease
-		more, _ := l.tick(now, nil)
+		l.Renewed(l.Beat(now)) // silence counts only under a lease
+		more, _ := l.Tick(now, nil)
 		ended = append(ended, more...)
 	}
 	if len(ended) != 1 || ended[0].ID != 7 {

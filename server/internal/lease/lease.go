@@ -1,0 +1,141 @@
+package lease
+
+import (
+	"sync"
+	"time"
+
+	"github.com/coxswain-io/coxswain/session"
+)
+
+// Lease is a concurrency-safe [session.Host]: this server's view of its lease and its sessions.
+type Lease struct {
+	mu   sync.Mutex
+	host *session.Host // nil while the log is replayed at startup
+
+	renewal chan struct{} // closed at the next renewal; nil if nothing waits
+}
+
+// Start begins a boot. It counts as the first tick, so that a pause right after startup is not
+// mistaken for client silence.
+func (l *Lease) Start(server session.Server, boot session.Boot, now session.Mono) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.host = session.NewHost(server, boot)
+	l.host.Tick(now)
+}
+
+// Beat returns the number of a Beat that is proposed now.
+func (l *Lease) Beat(now session.Mono) uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.host.Beat(now)
+}
+
+// BeatDue reports whether the lease is due for renewal. Without sessions it is renewed only to
+// report a resource shortage.
+func (l *Lease) BeatDue(now session.Mono, lowDisk bool) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.host.BeatDue(now, lowDisk)
+}
+
+// BeatFirst returns the number of a Beat that must be proposed before a session is attached, unless
+// the newest Beat is recent.
+func (l *Lease) BeatFirst(now session.Mono) (number uint64, due bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.host.BeatDue(now, true) {
+		return 0, false
+	}
+	return l.host.Beat(now), true
+}
+
+func (l *Lease) Renewed(number uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.host.BeatApplied(number)
+	if l.renewal != nil {
+		close(l.renewal)
+		l.renewal = nil
+	}
+}
+
+// Attached starts timing a session. Time without a lease does not count as silence, because the
+// server rejects its clients during that time.
+func (l *Lease) Attached(id session.ID, a session.Attempt, timeoutMS int64, heardAt session.Mono) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.host.Attached(id, a, timeoutMS, heardAt)
+	l.host.Outlast(id, a)
+}
+
+// Forget stops timing a session that has expired or moved.
+func (l *Lease) Forget(id session.ID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.host != nil {
+		l.host.Detached(id)
+	}
+}
+
+// Ended forgets all sessions, which the cluster has detached because the lease expired.
+func (l *Lease) Ended() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.host != nil {
+		l.host.LeaseEnded()
+	}
+}
+
+// Hear records a heartbeat and reports whether this server may still serve the session.
+func (l *Lease) Hear(id session.ID, a session.Attempt, now session.Mono) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.host.Hear(id, a, now)
+}
+
+// Overdue reports whether the lease has lapsed less than grace ago.
+func (l *Lease) Overdue(now session.Mono, grace time.Duration) bool {
+	return l.AwaitedRenewal(now, grace) != nil
+}
+
+// AwaitedRenewal returns a channel that closes at the next renewal, or nil unless it is overdue.
+func (l *Lease) AwaitedRenewal(now session.Mono, grace time.Duration) <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.host.Covered(now) || !l.host.Covered(now-session.Mono(grace.Milliseconds())) {
+		return nil
+	}
+	if l.renewal == nil {
+		l.renewal = make(chan struct{})
+	}
+	return l.renewal
+}
+
+// Tick returns the sessions that have timed out, and whether the lease is valid or not needed.
+func (l *Lease) Tick(now session.Mono, count session.NodeCount) (expiries []session.Expiry, covered bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.host.TickWithin(now, count), l.host.Len() == 0 || l.host.Covered(now)
+}
+
+// CheckStall returns when the server's latest stall ended, or 0.
+func (l *Lease) CheckStall(now session.Mono) session.Mono {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.host.CheckStall(now)
+}
+
+// Refresh restarts all session timeouts.
+func (l *Lease) Refresh(now session.Mono) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.host.Refresh(now)
+}
+
+// Reconcile adapts the view to a table that was installed from a snapshot.
+func (l *Lease) Reconcile(table *session.Table, now session.Mono) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.host.Reconcile(table, now)
+}
