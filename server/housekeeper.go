@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/duty"
+	"github.com/coxswain-io/coxswain/server/internal/clockpause"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/session"
 )
@@ -28,9 +29,9 @@ type housekeeper struct {
 
 func (h *housekeeper) run(ctx context.Context) {
 	var aged, measured, checked, probed, ticked session.Mono
-	var still standstill
-	var grace freezeGrace
-	paused := false // see standstill
+	var still clockpause.Standstill
+	var grace clockpause.FreezeGrace
+	paused := false // see clockpause.Standstill
 	measureDisk, stop := duty.Background(h.resources.measureDisk)
 	defer stop()
 	h.freshness.probe(h.now())
@@ -50,8 +51,8 @@ func (h *housekeeper) run(ctx context.Context) {
 			h.freshness.probe(now)
 		}
 		if elapsed := now - checked; due(&checked, now, standstillEvery) {
-			h.replica.read(func(st *store) { paused = still.check(st.reattached, st.Sessions().Detached(), elapsed) })
-			paused = grace.check(h.replica.migration().Phase, elapsed) || paused
+			h.replica.read(func(st *store) { paused = still.Check(st.reattached, st.Sessions().Detached(), elapsed) })
+			paused = grace.Check(h.replica.migration().Phase, elapsed) || paused
 		}
 		if paused {
 			h.lease.Refresh(now)

@@ -7,7 +7,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/server/state"
-	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -49,17 +48,4 @@ func (s *Server) Migrate(ctx context.Context, c *migration.Command) error {
 	default: // a snapshot skipped the entry
 		return migration.ErrOutdated
 	}
-}
-
-// freezeGrace suspends session expiry during a freeze and, if the hand-back is aborted, for as long
-// again, because clients back off for about as long as an outage has lasted.
-type freezeGrace struct{ left session.Mono }
-
-func (g *freezeGrace) check(phase migration.Phase, elapsed session.Mono) bool {
-	if phase == migration.Frozen {
-		g.left = min(g.left+elapsed, session.MaxTimeoutMS)
-	} else {
-		g.left = max(g.left-elapsed, 0)
-	}
-	return g.left > 0
 }

@@ -1,4 +1,4 @@
-package server
+package clockpause
 
 import (
 	"testing"
@@ -9,11 +9,11 @@ import (
 
 func TestFreezeGraceLastsAsLongAsTheFreeze(t *testing.T) {
 	for frozen, want := range map[session.Mono]session.Mono{30_000: 30_000, 3 * session.MaxTimeoutMS: session.MaxTimeoutMS} {
-		var g freezeGrace
-		if g.check(migration.Serving, 1) || !g.check(migration.Frozen, frozen) {
+		var g FreezeGrace
+		if g.Check(migration.Serving, 1) || !g.Check(migration.Frozen, frozen) {
 			t.Fatal("expiry must be suspended by a freeze, and only then")
 		}
-		if !g.check(migration.Serving, want-1) || g.check(migration.Serving, 1) {
+		if !g.Check(migration.Serving, want-1) || g.Check(migration.Serving, 1) {
 			t.Errorf("after a freeze of %d ms, expiry does not resume %d ms later", frozen, want)
 		}
 	}

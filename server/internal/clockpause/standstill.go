@@ -1,4 +1,4 @@
-package server
+package clockpause
 
 import "github.com/coxswain-io/coxswain/session"
 
@@ -16,18 +16,18 @@ const (
 	standstillRefill = 8
 )
 
-// standstill pauses the session clock while many sessions are reattaching. After a server fails,
+// Standstill pauses the session clock while many sessions are reattaching. After a server fails,
 // thousands of clients may need longer than their timeout to reconnect. Pausing is always safe,
 // because it only delays expiry.
-type standstill struct {
+type Standstill struct {
 	seen  uint64 // sessions reattached as of the last check
 	pace  uint64 // decaying sum of recent reattachments
 	spent int64  // milliseconds of the budget in use
 }
 
-// check reports whether the clock pauses until the next check. returned counts reattachments since
+// Check reports whether the clock pauses until the next check. returned counts reattachments since
 // startup, missing is the number of detached sessions, and passed the time since the last check.
-func (s *standstill) check(returned uint64, missing int, passed session.Mono) bool {
+func (s *Standstill) Check(returned uint64, missing int, passed session.Mono) bool {
 	s.pace = s.pace*(paceChecks-1)/paceChecks + returned - s.seen
 	s.seen = returned
 	// At a steady rate, pace converges to paceChecks times that rate.
