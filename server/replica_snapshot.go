@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/internal/native"
+	"github.com/coxswain-io/coxswain/server/internal/treeloader"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/wire"
@@ -124,8 +125,8 @@ func (r *replica) Recover(from io.Reader) error {
 }
 
 func restoreState(from io.Reader) (*state.State, error) {
-	nodes := newTreeLoader()
-	defer nodes.close()
+	nodes := treeloader.New()
+	defer nodes.Close()
 	return state.RestoreWith(from, nodes)
 }
 

@@ -42,7 +42,7 @@ func scaled() []Replacement {
 		scale("server/internal/native/changes.go", "batchBytes", 600),
 		scale("server/state/limits.go", "keyRetentionMS", KeyRetention.Milliseconds()),
 		scale("server/state/limits.go", "snapshotChunkBytes", 2<<10),
-		scale("server/treeloader.go", "loaderBatchRecords", 16),
+		scale("server/internal/treeloader/loader.go", "loaderBatchRecords", 16),
 		scale("server/watch/limits.go", "RingBytes", 24<<10),
 		scale("server/watch/limits.go", "StepChangesMax", 16),
 		scale("session/limits.go", "ExpirePerAdvance", 2),

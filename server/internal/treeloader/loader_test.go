@@ -1,4 +1,4 @@
-package server
+package treeloader
 
 import (
 	"strconv"
@@ -11,7 +11,7 @@ func TestTreeLoaderBuildsTreeOrReportsError(t *testing.T) {
 	const manyBatches = 2 * loaderBatches * loaderBatchRecords
 	for _, children := range []int64{0, loaderBatchRecords - 1, loaderBatchRecords, manyBatches} {
 		for _, duplicate := range []bool{false, true} {
-			l := newTreeLoader()
+			l := New()
 			root := znode.Record{Path: "/", Created: children, NumChildren: children}
 			if l.Add(root); duplicate {
 				l.Add(root)
@@ -20,7 +20,7 @@ func TestTreeLoaderBuildsTreeOrReportsError(t *testing.T) {
 				l.Add(znode.Record{Path: "/" + strconv.FormatInt(i, 10)})
 			}
 			tree, err := l.Finish()
-			l.close()
+			l.Close()
 			switch {
 			case duplicate && (err == nil || err.Code != znode.CodeNodeExists):
 				t.Errorf("%d children and two roots: %v", children, err)

@@ -1,4 +1,4 @@
-package server
+package treeloader
 
 import "github.com/coxswain-io/coxswain/znode"
 
@@ -7,9 +7,9 @@ const (
 	loaderBatches      = 4 // queued between the goroutines
 )
 
-// treeLoader builds a tree in its own goroutine, while its caller decodes the snapshot. It
+// Loader builds a tree in its own goroutine, while its caller decodes the snapshot. It
 // implements state.NodeLoader, and must be closed.
-type treeLoader struct {
+type Loader struct {
 	batch      []znode.Record
 	full, free chan []znode.Record
 	done       chan struct{}
@@ -19,8 +19,9 @@ type treeLoader struct {
 	err   *znode.Error
 }
 
-func newTreeLoader() *treeLoader {
-	l := &treeLoader{
+// New starts a Loader for an empty tree.
+func New() *Loader {
+	l := &Loader{
 		full: make(chan []znode.Record, loaderBatches), free: make(chan []znode.Record, loaderBatches+1),
 		done: make(chan struct{}), nodes: znode.NewLoader(),
 	}
@@ -31,7 +32,7 @@ func newTreeLoader() *treeLoader {
 	return l
 }
 
-func (l *treeLoader) run(batches <-chan []znode.Record) {
+func (l *Loader) run(batches <-chan []znode.Record) {
 	defer close(l.done)
 	for batch := range batches {
 		for i := 0; i < len(batch) && l.err == nil; i++ {
@@ -42,7 +43,7 @@ func (l *treeLoader) run(batches <-chan []znode.Record) {
 }
 
 // Add queues r. Finish reports its errors.
-func (l *treeLoader) Add(r znode.Record) *znode.Error {
+func (l *Loader) Add(r znode.Record) *znode.Error {
 	if l.batch = append(l.batch, r); len(l.batch) == loaderBatchRecords {
 		l.full <- l.batch
 		l.batch = <-l.free
@@ -50,16 +51,17 @@ func (l *treeLoader) Add(r znode.Record) *znode.Error {
 	return nil
 }
 
-func (l *treeLoader) Finish() (*znode.Tree, *znode.Error) {
+// Finish waits for the queued records and returns the tree, or the first error.
+func (l *Loader) Finish() (*znode.Tree, *znode.Error) {
 	l.full <- l.batch
-	if l.close(); l.err != nil {
+	if l.Close(); l.err != nil {
 		return nil, l.err
 	}
 	return l.nodes.Finish()
 }
 
-// close waits for the goroutine to exit. It may be called repeatedly.
-func (l *treeLoader) close() {
+// Close waits for the goroutine to exit. It may be called repeatedly.
+func (l *Loader) Close() {
 	if l.full != nil {
 		close(l.full)
 		l.full = nil

@@ -1,0 +1,2 @@
+// Package treeloader builds a tree concurrently with the decoding of its snapshot.
+package treeloader
