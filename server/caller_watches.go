@@ -73,16 +73,16 @@ func (c *caller) chargeWatches(bytes int, priority budget.Priority) error {
 	bytes -= bytes % budget.Quantum // as the pool does
 	absent, growth := &c.watches.absent, int64(bytes-c.chargedWatches)
 	err := c.holder.Charge(c.fixedBytes+bytes, priority)
-	if err != nil && priority >= budget.Restore && growth <= absent.measure(c.budget.Held(budget.Resident)) {
+	if err != nil && priority >= budget.Restore && growth <= absent.Measure(c.budget.Held(budget.Resident)) {
 		err = c.holder.Charge(c.fixedBytes+bytes, budget.Always)
 	}
 	if err != nil {
 		return err
 	}
 	if growth > 0 {
-		absent.take(growth)
+		absent.Take(growth)
 	} else if !c.sessionEnded.Load() {
-		absent.leave(-growth)
+		absent.Leave(-growth)
 	}
 	c.chargedWatches = bytes
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/memlimit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -134,7 +135,7 @@ const sessionsShare = 16
 // its repair, so they are rejected only when they are themselves about to break the memory limit.
 func (c *conn) checkSessionMemory() bool {
 	limit := c.limits.Load().MemoryLimit
-	if used, _ := c.resources.memory.Used(); !critical(used, limit) {
+	if used, _ := c.resources.memory.Used(); !memlimit.Critical(used, limit) {
 		return true
 	}
 	var allowed bool

@@ -5,6 +5,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"github.com/coxswain-io/coxswain/server/internal/memlimit"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -26,13 +27,13 @@ type resources struct {
 	lowDisk   atomic.Bool
 	memory    overload.Memory
 	full      atomic.Bool   // memory is low, and the data has reached dataFloor
-	dataFloor atomic.Uint64 // see memoryJudge
+	dataFloor atomic.Uint64 // see memlimit.Judge
 	rejected  atomic.Bool   // the budget has rejected a client since the last forced collection
 
 	// Owned by measureMemory.
 	collections uint64 // garbage collections so far
 	clientBytes uint64 // the clients' part of the memory in use, as of the latest one
-	judge       memoryJudge
+	judge       memlimit.Judge
 
 	gcPercent int // owned by paceGC
 }

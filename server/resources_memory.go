@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/server/internal/memlimit"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -22,12 +23,7 @@ const (
 	requestsShare   = 8
 	clientsShare    = 16 // remains for clients when the data has used up its part
 	dropTreeShare   = 16 // a larger tree is freed before a snapshot is loaded
-	criticalShare   = 5  // with less than this free, the collector cannot hold the limit
 )
-
-// recoveryShare is the part of the memory for data that overload.Memory wants free before writes
-// resume, as a divisor.
-const recoveryShare = 10
 
 // collectPauseFactor limits forced garbage collection to about 5% of the time.
 const collectPauseFactor = 20
@@ -70,7 +66,7 @@ func (r *resources) measureMemory() {
 		r.replica.resizeHistory(budget)
 	}
 	// A lagging observer may still have deletes to apply.
-	if r.replica.isObserver() && critical(uint64(data), limit) && r.freshness.recentlyCurrent() {
+	if r.replica.isObserver() && memlimit.Critical(uint64(data), limit) && r.freshness.recentlyCurrent() {
 		r.fatal(fmt.Errorf("this observer is out of memory: %s; raise --memory-limit or delete nodes", r.memoryLeft()))
 	}
 	if !changed {
@@ -87,12 +83,12 @@ func (r *resources) measureMemory() {
 // judgeMemory decides whether the memory is full, and reports whether that has changed.
 func (r *resources) judgeMemory(limit, data uint64) (changed bool) {
 	used, usable := r.memory.Used()
-	r.judge.update(memoryReading{
-		limit: limit, usable: usable, used: used, data: data, clients: r.clientBytes,
-		standbyFloor: r.standbyFloor(data), low: r.memory.Low(),
+	r.judge.Update(memlimit.Reading{
+		Limit: limit, Usable: usable, Used: used, Data: data, Clients: r.clientBytes,
+		StandbyFloor: r.standbyFloor(data), Low: r.memory.Low(),
 	})
-	r.dataFloor.Store(r.judge.floor)
-	return r.full.Swap(r.judge.full) != r.judge.full
+	r.dataFloor.Store(r.judge.Floor)
+	return r.full.Swap(r.judge.Full) != r.judge.Full
 }
 
 // clientBudget returns the memory for clients: their reserved share, and whatever the data leaves
@@ -101,7 +97,7 @@ func (r *resources) clientBudget(limit, data uint64) int64 {
 	used, usable := r.memory.Used()
 	used = max(data, used-min(used, r.clientBytes))
 	if r.full.Load() {
-		usable -= usable / recoveryShare
+		usable -= usable / memlimit.RecoveryShare
 	}
 	return int64(min(limit/clientsShare+usable-min(used, usable), math.MaxInt64/8)) // package budget multiplies it
 }
@@ -116,9 +112,6 @@ func (r *resources) historyBudget(limit uint64) int64 {
 	free := usable - min(used, usable)
 	return int64(min(max(free/2, limit/historyShareMin), limit/historyShareMax, uint64(r.config.HistorySize)))
 }
-
-// critical reports whether used is about to break a memory limit.
-func critical(used, limit uint64) bool { return limit > 0 && used > limit-limit/criticalShare }
 
 // collectWhileLow forces garbage collections while memory is low, until ctx is canceled. A server
 // that rejects work allocates little, and would otherwise count freed buffers for minutes.
@@ -154,7 +147,7 @@ func (r *resources) memoryLeft() string {
 }
 
 // standbyShare is how much more of the memory for data a cluster with a standby may fill, as a divisor.
-// That is three quarters of the limit in all, which stays below [criticalShare].
+// That is three quarters of the limit in all, which stays below [memlimit.Critical].
 const standbyShare = 8
 
 // standbyFloor returns the size that the data may reach on account of a standby, or 0 without one. A

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/server/backup"
 	"github.com/coxswain-io/coxswain/server/backup/archive"
+	"github.com/coxswain-io/coxswain/server/internal/memlimit"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -78,7 +79,7 @@ func (g memoryGuard) Write(p []byte) (int, error) {
 	switch limit := g.limits.Load().MemoryLimit; {
 	case replaced:
 		return 0, errBehind
-	case critical(used, limit) && used > g.usedAtStart+limit/dropTreeShare:
+	case memlimit.Critical(used, limit) && used > g.usedAtStart+limit/dropTreeShare:
 		return 0, errBackupMemory
 	}
 	return g.w.Write(p)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/server/internal/memlimit"
 	"github.com/coxswain-io/coxswain/server/watch"
 )
 
@@ -17,7 +18,7 @@ type watchTable struct {
 	etcd    kv.Index                        // changed only under the state lock, so Apply reads it without mu
 
 	etcdWatchers map[*etcdClient]struct{} // those that have watches
-	absent       absentWatches
+	absent       memlimit.AbsentWatches
 
 	backlog   *backlog
 	redirects redirects
@@ -60,17 +61,17 @@ func (w *watchTable) drop(c *conn) {
 	w.backlog.discard(c)
 }
 
-// absentWatchesAge is how often absentWatches ages. It remembers for once to twice as long.
+// absentWatchesAge is how often memlimit.AbsentWatches ages. It remembers for once to twice as long.
 const absentWatchesAge = 15 * time.Second
 
 func (w *watchTable) measureAbsent(resident int64) int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.absent.measure(resident)
+	return w.absent.Measure(resident)
 }
 
 func (w *watchTable) ageAbsent() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.absent.age()
+	w.absent.Age()
 }
