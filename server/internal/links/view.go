@@ -1,0 +1,88 @@
+package links
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/server/consensus"
+)
+
+// heardWithin is for how long a Raft message shows that its sender is running.
+const heardWithin = 2 * time.Second
+
+// Prober is a log that probes its peers.
+type Prober interface {
+	Timing() *health.Timing
+	Probed(since time.Time) map[uint64]consensus.MemberLevel
+	LastHeard(replica uint64) time.Time
+}
+
+// Link is one direction of the connection between two members.
+type Link struct{ From, To uint64 }
+
+// View is what one server knows of the cluster's connectivity at one moment.
+type View struct {
+	Peers   []health.Server               // those that answer its probes
+	reaches map[uint64]map[uint64]float64 // round-trip times, by source and target
+	running map[uint64]bool
+}
+
+// NewView returns the view of server self.
+func NewView(now time.Time, self uint64, raft Prober) View {
+	own := raft.Timing().PeerRTTSeconds
+	v := View{reaches: map[uint64]map[uint64]float64{self: own}, running: map[uint64]bool{self: true}}
+	probed := raft.Probed(time.Time{})
+	for _, id := range slices.Sorted(maps.Keys(probed)) {
+		_, responds := own[id]
+		// Raft's small heartbeats still cross a link that drops large packets.
+		if responds || now.Sub(raft.LastHeard(id)) < heardWithin {
+			v.running[id] = true
+		}
+		if responds {
+			v.addPeer(probed[id])
+		}
+	}
+	if len(own) == 0 && len(v.running) > 1 {
+		// Only heartbeats arrive, and followers send none to each other. Their silence is then no
+		// sign that they are down.
+		for id := range probed {
+			v.running[id] = true
+		}
+	}
+	return v
+}
+
+func (v *View) addPeer(peer consensus.MemberLevel) {
+	report, err := health.UnmarshalReport(peer.Report)
+	if err != nil || report.Timing == nil {
+		return // it is starting, or its release does not measure
+	}
+	report.Relayed, report.Credentials = nil, nil // keeps a relayed report small
+	v.Peers = append(v.Peers, health.Server{ID: peer.ID, Release: peer.Release, Report: report})
+	for id := range report.Timing.PeerRTTSeconds {
+		v.running[id] = true
+	}
+	if report.Ready { // a server that is catching up may not know all members yet
+		v.reaches[peer.ID] = report.Timing.PeerRTTSeconds
+	}
+}
+
+// Failing returns the links on which a running member does not answer probes.
+func (v *View) Failing(status consensus.Status) (links []Link) {
+	members := slices.AppendSeq(slices.Collect(maps.Keys(status.Members)), maps.Keys(status.Observers))
+	slices.Sort(members)
+	for _, from := range members {
+		reached, known := v.reaches[from]
+		for _, to := range members {
+			_, responds := reached[to]
+			// Observers do not probe each other.
+			probes := from != to && (status.Members[from] != "" || status.Members[to] != "")
+			if known && probes && !responds && v.running[to] {
+				links = append(links, Link{from, to})
+			}
+		}
+	}
+	return links
+}
