@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
+	"github.com/coxswain-io/coxswain/server/internal/wrongport"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/wire"
@@ -40,7 +41,7 @@ func (c *nativeConn) readHello(body []byte, err error) bool {
 		c.disconnect(wire.CodeMarshalling, fmt.Sprintf("the first frame must be a Hello of at most %d bytes", wire.HelloFrameMax))
 		return false
 	case errors.As(err, &malformed):
-		if f := foreignLength(c.frames.Buffered()); f != nil {
+		if f := wrongport.FromHeader(c.frames.Buffered()); f != nil {
 			c.redirect(f)
 		}
 		c.disconnect(wire.CodeMarshalling, "the first frame must be a Hello: "+err.Error())
@@ -52,7 +53,7 @@ func (c *nativeConn) readHello(body []byte, err error) bool {
 	c.hello, err = wire.DecodeHello(body)
 	c.readingInput = false
 	if err != nil {
-		if f := foreignHello(body); f != nil {
+		if f := wrongport.FromHello(body); f != nil {
 			c.redirect(f)
 		}
 		c.disconnect(state.RefusalOf(err))
@@ -207,10 +208,10 @@ func (c *nativeConn) redirectWatches() bool {
 }
 
 // redirect logs that a client uses the wrong port, and replies in its protocol if possible.
-func (c *nativeConn) redirect(f *foreign) {
-	text := fmt.Sprintf("%s is coxswain's client port: %s", c.cluster.ClientAddr(), f.advice)
-	c.warnOnce(c.socket.RemoteAddr(), "a client speaks "+f.name+": "+text)
-	if f.reply != nil {
-		c.respondAndClose([]byte(f.reply(text + "\n")))
+func (c *nativeConn) redirect(f *wrongport.Protocol) {
+	text := fmt.Sprintf("%s is coxswain's client port: %s", c.cluster.ClientAddr(), f.Advice)
+	c.warnOnce(c.socket.RemoteAddr(), "a client speaks "+f.Name+": "+text)
+	if f.Reply != nil {
+		c.respondAndClose([]byte(f.Reply(text + "\n")))
 	}
 }

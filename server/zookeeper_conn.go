@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/sasl"
 	"github.com/coxswain-io/coxswain/server/internal/native"
+	"github.com/coxswain-io/coxswain/server/internal/wrongport"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
@@ -92,7 +93,7 @@ func (c *zookeeperConn) mismatch(err error) string {
 	switch {
 	case c.plaintextRefused():
 		return "the client uses plaintext, but this port requires TLS"
-	case err != nil && foreignLength(c.frames.Buffered()) == &speaksTLS:
+	case err != nil && wrongport.FromHeader(c.frames.Buffered()) == &wrongport.TLS:
 		return "the client uses TLS, but this port has none; set --zookeeper-tls-cert or --tls-cert"
 	case c.replica.level() >= state.LevelZooKeeper:
 		return ""
