@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/redirect"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -214,12 +215,12 @@ type etcdOrigin struct {
 // that without telling the application, so it stops after etcdResumeTime.
 func (c *etcdClient) redirect() bool {
 	origin := etcdOrigin{c.principal.Who().User, remoteAddr(c.addr())}
-	if _, age := c.watches.redirects.record(origin); age >= etcdResumeTime {
+	if _, age := c.watches.redirects.Record(origin); age >= etcdResumeTime {
 		return false
 	}
 	conn := c.owner
 	select {
-	case <-time.After(redirectDelay):
+	case <-time.After(redirect.Delay):
 	case <-conn.closing.Done():
 	}
 	// Behind a load balancer, only a new connection reaches another server. An older connection has

@@ -203,7 +203,7 @@ func (c *nativeConn) appendEvent(out []byte, n watch.Notification) []byte {
 // redirectWatches reports whether a session whose watches do not fit should try another server. It
 // does so once, because it needs a connection to release its locks.
 func (c *nativeConn) redirectWatches() bool {
-	repeated, _ := c.watches.redirects.record(c.id)
+	repeated, _ := c.watches.redirects.Record(c.id)
 	return !repeated
 }
 

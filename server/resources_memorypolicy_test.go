@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/server/internal/redirect"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
@@ -146,7 +147,7 @@ func TestSessionIsRedirectedAgainInALaterFailover(t *testing.T) {
 			p.ask(existsWatches("a"))
 			p.want("goodbye Busy", "closed")
 			p, _ = p.resume(s)
-			for range redirectPeriod / time.Second {
+			for range redirect.Period / time.Second {
 				time.Sleep(time.Second) // in the bubble
 				p.done(get("/", wire.Session, false))
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/server/internal/memlimit"
+	"github.com/coxswain-io/coxswain/server/internal/redirect"
 	"github.com/coxswain-io/coxswain/server/watch"
 )
 
@@ -21,7 +22,7 @@ type watchTable struct {
 	absent       memlimit.AbsentWatches
 
 	backlog   *backlog
-	redirects redirects
+	redirects redirect.Tracker
 }
 
 func newWatchTable(l *limits, pool *budget.Pool) *watchTable {

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/coxswain-io/coxswain/server/internal/redirect"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
@@ -10,13 +11,13 @@ import (
 )
 
 // loseWatches records that a request's watches could not be restored, and closes the connection after
-// redirectDelay: no client acts on an error code here. Until then only writes and pings are
+// redirect.Delay: no client acts on an error code here. Until then only writes and pings are
 // served, because a read could reveal a change whose event is still due.
 func (c *zookeeperConn) loseWatches(since znode.Zxid) {
 	c.watchesLost, c.restoreFrom, c.unrestored = true, since, nil
-	time.AfterFunc(redirectDelay, func() {
+	time.AfterFunc(redirect.Delay, func() {
 		// aiozk notices a closed connection one session timeout after its last response. Renewing the
-		// session now leaves it redirectDelay to reconnect.
+		// session now leaves it redirect.Delay to reconnect.
 		if c.heartbeat() {
 			c.disconnect(wire.CodeBusy, "")
 		}

@@ -7,18 +7,19 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
+	"github.com/coxswain-io/coxswain/server/internal/redirect"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// wantRedirect checks that the server closes c's connection after redirectDelay.
+// wantRedirect checks that the server closes c's connection after redirect.Delay.
 func wantRedirect(t *testing.T, c *juteclient.Client) {
 	t.Helper()
 	start := time.Now()
 	_, err := c.Frame()
-	if waited := time.Since(start); err == nil || waited < redirectDelay/2 || waited > redirectDelay {
-		t.Fatalf("got %v after %v, want a closed connection after %v", err, waited, redirectDelay)
+	if waited := time.Since(start); err == nil || waited < redirect.Delay/2 || waited > redirect.Delay {
+		t.Fatalf("got %v after %v, want a closed connection after %v", err, waited, redirect.Delay)
 	}
 }
 
@@ -90,7 +91,7 @@ func TestSessionTimeoutStartsAtTheRedirect(t *testing.T) {
 		reconnect(t, s, c)
 		fillMemory(s, budget.Restore)
 		do(t, c, jute.Request{Op: jute.OpSetWatches, ExistPaths: existsWatches("a").ExistPaths}, jute.CodeOK)
-		time.Sleep(10*time.Second + redirectDelay*9/10) // c's session timeout is 10 s
+		time.Sleep(10*time.Second + redirect.Delay*9/10) // c's session timeout is 10 s
 		reconnect(t, s, c)
 	})
 }
