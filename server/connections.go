@@ -13,6 +13,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/internal/connlimit"
+	"github.com/coxswain-io/coxswain/server/internal/etcdpeers"
 	"github.com/coxswain-io/coxswain/server/overload"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -34,7 +35,7 @@ const (
 type connections struct {
 	*env
 	unaudited atomic.Bool // the required audit log is not writable
-	etcdPeers etcdPeers
+	etcdPeers etcdpeers.Table
 
 	mu        sync.Mutex
 	entries   map[endpoint]*connEntry
@@ -94,17 +95,17 @@ func (cs *connections) register(c endpoint) *rejection {
 // arriveAsEtcd classifies a connection by its address. New clients may share that with holders, so only
 // as many count as holders as have left.
 func (cs *connections) arriveAsEtcd(e *connEntry, from netip.Addr) connlimit.Decision[endpoint] {
-	peer, class := cs.etcdPeers.at(from), connlimit.New
-	if peer.renews() {
+	peer, class := cs.etcdPeers.At(from), connlimit.New
+	if peer.Renews() {
 		class = connlimit.Returning
 	}
 	d := cs.slots.ArriveAs(&e.slot, class, cs.slotLimits())
-	if d.Limit == "" || peer.readmitted >= peer.closedRenewers {
+	if d.Limit == "" || peer.Readmitted >= peer.ClosedRenewers {
 		return d
 	}
 	d = cs.slots.ArriveAs(&e.slot, connlimit.Holder, cs.slotLimits())
 	if d.Limit == "" {
-		cs.etcdPeers.countBriefly(from, etcdPeer{readmitted: 1})
+		cs.etcdPeers.CountBriefly(from, etcdpeers.Peer{Readmitted: 1})
 	}
 	return d
 }
@@ -118,7 +119,7 @@ func (cs *connections) classOf(c endpoint, returning bool) connlimit.Class {
 	if withSession, ok := c.(*conn); ok {
 		holder = withSession.returningHolder
 	} else {
-		holder = cs.etcdPeers.at(remoteAddr(c.netConn().RemoteAddr())).closedRenewers > 0
+		holder = cs.etcdPeers.At(remoteAddr(c.netConn().RemoteAddr())).ClosedRenewers > 0
 	}
 	if holder {
 		return connlimit.Holder

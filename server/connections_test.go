@@ -16,6 +16,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/internal/connlimit"
+	"github.com/coxswain-io/coxswain/server/internal/etcdpeers"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/wire/jute"
@@ -387,7 +388,7 @@ func TestNewEtcdClientsCannotTakeTheSlotsOfHolders(t *testing.T) {
 	withDescriptors := *cs.limits.Load()
 	withDescriptors.descriptors = 10 * limit
 	cs.limits.Store(&withDescriptors)
-	cs.etcdPeers.count(netip.MustParseAddr("127.0.0.1"), etcdPeer{closedRenewers: left})
+	cs.etcdPeers.Count(netip.MustParseAddr("127.0.0.1"), etcdpeers.Peer{ClosedRenewers: left})
 	for range 3 * limit {
 		if c := (&etcdSocket{socket: &idleSocket{ip: "127.0.0.1"}}); cs.register(c) == nil {
 			cs.helloArrived(c)

@@ -45,7 +45,7 @@ func (c *etcdClient) start(attempt login.Attempt, priority budget.Priority) erro
 		return etcdError(wire.CodeBusy, err.Error())
 	}
 	if who.User != "" {
-		returning := priority >= budget.Restore && c.peer().renews()
+		returning := priority >= budget.Restore && c.peer().Renews()
 		if r := c.conns.setUser(c.owner, who.User, 0, returning); r != nil {
 			return etcdError(r.code, r.detail)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/server/clientport"
+	"github.com/coxswain-io/coxswain/server/internal/etcdpeers"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -71,12 +72,12 @@ func (c *etcdConn) disconnect(wire.Code, string) {
 
 func (c *etcdConn) interrupt(code wire.Code, detail string) { c.disconnect(code, detail) }
 
-// expectReturn lets c's address exceed the connection limits until etcdResumeTime after c has closed.
+// expectReturn lets c's address exceed the connection limits until etcdpeers.ResumeTime after c has closed.
 func (c *etcdConn) expectReturn() {
 	peers, addr := &c.backend.conns.etcdPeers, remoteAddr(c.RemoteAddr())
-	closed := peers.count(addr, etcdPeer{openRenewers: 1})
+	closed := peers.Count(addr, etcdpeers.Peer{OpenRenewers: 1})
 	context.AfterFunc(c.closing, func() {
-		peers.countBriefly(addr, etcdPeer{closedRenewers: 1})
+		peers.CountBriefly(addr, etcdpeers.Peer{ClosedRenewers: 1})
 		closed()
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/server/internal/etcdpeers"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -23,10 +24,6 @@ const (
 	etcdQueuedBytes = 8 << 10
 	// etcdWatchBytes is the memory of a watch besides its keys.
 	etcdWatchBytes = 896
-
-	// etcdResumeTime takes the place of a session timeout: a client has that long to reconnect, and
-	// again to resume its watches.
-	etcdResumeTime = 30 * time.Second
 
 	// etcdBacklogMax is how long incoming bytes count as progress of responses, whose window updates may
 	// be queued behind a burst of requests. It is finite because the client may never read some streams.
@@ -46,14 +43,14 @@ var etcdCalls = [...]struct {
 	etcd.Release:   {12 << 10, budget.Repair},
 }
 
-func (c *etcdClient) peer() etcdPeer { return c.conns.etcdPeers.at(remoteAddr(c.addr())) }
+func (c *etcdClient) peer() etcdpeers.Peer { return c.conns.etcdPeers.At(remoteAddr(c.addr())) }
 
 // raised returns the priority for a login or call, which is higher if c may be returning.
 func (c *etcdClient) raised(priority budget.Priority) budget.Priority {
 	switch peer := c.peer(); {
-	case priority >= budget.Resume && peer.renews():
+	case priority >= budget.Resume && peer.Renews():
 		return max(priority, c.budget.ReturningHolder())
-	case peer.cutCalls > 0:
+	case peer.CutCalls > 0:
 		return max(priority, budget.Restore)
 	}
 	return priority
@@ -66,7 +63,7 @@ func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) 
 	}
 	return c.owner.bind(func() {
 		if c.owner.closing.Err() != nil || c.checkCutOff() != nil { // the client did not end the call
-			c.conns.etcdPeers.countBriefly(remoteAddr(c.addr()), etcdPeer{cutCalls: 1})
+			c.conns.etcdPeers.CountBriefly(remoteAddr(c.addr()), etcdpeers.Peer{CutCalls: 1})
 		}
 		h.Close()
 	}), nil

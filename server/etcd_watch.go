@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/server/internal/etcdpeers"
 	"github.com/coxswain-io/coxswain/server/internal/redirect"
 	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/session"
@@ -60,7 +61,7 @@ func (s *etcdStream) Add(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid,
 		return s.Start(span, c.owner.server.Arrive())
 	}
 	priority := budget.Ordinary
-	if c.within(etcdResumeTime, c.owner.accepted) {
+	if c.within(etcdpeers.ResumeTime, c.owner.accepted) {
 		priority = budget.Restore
 	}
 	w, now, full, err := s.add(span, start, priority)
@@ -73,7 +74,7 @@ func (s *etcdStream) Add(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid,
 // Resume goes by the age of the stream, because Go clients stay connected to all servers.
 func (s *etcdStream) Resume(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error) {
 	c := s.client
-	if !c.within(etcdResumeTime, s.opened) {
+	if !c.within(etcdpeers.ResumeTime, s.opened) {
 		return s.Add(span, start)
 	}
 	w, now, full, err := s.add(span, start, budget.Restore)
@@ -212,10 +213,10 @@ type etcdOrigin struct {
 }
 
 // redirect reports whether c should try another server with a watch that does not fit. Clients do
-// that without telling the application, so it stops after etcdResumeTime.
+// that without telling the application, so it stops after etcdpeers.ResumeTime.
 func (c *etcdClient) redirect() bool {
 	origin := etcdOrigin{c.principal.Who().User, remoteAddr(c.addr())}
-	if _, age := c.watches.redirects.Record(origin); age >= etcdResumeTime {
+	if _, age := c.watches.redirects.Record(origin); age >= etcdpeers.ResumeTime {
 		return false
 	}
 	conn := c.owner
@@ -225,7 +226,7 @@ func (c *etcdClient) redirect() bool {
 	}
 	// Behind a load balancer, only a new connection reaches another server. An older connection has
 	// not failed over, and may carry lock waits.
-	if c.within(etcdResumeTime, conn.accepted) {
+	if c.within(etcdpeers.ResumeTime, conn.accepted) {
 		conn.Conn.Close()
 	}
 	return true
