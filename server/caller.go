@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/audit"
+	"github.com/coxswain-io/coxswain/server/internal/latency"
 	"github.com/coxswain-io/coxswain/server/internal/principal"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
@@ -27,7 +28,7 @@ type caller struct {
 	*backend
 	endpoint   endpoint
 	policy     portPolicy
-	latency    *latency            // nil unless the protocol reports it
+	latency    *latency.Recorder   // nil unless the protocol reports it
 	principal  principal.Principal // after the login, its identity is guarded by mu
 	writer     proposer.Writer
 	scheduled  tenant.Client

@@ -76,7 +76,7 @@ func (m *meter) finishApply(committed time.Duration) {
 		o.Queue, o.Took = m.proposed-w.arrived, now-w.arrived
 		m.requests.Queue.Add(o.Queue)
 		m.requests.Add(w.kind, w.code, o.Took)
-		w.conn.latency.add(o.Took)
+		w.conn.latency.Add(o.Took)
 		w.conn.principal.Membership().Account.Served(o.Took)
 		if w.trace != nil || m.isSlow(o.Took) {
 			o.Session, _ = w.conn.session()
@@ -93,7 +93,7 @@ func (m *meter) finishApply(committed time.Duration) {
 func (m *meter) served(c *caller, r *subject, code wire.Code) {
 	took := measure.Now() - r.arrived
 	m.requests.Add(r.kind, code, took)
-	c.latency.add(took)
+	c.latency.Add(took)
 	c.principal.Membership().Account.Served(took)
 	if r.trace != nil || m.isSlow(took) {
 		m.describe(c, r, code, measure.Operation{Session: c.id, Took: took})

@@ -8,6 +8,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/server/internal/latency"
 	"github.com/coxswain-io/coxswain/server/zookeeper"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -18,7 +19,7 @@ type zookeeperPort struct {
 	plainPort, securePort int
 
 	cursors    eventCursors
-	latency    latency
+	latency    latency.Recorder
 	rejections sync.Map // wire.Code to zerolog.Sampler
 
 	mu             sync.Mutex
@@ -41,7 +42,7 @@ func (p *zookeeperPort) newSecureConn(c *conn) protocol { return p.wrap(c, false
 
 func (p *zookeeperPort) wrap(c *conn, plaintext bool) protocol {
 	c.policy = portPolicy{plaintext: plaintext, superUsers: c.config.ZooKeeper.SuperUsers, acceptsDerived: true}
-	c.latency = &latency{parent: &p.latency}
+	c.latency = &latency.Recorder{Parent: &p.latency}
 	c.restoresByReading = true
 	return &zookeeperConn{conn: c, port: p, view: zookeeper.View{Watches: connWatches{c}}}
 }

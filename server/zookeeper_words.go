@@ -54,7 +54,7 @@ func (p *zookeeperPort) figures(b *backend, word string) zookeeper.Figures {
 		SessionTimeoutMinMS: b.config.ZooKeeper.SessionTimeoutMin.Milliseconds(),
 		SessionTimeoutMaxMS: b.config.ZooKeeper.SessionTimeoutMax.Milliseconds(),
 		TickMS:              b.config.ZooKeeper.SessionTimeoutMin.Milliseconds() / 2, // ZooKeeper's minimum is two ticks
-		ClientPort:          p.plainPort, SecurePort: p.securePort, Latency: p.latency.summary(),
+		ClientPort:          p.plainPort, SecurePort: p.securePort, Latency: p.latency.Summary(),
 		UptimeMS: int64(b.now()), Voters: len(st.Members), LeaderID: st.Leader,
 	}
 	f.LeaderHost, _, _ = net.SplitHostPort(st.Members[strconv.FormatUint(st.Leader, 10)]) // empty if unknown
@@ -117,7 +117,7 @@ func portOf(l net.Listener) int {
 
 func (c *zookeeperConn) figures() zookeeper.ClientFigures {
 	f := zookeeper.ClientFigures{Addr: c.socket.RemoteAddr().String(), Received: c.received.Load(), Sent: c.sent.Load(), Queued: c.queued()}
-	f.Latency = c.latency.summary()
+	f.Latency = c.latency.Summary()
 	if f.Session, _ = c.session(); f.Session != 0 {
 		f.ConnectedMS = time.Now().UnixMilli() - int64(c.now()-c.helloAt)
 	}

@@ -1,4 +1,4 @@
-package server
+package latency
 
 import (
 	"sync/atomic"
@@ -7,15 +7,15 @@ import (
 	"github.com/coxswain-io/coxswain/server/zookeeper"
 )
 
-// latency summarizes request durations for the four-letter words. It is safe for concurrent use.
-type latency struct {
-	parent                     *latency     // also receives each duration; may be nil
+// Recorder summarizes request durations for the four-letter words. It is safe for concurrent use.
+type Recorder struct {
+	Parent                     *Recorder    // also receives each duration; may be nil
 	count, sum, min, max, last atomic.Int64 // durations in µs; min is 0 until the first
 }
 
-// add does nothing if l is nil.
-func (l *latency) add(took time.Duration) {
-	for us := max(took.Microseconds(), 1); l != nil; l = l.parent {
+// Add does nothing if l is nil.
+func (l *Recorder) Add(took time.Duration) {
+	for us := max(took.Microseconds(), 1); l != nil; l = l.Parent {
 		l.count.Add(1)
 		l.sum.Add(us)
 		l.last.Store(us)
@@ -28,8 +28,8 @@ func (l *latency) add(took time.Duration) {
 	}
 }
 
-// summary rounds the minimum down and the maximum up, so that they enclose the average.
-func (l *latency) summary() zookeeper.Latency {
+// Summary rounds the minimum down and the maximum up, so that they enclose the average.
+func (l *Recorder) Summary() zookeeper.Latency {
 	const ms = 1000
 	return zookeeper.Latency{
 		MinMS: l.min.Load() / ms, MaxMS: (l.max.Load() + ms - 1) / ms, LastMS: l.last.Load() / ms,
