@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/duty"
 	"github.com/coxswain-io/coxswain/server/internal/clockpause"
+	"github.com/coxswain-io/coxswain/server/internal/lease"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/session"
 )
@@ -20,7 +21,18 @@ const (
 // housekeeper runs the server's timers. All its changes go through the log, so it is harmless if
 // two servers both act as the leader.
 type housekeeper struct {
-	*backend
+	*env
+	raft      *raftLog
+	replica   *replica
+	watches   *watchTable
+	proposer  *proposer.Proposer[waiter]
+	lease     *lease.Lease
+	freshness *freshness
+	conns     *connections
+	auth      *authenticator
+	resources *resources
+
+	leaseGrace  func() time.Duration // see [backend.leaseGrace]
 	leaseLapsed func()
 	graceFrom   *atomic.Int64 // see drainAfterStall
 

@@ -51,7 +51,7 @@ func (h *housekeeper) expireLoggedOut(now session.Mono) {
 	var lapses []principal.Lapse
 	h.replica.read(func(st *store) {
 		users := st.users()
-		valid := func(who access.Identity) bool { return h.logins.auth.valid(who, users) }
+		valid := func(who access.Identity) bool { return h.auth.valid(who, users) }
 		if h.config.hasZooKeeperPort() {
 			h.replica.relogins.Sweep(st.State, now, valid)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/migration"
 	"github.com/coxswain-io/coxswain/server/backup/archive"
+	"github.com/coxswain-io/coxswain/server/internal/proposer"
 )
 
 const (
@@ -25,9 +26,16 @@ const (
 // monitor runs the periodic health checks. Other problems are raised where they occur, for example
 // in package consensus.
 type monitor struct {
-	*backend
-	ports   *listeners
-	archive *archive.Archive // may be nil
+	*env
+	raft      *raftLog
+	replica   *replica
+	watches   *watchTable
+	proposer  *proposer.Proposer[waiter]
+	freshness *freshness
+	conns     *connections
+	resources *resources
+	ports     *listeners
+	archive   *archive.Archive // may be nil
 
 	stalls   stallDetector
 	links    atomic.Pointer[linkFindings]

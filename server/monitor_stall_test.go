@@ -27,9 +27,10 @@ func (l *stallingLog) DiskStalled() bool { return l.stalled.Load() }
 // stallChecker returns a function that runs the stall check until the problem and readiness match
 // stalled. It uses a second monitor, so that tests need not wait for the server's ticker.
 func stallChecker(t *testing.T, s *Server, code health.Code) func(stalled bool) {
-	b := s.backend
-	b.env = testEnv(Config{})
-	m := &monitor{backend: &b}
+	m := &monitor{
+		env: testEnv(Config{}), raft: s.raft, replica: s.replica, proposer: s.proposer,
+		freshness: s.freshness, conns: s.conns,
+	}
 	return func(stalled bool) {
 		t.Helper()
 		poll.Eventually(t, fmt.Sprintf("%s is %t", code, stalled), func() bool {

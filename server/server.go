@@ -66,7 +66,11 @@ func newServer(e *env, ports *listeners) *Server {
 	s.tenants = &tenants{replica: s.replica, watches: s.watches, requests: &s.meter.requests}
 	s.etcd.server = s
 	s.archive = s.newArchive()
-	s.monitor = &monitor{backend: &s.backend, ports: ports, archive: s.archive, issueDates: issueDates{started: time.Now()}}
+	s.monitor = &monitor{
+		env: e, raft: s.raft, replica: s.replica, watches: s.watches, proposer: s.proposer,
+		freshness: s.freshness, conns: s.conns, resources: s.resources, ports: ports,
+		archive: s.archive, issueDates: issueDates{started: time.Now()},
+	}
 	return s
 }
 
@@ -138,7 +142,11 @@ func (s *Server) logConfig(accept func()) consensus.Config {
 }
 
 func (s *Server) startTasks(ctx context.Context) {
-	keeper := &housekeeper{backend: &s.backend, leaseLapsed: s.monitor.stalls.leaseLapsed, graceFrom: &s.graceFrom}
+	keeper := &housekeeper{
+		env: s.env, raft: s.raft, replica: s.replica, watches: s.watches, proposer: s.proposer,
+		lease: s.lease, freshness: s.freshness, conns: s.conns, auth: s.logins.auth, resources: s.resources,
+		leaseGrace: s.leaseGrace, leaseLapsed: s.monitor.stalls.leaseLapsed, graceFrom: &s.graceFrom,
+	}
 	stopped := func(err error) {
 		if ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
 			s.fatal(fmt.Errorf("the log no longer accepts entries: %w", err))
