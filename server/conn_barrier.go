@@ -18,7 +18,7 @@ func (b *barrierState) needed() bool { return b.wanted > b.requested && len(b.ar
 // stalled reads. It reports whether it did either.
 func (c *conn) requestBarrier() bool {
 	c.mu.Lock()
-	stalled := c.resumable()
+	resumable := c.resumable()
 	needed := c.barrier.needed() && !c.out.Closed()
 	if needed {
 		c.barrier.requested = c.barrier.wanted
@@ -28,10 +28,10 @@ func (c *conn) requestBarrier() bool {
 	if needed {
 		c.raft.Barrier(c)
 	}
-	if stalled {
+	if resumable {
 		c.resume()
 	}
-	return needed || stalled
+	return needed || resumable
 }
 
 // BarrierDone implements consensus.Waiter by serving the reads that the barrier covers. The last

@@ -7,9 +7,9 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// event sends an event that was not postponed. It returns false if c was already closing. The caller
+// sendEvent sends an event that was not postponed. It returns false if c was already closing. The caller
 // holds the state lock exclusively.
-func (c *conn) event(n watch.Notification) bool {
+func (c *conn) sendEvent(n watch.Notification) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.out.Closed() {
@@ -33,9 +33,9 @@ func (c *conn) sendVisible(n watch.Notification) {
 	c.rearmWithheld()
 }
 
-// skippedEvent is like event for one that stands for a break or a snapshot, and so follows the
+// sendSkippedEvent is like sendEvent for one that stands for a break or a snapshot, and so follows the
 // postponed events.
-func (c *conn) skippedEvent(n watch.Notification) {
+func (c *conn) sendSkippedEvent(n watch.Notification) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.countFired(&n)

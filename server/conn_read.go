@@ -61,7 +61,7 @@ func (c *conn) enqueue(req *wire.Request, form responseForm, bytes int) (positio
 	position = c.queue.push(pending{xid: req.Xid, bytes: bytes, read: req, form: form, subject: c.subjectOf(req)})
 	c.request = requests.Get().(*wire.Request)
 	// The requests ahead may have completed already, so make requestBarrier resume the queue.
-	c.stalled = true
+	c.needsResume = true
 	if c.writeDeferred && c.queue.len() > c.queue.reads { // the read must not wait for a deferred write
 		c.proposer.Flush()
 	}

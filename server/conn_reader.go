@@ -122,7 +122,7 @@ func (c *conn) waitUntil(ready func() bool) bool {
 	defer c.backpressured.Store(false)
 	for !c.out.Closed() && !ready() {
 		c.backpressured.Store(true)
-		if c.stalled || c.barrier.needed() {
+		if c.needsResume || c.barrier.needed() {
 			// The queue may be full of reads that are ready or still need a barrier.
 			c.mu.Unlock()
 			moved := c.requestBarrier()
@@ -166,7 +166,7 @@ func (c *conn) handleRejected(p pending, code wire.Code, detail string) bool {
 		c.wakeIfLarge()
 	} else {
 		c.queue.push(p)
-		c.stalled = true
+		c.needsResume = true
 	}
 	c.settle()
 	return true

@@ -21,17 +21,17 @@ func (c *conn) resume() {
 // needs a barrier or memory, or out is full. If others are waiting for the caller,
 // as for Apply, it also stops at expensive reads. The caller holds the state lock and c.mu.
 func (c *conn) respondReady(othersWait bool) {
-	c.stalled = false
+	c.needsResume = false
 	for !c.out.Closed() {
 		p := c.queue.front()
 		if p == nil || p.isWrite() || p.read != nil && p.read.Level == wire.Linearizable && p.position > c.barrier.confirmed {
 			return
 		}
 		expensive := p.expensive()
-		if c.stalled = !c.hasSpaceFor(p) || expensive && othersWait; c.stalled || !c.reserveResponse(p.read) {
+		if c.needsResume = !c.hasSpaceFor(p) || expensive && othersWait; c.needsResume || !c.reserveResponse(p.read) {
 			return
 		}
-		if c.stalled = !c.respondFront(p) || expensive; c.stalled {
+		if c.needsResume = !c.respondFront(p) || expensive; c.needsResume {
 			return
 		}
 	}
@@ -47,7 +47,7 @@ func (c *conn) hasSpaceFor(p *pending) bool {
 }
 
 // resumable reports whether resume would serve a stalled read. The caller holds c.mu.
-func (c *conn) resumable() bool { return c.stalled && c.hasSpaceFor(c.queue.front()) }
+func (c *conn) resumable() bool { return c.needsResume && c.hasSpaceFor(c.queue.front()) }
 
 // respondBeforeWrite serves all reads ahead of the write that Apply is about to execute. They need
 // no barrier, because the write was proposed after they arrived. None is a watch replay: see

@@ -149,7 +149,7 @@ func (c *conn) flush() {
 		c.mu.Lock()
 		c.endSend(sent)
 	}
-	more := !c.out.Empty() || c.out.Closed() || c.stalled || c.reserved
+	more := !c.out.Empty() || c.out.Closed() || c.needsResume || c.reserved
 	c.mu.Unlock()
 	if more {
 		c.wakeWriter()

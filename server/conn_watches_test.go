@@ -183,7 +183,7 @@ func TestLongReplay(t *testing.T) {
 		poll.Eventually(t, "the replay has stopped for want of room", func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			return c.replay != nil && c.stalled
+			return c.replay != nil && c.needsResume
 		})
 		for range 10 {
 			writer.done(setLarge)

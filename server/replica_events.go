@@ -34,7 +34,7 @@ func (r *replica) addFired(c *conn, n watch.Notification) {
 // postponed ones.
 func (r *replica) deliverSkipped() {
 	for _, f := range r.firing {
-		f.conn.skippedEvent(f.notification)
+		f.conn.sendSkippedEvent(f.notification)
 		r.touch(f.conn)
 	}
 	r.endFiring()
@@ -45,7 +45,7 @@ func (r *replica) deliverFired() {
 		return
 	}
 	for i := range r.firing {
-		if c := r.firing[i].conn; c.event(r.firing[i].notification) {
+		if c := r.firing[i].conn; c.sendEvent(r.firing[i].notification) {
 			r.touch(c)
 		} else {
 			c.wakeWriter()
