@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/metric"
@@ -73,9 +72,7 @@ func (c *conn) hold(w *proposal) (held bool) {
 		}
 		c.holding.Go(c.proposeHeld)
 	}
-	kept := *w
-	kept.body, kept.load = bytes.Clone(w.body), c.loadOf(c.request, len(w.body), w.cost)
-	c.held = append(c.held, &kept)
+	c.held = append(c.held, c.retain(w))
 	c.counters.Inc(metric.WritesHeld)
 	return true
 }

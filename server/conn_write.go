@@ -71,9 +71,7 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	case held:
 		return !c.done.Load()
 	case p.scheduled: // entries are frequent under contention, so deferring gains nothing
-		kept := w
-		kept.body, kept.load = bytes.Clone(w.body), c.loadOf(c.request, len(w.body), w.cost)
-		c.scheduleWrite(&kept)
+		c.scheduleWrite(c.retain(&w))
 		return !c.done.Load()
 	}
 	if proposer.MayJoinLockQueue(c.request.Ops) {
@@ -103,6 +101,15 @@ func (c *conn) newProposal(p *pending, body []byte) proposal {
 		w.audit = audit.WriteOf(c.principal.Audit, req)
 	}
 	return w
+}
+
+// retain returns a copy of w, with its load set, that stays valid after the reader has reused its
+// buffer and c.request. Only the reader calls it.
+func (c *conn) retain(w *proposal) *proposal {
+	kept := *w
+	kept.body = bytes.Clone(w.body)
+	kept.load = c.loadOf(c.request, len(w.body), w.cost)
+	return &kept
 }
 
 func (c *conn) isSmallTree(path string) (small bool) {

@@ -5,19 +5,16 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/etcd/kv"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/lease"
-	"github.com/coxswain-io/coxswain/server/internal/native"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/server/watch"
-	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -74,60 +71,56 @@ func (r *replica) replayTime() time.Duration {
 	return r.stepTime
 }
 
+// applyEntry executes the commands of one entry and delivers their effects.
 func (r *replica) applyEntry(entry []byte) {
 	header, commands := r.st.Begin(entry)
-	var waiters []waiter
-	if header.Number == 0 { // it is not from a proposer
-		if notice, ok := state.NoticeOf(entry); ok {
-			r.gate.Observe(header, notice)
-		}
-	} else if header.Server == r.me && header.Boot == r.boot && commands > 0 {
-		waiters, r.meter.proposed = r.proposer.Claim(header.Number)
-	}
+	r.observeNotice(header, entry)
+	waiters := r.claimWaiters(header, commands)
 	for i := range commands {
 		var w waiter
 		if i < len(waiters) {
 			w = waiters[i]
 		}
-		if w.conn != nil && !w.hello {
+		if w.isConnWrite() {
 			w.conn.respondBeforeWrite()
 		}
-		detached, accessVersion := r.st.Sessions().Detached(), r.st.AccessVersion()
-		zxid, epoch := r.st.Zxid(), r.st.Epoch()
-		r.st.ListEtcdKeys(w.etcd != nil && w.etcd.client.principal.Audit != nil)
-		began := measure.Now()
-		effects := r.st.Step()
-		r.stepTime += measure.Now() - began
-		w.ticket.Applied(len(entry))
-		if w.etcd != nil {
-			w.etcd.reached(zxid)
-		}
-		if len(effects) == 0 {
-			r.withdrawn(w)
-		}
-		if r.st.Epoch() != epoch {
-			r.watches.etcd.Skip(max(zxid, kv.FirstRevision), r.st.Epoch())
-		}
-		if len(effects) == 1 && effects[0].Kind == state.Attached {
-			r.st.reattached += uint64(detached - r.st.Sessions().Detached())
-		}
-		if nodes := r.st.ReplacedACLs(); len(nodes) > 0 {
-			r.st.history.AppendACLs(r.st.ReplacedAt(), nodes, int64(r.st.appliedAt))
-		}
-		r.observeLoad(effects)
-		r.headroom.observe(len(waiters) > 0, effects)
-		r.st.failedStarts.observe(r.st.LastWrite().Mirror, effects, header.TimeMS)
-		r.reaper.Observe(r.st.State, effects)
-		r.reportExpiries(effects)
+		before := r.st.baseline()
+		effects := r.step(w, len(entry))
+		r.observe(before, effects, header.TimeMS, len(waiters) > 0)
 		for j := range effects {
 			r.deliver(&effects[j], w)
 		}
-		if r.st.AccessVersion() != accessVersion {
+		if r.st.AccessVersion() != before.accessVersion {
 			r.closeRevoked() // after the reply: clients may revoke their own credentials
 		}
 	}
 	r.counters.Inc(metric.EntriesApplied)
 	r.counters.Add(metric.CommandsApplied, commands)
+}
+
+// claimWaiters returns the waiters of an entry from this server's proposer, in command order. Other
+// entries have none.
+func (r *replica) claimWaiters(header state.Header, commands int) (waiters []waiter) {
+	if header.Number != 0 && header.Server == r.me && header.Boot == r.boot && commands > 0 {
+		waiters, r.meter.proposed = r.proposer.Claim(header.Number)
+	}
+	return waiters
+}
+
+// step executes the entry's next command, for which w is waiting, and returns its effects.
+func (r *replica) step(w waiter, entryBytes int) []state.Effect {
+	zxid := r.st.Zxid()
+	r.st.ListEtcdKeys(w.isAuditedEtcdWrite())
+
+	began := measure.Now()
+	effects := r.st.Step()
+	r.stepTime += measure.Now() - began
+
+	w.reached(zxid, entryBytes)
+	if len(effects) == 0 {
+		r.withdrawn(w)
+	}
+	return effects
 }
 
 // touch wakes c's writer at the end of the update.
@@ -151,7 +144,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		}
 	case state.Replied:
 		w.restoreRepeat(e)
-		if w.conn != nil && !w.hello {
+		if w.isConnWrite() {
 			w.conn.respondWrite(e)
 			r.touch(w.conn)
 		}
@@ -279,37 +272,5 @@ func (r *replica) withdrawn(w waiter) {
 	}
 	if w.audit != nil {
 		r.audit.applied(w.audit, &state.Effect{Code: wire.CodeForgotten, Zxid: r.st.Zxid()})
-	}
-}
-
-// observeLoad reports an applied write, or the end of a session, to the scheduler.
-func (r *replica) observeLoad(effects []state.Effect) {
-	if len(effects) == 0 {
-		return
-	}
-	switch last := &effects[len(effects)-1]; last.Kind {
-	case state.Ended:
-		r.scheduler.Contention.Forget(last.Session)
-	case state.Replied, state.RepliedEtcd:
-		req, size := r.st.LastWrite(), 0 // failed writes load the log too
-		for i := range req.Ops {
-			size += len(req.Ops[i].Data)
-		}
-		cost := tenant.Cost(max(operations(req), int(last.Number), len(effects[0].Changes)), size)
-		r.scheduler.Contention.Observe(time.Duration(r.st.appliedAt)*time.Millisecond, last.Session, cost, func(id session.ID) string {
-			if last.Kind == state.RepliedEtcd {
-				return last.Detail
-			}
-			return r.st.NamespaceOf(id)
-		})
-	}
-}
-
-// abandonValues charges the values that changes have replaced to the connections that are still sending them.
-func (r *replica) abandonValues(changes []znode.Change) {
-	for i := range changes {
-		if old := changes[i].Old; old != nil && len(old.Data()) >= native.SharedValueBytes {
-			r.budget.Abandon(old.Data())
-		}
 	}
 }

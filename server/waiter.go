@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // waiter is the connection that awaits the result of a command, or zero.
@@ -27,6 +28,21 @@ type waiter struct {
 }
 
 type batch = proposer.Batch[waiter]
+
+// isConnWrite reports whether the command is a write from a native or ZooKeeper connection.
+func (w waiter) isConnWrite() bool { return w.conn != nil && !w.hello }
+
+func (w waiter) isAuditedEtcdWrite() bool {
+	return w.etcd != nil && w.etcd.client.principal.Audit != nil
+}
+
+// reached records that Apply has executed the command. before is the zxid that preceded it.
+func (w waiter) reached(before znode.Zxid, entryBytes int) {
+	w.ticket.Applied(entryBytes)
+	if w.etcd != nil {
+		w.etcd.reached(before)
+	}
+}
 
 // fate decides whether the waiter's command is still sent (rule C-4). A native client that is still
 // interested resends a withdrawn write on its next connection.
