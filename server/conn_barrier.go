@@ -1,6 +1,10 @@
 package server
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/coxswain-io/coxswain/wire"
+)
 
 // barrierState tracks the read barriers of one connection, in queue positions. Barriers overlap,
 // so that callers who share the connection do not wait for each other's round trips.
@@ -13,6 +17,11 @@ type barrierState struct {
 
 // needed reports whether another barrier should be requested.
 func (b *barrierState) needed() bool { return b.wanted > b.requested && len(b.armed) < pendingMax }
+
+// blocks reports whether p is a linearizable read that no completed barrier covers.
+func (b *barrierState) blocks(p *pending) bool {
+	return p.read != nil && p.read.Level == wire.Linearizable && p.position > b.confirmed
+}
 
 // requestBarrier requests one barrier for all reads queued since the previous barrier, and resumes
 // stalled reads. It reports whether it did either.

@@ -15,34 +15,12 @@ var requests = sync.Pool{New: func() any { return new(wire.Request) }}
 // handleRead serves a read immediately if nothing is queued and it needs no barrier. Otherwise it
 // queues the read, which counts as the given number of bytes.
 func (c *conn) handleRead(req *wire.Request, form responseForm, bytes int) (open bool) {
-	switch {
-	case req.Level != wire.AtLeast:
-		req.AtLeast = 0
-	case c.replica.zxid() >= req.AtLeast:
-		req.Level = wire.Session
-	default:
-		req.Level = wire.Linearizable // only a barrier can tell whether the zxid exists
-	}
+	c.resolveLevel(req)
 	c.mu.Lock()
 	if c.queue.len() == 0 && req.Level == wire.Session && c.outSpace() > 0 {
 		// Retake the locks in order. The queue stays empty, because only the reader adds to it.
 		c.mu.Unlock()
-		c.replica.read(func(*store) {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			if open = !c.out.Closed(); !open {
-				return
-			}
-			if !c.reserveResponse(req) {
-				c.enqueue(req, form, bytes)
-			} else if code, complete := c.respond(req.Xid, req, form); complete {
-				subject := c.subjectOf(req)
-				c.meter.served(&c.caller, &subject, code)
-			} else {
-				c.enqueue(req, form, bytes)
-			}
-			c.wakeIfLarge()
-		})
+		c.replica.read(func(*store) { open = c.respondNow(req, form, bytes) })
 		return open
 	}
 	defer c.mu.Unlock()
@@ -53,6 +31,42 @@ func (c *conn) handleRead(req *wire.Request, form responseForm, bytes int) (open
 	if req.Level == wire.Linearizable {
 		c.barrier.wanted = position
 	}
+	return true
+}
+
+// resolveLevel turns an AtLeast read into a session read or a linearizable read.
+func (c *conn) resolveLevel(req *wire.Request) {
+	switch {
+	case req.Level != wire.AtLeast:
+		req.AtLeast = 0
+	case c.replica.zxid() >= req.AtLeast:
+		req.Level = wire.Session
+	default:
+		req.Level = wire.Linearizable // only a barrier can tell whether the zxid exists
+	}
+}
+
+// respondNow serves a read that has no request ahead of it. It queues the read if the response must
+// wait for memory or is incomplete. The caller holds the state lock.
+func (c *conn) respondNow(req *wire.Request, form responseForm, bytes int) (open bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.out.Closed() {
+		return false
+	}
+	var code wire.Code
+	var complete bool
+	reserved := c.reserveResponse(req)
+	if reserved {
+		code, complete = c.respond(req.Xid, req, form)
+	}
+	if complete {
+		subject := c.subjectOf(req)
+		c.meter.served(&c.caller, &subject, code)
+	} else {
+		c.enqueue(req, form, bytes)
+	}
+	c.wakeIfLarge()
 	return true
 }
 

@@ -24,14 +24,21 @@ func (c *conn) respondReady(othersWait bool) {
 	c.needsResume = false
 	for !c.out.Closed() {
 		p := c.queue.front()
-		if p == nil || p.isWrite() || p.read != nil && p.read.Level == wire.Linearizable && p.position > c.barrier.confirmed {
-			return
+		if p == nil || p.isWrite() || c.barrier.blocks(p) {
+			return // respondWrite or BarrierDone continues
 		}
 		expensive := p.expensive()
-		if c.needsResume = !c.hasSpaceFor(p) || expensive && othersWait; c.needsResume || !c.reserveResponse(p.read) {
+		if !c.hasSpaceFor(p) || expensive && othersWait {
+			c.needsResume = true // the writer continues once out has space
 			return
 		}
-		if c.needsResume = !c.respondFront(p) || expensive; c.needsResume {
+		reserved := c.reserveResponse(p.read)
+		if !reserved {
+			return // the budget wakes the writer once it has memory
+		}
+		complete := c.respondFront(p)
+		if !complete || expensive {
+			c.needsResume = true // release the state lock before doing more
 			return
 		}
 	}
