@@ -10,22 +10,13 @@ import (
 // expireSilent proposes the expiry of sessions that have timed out. If the lease is not being
 // renewed, it sends all clients to other servers.
 func (h *housekeeper) expireSilent(now session.Mono) {
-	for _, c := range h.conns.allBound() {
-		if c.mayHaveUnreadHeartbeats() { // assuming so only delays expiry, and only while the client reads
-			id, attempt := c.session()
-			h.lease.Hear(id, attempt, now)
-		}
-	}
+	h.creditUnreadHeartbeats(now)
 	var expiries []session.Expiry
 	var covered bool
 	h.replica.read(func(st *store) { expiries, covered = h.lease.Tick(now, st.EphemeralCount) })
 	for _, e := range expiries {
 		// Stop serving the session before its expiry is proposed.
-		if c := h.conns.bound(e.ID); c != nil {
-			if _, attempt := c.session(); attempt == e.Attempt {
-				c.disconnect(wire.CodeNoLease, "session timed out: no heartbeat")
-			}
-		}
+		h.disconnect(e.ID, e.Attempt, wire.CodeNoLease, "session timed out: no heartbeat")
 	}
 	if len(expiries) > 0 {
 		h.proposer.Add(func(b *batch) {
@@ -34,6 +25,33 @@ func (h *housekeeper) expireSilent(now session.Mono) {
 			}
 		})
 	}
+	h.disconnectIfUnavailable(now, covered)
+}
+
+// creditUnreadHeartbeats renews the sessions whose heartbeats may be waiting unread.
+func (h *housekeeper) creditUnreadHeartbeats(now session.Mono) {
+	for _, c := range h.conns.allBound() {
+		if c.mayHaveUnreadHeartbeats() { // assuming so only delays expiry, and only while the client reads
+			id, attempt := c.session()
+			h.lease.Hear(id, attempt, now)
+		}
+	}
+}
+
+// disconnect closes a session's connection, unless the session has reattached since attempt.
+func (h *housekeeper) disconnect(id session.ID, attempt session.Attempt, code wire.Code, detail string) {
+	c := h.conns.bound(id)
+	if c == nil {
+		return
+	}
+	if _, current := c.session(); current == attempt {
+		c.disconnect(code, detail)
+	}
+}
+
+// disconnectIfUnavailable sends all clients to other servers if the disk has stalled, or if the
+// lease and its grace period have ended. covered is the result of [lease.Lease.Tick].
+func (h *housekeeper) disconnectIfUnavailable(now session.Mono, covered bool) {
 	if h.raft.diskStalled() {
 		for _, c := range h.conns.allBound() {
 			c.disconnect(wire.CodeNoLease, diskStalledDetail)
@@ -58,11 +76,7 @@ func (h *housekeeper) expireLoggedOut(now session.Mono) {
 		lapses = h.replica.relogins.Check(st.State, h.me, h.replica.boot, now, valid)
 	})
 	for _, l := range lapses {
-		if c := h.conns.bound(l.ID); c != nil {
-			if _, attempt := c.session(); attempt == l.Attempt {
-				c.disconnect(wire.CodeAuthFailed, lostLoginDetail)
-			}
-		}
+		h.disconnect(l.ID, l.Attempt, wire.CodeAuthFailed, lostLoginDetail)
 		if l.Expired {
 			h.proposer.Add(func(b *batch) { b.Commands.Expire(l.ID, l.Attempt) })
 		}

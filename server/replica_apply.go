@@ -136,12 +136,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 	case state.Changed:
 		r.abandonValues(e.Changes)
 		r.lockMixes.observe(r.st.Tree(), e.Changes)
-		r.fire(e.Zxid, e.Changes)
-		if r.watches.etcd.Notify(e.Zxid, e.Changes) {
-			r.st.history.AppendWatched(e.Zxid, e.Changes, int64(r.now())) // a large one takes seconds to apply
-		} else {
-			r.st.history.Append(e.Zxid, e.Changes, int64(r.st.appliedAt))
-		}
+		r.notifyWatchers(e.Zxid, e.Changes)
 	case state.Replied:
 		w.restoreRepeat(e)
 		if w.isConnWrite() {

@@ -6,6 +6,18 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
+// notifyWatchers passes a transaction to the watches of all protocols, and records it in the history
+// for watches that resume later.
+func (r *replica) notifyWatchers(zxid znode.Zxid, changes []znode.Change) {
+	r.fire(zxid, changes)
+	etcdWatched := r.watches.etcd.Notify(zxid, changes)
+	if etcdWatched {
+		r.st.history.AppendWatched(zxid, changes, int64(r.now())) // a large one takes seconds to apply
+	} else {
+		r.st.history.Append(zxid, changes, int64(r.st.appliedAt))
+	}
+}
+
 // fire delivers the events of one transaction. It unlocks the watch table after each change,
 // because there can be 100,000 changes with many watchers each.
 func (r *replica) fire(zxid znode.Zxid, changes []znode.Change) {
