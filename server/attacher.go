@@ -27,7 +27,8 @@ type attacher struct {
 func (a *attacher) propose(c *conn) bool {
 	return a.proposer.AddHandshake(func(b *batch) {
 		// Attaching requires a live lease, which a server without sessions does not renew.
-		if number, due := a.lease.BeatFirst(a.now()); due {
+		number, due := a.lease.BeatFirst(a.now())
+		if due {
 			b.Commands.Beat(number, a.resources.blocksWrites())
 		}
 		if h := &c.hello; h.SessionID == 0 {

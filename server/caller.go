@@ -193,7 +193,8 @@ func (c *caller) lookup(path string) (n *znode.Node) {
 	c.replica.read(func(st *store) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if n = st.Tree().Get(path); n != nil && !visible.Node(c.access(), n) {
+		n = st.Tree().Get(path)
+		if n != nil && !visible.Node(c.access(), n) {
 			n = nil
 		}
 	})
@@ -207,7 +208,8 @@ func (c *caller) loadOf(req *wire.Request, size, cost int) tenant.Write {
 
 // schedule hands w to the scheduler, which proposes it now or later.
 func (c *caller) schedule(w tenant.Write) {
-	if c.scheduler.Submit(&c.scheduled, w) {
+	held := c.scheduler.Submit(&c.scheduled, w)
+	if held {
 		c.counters.Inc(metric.WritesHeld)
 	}
 }

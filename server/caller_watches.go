@@ -30,7 +30,8 @@ func (c *caller) addWatches(class watchClass, f func(watch.Adder[*conn]) error) 
 			Group: c.principal.Membership().WatchGroup(), Exempt: class.exempt,
 			Charge: func(bytes int) error { return c.chargeWatches(bytes, class.priority) },
 		}
-		switch err = f(t.Under(terms)); err.(type) {
+		err = f(t.Under(terms))
+		switch err.(type) {
 		case nil:
 			if class.held != nil {
 				c.admittedWatches = max(c.admittedWatches, class.held(t))
@@ -73,8 +74,11 @@ func (c *caller) chargeWatches(bytes int, priority budget.Priority) error {
 	bytes -= bytes % budget.Quantum // as the pool does
 	absent, growth := &c.watches.absent, int64(bytes-c.chargedWatches)
 	err := c.holder.Charge(c.fixedBytes+bytes, priority)
-	if err != nil && priority >= budget.Restore && growth <= absent.Measure(c.budget.Held(budget.Resident)) {
-		err = c.holder.Charge(c.fixedBytes+bytes, budget.Always)
+	if err != nil && priority >= budget.Restore {
+		kept := absent.Measure(c.budget.Held(budget.Resident))
+		if growth <= kept {
+			err = c.holder.Charge(c.fixedBytes+bytes, budget.Always)
+		}
 	}
 	if err != nil {
 		return err

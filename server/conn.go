@@ -99,7 +99,8 @@ func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *con
 	c.policy.plaintext = b.config.ClientPlaintext
 	c.protocol = newProtocol(c)
 	c.writer = proposer.Writer{Closed: c.done.Load, Blocked: func(blocked bool) {
-		if c.batchFull.Store(blocked); blocked {
+		c.batchFull.Store(blocked)
+		if blocked {
 			c.wakeWriter() // the reader cannot flush while it is blocked
 		}
 	}}

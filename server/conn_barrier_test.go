@@ -26,7 +26,8 @@ func TestBarriersOfOneConnectionOverlap(t *testing.T) {
 		t.Fatalf("%d barriers in flight, want 2", log.requested)
 	}
 	for _, want := range []uint64{1, 4} {
-		if c.BarrierDone(false, nil); c.barrier.confirmed != want {
+		c.BarrierDone(false, nil)
+		if c.barrier.confirmed != want {
 			t.Errorf("reads confirmed up to %d, want %d", c.barrier.confirmed, want)
 		}
 	}

@@ -27,7 +27,8 @@ func (c *conn) sendEvent(n watch.Notification) bool {
 // The caller holds the state lock and c.mu.
 func (c *conn) sendVisible(n watch.Notification) {
 	c.countFired(&n)
-	if c.filterEvent(&n) {
+	allowed := c.filterEvent(&n)
+	if allowed {
 		c.out.Event(n.Event.Zxid, func(out []byte) []byte { return c.protocol.appendEvent(out, n) })
 	}
 	c.rearmWithheld()
@@ -39,7 +40,8 @@ func (c *conn) sendSkippedEvent(n watch.Notification) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.countFired(&n)
-	if c.filterEvent(&n) {
+	allowed := c.filterEvent(&n)
+	if allowed {
 		c.out.Follow(c.replica.locked().Zxid(), func(out []byte) []byte { return c.protocol.appendEvent(out, n) })
 	}
 	c.rearmWithheld()
@@ -62,7 +64,8 @@ func (c *conn) filterEvent(n *watch.Notification) bool {
 		if !c.protocol.traits().redactsEvents {
 			return false
 		}
-		if !visible.Redact(caller, tree, n) {
+		redacted := visible.Redact(caller, tree, n)
+		if !redacted {
 			if n.Event.Watch == 0 {
 				c.withheld = append(c.withheld, n.Event)
 			}

@@ -175,8 +175,11 @@ func (c *conn) finishHandshake(e *state.Effect) {
 		}
 		c.lease.Attached(e.Session, e.Attempt, e.TimeoutMS, heard)
 	}
-	if e.Code == wire.CodeLateAttempt && c.serverAssignsAttempt && c.retryAttach() {
-		return
+	if e.Code == wire.CodeLateAttempt && c.serverAssignsAttempt {
+		retried := c.retryAttach()
+		if retried {
+			return
+		}
 	}
 	defer close(c.welcomed)
 	if c.out.Closed() {
@@ -203,7 +206,8 @@ func (c *conn) finishHandshake(e *state.Effect) {
 	c.sawAllWrites = c.replica.hasAccess() // at lower levels, writes do not carry their attempt
 	var password wire.Password             // sent only for a new session
 	if c.hello.SessionID == 0 {
-		if password = c.hello.Password; c.policy.derivesPasswords {
+		password = c.hello.Password
+		if c.policy.derivesPasswords {
 			password = session.ZooKeeperPassword(e.Session)
 		}
 	}

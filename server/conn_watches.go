@@ -116,7 +116,8 @@ func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(wat
 				w.c.fired++
 			}
 			visible.Update(w.c.access(), w.c.replica.locked().Tree(), &n)
-			if w.c.filterEvent(&n) {
+			allowed := w.c.filterEvent(&n)
+			if allowed {
 				deliver(n)
 			}
 		})
@@ -169,7 +170,8 @@ func (w connWatches) Step(capacity int, deliver func(watch.Notification)) (done 
 	st := w.c.replica.locked()
 	w.with(func(t *watch.Table[*conn]) {
 		done = t.Step(w.c.replay, st.history, st.Zxid(), capacity, func(_ *conn, n watch.Notification) {
-			if w.c.filterEvent(&n) {
+			allowed := w.c.filterEvent(&n)
+			if allowed {
 				deliver(n)
 			}
 			w.c.counters.Inc(metric.WatchReplayedEvents)

@@ -194,13 +194,15 @@ func TestLongReplay(t *testing.T) {
 			if f.Kind == wire.Reply {
 				continue // to the AddWatches, after what it has missed and before the rest
 			}
-			if version++; f.Event.Stat.Version != version || len(f.Event.Data) != len(data) {
+			version++
+			if f.Event.Stat.Version != version || len(f.Event.Data) != len(data) {
 				t.Fatalf("event %d shows version %d with %d bytes", version, f.Event.Stat.Version, len(f.Event.Data))
 			}
 		}
 		p.ask(get("/b", wire.Session, false))
 		for got := ""; got != "3 OK"; {
-			if got = p.next(); got == "closed" {
+			got = p.next()
+			if got == "closed" {
 				t.Fatal("the connection was closed")
 			}
 		}
@@ -347,7 +349,8 @@ func TestSlowConsumerIsCutOffAndResumes(t *testing.T) {
 		sets, c := int64(0), s.conns.bound(slow.welcome.SessionID)
 		for !c.done.Load() {
 			writer.done(large)
-			if sets++; sets > 4*outMaxBytes/znode.MaxDataBytes {
+			sets++
+			if sets > 4*outMaxBytes/znode.MaxDataBytes {
 				t.Fatalf("%d MiB wait for a client that takes nothing, and it is still connected", sets)
 			}
 		}
@@ -389,7 +392,8 @@ func TestSlowConsumerIsCutOffAndResumes(t *testing.T) {
 				version = sets
 				continue
 			}
-			if version++; f.Event.Stat.Version != version {
+			version++
+			if f.Event.Stat.Version != version {
 				t.Fatalf("version %d is told after %d", f.Event.Stat.Version, version-1)
 			}
 		}

@@ -228,7 +228,8 @@ func (cs *connections) setUser(c endpoint, user string, resumes session.ID, retu
 	if replaced := cs.entries[cs.bySession[resumes]]; replaced != nil && replaced.user == user {
 		allowed = 0
 	}
-	if n, ok := cs.byUser.Add(user, allowed); !ok {
+	n, ok := cs.byUser.Add(user, allowed)
+	if !ok {
 		return cs.busy("connections_per_user", fmt.Sprintf("user %s has %d connections to this server, and its limit is %d (--max-connections-per-user)", user, n, limit))
 	}
 	cs.byUser.Remove(cs.entries[c].user) // from an earlier login, if any
@@ -320,7 +321,8 @@ func (cs *connections) setStarting(reason string) {
 
 // setUnaudited closes and rejects all connections, or admits them again.
 func (cs *connections) setUnaudited(unaudited bool) {
-	if cs.unaudited.Store(unaudited); unaudited {
+	cs.unaudited.Store(unaudited)
+	if unaudited {
 		cs.interruptAll(wire.CodeBusy, unauditedDetail)
 	}
 }

@@ -63,7 +63,8 @@ func TestTheSilentMakeRoom(t *testing.T) {
 		if got, want := s.counters[metric.HandshakesOusted].Load(), uint64(3*places); got != want {
 			t.Errorf("%d were evicted, want %d", got, want)
 		}
-		if s.conns.mu.Lock(); s.conns.slots.Len(connlimit.Evicted) != 0 || s.conns.slots.Len(connlimit.Handshaking) != 0 {
+		s.conns.mu.Lock()
+		if s.conns.slots.Len(connlimit.Evicted) != 0 || s.conns.slots.Len(connlimit.Handshaking) != 0 {
 			t.Errorf("%d evicted and %d silent ones are left", s.conns.slots.Len(connlimit.Evicted), s.conns.slots.Len(connlimit.Handshaking))
 		}
 		s.conns.mu.Unlock()

@@ -121,7 +121,8 @@ func TestConnectionsResumeSessionAtUserLimit(t *testing.T) {
 		t.Fatalf("resuming the session: %s", r.detail)
 	}
 	cs.bind(next, id)
-	if cs.unregister(old); cs.bound(id) != next {
+	cs.unregister(old)
+	if cs.bound(id) != next {
 		t.Error("closing the old connection unbound its successor")
 	}
 	cs.unregister(next)

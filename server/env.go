@@ -65,7 +65,8 @@ func (e *env) fatal(err error) {
 
 // warnOnce logs each distinct warning once, because rejected clients keep reconnecting.
 func (e *env) warnOnce(peer net.Addr, text string) {
-	if _, logged := e.warned.LoadOrStore(text, true); !logged {
+	_, logged := e.warned.LoadOrStore(text, true)
+	if !logged {
 		e.log.Warn().Stringer("peer", peer).Msg(text)
 	}
 }

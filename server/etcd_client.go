@@ -185,7 +185,8 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool, deadline t
 			}
 			defer stack.Close()
 		}
-		if r, err = c.Reserve(ctx, bytes); err != nil || result != nil {
+		r, err = c.Reserve(ctx, bytes)
+		if err != nil || result != nil {
 			return result, r, err
 		}
 	}
@@ -245,12 +246,13 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 	deadline = deadline.Add(time.Since(asked))
 	arrived := measure.Now()
 	propose := func() {
-		if !c.proposer.Write(&c.writer, 0, func(b *batch) {
+		added := c.proposer.Write(&c.writer, 0, func(b *batch) {
 			b.Cost += cost
 			w.number = c.owner.server.writes.Add(1)
 			b.Commands.Etcd(w.number, c.number, c.principal.Identity(), root, body)
 			b.Await(&c.writer, waiter{etcd: w, ticket: ticket, proposed: arrived})
-		}) {
+		})
+		if !added {
 			ticket.Cancel()
 			w.finish(nil, &znode.Error{Code: znode.Code(wire.CodeDraining), Detail: drainingDetail})
 		}

@@ -158,7 +158,8 @@ func (c *etcdClient) checkResponse(bytes int, subject string) error {
 	if memory := c.limits.Load().MemoryLimit; memory > 0 {
 		limit = int(min(memory/etcdResponseShare, etcdResponseBytesMax))
 	}
-	if limit /= c.owner.copies; bytes > limit {
+	limit /= c.owner.copies
+	if bytes > limit {
 		return etcdError(wire.CodeTooMany, fmt.Sprintf("%s needs %d KiB, and the limit is %d KiB; narrow the range or set a limit", subject, bytes>>10, limit>>10))
 	}
 	return nil
@@ -200,7 +201,8 @@ func (t transfer) Sent(bytes int) {
 
 func (c *etcdConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if c.uploads.Add(n) && int64(c.backend.now())-c.sentAt.Load() <= etcdBacklogMax.Milliseconds() {
+	progressed := c.uploads.Add(n)
+	if progressed && int64(c.backend.now())-c.sentAt.Load() <= etcdBacklogMax.Milliseconds() {
 		c.downloads.Add(budget.ProgressBytes)
 	}
 	return n, err

@@ -82,7 +82,8 @@ func (s *etcdStream) Resume(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zx
 	case nil:
 		return w, now, err
 	case *budget.Full, *watch.Full:
-		if c.redirect() {
+		redirected := c.redirect()
+		if redirected {
 			return nil, now, etcdError(wire.CodeBusy, full.Error())
 		}
 	}
@@ -112,7 +113,8 @@ func (s *etcdStream) add(span kv.Span, start znode.Zxid, priority budget.Priorit
 			return nil
 		}
 		c.watches.with(func(t *watch.Table[*conn]) {
-			if w, failed = c.watches.etcd.Add(v, &s.stream, span, start); w == nil {
+			w, failed = c.watches.etcd.Add(v, &s.stream, span, start)
+			if w == nil {
 				c.releaseWatch(t, keyBytes)
 			} else {
 				s.keyBytes[w] = keyBytes
@@ -173,7 +175,8 @@ func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
 		if b.Err == nil {
 			continue
 		}
-		if s.Remove(b.Watch); b.Err.Code == kv.CodeCompacted {
+		s.Remove(b.Watch)
+		if b.Err.Code == kv.CodeCompacted {
 			s.client.counters.Inc(metric.WatchGaps)
 		}
 	}
@@ -216,7 +219,8 @@ type etcdOrigin struct {
 // that without telling the application, so it stops after etcdpeers.ResumeTime.
 func (c *etcdClient) redirect() bool {
 	origin := etcdOrigin{c.principal.Who().User, remoteAddr(c.addr())}
-	if _, age := c.watches.redirects.Record(origin); age >= etcdpeers.ResumeTime {
+	_, age := c.watches.redirects.Record(origin)
+	if age >= etcdpeers.ResumeTime {
 		return false
 	}
 	conn := c.owner

@@ -41,7 +41,8 @@ func newFreshness(e *env, raft *raftLog, r *replica, p *proposer.Proposer[waiter
 
 // probe requests the periodic read barrier, unless the previous barrier is still in flight.
 func (f *freshness) probe(now session.Mono) {
-	if !f.probing.Swap(true) {
+	inFlight := f.probing.Swap(true)
+	if !inFlight {
 		f.probedAt.Store(int64(now))
 		f.raft.Barrier(f)
 	}
@@ -177,7 +178,8 @@ type countedBarrier struct {
 
 // release is called by the log, and by a client that gives up. The later call uncounts b.
 func (b *countedBarrier) release() {
-	if b.released.Swap(true) {
+	wasReleased := b.released.Swap(true)
+	if wasReleased {
 		b.abandoned.Add(-1)
 	}
 }

@@ -51,18 +51,22 @@ func (h *housekeeper) run(ctx context.Context) {
 		now := h.now()
 		h.proposer.WakeBlocked()
 		h.resources.measureMemory()
-		if due(&measured, now, diskEvery) {
+		if due(measured, now, diskEvery) {
+			measured = now
 			measureDisk()
 			h.resources.paceGC()
 			h.replica.fitHistory()
 		}
-		if due(&aged, now, absentWatchesAge) {
+		if due(aged, now, absentWatchesAge) {
+			aged = now
 			h.watches.ageAbsent()
 		}
-		if due(&probed, now, ageEvery) {
+		if due(probed, now, ageEvery) {
+			probed = now
 			h.freshness.probe(now)
 		}
-		if elapsed := now - checked; due(&checked, now, standstillEvery) {
+		if elapsed := now - checked; due(checked, now, standstillEvery) {
+			checked = now
 			h.replica.read(func(st *store) { paused = still.Check(st.reattached, st.Sessions().Detached(), elapsed) })
 			paused = grace.Check(h.replica.migration().Phase, elapsed) || paused
 		}
@@ -77,14 +81,20 @@ func (h *housekeeper) run(ctx context.Context) {
 		}
 		leader := h.raft.IsLeader()
 		h.replica.read(func(st *store) {
-			if leader && !paused && h.replica.timekeeper.Due(now, st.Sessions().Overdue()) {
-				next |= proposer.Advance
+			if leader && !paused {
+				advance := h.replica.timekeeper.Due(now, st.Sessions().Overdue())
+				if advance {
+					next |= proposer.Advance
+				}
 			}
 			// An idle cluster applies clock steps. After a pause, Apply may run before this tick.
 			steady := !paused && now-min(st.appliedAt, ticked) <= session.MaxStepMS
 			if !leader || h.replica.standby() {
 				h.replica.reaper.StepDown()
-			} else if h.replica.reaper.Tick(st.State, h.now(), steady) {
+				return
+			}
+			reap := h.replica.reaper.Tick(st.State, h.now(), steady)
+			if reap {
 				next |= proposer.Reap
 			}
 		})
@@ -93,11 +103,7 @@ func (h *housekeeper) run(ctx context.Context) {
 	})
 }
 
-// due reports whether interval has elapsed since *last, and if so sets *last to now.
-func due(last *session.Mono, now session.Mono, interval time.Duration) bool {
-	if now-*last < session.Mono(interval.Milliseconds()) {
-		return false
-	}
-	*last = now
-	return true
+// due reports whether interval has elapsed since last.
+func due(last, now session.Mono, interval time.Duration) bool {
+	return now-last >= session.Mono(interval.Milliseconds())
 }

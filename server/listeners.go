@@ -59,7 +59,8 @@ func listen(config *Config, certificates *clientcerts.Tracker) (l *listeners, er
 	if l.native, err = l.open(config, "client", config.ClientAddr, secure); err != nil {
 		return nil, fmt.Errorf("client address %s: %w: %schoose another --client-addr", config.ClientAddr, err, inUseHint(err, "another server"))
 	}
-	if err = l.listenZooKeeper(config); err == nil && config.EtcdAddr != "" {
+	err = l.listenZooKeeper(config)
+	if err == nil && config.EtcdAddr != "" {
 		err = l.listenEtcd(config)
 	}
 	if err != nil {

@@ -84,7 +84,8 @@ func (m *meter) finishApply(committed time.Duration) {
 		}
 	}
 	clear(m.writes)
-	if m.writes = m.writes[:0]; cap(m.writes) > writesKeepMax {
+	m.writes = m.writes[:0]
+	if cap(m.writes) > writesKeepMax {
 		m.writes = nil
 	}
 }

@@ -35,7 +35,8 @@ type progressCounter struct {
 }
 
 func (p *progressCounter) stuck(pending bool, position uint64) bool {
-	if p.checks++; !pending || position != p.position {
+	p.checks++
+	if !pending || position != p.position {
 		*p = progressCounter{position: position}
 	}
 	return p.checks >= stallChecks

@@ -95,7 +95,8 @@ func TestLateRenewalHoldsRequests(t *testing.T) {
 			c.lease.Attached(7, 1, 10_000, began)
 			served := make(chan bool, 1)
 			go func() { served <- c.hearLate(7, 1) }()
-			if synctest.Wait(); tc.renewed {
+			synctest.Wait()
+			if tc.renewed {
 				c.lease.Renewed(c.lease.Beat(c.now()))
 			}
 			if got := <-served; got != tc.served {

@@ -164,7 +164,8 @@ func (c *nativeConn) appendWriteResult(out []byte, p *pending, e *state.Effect) 
 	if r := p.rejection; r != nil {
 		// The log omits the detail. Add it, unless Apply rejected the write for another reason.
 		d := wire.NewDecoder(outcome)
-		if code, zxid := wire.Code(d.Int()), znode.Zxid(d.Uint()); code == r.code {
+		code, zxid := wire.Code(d.Int()), znode.Zxid(d.Uint())
+		if code == r.code {
 			outcome = wire.AppendFailure(nil, code, zxid, &znode.Error{Detail: r.detail})
 		}
 	}
@@ -188,9 +189,12 @@ func (c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseF
 		State: st.State, History: st.history, Session: c.id, Caller: c.access(), Identity: c.principal.Identity(),
 		Capacity: c.eventWindow(),
 	}, req)
-	if c.unrestored != nil && c.redirectWatches() { // the response would end the watches
-		out = out[:mark]
-		c.goodbyeLocked(wire.CodeBusy, c.unrestored.Error())
+	if c.unrestored != nil {
+		redirected := c.redirectWatches()
+		if redirected { // the response would end the watches
+			out = out[:mark]
+			c.goodbyeLocked(wire.CodeBusy, c.unrestored.Error())
+		}
 	}
 	c.unrestored = nil
 	return out, code, complete

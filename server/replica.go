@@ -135,7 +135,9 @@ func (r *replica) update(f func()) {
 	p.level.Store(uint64(r.st.Level()))
 	p.footprint.Store(r.st.Tree().Footprint())
 	p.accessVersion.Store(r.st.AccessVersion())
-	if required := r.st.Access().Required(); !p.loginRequired.Swap(required) && required {
+	required := r.st.Access().Required()
+	wasRequired := p.loginRequired.Swap(required)
+	if required && !wasRequired {
 		r.logLoginRequired()
 	}
 	observer, _ := r.st.Observes(r.me)

@@ -57,7 +57,9 @@ func (r *replica) deliverFired() {
 		return
 	}
 	for i := range r.firing {
-		if c := r.firing[i].conn; c.sendEvent(r.firing[i].notification) {
+		c := r.firing[i].conn
+		open := c.sendEvent(r.firing[i].notification)
+		if open {
 			r.touch(c)
 		} else {
 			c.wakeWriter()

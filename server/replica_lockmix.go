@@ -85,7 +85,8 @@ func (d *mixDetector) current(tree *znode.Tree, now time.Time) (lockMix, bool) {
 			names = append(names, name)
 			return len(names) < wire.PageLimitMax
 		})
-		if d.latest.seen = now; layout.IgnoredBy(names) == "" {
+		d.latest.seen = now
+		if layout.IgnoredBy(names) == "" {
 			d.latest = lockMix{}
 		}
 	}

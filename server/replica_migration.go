@@ -18,7 +18,8 @@ func (r *replica) migration() (m migration.State) {
 
 // migrated passes the first result of a command to [Server.Migrate].
 func (r *replica) migrated(e *state.Effect) {
-	if refusal, waiting := r.migrations.LoadAndDelete(e.Number); waiting {
+	refusal, waiting := r.migrations.LoadAndDelete(e.Number)
+	if waiting {
 		refusal.(chan string) <- e.Detail
 	}
 }
@@ -30,7 +31,8 @@ func (r *replica) standby() bool { return r.published.standby.Load() }
 func (r *replica) publishStandby() {
 	phase := r.st.Migration().Phase
 	standby := !phase.Serves() || phase == migration.None && r.config.ZooKeeper.TakeOver
-	if !r.published.standby.Swap(standby) && standby {
+	wasStandby := r.published.standby.Swap(standby)
+	if !wasStandby && standby {
 		for _, c := range r.conns.all() {
 			c.disconnect(wire.CodeBusy, standbyDetail)
 		}

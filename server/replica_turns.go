@@ -40,7 +40,8 @@ type turnScheduler struct {
 
 // add queues t. It never blocks and may be called with any locks held.
 func (s *turnScheduler) add(class turnClass, t turn) {
-	if s.enqueue(class, t) {
+	first := s.enqueue(class, t)
+	if first {
 		go s.run()
 	}
 }
@@ -52,8 +53,11 @@ func (s *turnScheduler) do(class turnClass, t turn) {
 		t(st)
 		close(done)
 	})
-	if first && s.serve() { // a lone caller saves two goroutine switches
-		go s.run()
+	if first {
+		more := s.serve() // a lone caller saves two goroutine switches
+		if more {
+			go s.run()
+		}
 	}
 	<-done
 }

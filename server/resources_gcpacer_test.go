@@ -34,7 +34,8 @@ func TestOnlyTuneGCChangesTheCollector(t *testing.T) {
 		e := &env{config: Config{TuneGC: want != 100, ReadHeap: func() overload.Heap { return overload.Heap{} }}}
 		(&resources{env: e, replica: newReplica(e, applyTargets{})}).paceGC()
 		sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
-		if metrics.Read(sample); sample[0].Value.Uint64() != want {
+		metrics.Read(sample)
+		if sample[0].Value.Uint64() != want {
 			t.Errorf("TuneGC %v: GOGC is %d, want %d", e.config.TuneGC, sample[0].Value.Uint64(), want)
 		}
 	}

@@ -74,7 +74,8 @@ func (s *Server) connect(from net.Addr, certificate *x509.Certificate, o localOp
 		_ = c.charge(o.payer, budget.Always)
 	}
 	// Close drains before it waits, so no task can start after the wait has begun.
-	if !s.conns.unlessDraining(func() { s.tasks.Go(func() { c.accept()() }) }) {
+	started := s.conns.unlessDraining(func() { s.tasks.Go(func() { c.accept()() }) })
+	if !started {
 		_, _ = client.Close(), socket.Close()
 		c.holder.Close()
 		return nil, errors.New(drainingDetail)

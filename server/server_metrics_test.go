@@ -45,7 +45,8 @@ func scrape(t *testing.T, c *servertest.Cluster) map[string]string {
 		for line := range strings.Lines(text.String()) {
 			if f := strings.Fields(line); f[0] == "#" {
 				if f[1] == "TYPE" {
-					if described, kind = f[2], f[3]; seen[described] {
+					described, kind = f[2], f[3]
+					if seen[described] {
 						t.Errorf("%s is in two places", described)
 					}
 					seen[described] = true

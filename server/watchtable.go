@@ -48,7 +48,8 @@ func (w *watchTable) dropSome(c *conn) (done bool) {
 	if w.leaving[c] == nil {
 		w.leaving[c] = w.table.Leave(c)
 	}
-	if done = w.table.DropSome(w.leaving[c]); done {
+	done = w.table.DropSome(w.leaving[c])
+	if done {
 		delete(w.leaving, c)
 	}
 	return done

@@ -59,7 +59,8 @@ func newHolder(t *testing.T, required bool, options ...servertest.Option) *holde
 }
 
 func (h *holder) ok(err error) {
-	if h.Helper(); err != nil {
+	h.Helper()
+	if err != nil {
 		h.Fatal(err)
 	}
 }
@@ -89,7 +90,8 @@ func (h *holder) ping() bool {
 		socket, dialErr := h.cluster.DialContext(h.Context(), "tcp", h.cluster.Server(h.server).ZooKeeperAddr())
 		h.ok(dialErr)
 		h.connected = true
-		if _, err = h.session.ConnectOn(socket); err == nil && h.sasl != "" {
+		_, err = h.session.ConnectOn(socket)
+		if err == nil && h.sasl != "" {
 			err = saslclient.LogIn(&h.session, "app", h.sasl)
 		}
 		for _, i := range h.random.Perm(len(h.digests)) {
@@ -183,7 +185,8 @@ func TestLostLoginEndsZooKeeperSession(t *testing.T) {
 				if !h.run(2 * holderTimeout) {
 					t.Fatal("a valid client lost its session")
 				}
-				if tt.lose(h); h.run(holderTimeout) {
+				tt.lose(h)
+				if h.run(holderTimeout) {
 					t.Error("the client still holds its node")
 				}
 			})
@@ -220,7 +223,8 @@ func TestZooKeeperSessionSurvivesWithValidCredentials(t *testing.T) {
 			h := newHolder(t, true)
 			h.addToken("old", time.Hour)
 			h.create("/held", znode.ModeEphemeral)
-			if change(h); !h.run(3 * holderTimeout) {
+			change(h)
+			if !h.run(3 * holderTimeout) {
 				t.Error("the session expired")
 			}
 		})
@@ -272,7 +276,8 @@ func TestLateReconnectDoesNotProlongRevokedSession(t *testing.T) {
 			h.create("/held", znode.ModeEphemeral)
 			h.ok(h.users.DeleteToken(t.Context(), "app", "t"))
 			h.disconnect()
-			if time.Sleep(delay); h.run(holderTimeout - delay + 300*time.Millisecond) { // timers tick
+			time.Sleep(delay)
+			if h.run(holderTimeout - delay + 300*time.Millisecond) { // timers tick
 				t.Error("the client still holds its node")
 			}
 		})
@@ -284,7 +289,8 @@ func TestAnonymousZooKeeperSessionEndsOnceLoginIsRequired(t *testing.T) {
 		h := newHolder(t, false)
 		h.create("/held", znode.ModeEphemeral)
 		h.ok(admin.Require(t.Context(), h.root, true))
-		if h.disconnect(); h.run(2 * holderTimeout) {
+		h.disconnect()
+		if h.run(2 * holderTimeout) {
 			t.Error("the client still holds its node")
 		}
 	})

@@ -118,7 +118,8 @@ func portOf(l net.Listener) int {
 func (c *zookeeperConn) figures() zookeeper.ClientFigures {
 	f := zookeeper.ClientFigures{Addr: c.socket.RemoteAddr().String(), Received: c.received.Load(), Sent: c.sent.Load(), Queued: c.queued()}
 	f.Latency = c.latency.Summary()
-	if f.Session, _ = c.session(); f.Session != 0 {
+	f.Session, _ = c.session()
+	if f.Session != 0 {
 		f.ConnectedMS = time.Now().UnixMilli() - int64(c.now()-c.helloAt)
 	}
 	return f

@@ -34,7 +34,8 @@ func TestTimeWaitsForThoseWhoComeBack(t *testing.T) {
 			}
 			missing -= back
 			returned += uint64(back)
-			if quiet += lookMS; back > 0 {
+			quiet += lookMS
+			if back > 0 {
 				quiet = 0
 			}
 			elapsed += lookMS

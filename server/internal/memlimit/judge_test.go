@@ -62,11 +62,13 @@ func TestMemoryJudgeKeepsTheHysteresisForData(t *testing.T) {
 		s.step(0, base)
 		s.step(1<<20+overshoot, base)
 		for least := s.data - recovery; s.data > least; s.data -= min(100<<10, s.data-least) {
-			if s.step(0, base); !s.Full {
+			s.step(0, base)
+			if !s.Full {
 				t.Fatalf("overshoot %d: writes resumed with %d bytes left to delete", overshoot, s.data-least)
 			}
 		}
-		if s.step(0, base); s.Full {
+		s.step(0, base)
+		if s.Full {
 			t.Errorf("overshoot %d: writes did not resume", overshoot)
 		}
 	}

@@ -44,7 +44,8 @@ func (l *Loader) run(batches <-chan []znode.Record) {
 
 // Add queues r. Finish reports its errors.
 func (l *Loader) Add(r znode.Record) *znode.Error {
-	if l.batch = append(l.batch, r); len(l.batch) == loaderBatchRecords {
+	l.batch = append(l.batch, r)
+	if len(l.batch) == loaderBatchRecords {
 		l.full <- l.batch
 		l.batch = <-l.free
 	}
@@ -54,7 +55,8 @@ func (l *Loader) Add(r znode.Record) *znode.Error {
 // Finish waits for the queued records and returns the tree, or the first error.
 func (l *Loader) Finish() (*znode.Tree, *znode.Error) {
 	l.full <- l.batch
-	if l.Close(); l.err != nil {
+	l.Close()
+	if l.err != nil {
 		return nil, l.err
 	}
 	return l.nodes.Finish()

@@ -13,7 +13,8 @@ func TestTreeLoaderBuildsTreeOrReportsError(t *testing.T) {
 		for _, duplicate := range []bool{false, true} {
 			l := New()
 			root := znode.Record{Path: "/", Created: children, NumChildren: children}
-			if l.Add(root); duplicate {
+			l.Add(root)
+			if duplicate {
 				l.Add(root)
 			}
 			for i := range children {
