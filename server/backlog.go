@@ -20,6 +20,9 @@ const (
 	// A connection gets no more events while eventWindowBytes of output are queued for it. Later ones
 	// stay in the backlog, where they are stored once for all watchers. The smaller window is part of
 	// the connection's fixed charge.
+	//
+	// With the 16 KiB window, a heartbeat waits behind at most one value and about 130 KiB, of which
+	// 80 KiB are in the kernel.
 	eventWindowBytes      = outbox.ChunkBytes
 	eventWindowTightBytes = budget.Quantum / 4
 
@@ -31,8 +34,8 @@ const (
 	// backlogShare bursts.
 	backlogShare = 16
 
-	// The backlog may take as much memory as a namespace's output, but at most backlogBytesMax, which is
-	// about 400,000 events without data.
+	// The backlog may take as much memory as a namespace's output, which is three quarters of the
+	// free memory, but at most backlogBytesMax. That is about 400,000 events without data.
 	backlogBytesMax = 128 << 20
 
 	// spillBytesMax bounds the private copies that one Apply makes to relieve the backlog.

@@ -13,8 +13,8 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Every rejection at a limit is reported through this file, so that each is counted, logged and
-// shown in the cluster status.
+// Every rejection at a limit is reported through this file or [env.refused], so that each is
+// counted, logged and shown in the cluster status.
 
 // refusedInNamespace reports a rejection at a limit of c's namespace.
 func (c *caller) refusedInNamespace(limit tenant.Limit, reason string) {

@@ -314,6 +314,9 @@ func (c *Config) ofLog() consensus.Config {
 }
 
 // raftQueueBytes returns the memory for log entries that are not yet applied, or 0 for the default.
+// That is an eighth of the memory limit at startup, between 18 and 256 MiB. A copied subtree counts
+// at its full size. In addition, the log index takes 80 bytes per entry until the entry's 64 MiB
+// log file is deleted.
 func (c *Config) raftQueueBytes() uint64 {
 	if c.MemoryLimit == 0 {
 		return 0

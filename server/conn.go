@@ -77,7 +77,7 @@ type conn struct {
 	replay          *watch.Replay[*conn] // of a partly served AddWatches
 	fired           int                  // one-shot watches that have fired and were not replaced yet
 	withheld        []wire.Event         // hidden events whose one-shot watches must be rearmed
-	needsResume     bool                 // queued reads are waiting for resume
+	needsResume     bool                 // see [conn.resume]
 	reserved        bool                 // the first queued read has, or is waiting for, a reservation
 	established     bool                 // the handshake succeeded
 	sawAllWrites    bool                 // each applied write got a response, and none applies after a reattach

@@ -24,7 +24,7 @@ func (b *barrierState) blocks(p *pending) bool {
 }
 
 // requestBarrier requests one barrier for all reads queued since the previous barrier, and resumes
-// stalled reads. It reports whether it did either.
+// the queue if necessary. It reports whether it did either.
 func (c *conn) requestBarrier() bool {
 	c.mu.Lock()
 	resumable := c.resumable()

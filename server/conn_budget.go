@@ -128,7 +128,8 @@ func (s frameSource) Read(p []byte) (int, error) {
 	return s.c.socket.Read(p)
 }
 
-// sessionsShare divides the memory limit; see [conn.checkSessionMemory].
+// sessionsShare divides the memory limit. Once memory is 80% full and sessions take that share of
+// it, only administrators can open new ones. See [conn.checkSessionMemory].
 const sessionsShare = 16
 
 // checkSessionMemory reports whether c may open a session. A full cluster needs new sessions for

@@ -8,6 +8,10 @@ import (
 )
 
 // resume serves the queued reads that are ready. The caller holds no lock and wakes the writer.
+//
+// The reader and the writer call it while c.needsResume is set, which means that no write result or
+// barrier is certain to advance the queue. That happens when a request has just been queued, when
+// the output is full, and when an expensive or partial response has yielded the state lock.
 func (c *conn) resume() {
 	c.replica.read(func(*store) {
 		c.mu.Lock()
@@ -53,7 +57,7 @@ func (c *conn) hasSpaceFor(p *pending) bool {
 	return c.outSpace() > 0
 }
 
-// resumable reports whether resume would serve a stalled read. The caller holds c.mu.
+// resumable reports whether resume is needed and can make progress. The caller holds c.mu.
 func (c *conn) resumable() bool { return c.needsResume && c.hasSpaceFor(c.queue.front()) }
 
 // respondBeforeWrite serves all reads ahead of the write that Apply is about to execute. They need

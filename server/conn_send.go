@@ -156,7 +156,7 @@ func (c *conn) flush() {
 	}
 }
 
-// writeLoop is the writer goroutine. It sends what flush left over, resumes stalled reads and
+// writeLoop is the writer goroutine. It sends what flush left over, resumes the queue and
 // finally closes the socket.
 func (c *conn) writeLoop() {
 	defer close(c.written)

@@ -31,7 +31,8 @@ const (
 
 // connections is the registry of client connections. It enforces the connection limits, whose rules are
 // in package connlimit. Returning clients are sessions that were last attached to this server, and etcd
-// clients at an address that renews leases here.
+// clients at an address that renews leases here. They can exceed a limit by 32, and lock and lease
+// holders by the whole limit again.
 type connections struct {
 	*env
 	unaudited atomic.Bool // the required audit log is not writable

@@ -8,13 +8,17 @@
 //
 // # Components
 //
-// [Server] wires, starts and stops these components. Each owns its state and its lock.
+// [Server] wires, starts and stops these components. Each owns its state and its lock. A file's name
+// begins with its component, as in conn_write.go. docs/architecture.md lists the functions on the
+// main paths, and docs/semantics.md defines numbered rules such as W-9.
 //
 //   - replica holds the replicated state and applies the log.
 //   - connections indexes client connections, and admits them under the rules of package connlimit.
 //   - caller is one login: its permissions, memory, write scheduling and rejection reports.
 //   - conn orders the requests and responses of one client. Its protocol, native or ZooKeeper,
 //     encodes them.
+//   - etcdConn and etcdClient serve the etcd port, which has no sessions.
+//   - watchTable holds all watches, and backlog the events whose delivery was postponed.
 //   - turnScheduler lets watchers that are behind read the state, one at a time.
 //   - proposer batches commands into log entries.
 //   - gate admits large writes to the log as fast as the links carry them (package bulk).
@@ -40,10 +44,10 @@
 // behind it, but keeps serving heartbeats. A retry whose outcome is recorded needs no ticket, because
 // only its header is proposed.
 //
-// An abandoned write is not sent to a leader (C-4). It still gets one attempt within 200 ms of
+// An abandoned write is not sent to a leader (C-4). It still gets one attempt within hangUpGrace of
 // being read, even if its connection has ended or its etcd call is canceled, because some programs
-// write asynchronously and exit. After a stall of over 500 ms, the server first reads the
-// cancellations and hang-ups that are waiting, and writes that waited during the stall get no such
+// write asynchronously and exit. After a stall longer than [session.StallMS], the server first
+// reads the pending cancellations and hang-ups, and writes that waited during the stall get no such
 // attempt.
 //
 // # Reads
@@ -62,51 +66,44 @@
 //
 // # Flow control
 //
-// Apply postpones a connection's events once 16 KiB of output are queued for it, and everybody's after
-// a few thousand. They stay in the backlog, once for all watchers of a path, and a connection requests
-// a turn whenever its writer has made room. Its responses wait behind those events.
+// Apply never waits for a client. It postpones a connection's events once that connection's output
+// window is full, and all events once it has delivered promptEventsMax. Postponed events are stored
+// in the backlog, once for all watchers of a path. A connection requests a turn to fetch them
+// whenever its writer has drained enough output, and its responses wait behind them. Keeping the
+// window small also keeps heartbeats prompt on a slow link.
 //
-// A heartbeat waits behind at most one value and about 130 KiB, 80 of them in the kernel.
+// The backlog is charged to the memory budget. When it is too large, the connections that are
+// furthest behind must take their events or are disconnected: see replica.shrinkBacklog. No event is
+// dropped from a connection that stays open.
 //
-// The backlog is charged to the memory budget. Beyond 128 MiB or three quarters of the free memory,
-// the connections that are furthest behind must take their events or are disconnected: see
-// replica.shrinkBacklog. No event is dropped from a connection that stays open.
-//
-// The reader stops, and so misses heartbeats, at 4,096 queued requests. It also stops at a write while
-// 1 MiB of responses are unsent or a watch is being replayed, because Apply cannot wait for either.
+// The reader stops, and so misses heartbeats, while the request queue is full. It also stops at a
+// write while too much output is unsent or a watch is being replayed, because Apply cannot wait for
+// either.
 //
 // # Logins
 //
 // A server passes a read barrier before it accepts or rejects credentials, which costs one round
 // trip per connection or authenticated HTTP request. Stale reads and status requests are checked
-// against the local state if that is under 2 s old, or if the server is partitioned and has
+// against the local state if that was recently current, or if the server is partitioned and has
 // replayed its own log.
 //
 // # Memory
 //
-// Large values are spliced into the output by reference. Each connection
-// reports its watches, queue and output to the memory budget (package budget), which
-// delays its large requests and responses, rejects its watches or evicts it. The server only
-// classifies work by priority; the rules are in that package.
+// The data, the clients, the history and the unapplied log entries share one memory limit. Package
+// memlimit decides when the data has used up its part. The shortage is then replicated with the
+// lease renewals, so that all servers reject the same writes. A brief spike in other memory does
+// not stop writes, and the memory of watches that are likely to return stays reserved for a while.
 //
-// If a reconnecting ZooKeeper client's watches do not fit, its reads fail with ConnectionLoss and
-// its writes are served for a second. The connection then closes, so that the client tries again.
+// Each connection reports its watches, queue and output to the memory budget (package budget),
+// which delays its large requests and responses, rejects its watches or evicts it. The server only
+// classifies work by priority; the rules are in that package. Large values are spliced into the
+// output by reference.
 //
-// Log entries that are not yet applied may take an eighth of the memory limit that was set at
-// startup, between 18 and 256 MiB. A copied subtree counts at its full size. Before installing a
-// snapshot, a server disconnects its clients and frees its old tree. Once memory is 80% full and
-// sessions take a sixteenth of it, only administrators get new ones.
+// If a reconnecting ZooKeeper client's watches do not fit, its reads fail with ConnectionLoss. Its
+// writes are served briefly, so that it can release its locks. The connection then closes, and the
+// client tries again.
 //
-// If a spike takes the total above 683 MiB of a 1 GiB limit, the data may still grow by what was
-// last measured as free, at most 32 MiB. A total above 819 MiB ends that allowance, and stopped
-// writes resume below 666 MiB. These totals leave out the history and the clients' first 64 MiB.
-//
-// When a watch fires, is removed or loses its connection, data cannot take its memory for 15 to
-// 30 s, unless its client closed the session.
-//
-// With [Config].TuneGC, the heap grows between collections by 35% of the tree and 75% of the rest.
-//
-// The log index takes 80 bytes per entry, until its 64 MiB log file is deleted.
+// Before installing a snapshot, a server disconnects its clients and frees its old tree.
 //
 // # Time
 //
@@ -117,23 +114,23 @@
 // The leader deletes expired nodes fast enough that a backlog does not grow with the write rate.
 // One namespace's backlog does not delay another's, and containers do not delay TTL nodes.
 //
-// The clock also pauses while 20 or more sessions have lost their server and their clients keep
-// returning, for up to two minutes, so that all can reconnect.
+// The clock also pauses for a limited time while many sessions have lost their server and their
+// clients keep returning, so that all can reconnect (package clockpause).
 //
 // # Overload
 //
-// At the in-flight limits, a namespace that has less than an eighth of the load can still write.
-// Each server expires up to 10,000 sessions per second in deadline order, and as many again expire
-// for failed servers.
+// At a limit, the server rejects new work before it endangers a session or a lock. Sessions that
+// reconnect to their server can exceed a connection limit slightly, and lock and lease holders by
+// more. If there are too few file descriptors for that, a session that holds a lock replaces the
+// newest one that holds none (package connlimit).
 //
-// Sessions that reconnect to their server can exceed a connection limit by 32, and lock and lease
-// holders by the whole limit again. If there are too few file descriptors for that, a session that
-// holds a lock takes the place of the newest one that holds none.
+// At the in-flight limits, a namespace that causes little of the load can still write. Sessions
+// expire in deadline order at a bounded rate, so that a mass expiry does not block Apply.
 //
 // # Snapshots
 //
-// The log can grow by the size of the previous snapshot, or by 64 MiB if that is more, before the
-// next one begins. Snapshots are throttled to protect request latency, but less as the log grows.
+// Package consensus starts a snapshot when the log has grown enough to justify its cost. Snapshots
+// are throttled to protect request latency, but less as the log grows.
 //
 // # History
 //
@@ -150,8 +147,8 @@
 //  1. Add the field and its default to [Config] in config.go.
 //  2. Add a fixed, reloadable or boolean entry to the table in cmd/coxswain/settings.go. It defines
 //     the flag, environment variable and YAML key. Parsers are in cmd/coxswain/values.go.
-//  3. If it is reloadable, add it to the limits struct, Config.limits and the SetLimits comment in
-//     config_limits.go, and read it with limits.Load. Otherwise read it from config.
+//  3. If it is reloadable, add it to the limits struct and Config.limits in config_limits.go and to
+//     the comment of [Server.SetLimits], and read it with limits.Load. Otherwise read it from config.
 //  4. Replace deploy/coxswain.yaml from "# All settings" onward with the output of "go run
 //     ./cmd/coxswain config".
 //  5. Regenerate docs/settings.md with "go test ./cmd/coxswain -run TestSettingsReference -update".

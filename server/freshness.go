@@ -81,7 +81,8 @@ func (f *freshness) wasCurrent() bool {
 	return isClosed(f.replica.raised) && (f.upToDateAt.Load() >= 0 || f.replica.hasServed())
 }
 
-// recentlyCurrent reports whether the periodic read barrier is passing on schedule.
+// recentlyCurrent reports whether the periodic read barrier is passing on schedule, so that the
+// state is at most 2 s old.
 func (f *freshness) recentlyCurrent() bool {
 	age := f.ageMS()
 	return f.wasCurrent() && age != wire.AgeUnknown && age <= 2*ageEvery.Milliseconds()

@@ -13,7 +13,10 @@ import (
 )
 
 const (
-	periodicEvery   = 100 * time.Millisecond // lease renewal and session expiry
+	// periodicEvery is the interval of lease renewal and session expiry. With [session.ExpirePerTick],
+	// each server expires up to 10,000 sessions per second, and as many again expire for failed servers.
+	periodicEvery = 100 * time.Millisecond
+
 	standstillEvery = 500 * time.Millisecond // decisions to pause the cluster clock
 	diskEvery       = time.Second            // free disk space measurements
 )

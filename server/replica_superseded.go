@@ -13,6 +13,7 @@ import (
 
 // This file keeps a subtree that has moved to another cluster from appearing current. The server stays
 // ready, because it may have other data, and cox mirror reset must be able to reach it.
+// [conn.supersededRead] rejects the reads.
 
 // supersededKeys is like [conn.supersededRead] for an etcd keyspace, where NotReached has another meaning.
 func (st *store) supersededKeys(v *kv.View) *znode.Error {

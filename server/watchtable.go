@@ -63,7 +63,9 @@ func (w *watchTable) drop(c *conn) {
 	w.backlog.discard(c)
 }
 
-// absentWatchesAge is how often memlimit.AbsentWatches ages. It remembers for once to twice as long.
+// absentWatchesAge is how often [memlimit.AbsentWatches] ages. When a watch fires, is removed or
+// loses its connection, data cannot take its memory for one to two such periods, unless the client
+// closed its session.
 const absentWatchesAge = 15 * time.Second
 
 func (w *watchTable) measureAbsent(resident int64) int64 {

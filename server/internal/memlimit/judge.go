@@ -62,6 +62,10 @@ func (j *Judge) floorBesideClients(m Reading) uint64 {
 // floorDuringSpike lets the data grow a little while other memory causes a shortage, such as a burst of
 // HTTP connections. If writes stop anyway, it resumes them after the spike. They could otherwise stop
 // for good, because the data alone may leave less free than a recovery needs.
+//
+// For example, if a spike takes the total above 683 MiB of a 1 GiB limit, the data may still grow by
+// what was last measured as free, at most 32 MiB. A total above 819 MiB ends that allowance, and
+// stopped writes resume below 666 MiB. These totals exclude the history and the clients' first 64 MiB.
 func (j *Judge) floorDuringSpike(m Reading) uint64 {
 	allowance := m.Limit / budget.WithheldShare
 	if j.Full && !j.hasRecovered(m, allowance/2) {
