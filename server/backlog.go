@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/internal/budget"
-	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/watch"
 )
 
@@ -16,15 +15,6 @@ const (
 
 	// turnEvents is how many postponed events a connection gets while Apply and all others wait.
 	turnEvents = 256
-
-	// A connection gets no more events while eventWindowBytes of output are queued for it. Later ones
-	// stay in the backlog, where they are stored once for all watchers. The smaller window is part of
-	// the connection's fixed charge.
-	//
-	// With the 16 KiB window, a heartbeat waits behind at most one value and about 130 KiB, of which
-	// 80 KiB are in the kernel.
-	eventWindowBytes      = outbox.ChunkBytes
-	eventWindowTightBytes = budget.Quantum / 4
 
 	// backlogWeightMax is about half a second of deliveries. Beyond it, a write that adds to the
 	// backlog slows the log down to the rate of delivery.

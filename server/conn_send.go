@@ -19,6 +19,15 @@ const (
 	outHighBytes = 1 << 20          // requests wait until the client reads
 	outMaxBytes  = 64 << 20         // the client is disconnected, because Apply cannot wait for it
 
+	// A connection gets no more events while eventWindowBytes of output are queued for it. Later ones
+	// stay in the backlog, where they are stored once for all watchers. The smaller window is part of
+	// the connection's fixed charge.
+	//
+	// With the 16 KiB window, a heartbeat waits behind at most one value and about 130 KiB, of which
+	// 80 KiB are in the kernel.
+	eventWindowBytes      = outbox.ChunkBytes
+	eventWindowTightBytes = budget.Quantum / 4
+
 	// While memory is tight, an idle connection retains only this much for output and requests.
 	outKeepTightBytes    = 1 << 10
 	queueKeepTightLength = 4

@@ -24,8 +24,8 @@ func scaled() []Replacement {
 	return []Replacement{
 		scale("server/backlog.go", "backlogWeightMax", 4),
 		scale("server/backlog.go", "backlogBytesMax", 2<<10),
-		scale("server/backlog.go", "eventWindowBytes", 100),
-		scale("server/backlog.go", "eventWindowTightBytes", 50),
+		scale("server/conn_send.go", "eventWindowBytes", 100),
+		scale("server/conn_send.go", "eventWindowTightBytes", 50),
 		scale("server/backlog.go", "promptEventsMax", 1),
 		scale("server/internal/outbox/frames.go", "ChunkBytes", 60),
 		scale("server/backlog.go", "turnEvents", 1),
