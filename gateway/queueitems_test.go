@@ -47,6 +47,7 @@ func TestQueueIsOperatedInNamespace(t *testing.T) {
 		s.expect(t, status, "POST /v1/queues/q/cancel"+in, `{"id":"`+item.Name+`","czxid":"`+item.Czxid+`"}`, login)
 	}
 	s.expect(t, 201, "POST /v1/queues/q"+in, "job", login)
+	id := "/queues/q/items/" + only("ready", 0).Name
 	for attempts := range 2 {
 		only("ready", attempts)
 		hold := s.expect(t, 200, "POST /v1/queues/q/take"+in, "", login, session).contender().Hold
@@ -63,7 +64,7 @@ func TestQueueIsOperatedInNamespace(t *testing.T) {
 	for guard, status := range map[string]int{`"text":null`: 400, `"base64":null`: 400, `"json":null`: 404, `"text":""`: 404, `"base64":""`: 404} {
 		s.expect(t, status, "POST /v1/queues/q/cancel"+in, `{"id":"`+item.ID+`",`+guard+`}`, login)
 	}
-	if item.ID != "/queues/q/items/500-0000000000" {
+	if item.ID != id {
 		t.Errorf("the retried item has the ID %s", item.ID)
 	}
 	cancel(204, item)

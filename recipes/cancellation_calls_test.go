@@ -199,8 +199,8 @@ var blockingCalls = []subject{
 	}, calls{"Release": {}}},
 	{"Queue/filled", func(s *scene) any { return filledQueue(s) }, calls{
 		"Put": {someData}, "PutAfter": {time.Hour, someData}, "Len": {}, "Items": {}, "Consumers": {}, "TryTake": {},
-		"Cancel": {"500-0000000000"}, "CancelThrough": {sceneCommit, "500-0000000000"},
-		"Move": {"500-0000000000", "/other"}, "Consume": {finishJob, recipes.WorkerOptions{StopTimeout: idleAt}},
+		"Cancel": {firstItem}, "CancelThrough": {sceneCommit, firstItem},
+		"Move": {firstItem, "/other"}, "Consume": {finishJob, recipes.WorkerOptions{StopTimeout: idleAt}},
 	}},
 	{"Queue/claimed", func(s *scene) any { return filledQueue(s) }, calls{
 		"Claimed": {late(func(s *scene) any {
@@ -287,3 +287,10 @@ func begunTransaction(s *scene) *recipes.TwoPhase {
 	}), rival.Begin(s.ctx, "t", []string{"a"}, nil))
 	return rival
 }
+
+// firstItem is the ID of the item in a filledQueue.
+var firstItem = late(func(s *scene) any {
+	names, _, err := s.rival.Children(s.ctx, "/r/items")
+	s.check(err)
+	return names[0]
+})

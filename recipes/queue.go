@@ -19,8 +19,8 @@ import (
 // A Queue is a work queue with at-least-once delivery. Each item is delivered to one consumer at a
 // time until acknowledged. Items are ordered by priority, then by when they became available.
 //
-//	/jobs/items/500-0000000007        persistent: an item and its data
-//	/jobs/items/500-0000000007/claim  ephemeral: the item is being processed
+//	/jobs/items/500-NUMBER            persistent: an item and its data
+//	/jobs/items/500-NUMBER/claim      ephemeral: the item is being processed
 //	/jobs/items/NAME/not-due          TTL: the item is not due yet
 //	/jobs/consumers/take-0000000003   a waiting consumer
 //	/jobs/tickets/ticket-0000000004   a consumer that is claiming an item, under contention only
@@ -39,8 +39,7 @@ import (
 // beyond its session timeout, before acknowledging. Make them idempotent or protect them with
 // [Hold.Fence].
 //
-// Ordering holds for the first 10 billion items. Do not create children under an item; they mark it
-// as taken.
+// Do not create children under an item; they mark it as taken.
 //
 // Put, Take and Ack cost one write each. Consumers that take at the same time spend a second write
 // on a ticket, which assigns consecutive items to them. If such a consumer crashes, its item may wait
@@ -48,9 +47,9 @@ import (
 // consumer that takes at the same instant. Every server keeps all items in memory, so a queue suits
 // thousands of items, not millions.
 //
-// An item's ID is the path that Put returns, and the queue never gives it to another item. For that,
-// servers since 0.8.0 keep the counter in /jobs/items when the queue is empty. Delete that node to
-// discard a queue; the deletion fails while there are items.
+// An item's ID is the path that Put returns, and the queue never gives it to another item. IDs are
+// not consecutive. An unused queue leaves no node; below feature level 14, it keeps its counter in
+// /jobs/items until you delete that node.
 //
 // Queue corresponds to kazoo's LockingQueue and Curator's DistributedPriorityQueue with a lock
 // path.

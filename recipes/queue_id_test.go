@@ -10,12 +10,19 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // The queue is emptied in every way, and once the server restarts before the next item.
 func TestQueueNeverReusesID(t *testing.T) {
+	t.Run("with a counter", func(t *testing.T) { emptyQueueRepeatedly(t, state.LevelRecipes-1) })
+	t.Run("without a node", func(t *testing.T) { emptyQueueRepeatedly(t, state.LevelRecipes) })
+}
+
+func emptyQueueRepeatedly(t *testing.T, level state.Level) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
+		must(t, cluster.Server(0).RaiseLevel(within(t), uint64(level)))
 		c := cluster.Client(t)
 		q := recipes.NewQueue(c, "/q")
 		random := rand.New(rand.NewPCG(1, 2))
@@ -43,8 +50,13 @@ func TestQueueNeverReusesID(t *testing.T) {
 				cluster.WaitReady(0)
 			}
 			awaitReaper(t, c)
+			if level >= state.LevelRecipes {
+				awaitDeletion(t, c, "/q")
+			}
 		}
-		must(t, c.Delete(within(t), "/q/items"))
+		if level < state.LevelRecipes {
+			must(t, c.Delete(within(t), "/q/items"))
+		}
 		awaitDeletion(t, c, "/q")
 	})
 }

@@ -73,6 +73,9 @@ const itemIDGap = 1_000_000
 
 // skipItemIDs keeps queues from giving the IDs of lost items to new ones.
 func skipItemIDs(st *state.State) {
+	if st.Level() >= state.LevelRecipes { // IDs do not come from a counter
+		return
+	}
 	tree := st.Tree()
 	tree.SkipCounters("/", itemIDGap, func(path string) bool {
 		if !layout.MayHoldItems(path) {

@@ -44,7 +44,7 @@ func (t *Tree) create(txn Txn, op *Op, changes []Change) (Result, []Change, *Err
 	}
 	path, taken := op.Path, ""
 	if op.Mode.Sequential() {
-		path, taken = withSuffix(op.Path, parent.Created()), "somebody chose the name with the next suffix; use another prefix"
+		path, taken = withSuffix(op.Path, t.nextSuffix(&txn, op, parent)), "somebody chose the name with the next suffix; use another prefix"
 	}
 	if n := t.Get(path); n != nil {
 		if op.Flags&CreateIfAbsent != 0 {

@@ -30,8 +30,8 @@
 //   - Every node but the root has a parent; ephemeral nodes have no children.
 //   - A node's number of children is the number of places in its directory.
 //     [Node.Created], the source of sequential suffixes, never decreases.
-//   - All else but the [Overdraft]s follows from the [Record]s of the nodes: counts,
-//     digest, owners, deadlines, directories. One function, put, maintains all of
+//   - All else but the [Overdraft]s and [Tree.ItemTick] follows from the [Record]s of the nodes:
+//     counts, digest, owners, deadlines, directories. One function, put, maintains all of
 //     it, and also undoes a step.
 //   - Results depend only on the tree and the arguments: there is no clock, no
 //     random number, and no dependence on the order of a Go map.

@@ -142,6 +142,7 @@ func (t *Tree) do(s step) {
 
 // keep ends the transaction in progress: what it did stays.
 func (t *Tree) keep() {
+	t.itemTick = max(t.itemTick, t.spent.itemTick)
 	t.settleOverdrafts()
 	t.endTransaction()
 }

@@ -17,6 +17,8 @@ type budget struct {
 	nodes int64 // of MaxTreeNodes
 	bytes int64 // of MaxTreeBytes
 	read  int64 // of MaxDataBytes: the data that its reads return
+
+	itemTick int64 // of its latest queue item, or 0
 }
 
 // spendNodes takes n nodes that op will create or delete off the transaction's

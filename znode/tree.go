@@ -27,6 +27,8 @@ type Tree struct {
 	contenders contenders // the holders and waiters of locks
 	ready      readyItems // of all queues
 
+	itemTick int64 // see [Tree.ItemTick]
+
 	overdrafts map[overdraftKey]int64 // the headroom in use; no value is zero
 	overdrawn  []Overdraft            // those that the current transaction raises
 

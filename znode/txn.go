@@ -72,6 +72,9 @@ type Txn struct {
 	// KeepsPlaces records [Record].DueZxid, as feature level 13 does.
 	KeepsPlaces bool
 
+	// Items numbers queue items independently of their parents, as feature level 14 does.
+	Items ItemNumbering
+
 	// SparesReleases exempts deleting an ephemeral node, or the lease of one, from Veto, as feature
 	// level 12 does.
 	SparesReleases bool

@@ -48,7 +48,7 @@ func TestScripts(t *testing.T) {
 	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script", RequireExplicitExec: true, UpdateScripts: *update, Setup: setUpScript,
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "eventually": eventually, "cmpzxid": cmpzxid},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "eventually": eventually, "cmpzxid": cmpzxid, "capture": capture},
 	})
 }
 
@@ -81,6 +81,18 @@ const goRace = "atexit_sleep_ms=0 halt_on_error=1"
 
 // dataMax is the most that a node holds.
 const dataMax = 1 << 20
+
+// capture checks stdout, and sets a variable to the pattern's only group: capture ID '^Queued (.*)$'.
+func capture(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: capture VARIABLE PATTERN")
+	}
+	match := regexp.MustCompile("(?m)" + args[1]).FindStringSubmatch(ts.ReadFile("stdout"))
+	if len(match) != 2 {
+		ts.Fatalf("no match for %#q in stdout", args[1])
+	}
+	ts.Setenv(args[0], match[1])
+}
 
 // exits runs a command and checks its exit status: exits 2 cox crate.
 func exits(ts *testscript.TestScript, neg bool, args []string) {

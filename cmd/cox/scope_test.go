@@ -64,7 +64,7 @@ var walk = []walkStep{
 	{"semaphore --permits 1 y -- true", "", onPath}, {"group join y m -- true", "", onPath},
 	{"queue put y job", "/queues/y", onPath}, {"queue length y", "1", onPath}, {"queue take --try y", "job", onPath},
 	{"queue put w job\nqueue items w", `"job"`, onPath}, {"queue move w --all --to v", "/queues/v", onPath},
-	{"queue list", "x", read}, {"config list", "x", read}, {"queue put z job\nqueue cancel z 500-0000000000", "", onPath},
+	{"queue list", "x", read}, {"config list", "x", read}, {"queue put z job\ncreate /queues/z/items/500-0000000000\nqueue cancel z 500-0000000000", "", onPath},
 	{"once y key -- true", "", onPath},
 	{"barrier raise y", "", onPath}, {"barrier lift y", "", onPath}, {"barrier wait y", "", onPath},
 	{"service register --persistent y a 10.0.0.2:80", "", onPath}, {"service deregister y a", "", onPath},

@@ -2,6 +2,7 @@ package browser
 
 import (
 	"fmt"
+	"path"
 	"testing"
 	"time"
 
@@ -15,17 +16,17 @@ func TestQueueIsOperated(t *testing.T) {
 	for i := range 60 {
 		must(t, errorOf(queue.PutAfter(t.Context(), time.Hour, fmt.Appendf(nil, `{"remind":"user%d@example.org"}`, i))))
 	}
-	for _, payload := range []string{"welcome", "<b>receipt</b>"} {
-		must(t, errorOf(queue.Put(t.Context(), []byte(payload))))
-	}
+	must(t, errorOf(queue.Put(t.Context(), []byte("welcome"))))
+	receipt, err := queue.Put(t.Context(), []byte("<b>receipt</b>"))
+	must(t, err)
 	must(t, errorOf(queue.Take(t.Context())))
 	p := open(t, "#/queues")
 	p.until(`/mail.eu\s+62\s+1\s+1\s+60/.test(document.body.innerText)`)
 	p.click("/queues/mail/eu")
-	p.shows("due in", "claimed by", "<b>receipt</b>", "500-0000000061", "50 of 60")
+	p.shows("due in", "claimed by", "<b>receipt</b>", path.Base(receipt), "50 of 60")
 	p.fits("queue")
 	p.clickOn("[data-key=ready] button")
-	p.until(`/500-0000000061.*receipt.*Keep item.*Remove item/s.test(document.querySelector("dialog")?.innerText)`)
+	p.until(`/` + path.Base(receipt) + `.*receipt.*Keep item.*Remove item/s.test(document.querySelector("dialog")?.innerText)`)
 	p.clickOn("dialog .danger")
 	p.until(`!document.body.innerText.includes("receipt")`)
 	p.click("Next page")

@@ -39,6 +39,11 @@ func IsPlainItem(path string) bool {
 		len(priority) == PriorityDigits && len(sequence) >= SequenceDigits && isDigits(priority) && isDigits(sequence)
 }
 
+// IsItemPrefix reports whether the path of a sequential create has the form QUEUE/items/500-.
+func IsItemPrefix(path string) bool {
+	return strings.HasSuffix(path, "-") && IsPlainItem(path+"0000000000")
+}
+
 func isDigits(s string) bool { return strings.Trim(s, "0123456789") == "" }
 
 // WithoutDelay removes what recipes.Queue appends to the name of a delayed item.

@@ -6,8 +6,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// MayHoldItems reports whether a container at path may be the parent of a queue's items. That
-// node's sequence counter issues the item IDs, so it must not be reset even if the queue is empty.
+// MayHoldItems reports whether a container at path may be the parent of a queue's items. Below
+// feature level 14, that node's sequence counter issues the item IDs, so it must not be reset.
 func MayHoldItems(path string) bool { return strings.HasSuffix(path, "/"+ItemsName) }
 
 // IsItem reports whether path has the form of a queue item's path, such as

@@ -8,7 +8,7 @@ import (
 
 // A break in history is a point at which a subtree takes the place of another copy of its data: a
 // restore, recovery, import or take-over, or the start, reset or promotion of a mirror. Clients may
-// bring zxids from the other copy, including those of writes that were lost. Rules H-1 to H-5 in
+// bring zxids from the other copy, including those of writes that were lost. Rules H-1 to H-6 in
 // docs/semantics.md say what becomes of them.
 //
 // A cluster cannot know which zxids the other copy has issued, so it continues at a reading of the

@@ -53,6 +53,7 @@ type Snapshot struct {
 	heads      heads
 	election   election
 	overdrafts []znode.Overdraft
+	itemTick   int64
 }
 
 // Snapshot returns a snapshot, which must be closed. It copies the session table but not the tree,
@@ -64,7 +65,7 @@ func (s *State) Snapshot() *Snapshot {
 	n.refills = s.refillsUntil
 	n.callers, n.imported, n.observers = maps.Clone(s.callers.known), s.imported, s.observers
 	n.keys, n.refounding = s.keys.all(), s.refounding
-	n.overdrafts = s.tree.Overdrafts()
+	n.overdrafts, n.itemTick = s.tree.Overdrafts(), s.tree.ItemTick()
 	n.positions = slices.Clone(s.positions)
 	n.migration, n.mirrors = s.migration, slices.Clone(s.mirrors)
 	n.forgotten, n.inherited = slices.Clone(s.forgotten), s.inherited.all()
@@ -122,6 +123,7 @@ const (
 	sectionElection   = 21 // [21, term, clock]
 	sectionSlack      = 22 // [22, ms]: the clock's slack beyond the default, if any
 	sectionOverdraft  = 23 // [23, path, limit, amount]: see [znode.Overdraft]
+	sectionItemTick   = 24 // [24, tick]: see [znode.Tree.ItemTick]
 	sectionRefills    = 25 // [25, clock]: when all token buckets are full
 )
 
@@ -230,6 +232,9 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	}
 	for _, o := range n.overdrafts {
 		out.end(appendOverdraft(out.begin(overdraftFields, sectionOverdraft), o))
+	}
+	if n.itemTick != 0 {
+		out.end(wire.AppendInt(out.begin(2, sectionItemTick), n.itemTick))
 	}
 	nodes, copied := 0, 0
 	for shard := range n.tree.Shards() {
@@ -359,6 +364,7 @@ type restorer struct {
 	sessions   []session.Record
 	tombstones []session.Grave
 	overdrafts []znode.Overdraft
+	itemTick   int64
 	nodes      NodeLoader
 	count      uint64
 	digest     uint64
@@ -453,6 +459,8 @@ func (l *restorer) value(d *wire.Decoder) error {
 		want, l.extraSlack = 2, session.Clock(d.Int())
 	case section == sectionOverdraft && l.state.level >= levelHeadroom:
 		want, l.overdrafts = overdraftFields, append(l.overdrafts, decodeOverdraft(d))
+	case section == sectionItemTick && l.state.level >= LevelRecipes:
+		want, l.itemTick = 2, d.Int()
 	case section == sectionTombstone:
 		if want = tombstoneFields; fields > want && l.state.level >= LevelAccounts {
 			want++
@@ -512,6 +520,7 @@ func (l *restorer) finish() (*State, error) {
 	for _, o := range l.overdrafts {
 		tree.SetOverdraft(o)
 	}
+	tree.SetItemTick(l.itemTick)
 	s.recount()
 	if got := s.Digest(); got != l.digest {
 		return nil, &Damaged{fmt.Sprintf("its digest is %016x, what was read has %016x", l.digest, got)}

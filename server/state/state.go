@@ -152,6 +152,9 @@ func (s *State) Digest() uint64 {
 	for _, o := range s.tree.Overdrafts() {
 		b = appendOverdraft(b, o)
 	}
+	if tick := s.tree.ItemTick(); tick != 0 {
+		b = wire.AppendInt(b, tick)
+	}
 	if s.refounding {
 		b = wire.AppendBool(b, true)
 	}

@@ -236,7 +236,7 @@ var coreBugs = []Bug{
 		Name:   "sequence-reused",
 		Breaks: "a sequence number is given once: it is the number of children that are there",
 		Edits: []overlay.Replacement{edit("znode/create.go",
-			"path, taken = withSuffix(op.Path, parent.Created())", "path, taken = withSuffix(op.Path, parent.children())")},
+			"path, taken = withSuffix(op.Path, t.nextSuffix(&txn, op, parent))", "path, taken = withSuffix(op.Path, parent.children())")},
 		Suite: simulated(`\bP(1|10)\b|somebody chose the name`),
 	},
 	{

@@ -111,13 +111,16 @@ func (r *Reaper) isNative(n *znode.Node) bool {
 
 // isDue reports whether an expired container has waited long enough. The delay starts when a round
 // first finds it expired, so a new leader restarts it. The caller holds r.mu.
-func (r *Reaper) isDue(l *lane, n *znode.Node, now session.Mono) bool {
+func (r *round) isDue(l *lane, n *znode.Node) bool {
 	e, delayMS := n.Expiry(), r.Timing.GraceMS
 	switch {
-	case r.issuesItemIDs(n):
+	case r.isQueue(n) && r.st.Level() < state.LevelRecipes:
 		return false
+	case r.isQueue(n) && r.isNative(n):
+		delayMS = queueGraceMS
+		l.hasQueues = true
 	case r.isNative(n):
-		return true
+		return !l.forQueues
 	case r.uses[e.Path] == kazoo, e.Created == 0 && r.Timing.UnusedMS == 0:
 		return false
 	case e.Created == 0:
@@ -125,13 +128,13 @@ func (r *Reaper) isDue(l *lane, n *znode.Node, now session.Mono) bool {
 	}
 	w, seen := l.waiting[e]
 	if !seen {
-		w.since = now
+		w.since = r.now
 	}
 	if l.waiting == nil {
 		l.waiting = map[znode.Expiry]waiting{}
 	}
 	l.waiting[e] = waiting{w.since, l.passes}
-	return int64(now-w.since) >= delayMS
+	return int64(r.now-w.since) >= delayMS
 }
 
 type waiting struct {

@@ -12,9 +12,8 @@
 // Snapshots do not record who used a container. A server with a ZooKeeper port therefore treats all
 // containers that it loads as ZooKeeper's, but not as kazoo's. A new leader restarts the delays.
 //
-// The container of a queue's items is never deleted, because its counter issues their IDs. Clients
-// could create a persistent node instead, but that would not cover existing queues or released
-// producers, and a put retried under an idempotency key during an upgrade would no longer match.
+// Below feature level 14, the container of a queue's items is never deleted, because its counter
+// issues their IDs.
 //
 // The leader inspects 100,000 empty containers per second, so every 100,000 that are kept can delay
 // the deletion of other containers in their namespace by a second. TTL nodes do not wait for them.

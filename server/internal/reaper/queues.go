@@ -6,12 +6,16 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// issuesItemIDs reports whether n is a container that must stay because a queue would otherwise
-// number its items from zero again. The caller holds r.mu.
+// queueGraceMS is how long an emptied queue stays. A program that deletes its queue after the last
+// item, as it must below feature level 14, would otherwise get NoNode now and then. It is below
+// sweepEveryMS, so that a steady stream of finished queues takes no more quota than other containers.
+const queueGraceMS = 800
+
+// isQueue reports whether n is a container that has held a queue's items. The caller holds r.mu.
 //
 // An empty container does not show what it held, so its name decides unless this server has seen
-// otherwise. After a restart, that can keep an empty lock named "items" until its next use.
-func (r *Reaper) issuesItemIDs(n *znode.Node) bool {
+// otherwise. After a restart, an empty lock named "items" can pass for a queue until its next use.
+func (r *Reaper) isQueue(n *znode.Node) bool {
 	return layout.MayHoldItems(n.Path()) && n.Created() > 0 && r.notQueues[n.Path()] != n.Stat().Czxid
 }
 

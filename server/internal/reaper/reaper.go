@@ -54,6 +54,9 @@ type lane struct {
 	debt    int  // while behind: twice the cost of deleting what was created since that round
 	waiting map[znode.Expiry]waiting
 	passes  uint64 // completed passes over its expired nodes
+
+	hasQueues bool // its last round found an emptied queue, whose grace ends between sweeps
+	forQueues bool // it is ready only for that reason, so other containers wait for the sweep
 }
 
 // Tick reports whether a [Reaper.Round] is needed. The leader calls it about every 100 ms. steady
@@ -85,6 +88,8 @@ func (r *Reaper) Tick(st *state.State, now session.Mono, steady bool) (needed bo
 			l = &lane{Lane: id}
 		}
 		l.ready = l.ready || l.busy || sweep || id.Kind == znode.TTL
+		l.forQueues = l.hasQueues && !l.ready
+		l.ready = l.ready || l.hasQueues
 		lanes[id], needed = l, needed || l.ready
 	}
 	r.lanes = lanes
@@ -158,7 +163,7 @@ type round struct {
 // scan continues the pass over a lane until its budget is spent or it has kept keepMax nodes.
 func (r *round) scan(l *lane, keepMax int) {
 	start, from := r.batch.Bytes(), l.cursor
-	l.cursor, l.behind, l.debt = znode.ExpiryCursor{}, false, 0
+	l.cursor, l.behind, l.hasQueues, l.debt = znode.ExpiryCursor{}, false, false, 0
 	for at, n := range r.st.Tree().ScanExpired(l.Lane, r.horizon(r.st, l.Lane), from) {
 		if l.behind = r.batch.Bytes() >= r.end; l.behind || keepMax == 0 {
 			// TTL nodes fall due at the start of the lane, unless leases wait there after an election.
@@ -183,7 +188,7 @@ func (r *round) scan(l *lane, keepMax int) {
 func (r *round) reap(l *lane, n *znode.Node) bool {
 	clock := int64(r.st.Sessions().Clock())
 	switch {
-	case l.Kind == znode.Container && !r.isDue(l, n, r.now), r.st.Reprieved(n):
+	case l.Kind == znode.Container && !r.isDue(l, n), r.st.Reprieved(n):
 		return false
 	case n.ExpiredIfChildless(clock):
 		r.batch.Reap(n.Expiry())
@@ -194,7 +199,7 @@ func (r *round) reap(l *lane, n *znode.Node) bool {
 	}
 	for compact := r.st.Level() >= state.LevelPromptReap; compact || r.batch.Bytes() < r.end; {
 		n = r.st.Tree().Get(nodepath.Parent(n.Path()))
-		if !n.ExpiredIfChildless(clock) || n.Kind() == znode.Container && (!r.isNative(n) || r.issuesItemIDs(n)) {
+		if !n.ExpiredIfChildless(clock) || n.Kind() == znode.Container && (!r.isNative(n) || r.isQueue(n)) {
 			break
 		}
 		if r.deleted[n]++; r.deleted[n] < n.Stat().NumChildren {

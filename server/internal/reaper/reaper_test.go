@@ -294,7 +294,7 @@ func TestQueueKeepsItsCounter(t *testing.T) {
 		"/q/items/17/lock-0000000007":                          false,
 		"/q/old-items/500-0000000007":                          false,
 	} {
-		l := newLeader(t, state.LevelNewest)
+		l := newLeader(t, state.LevelRecipes-1)
 		l.write(0, znode.Op{Kind: znode.OpCreate, Path: child, Flags: znode.CreateContainers})
 		l.write(0, znode.Op{Kind: znode.OpDelete, Path: child})
 		for _, when := range []string{"before", "after"} {
@@ -306,5 +306,55 @@ func TestQueueKeepsItsCounter(t *testing.T) {
 			l.Reaper = Reaper{}
 			l.Restored(l.st)
 		}
+	}
+}
+
+// finishQueues leaves n empty queues.
+func (l *leader) finishQueues(n int) {
+	for i := range n {
+		item := fmt.Sprintf("/replies/%d/items/500-0000000000", i)
+		l.write(0, znode.Op{Kind: znode.OpCreate, Path: item, Flags: znode.CreateContainers}, znode.Op{Kind: znode.OpDelete, Path: item})
+	}
+}
+
+// run ticks for ms, with the rounds that a server would start.
+func (l *leader) run(ms session.Mono) {
+	for end := l.now + ms; l.now < end; {
+		l.now += 100
+		for more := l.Tick(l.st, l.now, false); more; {
+			_, more = l.round()
+		}
+	}
+}
+
+func TestEmptiedQueueGoesAfterGrace(t *testing.T) {
+	l := newLeader(t, state.LevelRecipes)
+	l.finishQueues(1)
+	l.sweep()
+	l.write(0, emptied("/lock-", 1, 1)...)
+	l.run(queueGraceMS - 100)
+	if l.st.Tree().Get("/replies/0/items") == nil {
+		t.Error("the queue is gone before its program could delete it")
+	}
+	l.run(100)
+	if left := l.st.Tree().Len(); left != 1 || l.st.Tree().Get("/lock-0") == nil {
+		t.Errorf("%d nodes remain, want only the lock, which waits for the next sweep", left)
+	}
+}
+
+func TestKeptQueuesGoAfterRaise(t *testing.T) {
+	const queues = 4 * scanMax
+	l := newLeader(t, state.LevelRecipes-1)
+	l.finishQueues(queues)
+	l.run(2000)
+	if kept := l.st.Tree().Len(); kept != 2*queues+1 {
+		t.Fatalf("%d nodes before the raise", kept)
+	}
+	var b state.Batch
+	b.Raise(state.LevelRecipes-1, state.LevelRecipes, state.ClusterID{1})
+	l.apply(&b)
+	l.run(3000)
+	if left := l.st.Tree().Len(); left != 0 {
+		t.Errorf("%d nodes remain", left)
 	}
 }

@@ -33,6 +33,7 @@ var scenarios = []struct {
 	{"arguments", arguments, since(1)},
 	{"nodes", nodes, since(1)},
 	{"numbers", numbers, since(5)},
+	{"queues", queues, since(13)},
 	{"records", records, since(2)},
 	{"acls", acls, since(2)},
 	{"permissions", permissions, since(3)},
