@@ -24,6 +24,12 @@ var modelBugs = []Bug{
 		Suite:  simulatedStandby(`M3: the promotion changes the deliveries`),
 	},
 	{
+		Name:   "break-repeats-job-ids",
+		Breaks: "a job's ID is never reused: a restored or promoted cluster continues after the last one that it knows",
+		Edits:  []overlay.Replacement{edit("server/state/apply.go", "s.itemNumbering()", "znode.ItemNumbering{TimeMS: clockFloorMS}")},
+		Suite:  simulatedStandby(`J1: `),
+	},
+	{
 		Name:   "standby-never-shrinks",
 		Breaks: "a standby holds whatever its source holds: the parts of a move must fit beside the old nodes",
 		Edits:  []overlay.Replacement{edit("internal/mirror/shrink.go", "began.Before(l.nextShrink)", "true")},

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/backup"
+	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -59,7 +60,7 @@ func (s *servers) restore(file []byte) *servers {
 		s.fail("B1: a healthy cluster has no backup to restore: %v", err)
 		return nil
 	}
-	skipQueueIDs(st.Tree())
+	skipQueueIDs(st)
 	want := imageOf(st.Tree(), "/").durable()
 	if err := st.Refound(); err != nil {
 		s.fail("B2: %v", err)
@@ -96,7 +97,11 @@ func (s *servers) restore(file []byte) *servers {
 }
 
 // skipQueueIDs does to the reference state what a restore or recovery does to queues outside standbys.
-func skipQueueIDs(tree *znode.Tree) {
+func skipQueueIDs(st *state.State) {
+	if st.Level() >= state.LevelRecipes {
+		return
+	}
+	tree := st.Tree()
 	tree.SkipCounters("/", 1_000_000, func(path string) bool {
 		return layout.MayHoldItems(path) && tree.Get(path).Kind() == znode.Container && tree.Get(path).ExpiredIfChildless(0)
 	})

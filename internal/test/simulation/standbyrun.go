@@ -108,6 +108,7 @@ func (f *failover) run(source, standby site) {
 	if standby.settle() {
 		f.staysPromoted()
 		standby.checkGaps(znode.Zxid(standby.foreign), f.promoted-1)
+		standby.addJobAfterBreak()
 	}
 }
 
@@ -161,6 +162,7 @@ func (f *failover) startWork() *group {
 	work.run(func(ctx context.Context) {
 		f.source.inSessions(ctx, 2*thinkMean, func(ctx context.Context, c *client.Client) { f.keys.write(ctx, f.source, c) })
 	})
+	work.run(func(ctx context.Context) { f.source.inSessions(ctx, 3*thinkMean, f.source.passJob) })
 	work.run(f.writeToStandby)
 	work.run(func(ctx context.Context) { f.backup = f.source.keepBackups(ctx) })
 	if f.source.root == "/" {
@@ -249,6 +251,7 @@ func (f *failover) checkAtRest() {
 	defer restored.stop()
 	f.refusesMirror(site{restored, f.source.root}, mirror.ErrOtherSource)
 	site{restored, f.source.root}.checkGaps(znode.Zxid(restored.foreign))
+	site{restored, f.source.root}.addJobAfterBreak()
 	etcd := restored.newEtcdClient()
 	brief, cancel := context.WithTimeout(context.Background(), faultLasts)
 	defer cancel()

@@ -45,6 +45,7 @@ func runSwitches(source, standby site) {
 		stopChecks[i] = s.truth.observe(func(st *step) { w.follow(i, st) })
 		work.run(func(ctx context.Context) { s.disturb(ctx, slices.Concat(machineFaults, serverFaults), false) })
 		work.run(func(ctx context.Context) { s.inSessions(ctx, thinkMean, s.change) })
+		work.run(func(ctx context.Context) { s.inSessions(ctx, 3*thinkMean, s.passJob) })
 		work.run(func(ctx context.Context) { w.holdLocks(ctx, s) })
 		work.run(w.operate)
 	}

@@ -27,6 +27,8 @@ type world struct {
 	order       *tap.Monitor // of the frames on native connections
 	preemption  preemption
 	longZxids   bool // a cluster's zxids are ahead of the clock, so a break cannot keep them short
+
+	jobIDs map[string]bool // the names of all items in briefQueuePath
 }
 
 // newWorld must be called first in the bubble.
@@ -36,6 +38,7 @@ func newWorld(cfg Config, result *Result) *world {
 	time.Sleep(time.Until(epoch) + time.Duration(rng.IntN(1e6)))
 	reseedDragonboat()
 	w := &world{rng: rng, trace: newTrace(cfg.Trace), verbose: cfg.Verbose, result: result, preemption: newPreemption(rng)}
+	w.jobIDs = map[string]bool{}
 	w.order = tap.NewMonitor(0, 0)
 	probe.Reached = w.count
 	w.clients = newNetwork(memnet.Config{Rand: rng, Window: windowBytes, Arrived: w.trace.bytes}, wireDelay)
