@@ -5,6 +5,7 @@ package upgrade_test
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"path"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // TestRecipesAreSharedWithRelease runs workers of the latest releases beside today's, on servers of
@@ -32,12 +35,52 @@ func shareRecipesWith(t *testing.T, commit string) {
 	workers := t.TempDir()
 	run(t, releasedSource(t, commit), "go", "build", "-o", filepath.Join(workers, "old"), source)
 	run(t, "", "go", "build", "-o", filepath.Join(workers, "new"), source)
-	for name, servers := range map[string]string{"old servers": released(t, commit), "new servers": today(t)} {
+	current := today(t)
+	for name, servers := range map[string]string{"old servers": released(t, commit), "new servers": current} {
 		t.Run(name, func(t *testing.T) { shareRecipes(t, filepath.Join(servers, "coxswain"), workers) })
+	}
+	if commit == release080 {
+		t.Run("upgrade and new level", func(t *testing.T) {
+			shareRecipes(t, filepath.Join(released(t, commit), "coxswain"), workers, upgradeSteps(t, filepath.Join(current, "coxswain"))...)
+		})
 	}
 }
 
-func shareRecipes(t *testing.T, coxswain, workers string) {
+// A recipeStep changes a cluster while its workers have jobs.
+type recipeStep func(context.Context, *process.Cluster, *client.Client)
+
+// upgradeSteps upgrade three servers and raise the level. A queue that the release has kept must then
+// disappear, and still not repeat its ID.
+func upgradeSteps(t *testing.T, coxswain string) (steps []recipeStep) {
+	var finished []string
+	finishJob := func(ctx context.Context, c *client.Client) {
+		queue := recipes.NewQueue(c, "/finished")
+		id, err := queue.Put(ctx, nil)
+		check(t, err)
+		check(t, queue.Cancel(ctx, id))
+		if slices.Contains(finished, id) {
+			t.Errorf("the ID %s is reused", id)
+		}
+		finished = append(finished, id)
+	}
+	for i := range 3 {
+		steps = append(steps, func(ctx context.Context, cluster *process.Cluster, c *client.Client) {
+			finishJob(ctx, c)
+			cluster.Use(i, coxswain)
+			check(t, errors.Join(cluster.Stop(i), cluster.Run(i), cluster.WaitReady(ctx, i)))
+		})
+	}
+	raise := func(_ context.Context, cluster *process.Cluster, _ *client.Client) {
+		run(t, "", coxswain, "members", "level", fmt.Sprint(uint64(state.LevelNewest)), "--data-dir", cluster.DataDir(0))
+	}
+	reuse := func(ctx context.Context, _ *process.Cluster, c *client.Client) {
+		check(t, recipes.NewBarrier(c, "/finished").Wait(ctx))
+		finishJob(ctx, c)
+	}
+	return append(steps, raise, reuse)
+}
+
+func shareRecipes(t *testing.T, coxswain, workers string, steps ...recipeStep) {
 	const jobs, permits, rate, burst = 200, 4, 40, 5
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -48,11 +91,13 @@ func shareRecipes(t *testing.T, coxswain, workers string) {
 	check(t, recipes.NewSemaphore(c, "/semaphore", 0).SetPermits(ctx, permits))
 	check(t, recipes.NewRateLimiter(c, "/limiter", rate, burst).SetLimit(ctx, rate, burst))
 	open := map[string]bool{}
-	for i := range jobs {
-		delay := time.Duration(i%4) * time.Second
+	addJob := func(delay time.Duration) {
 		id, err := recipes.NewQueue(c, "/queue").PutAfter(ctx, delay, fmt.Append(nil, time.Now().Add(delay).UnixNano()))
 		check(t, err)
 		open[id] = true
+	}
+	for i := range jobs {
+		addJob(time.Duration(i%4) * time.Second)
 	}
 	history, err := c.AddWatch(ctx, "/", client.Recursive(), client.WithNode())
 	check(t, err)
@@ -69,7 +114,17 @@ func shareRecipes(t *testing.T, coxswain, workers string) {
 	type wait struct{ began, ended time.Duration }
 	var waits []wait
 	held, mostHeld, doneBy := 0, 0, map[string]int{}
+	var lastStep time.Time // both releases must work after it
 	for len(open) > 0 {
+		if len(steps) > 0 && len(open) < rate {
+			for range rate {
+				addJob(0)
+			}
+			lastStep = time.Now()
+			clear(doneBy)
+			steps[0](ctx, cluster, c)
+			steps = steps[1:]
+		}
 		e, ok := <-history.C()
 		switch isPermit := path.Dir(e.Path) == "/semaphore/permits"; {
 		case !ok || e.Type == client.EventGap:
@@ -87,9 +142,11 @@ func shareRecipes(t *testing.T, coxswain, workers string) {
 				t.Fatalf("a job was early or done twice: %q, %v", e.Data, err)
 			}
 			delete(open, id)
-			doneBy[name]++
+			if time.Unix(0, int64(w.began)).After(lastStep) {
+				doneBy[name]++
+			}
 			waits = append(waits, w)
-			if len(open) == jobs/2 {
+			if len(waits) == jobs/2 {
 				check(t, cmp.Or(processes[0].Process.Kill(), processes[1].Process.Kill()))
 			}
 		}
