@@ -180,6 +180,16 @@ func TestBucketIgnoresAnotherClustersClock(t *testing.T) {
 	}
 }
 
+// After slow commits, the cluster clock can catch up by more than the slack that it has by then.
+func TestBucketFollowsLeapOfClusterClockOnlyBeyondSlack(t *testing.T) {
+	w := newWorld(t, 10, 100)
+	w.apply(Reserve(Call{100, 0}))
+	w.clockMS += 1100
+	if b, _ := w.apply(Reserve()); b.Level != 1 {
+		t.Errorf("level %g, want 1", b.Level)
+	}
+}
+
 func TestBucketYieldsAfterDebtIsPaid(t *testing.T) {
 	w := newWorld(t, 1, 2)
 	w.apply(Reserve(Call{2, 0}, Call{2, foreverMS}))

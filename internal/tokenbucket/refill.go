@@ -25,8 +25,8 @@ func (b *Bucket) refill(now Time, mtimeMS int64) {
 	byWall := now.WallMS - b.WallMS
 	byClock := now.ClockMS - b.RefilledMS
 	switch {
-	case abs(byWall-byClock) <= now.SlackMS:
-		b.advance(byWall)
+	case byWall >= -now.SlackMS && byWall <= byClock+now.SlackMS:
+		b.advance(max(byWall, byClock-now.SlackMS))
 		b.WallMS = max(b.WallMS, now.WallMS) // a distant server's entries arrive late
 	case abs(byWall) > now.SlackMS && byClock <= 0:
 		// This server disagrees with one whose timestamps keep the bucket up to date.
