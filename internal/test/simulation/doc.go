@@ -72,6 +72,8 @@
 //	E4  The oldest contender holds an etcd lock or leads an election.
 //	E5  The revision in etcd's headers is that of the latest change of a key, and never decreases.
 //	J1  No two jobs get the same ID, also across elections, restores, promotions and switch-overs.
+//	J2  A rate limit holds across elections and switch-overs. A restored or promoted cluster refills
+//	    a bucket for the time that has passed.
 //	B1  A backup is a state of its cluster from no earlier than its request.
 //	B2  A restored cluster has the backup's durable nodes, a new identity and higher zxids.
 //	B3  A cluster that is recovered from one member has every write that this member has synced,

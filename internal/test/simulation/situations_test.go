@@ -55,7 +55,7 @@ var catchUpSituations = []string{
 }
 
 var standbySituations = []string{
-	"job IDs", "complete standby states", "standby resynchronized", "mirror batch overtaken", "etcd write to a standby",
+	"job IDs", "tokens taken", "buckets inherited", "complete standby states", "standby resynchronized", "mirror batch overtaken", "etcd write to a standby",
 	"promotion behind the source", "promotion in steps", "incomplete standby not promoted", "restored",
 	"watch resumed across a break", "keyed retry stopped after a failover", "zxids ahead of the clock",
 	"complete states in a chain", "watch interrupted by a promotion", "mirror forgotten", "restored cluster's joiner rolled back",

@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/mirror"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -109,6 +110,7 @@ func (f *failover) run(source, standby site) {
 		f.staysPromoted()
 		standby.checkGaps(znode.Zxid(standby.foreign), f.promoted-1)
 		standby.addJobAfterBreak()
+		standby.takeTokensAfterBreak()
 	}
 }
 
@@ -163,6 +165,7 @@ func (f *failover) startWork() *group {
 		f.source.inSessions(ctx, 2*thinkMean, func(ctx context.Context, c *client.Client) { f.keys.write(ctx, f.source, c) })
 	})
 	work.run(func(ctx context.Context) { f.source.inSessions(ctx, 3*thinkMean, f.source.passJob) })
+	work.run(func(ctx context.Context) { f.source.takeTokens(ctx, new(history.Tokens)) })
 	work.run(f.writeToStandby)
 	work.run(func(ctx context.Context) { f.backup = f.source.keepBackups(ctx) })
 	if f.source.root == "/" {
@@ -252,6 +255,7 @@ func (f *failover) checkAtRest() {
 	f.refusesMirror(site{restored, f.source.root}, mirror.ErrOtherSource)
 	site{restored, f.source.root}.checkGaps(znode.Zxid(restored.foreign))
 	site{restored, f.source.root}.addJobAfterBreak()
+	site{restored, f.source.root}.takeTokensAfterBreak()
 	etcd := restored.newEtcdClient()
 	brief, cancel := context.WithTimeout(context.Background(), faultLasts)
 	defer cancel()

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/mirror"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
@@ -38,6 +39,7 @@ func runSwitches(source, standby site) {
 		return
 	}
 	w.phases = [2]wire.MirrorPhase{wire.MirrorPromoted, wire.MirrorStandby}
+	var taken history.Tokens // at both sites together
 	work := newGroup()
 	defer work.stop()
 	var stopChecks [2]func()
@@ -46,6 +48,7 @@ func runSwitches(source, standby site) {
 		work.run(func(ctx context.Context) { s.disturb(ctx, slices.Concat(machineFaults, serverFaults), false) })
 		work.run(func(ctx context.Context) { s.inSessions(ctx, thinkMean, s.change) })
 		work.run(func(ctx context.Context) { s.inSessions(ctx, 3*thinkMean, s.passJob) })
+		work.run(func(ctx context.Context) { s.takeTokens(ctx, &taken) })
 		work.run(func(ctx context.Context) { w.holdLocks(ctx, s) })
 		work.run(w.operate)
 	}
