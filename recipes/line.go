@@ -134,63 +134,11 @@ func failIfOccupied(ahead lineSample) (string, error) {
 	return "", nil
 }
 
-// An awaitFunc waits for a change to the node at path or to the contender's own node. In the latter
-// case it sets *own, the watch that fired, to nil. passed reports that the node at path no longer
-// blocks the contender.
-type awaitFunc func(path string, own **client.Watch) (passed bool, err error)
-
-// wait blocks until rule finds no contender to wait for. It returns the rule's error, [ErrLost] if
-// the contender's node is deleted, or an error if the session or ctx ends. It does not remove the
-// contender.
+// wait runs [waiter.wait] for callers that do not keep the watch on the contender's node.
 func (me contender) wait(ctx context.Context, c *client.Client, rule waitRule) error {
-	return me.waitUsing(ctx, c, rule, me.awaitChange(ctx, c))
-}
-
-// waitUsing is wait with another way to wait for the contender that the rule has found.
-func (me contender) waitUsing(ctx context.Context, c *client.Client, rule waitRule, await awaitFunc) error {
-	own, err := me.waitKeepingWatch(ctx, c, rule, await)
-	closeWatch(own)
-	return err
-}
-
-// waitKeepingWatch is like waitUsing but returns the watch on the contender's node, which has not
-// fired since the contender was seen at the front. The caller must close it.
-func (me contender) waitKeepingWatch(
-	ctx context.Context, c *client.Client, rule waitRule, await awaitFunc,
-) (own *client.Watch, err error) {
-	defer func() {
-		if err != nil {
-			closeWatch(own)
-			own = nil
-		}
-	}()
-	guess := previousName(me.name)
-	if me.alias != "" { // the predecessor probably has one too
-		guess = previousName(guess)
-	}
-	for ; ; guess = "" {
-		if err := me.ensureWatch(ctx, c, &own); err != nil { // before the line is read, so that no later change is missed
-			return own, err
-		}
-		name, err := me.find(ctx, c, rule, guess)
-		if err != nil {
-			return own, err
-		}
-		passed := name == ""
-		if !passed {
-			if passed, err = await(nodepath.Join(me.line, name), &own); err != nil {
-				return own, err
-			}
-		}
-		if passed {
-			select {
-			case <-own.C(): // the node may be another one of the same name; its event comes before any reply that shows it
-				own = nil
-			default:
-				return own, nil
-			}
-		}
-	}
+	w := waiter{c: c, me: me}
+	defer w.close()
+	return w.wait(ctx, rule, w.awaitNode)
 }
 
 // peek returns the name that rule picks, or an error if the contender's node is gone. It sets no
@@ -228,60 +176,6 @@ func (me contender) find(ctx context.Context, c *client.Client, rule waitRule, g
 		return "", err
 	}
 	return rule(ahead)
-}
-
-// ensureWatch watches the contender's node unless *own is already set. It fails if it finds the
-// node gone.
-func (me contender) ensureWatch(ctx context.Context, c *client.Client, own **client.Watch) error {
-	if *own != nil {
-		return nil
-	}
-	stat, there, err := c.Exists(ctx, me.path, local, client.WithWatch(own))
-	if err == nil && (!there || stat.Czxid != me.czxid) {
-		err = me.lossError(c)
-	}
-	return err
-}
-
-// awaitChange returns a function that waits for any change of the node.
-func (me contender) awaitChange(ctx context.Context, c *client.Client) awaitFunc {
-	return func(path string, own **client.Watch) (bool, error) { return me.awaitNode(ctx, c, path, own) }
-}
-
-// awaitNode waits for a change to the node at path or to the contender's own node. first reports
-// that the contender is now first in line.
-func (me contender) awaitNode(ctx context.Context, c *client.Client, path string, own **client.Watch) (first bool, err error) {
-	var w *client.Watch
-	_, there, err := c.Exists(ctx, path, local, client.WithWatch(&w))
-	if err != nil {
-		return false, err
-	}
-	if !there {
-		w.Close()
-		return false, nil
-	}
-	return me.awaitEither(ctx, w, own)
-}
-
-// awaitEither waits for either watch to fire. It closes other, and sets *own to nil if that watch
-// fired. first is as for awaitNode.
-func (me contender) awaitEither(ctx context.Context, other *client.Watch, own **client.Watch) (first bool, err error) {
-	defer other.Close()
-	select {
-	case e, fired := <-other.C():
-		if !fired {
-			return false, other.Err()
-		}
-		return e.First == me.czxid, nil // its own deletion in the same transaction may be the next event
-	case _, fired := <-(*own).C():
-		if !fired {
-			return false, (*own).Err()
-		}
-		*own = nil
-		return false, nil
-	case <-ctx.Done():
-		return false, contextError(ctx)
-	}
 }
 
 // confirmHold returns a hold for contenders that have reached the front of their lines. If the

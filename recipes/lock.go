@@ -150,11 +150,12 @@ func (l *Lock) waitInLines(ctx context.Context, entered lineEntry, rule waitRule
 		return nil
 	}
 	for i, me := range entered.contenders {
-		own, err := me.waitKeepingWatch(ctx, l.c, rule, me.awaitChange(ctx, l.c))
-		if err != nil {
+		w := waiter{c: l.c, me: me}
+		if err := w.wait(ctx, rule, w.awaitNode); err != nil {
+			w.close()
 			return err
 		}
-		entered.contenders[i].watch = own
+		entered.contenders[i].watch = w.own
 	}
 	if len(entered.contenders) == 1 {
 		return nil

@@ -130,17 +130,17 @@ func deleteMarked(ctx context.Context, c *client.Client, contenders []contender)
 // awaitDeletion waits until the node at path is deleted. It returns [ErrLost] if the contender's
 // own node is deleted.
 func (me contender) awaitDeletion(ctx context.Context, c *client.Client, path string) error {
-	var own *client.Watch
-	defer func() { closeWatch(own) }()
+	w := waiter{c: c, me: me}
+	defer w.close()
 	for {
-		if err := me.ensureWatch(ctx, c, &own); err != nil {
+		if err := w.watchOwn(ctx); err != nil {
 			return err
 		}
 		_, there, err := c.Exists(ctx, path, local)
 		if err != nil || !there {
 			return err
 		}
-		if _, err := me.awaitNode(ctx, c, path, &own); err != nil {
+		if _, err := w.awaitNode(ctx, path); err != nil {
 			return err
 		}
 	}

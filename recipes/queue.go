@@ -216,19 +216,22 @@ func (q *Queue) consumersWithItems(ctx context.Context, me contender) []client.C
 // awaitTurn returns nil once me is the first consumer. Until then it polls and returns any
 // unclaimed item, because a dead consumer stays first until its session expires.
 func (q *Queue) awaitTurn(ctx context.Context, me contender) (*Delivery, error) {
-	var waiter sync.WaitGroup
-	defer waiter.Wait()
+	var running sync.WaitGroup
+	defer running.Wait()
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	first, woken := make(chan error, 1), make(chan struct{}, 1)
-	waiter.Go(func() {
-		first <- me.waitUsing(waiting, q.c, waitForPrevious, func(path string, own **client.Watch) (bool, error) {
-			passed, err := me.awaitNode(waiting, q.c, path, own)
-			if *own == nil {
+	running.Go(func() {
+		w := waiter{c: q.c, me: me}
+		err := w.wait(waiting, waitForPrevious, func(ctx context.Context, path string) (bool, error) {
+			passed, err := w.awaitNode(ctx, path)
+			if w.own == nil {
 				signal(woken)
 			}
 			return passed, err
 		})
+		w.close()
+		first <- err
 	})
 	poll := time.NewTicker(queuePollInterval)
 	defer poll.Stop()

@@ -94,9 +94,7 @@ func (l *RWLock) read(ctx context.Context, wait bool) (*Hold, error) {
 	}
 	me := entered.contenders[0]
 	if !entered.alone {
-		err = me.waitUsing(ctx, c, waitForWriter, func(path string, own **client.Watch) (bool, error) {
-			return me.awaitShared(ctx, c, path, own, wait)
-		})
+		err = me.waitAsReader(ctx, c, wait)
 	}
 	if err == nil && settings.delay > 0 {
 		err = l.lock.passLockDelay(ctx, entered.contenders, wait, true)
@@ -145,23 +143,33 @@ func waitForWriter(ahead lineSample) (string, error) {
 	return "", nil
 }
 
+// waitAsReader blocks until no writer is ahead of the contender. If wait is false it returns
+// [ErrHeld] instead of blocking.
+func (me contender) waitAsReader(ctx context.Context, c *client.Client, wait bool) error {
+	w := waiter{c: c, me: me}
+	defer w.close()
+	return w.wait(ctx, waitForWriter, func(ctx context.Context, path string) (bool, error) {
+		return w.awaitShared(ctx, path, wait)
+	})
+}
+
 // awaitShared waits until a writer leaves or downgrades, and returns true if it downgraded. If wait
 // is false it returns [ErrHeld] instead of waiting.
-func (me contender) awaitShared(ctx context.Context, c *client.Client, path string, own **client.Watch, wait bool) (bool, error) {
-	var w *client.Watch
-	n, err := c.Get(ctx, path, localWatching(&w, wait)...)
+func (w *waiter) awaitShared(ctx context.Context, path string, wait bool) (bool, error) {
+	var writer *client.Watch
+	n, err := w.c.Get(ctx, path, localWatching(&writer, wait)...)
 	switch {
 	case errors.Is(err, client.ErrNoNode):
 		return false, nil
 	case err != nil:
 		return false, err
 	case shared(n.Data, n.Stat):
-		closeWatch(w)
+		closeWatch(writer)
 		return true, nil
 	case !wait:
 		return false, errWriting
 	}
-	return me.awaitEither(ctx, w, own)
+	return w.awaitEither(ctx, writer)
 }
 
 // shared reports whether a writer has become a reader, by the data of its node.

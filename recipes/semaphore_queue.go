@@ -72,10 +72,12 @@ func (r *permitRequest) awaitFit(ctx context.Context, c *client.Client, wait boo
 	switch {
 	case r.alone:
 	case wait:
-		err = r.waitUsing(ctx, c, unlessFitting(waitForPrevious), func(path string, own **client.Watch) (bool, error) {
+		w := waiter{c: c, me: r.contender}
+		err = w.wait(ctx, unlessFitting(waitForPrevious), func(ctx context.Context, path string) (bool, error) {
 			r.waited = true
-			return r.awaitNode(ctx, c, path, own)
+			return w.awaitNode(ctx, path)
 		})
+		w.close()
 	default:
 		_, err = r.peek(ctx, c, unlessFitting(failIfOccupied))
 	}
@@ -109,8 +111,9 @@ func (r *permitRequest) readFitting(ctx context.Context, c *client.Client) ([]cl
 // awaitAsFirst waits for the permits of the first request, and returns how many more are free. The
 // server has applied its predecessors' departures, and so shows all permits granted to them.
 func (r *permitRequest) awaitAsFirst(ctx context.Context, c *client.Client, wait bool) (spare int, _ error) {
-	var own, changed *client.Watch
-	defer func() { closeWatch(own); closeWatch(changed) }()
+	w := waiter{c: c, me: r.contender}
+	var changed *client.Watch
+	defer func() { w.close(); closeWatch(changed) }()
 	for {
 		var released *client.Watch
 		out, err := permitsInUse(ctx, c, r.semaphore, anyZxid, localWatching(&released, wait)...)
@@ -123,7 +126,7 @@ func (r *permitRequest) awaitAsFirst(ctx context.Context, c *client.Client, wait
 		}
 		if err == nil {
 			r.waited = true
-			err = r.awaitPermitChange(ctx, c, released, &own, &changed)
+			err = r.awaitPermitChange(ctx, &w, released, &changed)
 		}
 		closeWatch(released)
 		if err != nil {
@@ -133,15 +136,15 @@ func (r *permitRequest) awaitAsFirst(ctx context.Context, c *client.Client, wait
 }
 
 // awaitPermitChange waits until permits are released, the permit count changes, or the request's
-// own node changes. It sets the watches *own and *changed if they are nil, and resets them to nil
+// own node changes. It sets the watches w.own and *changed if they are nil, and resets them to nil
 // when they fire.
-func (r *permitRequest) awaitPermitChange(ctx context.Context, c *client.Client, released *client.Watch, own, changed **client.Watch) error {
-	if err := r.ensureWatch(ctx, c, own); err != nil {
+func (r *permitRequest) awaitPermitChange(ctx context.Context, w *waiter, released *client.Watch, changed **client.Watch) error {
+	if err := w.watchOwn(ctx); err != nil {
 		return err
 	}
 	if *changed == nil {
 		before := r.limit
-		if err := r.readLimit(ctx, c, local, client.WithWatch(changed)); err != nil || r.limit != before {
+		if err := r.readLimit(ctx, w.c, local, client.WithWatch(changed)); err != nil || r.limit != before {
 			return err
 		}
 	}
@@ -150,11 +153,11 @@ func (r *permitRequest) awaitPermitChange(ctx context.Context, c *client.Client,
 		if !fired {
 			return released.Err()
 		}
-	case _, fired := <-(*own).C():
+	case _, fired := <-w.own.C():
 		if !fired {
-			return (*own).Err()
+			return w.own.Err()
 		}
-		*own = nil
+		w.own = nil
 	case _, fired := <-(*changed).C():
 		if !fired {
 			return (*changed).Err()

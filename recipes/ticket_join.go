@@ -99,18 +99,17 @@ func (t Ticket) await(ctx context.Context, wait bool, commit CommitFunc) (_ Tick
 	case t.alone || isPermit:
 		return t, t.check(ctx, local) // the join may have been a replay
 	case t.Shared && !wait:
+		w := waiter{c: t.c, me: t.me} // sets no watch, so it needs no close
 		for passed := false; !passed && err == nil; {
 			var writer string
 			if writer, err = t.me.peek(ctx, t.c, waitForWriter); err != nil || writer == "" {
 				break
 			}
-			passed, err = t.me.awaitShared(ctx, t.c, nodepath.Join(t.me.line, writer), nil, false)
+			passed, err = w.awaitShared(ctx, nodepath.Join(t.me.line, writer), false)
 		}
 		return t, err
 	case t.Shared:
-		return t, t.me.waitUsing(ctx, t.c, waitForWriter, func(path string, own **client.Watch) (bool, error) {
-			return t.me.awaitShared(ctx, t.c, path, own, wait)
-		})
+		return t, t.me.waitAsReader(ctx, t.c, wait)
 	case wait:
 		return t, t.me.wait(ctx, t.c, waitForPrevious)
 	}

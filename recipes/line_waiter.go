@@ -1,0 +1,107 @@
+package recipes
+
+import (
+	"context"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+)
+
+// A waiter waits on behalf of a contender. It also watches the contender's own node, to notice if
+// that is deleted. The caller must call close or take over that watch.
+type waiter struct {
+	c   *client.Client
+	me  contender
+	own *client.Watch // on the contender's node; nil before watchOwn and after its event is received
+}
+
+func (w *waiter) close() { closeWatch(w.own) }
+
+// An awaitFunc waits for a change to the node at path or to the contender's own node. passed
+// reports that the contender need not wait any longer.
+type awaitFunc func(ctx context.Context, path string) (passed bool, err error)
+
+// wait calls await for each contender that rule picks, until there is none or await reports passed.
+// On success, w.own has not fired since then. Otherwise wait returns the rule's error, [ErrLost] if
+// the contender's node is deleted, or an error if the session or ctx ends. It does not remove the
+// contender.
+func (w *waiter) wait(ctx context.Context, rule waitRule, await awaitFunc) error {
+	guess := previousName(w.me.name)
+	if w.me.alias != "" { // the predecessor probably has one too
+		guess = previousName(guess)
+	}
+	for {
+		// Set the watch before reading the line, so that no later change is missed.
+		if err := w.watchOwn(ctx); err != nil {
+			return err
+		}
+		blocker, err := w.me.find(ctx, w.c, rule, guess)
+		if err != nil {
+			return err
+		}
+		guess = ""
+		if blocker != "" {
+			passed, err := await(ctx, nodepath.Join(w.me.line, blocker))
+			if err != nil {
+				return err
+			}
+			if !passed {
+				continue
+			}
+		}
+		// The contender's node may have been replaced by one with the same name. That event arrives
+		// before any response that shows the new node.
+		select {
+		case <-w.own.C():
+			w.own = nil
+		default:
+			return nil
+		}
+	}
+}
+
+// watchOwn watches the contender's node unless w.own is already set. It fails if the node is gone.
+func (w *waiter) watchOwn(ctx context.Context) error {
+	if w.own != nil {
+		return nil
+	}
+	stat, there, err := w.c.Exists(ctx, w.me.path, local, client.WithWatch(&w.own))
+	if err == nil && (!there || stat.Czxid != w.me.czxid) {
+		err = w.me.lossError(w.c)
+	}
+	return err
+}
+
+// awaitNode is the usual [awaitFunc]. first reports that the contender is now first in line.
+func (w *waiter) awaitNode(ctx context.Context, path string) (first bool, err error) {
+	var other *client.Watch
+	_, there, err := w.c.Exists(ctx, path, local, client.WithWatch(&other))
+	if err != nil {
+		return false, err
+	}
+	if !there {
+		other.Close()
+		return false, nil
+	}
+	return w.awaitEither(ctx, other)
+}
+
+// awaitEither waits for other or w.own to fire, and closes other. first is as for awaitNode.
+func (w *waiter) awaitEither(ctx context.Context, other *client.Watch) (first bool, err error) {
+	defer other.Close()
+	select {
+	case e, fired := <-other.C():
+		if !fired {
+			return false, other.Err()
+		}
+		return e.First == w.me.czxid, nil // its own deletion in the same transaction may be the next event
+	case _, fired := <-w.own.C():
+		if !fired {
+			return false, w.own.Err()
+		}
+		w.own = nil
+		return false, nil
+	case <-ctx.Done():
+		return false, contextError(ctx)
+	}
+}
