@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/x509"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -48,6 +49,47 @@ func TestTrackerReportsExactlyTheClientsThatDoNotRenew(t *testing.T) {
 				got := slices.Concat(servers[0].Expiring(time.Now()), servers[1].Expiring(time.Now()))
 				if want := neglects && hour >= 24; len(got) > 0 != want {
 					t.Fatalf("seed %d, hour %d: got %v, want a report: %t", seed, hour, got, want)
+				}
+				time.Sleep(time.Hour) // virtual
+			}
+		})
+	}
+}
+
+// Short-lived programs share hosts and a subject, and only some renew. A host is reported if the
+// latest program to connect from it presented the old certificate, within the warning period.
+func TestTrackerReportsShortLivedClientsThatDoNotRenew(t *testing.T) {
+	const lifetime, renewal, warning = 100, 66, 80 // hours
+	for seed := range uint64(20) {
+		synctest.Test(t, func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			tracker, old := NewTracker(zerolog.Nop(), nil), issue(lifetime*time.Hour)
+			current := old
+			want := map[string]bool{}
+			for hour := range lifetime {
+				if hour == renewal {
+					current = issue(lifetime * time.Hour)
+				}
+				for range random.IntN(6) { // several programs run between two reports
+					from, neglects := host(random.IntN(2)), random.IntN(2) == 0
+					chains := current
+					if neglects {
+						chains = old
+					}
+					tracker.Opened(from, chains)()
+					ip := from.(*net.TCPAddr).IP.String()
+					delete(want, ip)
+					if neglects && hour >= warning {
+						want[ip] = true
+					}
+				}
+				var got []string
+				for _, use := range tracker.Expiring(time.Now()) {
+					got = append(got, use.Host)
+				}
+				slices.Sort(got)
+				if !slices.Equal(got, slices.Sorted(maps.Keys(want))) {
+					t.Fatalf("seed %d, hour %d: reported hosts %v, want %v", seed, hour, got, want)
 				}
 				time.Sleep(time.Hour) // virtual
 			}

@@ -22,4 +22,10 @@ var identityBugs = []Bug{
 		Edits:  []overlay.Replacement{edit("server/housekeeper.go", "		h.expireLoggedOut(now)\n", "")},
 		Suite:  Suite{Package: "./server", Run: "^TestLostLoginEndsZooKeeperSession$", Words: `still holds its node`},
 	},
+	{
+		Name:   "renewal-hides-old-certificate",
+		Breaks: "an expiring certificate in use is reported: another program's renewal on its host hides it",
+		Edits:  []overlay.Replacement{edit("internal/clientcerts/tracker.go", "	tracked.replaced = false\n", "")},
+		Suite:  Suite{Package: "./internal/clientcerts", Run: "^TestTrackerReportsShortLived", Words: `reported hosts`},
+	},
 }
