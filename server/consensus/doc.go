@@ -220,10 +220,11 @@
 //
 // Each entry names the files, what they assume, the fault that they prevent or their gain, and the
 // planted bug (see internal/test/planted) or test that checks it. A new assumption that affects
-// safety or progress needs a planted bug that the simulation finds.
+// safety or progress needs a planted bug that the simulation finds. Add none for speed alone.
 //
-// To upgrade Dragonboat, review each entry against the new source, update the version in
-// TestDragonboatVersionIsReviewed, and run:
+// Dragonboat stays at one commit throughout 1.x, and [Open] warns if the program links another. To
+// upgrade it after that, review each entry against the new source, update [dragonboatVersion], and
+// run:
 //
 //	make test-long simulate
 //	make suite NAME='planted power chaos'
@@ -252,6 +253,24 @@
 //   - disk/segment_tail.go: Relies on tan's record framing and checksums; at most one record is not
 //     synced. Without this code, a torn record blocks startup, or one whose fsync failed is taken
 //     for durable. Checked by failed-sync-trusted.
+//
+// Also for safety. These exist for speed, but a wrong assumption loses writes or serves stale reads:
+//
+//   - readindex: Votes are sent after the term is synced, and ShardInfo changes atomically with
+//     Raft's membership. Gain: linearizable reads wait for no fsync, unless there are offers.
+//     Checked by leader-of-the-past.
+//   - disk/commitskipping.go, disk/segment.go: An update that changes only the commit index need
+//     not be saved. tan only appends to log files and reads an open file only up to its last
+//     record. Gain: one fsync per write, without metadata. Checked by term-skipped,
+//     TestEverySavedRecordIsReadWhileTheSegmentGrows.
+//   - disk/background.go: Only acknowledgements, commit indexes and Apply expose that appended
+//     entries were saved, except for the first entry of a term. Every step calls SaveRaftState.
+//     Gain: replication continues during fsyncs of 3 to 50 ms. Checked by background-ack-early,
+//     background-apply-early, background-new-term.
+//   - transport/offers.go, transport/window.go: Raft sends no NoOP with a commit index. A follower
+//     commits up to the end of an empty append that matches its log, and discards an append that
+//     starts before its commit index. Gain: a write at a follower takes one round trip. Checked by
+//     read-index-misses-offer, TestWindowResendsDiscardedAppend.
 //
 // For progress:
 //
@@ -285,21 +304,6 @@
 //
 // For speed, measured with and without each change in bench/README.md:
 //
-//   - readindex: Votes are sent after the term is synced, and ShardInfo changes atomically with
-//     Raft's membership. Gain: linearizable reads wait for no fsync, unless there are offers.
-//     Checked by leader-of-the-past.
-//   - disk/commitskipping.go, disk/segment.go: An update that changes only the commit index need
-//     not be saved. tan only appends to log files and reads an open file only up to its last
-//     record. Gain: one fsync per write, without metadata. Checked by term-skipped,
-//     TestEverySavedRecordIsReadWhileTheSegmentGrows.
-//   - disk/background.go: Only acknowledgements, commit indexes and Apply expose that appended
-//     entries were saved, except for the first entry of a term. Every step calls SaveRaftState.
-//     Gain: replication continues during fsyncs of 3 to 50 ms. Checked by background-ack-early,
-//     background-apply-early, background-new-term.
-//   - transport/offers.go, transport/window.go: Raft sends no NoOP with a commit index. A follower
-//     commits up to the end of an empty append that matches its log, and discards an append that
-//     starts before its commit index. Gain: a write at a follower takes one round trip. Checked by
-//     read-index-misses-offer, TestWindowResendsDiscardedAppend.
 //   - transport/window.go: An append remains valid with entries stripped, and an injected
 //     Unreachable stops the leader from reading ahead. Gain: entries cross a narrow link once, so
 //     catch-up runs at its speed. Checked by stripped-append-misplaced.

@@ -28,6 +28,7 @@ func Open(cfg Config, m Machine) (*Log, error) {
 	if err := checkStrayFiles(); err != nil {
 		return nil, err
 	}
+	warnOfOtherDragonboat(cfg.Log)
 	l := newLog(cfg, m)
 	if l.dir, err = openDataDir(cfg.DataDir, cfg.fileSystem); err != nil {
 		l.cancel()
