@@ -39,7 +39,7 @@ BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(
 .PHONY: help run demo test build binaries install clean ci ci-full download lint vulnerabilities cross lint-scripts test-core test-long
 .PHONY: test-model race race-short race-some upgrade-latest compatible-latest test-guarantees test-interfaces
 .PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible
-.PHONY: precompile precompile-releases kubernetes release version tag
+.PHONY: precompile precompile-releases precompile-etcd precompile-race kubernetes release version tag
 
 help:
 	@awk -F ':.*## ' '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -206,8 +206,12 @@ test-deploy-files: ## validate deploy/ with the code of Docker, Kubernetes and P
 
 # Tests on the wall clock must not compete with a compiler, so the full tier builds for them first.
 COMPILE = -export -deps -f '{{""}}'
-precompile: precompile-releases
+precompile: precompile-releases precompile-etcd precompile-race
+
+precompile-etcd:
 	cd bench/peers/etcd && $(GO) list $(TOOLEXEC) $(COMPILE) tool
+
+precompile-race:
 	@$(RACE_GO) list $(RACE) $(COMPILE) -test $(E2E)
 
 # On a new machine, building the releases would use about half of the upgrade tests' deadline.

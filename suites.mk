@@ -95,7 +95,7 @@ suite.corrupt = ./internal/test/storage -timeout 2h -args -corrupt.cases $(CASES
 ## compare replicas over OPERATIONS=10000000 commands
 suite.determinism = ./server/state -run TestReplicasStayEqual -timeout 2h -args -determinism.operations $(OPERATIONS)
 ## plant known bugs and require a suite to catch each within five minutes
-suite.planted = -tags planted ./internal/test/planted -run TestEveryBugIsCaught -timeout 2h
+suite.planted = -tags planted ./internal/test/planted -run TestEveryBugIsCaught -timeout 5h
 ## require CI's simulation seeds to catch the bug in the diff PATCH=file
 suite.planted-patch = -tags planted ./internal/test/planted -run TestPatchIsCaught -timeout 2h -args -planted.patch $(abspath $(PATCH))
 ## compare REQUESTS=100000 requests from SEED=n and the effects of faults with etcd, and run etcdctl

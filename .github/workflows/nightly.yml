@@ -10,6 +10,10 @@ permissions:
 
 jobs:
   full:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [core, interop, race, system]
     runs-on: ubuntu-latest
     container:
       image: golang:1.26-bookworm
@@ -28,7 +32,25 @@ jobs:
         with:
           version: v4.2.0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: make ci-full
+      - uses: actions/cache@v4
+        if: matrix.part == 'interop' || matrix.part == 'system'
+        with:
+          path: ~/.cache/coxswain-releases
+          # These files list the releases and name the image that builds them.
+          key: releases-${{ matrix.part }}-${{ hashFiles('internal/test/upgrade/release_test.go', '.github/workflows/nightly.yml') }}
+      - run: .ci/run full ${{ matrix.part }}
+
+  fresh-seeds:
+    runs-on: ubuntu-latest
+    container: golang:1.26-bookworm
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # Seed 0 starts at a random seed. A failure prints the command that repeats it.
+      - run: make simulate RUNS=400 SEED=0
 
   vulnerabilities:
     runs-on: ubuntu-latest

@@ -1,0 +1,44 @@
+name: Weekly
+
+on:
+  schedule:
+    - cron: "43 6 * * 6"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  planted:
+    runs-on: ubuntu-latest
+    container:
+      image: golang:1.26-bookworm
+      # The fault tests mount file systems and create network namespaces.
+      options: --init --privileged
+    timeout-minutes: 330
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # .ci/run would otherwise fetch the history itself
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20 # the oldest that the client supports
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run planted
+
+  fuzz:
+    runs-on: ubuntu-latest
+    container: golang:1.26-bookworm
+    timeout-minutes: 330
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make fuzz SECONDS=60
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: fuzz-inputs
+          path: "**/testdata/fuzz"
