@@ -12,7 +12,8 @@
 // them, a standby of the standby, a cluster that is restored from a backup, and switch-overs.
 // [RunCatchUp] makes followers load snapshots while their clients stay connected, and then cuts off
 // clients until their sessions expire. [RunExpiry] and [RunLongTTL] time each kind of expiry with slow
-// links and disks. [RunHalfFailure] keeps one server or connection half broken.
+// links and disks. [RunHalfFailure] keeps one server or connection half broken, and
+// [RunOlderFollowers] does so with followers that respond to heartbeats as 0.7.0 does.
 // [RunLargeWrites] narrows all links, and adds clients whose large writes are interrupted and resent.
 //
 // The faults include power loss, failing fsyncs, partitions, clock drift and preemption. Clusters
@@ -24,8 +25,8 @@
 //
 // make simulate needs Linux, and is fastest with TMPDIR on tmpfs. TESTS selects TestLog (the log
 // alone), TestHistories (servers and clients), TestCatchUp, TestStandby, TestSharedSession, TestHalfFailures,
-// TestLargeWrites, TestExpiry (time bounds), or for a TTL of one hour TestLongTTLOnSlowLinks, TestLongTTLOnSlowDisks
-// and TestLongTTLWithStalls.
+// TestOlderFollowers, TestLargeWrites, TestExpiry (time bounds), or for a TTL of one hour
+// TestLongTTLOnSlowLinks, TestLongTTLOnSlowDisks and TestLongTTLWithStalls.
 // A campaign of 40 or more seeds also requires the situations in situations_test.go.
 //
 // A seed reproduces its trace at the same commit:
@@ -102,7 +103,7 @@
 //	L5  A server with a steady lag becomes ready.
 //	L6  A read does not wait for the transfer of a large command.
 //
-// RunHalfFailure checks two more:
+// RunHalfFailure and RunOlderFollowers check two more:
 //
 //	L7  Writes resume within seconds if a healthy majority is connected, and then keep flowing.
 //	L8  A leader stays if it is only slow, or if no other server can be elected.
