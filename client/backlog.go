@@ -82,7 +82,8 @@ func (w *PersistentWatch) shift() {
 	b.bytes -= size
 	w.client.backlogs.bytes -= size
 	b.events[0] = Event{}
-	if b.events = b.events[1:]; len(b.events) == 0 {
+	b.events = b.events[1:]
+	if len(b.events) == 0 {
 		b.events, b.gap = nil, false
 	}
 }

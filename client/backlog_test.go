@@ -127,7 +127,8 @@ func TestGapGrowsUntilItIsTheNext(t *testing.T) {
 		more := burst(s, w, 3)
 		got = append(got, w.taken()...)
 		want := append([]string{fmt.Sprintf("%d Gap /a from %d", kept+5, kept)}, more...)
-		if got = got[kept:]; !slices.Equal(got, want) {
+		got = got[kept:]
+		if !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})

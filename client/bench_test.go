@@ -131,7 +131,8 @@ func storm(b *testing.B, n int) string {
 			out = wire.AppendEmptyReply(out[:0], r.Xid, 1)
 			for i := 0; r.Kind == wire.AddWatches && i < n; i++ {
 				event := wire.Event{Zxid: Zxid(2 + i), Type: wire.EventDataChanged, Path: "/a", Watch: r.WatchList[0].ID, Stat: &stat, Data: data}
-				if out = wire.AppendEvent(out, &event); len(out) > 64<<10 {
+				out = wire.AppendEvent(out, &event)
+				if len(out) > 64<<10 {
 					if _, err := nc.Write(out); err != nil {
 						return
 					}

@@ -56,7 +56,8 @@ func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) erro
 		end.Err = nil // an answer like any other
 	}
 	c.mu.Lock() // the session may still own the call
-	if end.Attempts = cl.Sendings(); c.conn != nil {
+	end.Attempts = cl.Sendings()
+	if c.conn != nil {
 		end.Server = c.conn.Addr
 	}
 	c.mu.Unlock()

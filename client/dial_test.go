@@ -35,7 +35,8 @@ func TestDialErrorNamesEveryServerAndItsReason(t *testing.T) {
 				if addr == "hangs-up:1" {
 					return hangUp
 				}
-				if h.LastZxid = 0; addr == "behind:1" {
+				h.LastZxid = 0
+				if addr == "behind:1" {
 					h.LastZxid = s.zxid + 1
 				} else {
 					h.Version = 99
@@ -102,7 +103,8 @@ func TestNamesAreResolvedAtEachDialAndEveryAddressIsTried(t *testing.T) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			now := answers[min(lookups, len(answers)-1)]
-			if lookups++; now == nil {
+			lookups++
+			if now == nil {
 				return nil, &net.DNSError{Err: "no such host", Name: host}
 			}
 			return now, nil

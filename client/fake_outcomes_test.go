@@ -19,7 +19,8 @@ func (s *service) outcomes(r *wire.Request) []byte {
 	var list []told
 	more := false
 	tomb, ok := s.table.Outcomes(r.Target, sha256.Sum256(r.Password[:]), r.FromSeq, func(seq session.Seq, reply []byte) bool {
-		if more = len(list) == outcomesPerReply; more {
+		more = len(list) == outcomesPerReply
+		if more {
 			return false
 		}
 		list = append(list, told{seq, reply})

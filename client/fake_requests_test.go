@@ -210,7 +210,8 @@ func (s *service) result(dst []byte, p *peer, r *wire.Request) []byte {
 		kind = wire.WatchChild
 		out, list := wire.BeginChildrenResult(dst)
 		s.tree.Children(r.Path, r.After, func(name string, child *znode.Node) bool {
-			if more = count == s.pageLimit(r.Limit); more {
+			more = count == s.pageLimit(r.Limit)
+			if more {
 				return false
 			}
 			count++
@@ -225,7 +226,8 @@ func (s *service) result(dst []byte, p *peer, r *wire.Request) []byte {
 	case wire.Ephemerals:
 		out, list := wire.BeginEphemeralsResult(dst)
 		s.tree.Ephemerals(uint64(p.id), r.Path, r.After, func(path string) bool {
-			if more = count == s.pageLimit(r.Limit); more {
+			more = count == s.pageLimit(r.Limit)
+			if more {
 				return false
 			}
 			count++

@@ -73,7 +73,8 @@ func (s *service) list(r *wire.Request) []byte {
 		if !inside || znode.ComparePaths(n.Path(), r.After) <= 0 {
 			continue
 		}
-		if more = count == s.pageLimit(r.Limit); more {
+		more = count == s.pageLimit(r.Limit)
+		if more {
 			break
 		}
 		count++
@@ -95,7 +96,8 @@ func (s *service) sessions(r *wire.Request) []byte {
 	out, list := wire.BeginSessionsResult(dst)
 	count, more := 0, false
 	s.table.Each(r.AfterID, func(i session.Info) bool {
-		if more = count == s.pageLimit(r.Limit); more {
+		more = count == s.pageLimit(r.Limit)
+		if more {
 			return false
 		}
 		count++

@@ -137,7 +137,8 @@ func FuzzFromServer(f *testing.F) {
 		serving.Go(func() { serveOnce(far, stream, wanted) })
 		dials := 0
 		c, err := Dial(t.Context(), Config{Servers: []string{"a:1"}, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			if dials++; dials > 1 {
+			dials++
+			if dials > 1 {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}

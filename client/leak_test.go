@@ -142,7 +142,8 @@ func (s *service) breakOne(c *Client, i int) {
 		refused := 0
 		s.script(func() {
 			s.onDial = func(string) error {
-				if refused++; refused < 4 {
+				refused++
+				if refused < 4 {
 					return errRefused
 				}
 				return nil

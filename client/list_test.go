@@ -61,7 +61,8 @@ func TestListShowsOnePointInTimeOverPages(t *testing.T) {
 				if r.Kind != wire.List {
 					continue
 				}
-				if pages++; pages == 1 && (r.AsOf != 0 || r.Level != wire.Linearizable) || pages > 1 && (r.AsOf != before || r.Level != wire.Session) {
+				pages++
+				if pages == 1 && (r.AsOf != 0 || r.Level != wire.Linearizable) || pages > 1 && (r.AsOf != before || r.Level != wire.Session) {
 					t.Errorf("page %d was asked for as of %v at level %v", pages, r.AsOf, r.Level)
 				}
 			}
@@ -111,7 +112,8 @@ func TestListEndsWithItsError(t *testing.T) {
 			if last != nil {
 				t.Fatal("there is something behind the error")
 			}
-			if last = err; err == nil {
+			last = err
+			if err == nil {
 				count++
 				s.script(func() { clear(s.past) }) // the history goes by
 			} else if entry.Path != "" {
@@ -290,7 +292,8 @@ func TestChildrenThatFailOnALaterPageSetNoWatch(t *testing.T) {
 				if r.Kind != wire.Children {
 					return proceed
 				}
-				if pages++; pages == 2 {
+				pages++
+				if pages == 2 {
 					cancel()
 				}
 				return proceed

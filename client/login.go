@@ -46,7 +46,8 @@ func ReadSecret(file string) (Secret, error) {
 		text = []byte(decoded)
 	}
 	line, _, _ := strings.Cut(strings.TrimPrefix(string(text), "\ufeff"), "\n")
-	if line = strings.TrimSuffix(line, "\r"); line == "" {
+	line = strings.TrimSuffix(line, "\r")
+	if line == "" {
 		return Secret{}, fmt.Errorf("%s: the first line is empty; it must be the password or token", file)
 	}
 	return NewSecret(line), nil
@@ -91,7 +92,8 @@ func (cfg Config) login() (Config, error) {
 	}
 	if cfg.User == "" && !cfg.Token.IsZero() {
 		var named bool
-		if cfg.User, _, named = strings.Cut(cfg.Token.Reveal(), ":"); !named { // a password must not be taken for a name, which is logged
+		cfg.User, _, named = strings.Cut(cfg.Token.Reveal(), ":")
+		if !named { // a password must not be taken for a name, which is logged
 			return Config{}, errors.New("the token names no user: is it a password? A token has the form USER:TEXT")
 		}
 	}
@@ -166,7 +168,8 @@ func (l *logins) failed(configured Secret) (retry bool) {
 // logIn adds the credentials to hello. Unless InsecureLogin is set, it refuses to send a secret
 // over a connection that is not private.
 func (c *core) logIn(hello *wire.Hello, nc net.Conn, secret Secret) error {
-	if hello.User = c.cfg.User; secret.IsZero() {
+	hello.User = c.cfg.User
+	if secret.IsZero() {
 		return nil
 	}
 	if !c.cfg.InsecureLogin && !conn.Private(nc) {

@@ -40,7 +40,8 @@ func (c *Client) Mirror(ctx context.Context, command wire.MirrorCommand) error {
 	const name = "mirror"
 	path := command.Path
 	var wrong *znode.Error
-	if command.Path, wrong = c.root.path(path); wrong != nil {
+	command.Path, wrong = c.root.path(path)
+	if wrong != nil {
 		return invalid(name, wrong)
 	}
 	cl := c.newCall(&wire.Request{Kind: wire.Mirror, Mirror: &command})

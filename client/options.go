@@ -174,7 +174,8 @@ func OrCreate(opts ...CreateOption) WriteOption {
 		if op.op.Kind != znode.OpIncr {
 			made.err = &znode.Error{Code: znode.CodeBadArguments, Path: op.op.Path, Detail: "OrCreate applies only to Incr; use a transaction for other writes"}
 		}
-		if op.err = made.err; made.existed != nil {
+		op.err = made.err
+		if made.existed != nil {
 			op.existed = made.existed
 		}
 		if made.zxid != nil {
@@ -231,7 +232,8 @@ func AtLevel(level Level) ReadOption {
 // if the cluster has not reached z, meaning that z is from another cluster or data was lost.
 func AtLeast(z Zxid) ReadOption {
 	return readOption(func(o *readOptions) {
-		if o.level, o.atLeast = wire.AtLeast, z; z == 0 {
+		o.level, o.atLeast = wire.AtLeast, z
+		if z == 0 {
 			o.level = Session // everybody has come to 0
 		}
 	})
@@ -274,7 +276,8 @@ func (c *Client) readOptions(opts []ReadOption) readOptions {
 		opt.forRead(&o)
 	}
 	o.stale = c.cfg.Level == Stale
-	if o.mixed = o.stale != (o.level == Stale); o.level == Stale {
+	o.mixed = o.stale != (o.level == Stale)
+	if o.level == Stale {
 		o.level = Session // on a connection without one
 	}
 	return o

@@ -197,7 +197,8 @@ func (c *Client) outcome(kind wire.Kind, code Code, zxid Zxid, result []byte) (O
 	case wire.Multi:
 		err = wire.DecodeMulti(result, several)
 	case wire.Txn:
-		if out.Held, out.Failed, err = wire.DecodeTxn(result, several); out.Held {
+		out.Held, out.Failed, err = wire.DecodeTxn(result, several)
+		if out.Held {
 			out.Failed = -1
 		}
 	}

@@ -82,7 +82,8 @@ func waitingEvents(c *Client) (events, bytes, senders int) {
 
 func (s *service) reachable(yes bool) {
 	s.script(func() {
-		if s.onDial = nil; !yes {
+		s.onDial = nil
+		if !yes {
 			s.onDial = func(string) error { return errRefused }
 		}
 	})

@@ -106,7 +106,8 @@ func (c *Client) Register(ctx context.Context, path string, data []byte, opts ..
 			c.mu.Lock()
 			err := gaveUp(ctx, name, path)
 			err.State, err.queued = c.status.state, true // the create may be on its way
-			if err.Last = r.err; err.Last == nil {
+			err.Last = r.err
+			if err.Last == nil {
 				_, err.Last = c.session.State()
 			}
 			c.registrations.close(r)
@@ -131,7 +132,8 @@ func (c *core) startRegistration(r *Registration) error {
 	if t.wake == nil {
 		t.wake = make(chan struct{}, 1)
 	}
-	if t.signal(); !t.running {
+	t.signal()
+	if !t.running {
 		t.running = true
 		t.work.Go(c.registrar)
 	}

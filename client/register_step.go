@@ -178,7 +178,8 @@ func (r *Registration) updated(err error, s *registerCall) {
 	case err != nil:
 		r.refused(err)
 	default:
-		if r.stored = max(r.stored, s.generation); r.stored < r.generation {
+		r.stored = max(r.stored, s.generation)
+		if r.stored < r.generation {
 			r.next(stepUpdate)
 			return
 		}
@@ -199,10 +200,12 @@ func (r *Registration) removed(err error) {
 // next sets the next step. A closing registration instead deletes its node, if it has one. The
 // caller must hold mu.
 func (r *Registration) next(step registerStep) {
-	if r.step, r.retryAt = step, (time.Time{}); !r.closing {
+	r.step, r.retryAt = step, (time.Time{})
+	if !r.closing {
 		return
 	}
-	if r.step = stepRemove; r.czxid == 0 { // it has neither created nor adopted a node
+	r.step = stepRemove
+	if r.czxid == 0 { // it has neither created nor adopted a node
 		r.client.registrations.finish(r, RegistrationClosed, ErrClosed)
 	}
 }
@@ -210,7 +213,8 @@ func (r *Registration) next(step registerStep) {
 // refused makes r try the same again later. The caller holds mu.
 func (r *Registration) refused(err error) {
 	r.retryAt = time.Now().Add(registerRetry)
-	if r.err = err; r.closing && r.czxid == 0 && r.step == stepCreate && NotApplied(err) {
+	r.err = err
+	if r.closing && r.czxid == 0 && r.step == stepCreate && NotApplied(err) {
 		r.client.registrations.finish(r, RegistrationClosed, ErrClosed)
 	}
 }

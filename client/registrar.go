@@ -27,7 +27,8 @@ func (t *registrations) signal() {
 // renew starts all again for the next session; err has ended the present one. The caller holds mu.
 func (t *registrations) renew(err error) {
 	for _, r := range slices.Clone(t.all) {
-		if r.czxid, r.watch = 0, nil; r.closing {
+		r.czxid, r.watch = 0, nil
+		if r.closing {
 			t.finish(r, RegistrationClosed, ErrClosed) // the node was deleted with its session
 			continue
 		}

@@ -54,7 +54,8 @@ func (r *rereader[T]) within(limit time.Duration) T {
 
 func (r *rereader[T]) refresh() {
 	if areRegular(r.files) {
-		if value, ok := r.read(); ok {
+		value, ok := r.read()
+		if ok {
 			r.latest.Store(&value)
 		}
 	}

@@ -109,7 +109,8 @@ func create(path string) znode.Op { return znode.Op{Kind: znode.OpCreate, Path: 
 // cutBefore closes the connection instead of sending the n-th frame from now.
 func cutBefore(n int) func(*peer, []byte) answer {
 	return func(*peer, []byte) answer {
-		if n--; n == 0 {
+		n--
+		if n == 0 {
 			return hangUp
 		}
 		return proceed

@@ -61,7 +61,8 @@ func (c *core) run(ctx context.Context) {
 		if err := c.lastingRejection(); err != nil {
 			rejections.Note("reconnect", "/", err)
 		}
-		if pause := c.dialer.Backoff(); pause > 0 {
+		pause := c.dialer.Backoff()
+		if pause > 0 {
 			_ = sleep.For(ctx, pause)
 		}
 	}

@@ -101,7 +101,8 @@ func (c *Client) WhileAlive(ctx context.Context) (alive context.Context, cancel 
 	timer = time.AfterFunc(c.toGiveBack(false), func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if left := c.toGiveBack(true); left > 0 && alive.Err() == nil {
+		left := c.toGiveBack(true)
+		if left > 0 && alive.Err() == nil {
 			timer.Reset(left)
 		} else {
 			end(ErrSuspect)
@@ -127,7 +128,8 @@ func (c *core) toGiveBack(waited bool) time.Duration {
 		return min(left, leaseCheckMax)
 	}
 	if l.giveBackUntil.IsZero() {
-		if l.giveBackUntil = now; !waited {
+		l.giveBackUntil = now
+		if !waited {
 			l.giveBackUntil = now.Add(giveBackGrace)
 		}
 	}

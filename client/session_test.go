@@ -34,19 +34,22 @@ func TestStatesOfASession(t *testing.T) {
 		s.script(func() { s.onDial = func(string) error { return errRefused } })
 		s.cut()
 		<-changed
-		if state, changed = c.State(); state != Suspended || c.Err() == nil {
+		state, changed = c.State()
+		if state != Suspended || c.Err() == nil {
 			t.Errorf("%v, %v", state, c.Err())
 		}
 		s.script(func() { s.onDial = nil })
 		<-changed
-		if state, changed = c.State(); state != Connected || c.Err() != nil {
+		state, changed = c.State()
+		if state != Connected || c.Err() != nil {
 			t.Errorf("%v, %v", state, c.Err())
 		}
 		if err := c.Close(context.Background()); err != nil {
 			t.Error(err)
 		}
 		<-changed
-		if state, _ = c.State(); state != Closed || !errors.Is(c.Err(), ErrClosed) || c.Session().Valid() {
+		state, _ = c.State()
+		if state != Closed || !errors.Is(c.Err(), ErrClosed) || c.Session().Valid() {
 			t.Errorf("%v, %v", state, c.Err())
 		}
 	})
@@ -260,7 +263,8 @@ func TestAttemptsAreCountedPerSession(t *testing.T) {
 		lost := 0
 		s.script(func() {
 			s.onHello = func(string, *wire.Hello) answer {
-				if lost++; lost <= 2 {
+				lost++
+				if lost <= 2 {
 					return ignore
 				}
 				return proceed

@@ -37,7 +37,8 @@ func (g grouped) tells(t *testing.T, want ...string) {
 		}
 		parts := make([]string, len(events))
 		for i, e := range events {
-			if parts[i] = fmt.Sprint(e.Type, " ", e.Path); e.Zxid != events[0].Zxid {
+			parts[i] = fmt.Sprint(e.Type, " ", e.Path)
+			if e.Zxid != events[0].Zxid {
 				t.Errorf("events of %v and %v in one group", events[0].Zxid, e.Zxid)
 			}
 		}

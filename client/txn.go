@@ -81,7 +81,8 @@ func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 	result := TxnResult{Zxid: cl.Zxid}
 	held, failed, broken := wire.DecodeTxn(cl.Result, func(r znode.Result) { result.Results = append(result.Results, c.result(&r)) })
 	branch := t.otherwise
-	if result.Held, result.Failed = held, failed; held {
+	result.Held, result.Failed = held, failed
+	if held {
 		branch, result.Failed = t.then, -1
 	}
 	if broken == nil && !held && failed >= len(t.conditions) {

@@ -103,7 +103,8 @@ func TestHalfAReregistrationLosesNothing(t *testing.T) {
 				if r.Kind != wire.SetWatches {
 					return proceed
 				}
-				if chunks++; chunks == 2 || chunks == 4 {
+				chunks++
+				if chunks == 2 || chunks == 4 {
 					return hangUp
 				}
 				return proceed

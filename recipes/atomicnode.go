@@ -51,7 +51,8 @@ func (x atomicNode) compareAndSet(ctx context.Context, old client.Zxid, data []b
 // afterConflict backs off after a compareAndSet that returned now, and returns the content for the
 // next attempt.
 func (x atomicNode) afterConflict(ctx context.Context, retry *backoff, now content) (content, error) {
-	if slept, err := retry.wait(ctx); !slept {
+	slept, err := retry.wait(ctx)
+	if !slept {
 		return now, err
 	}
 	return x.read(ctx)

@@ -27,7 +27,8 @@ func newBackoff() backoff { return backoff{began: time.Now()} }
 // The first retry is immediate, because most conflicts involve two writers.
 func (b *backoff) wait(ctx context.Context) (slept bool, err error) {
 	attempt := time.Since(b.began)
-	if slept = b.window > 0; slept && sleep.For(ctx, rand.N(b.window)) != nil {
+	slept = b.window > 0
+	if slept && sleep.For(ctx, rand.N(b.window)) != nil {
 		return false, contextError(ctx)
 	}
 	if b.window == backoffMax {

@@ -170,7 +170,8 @@ func (s *Changes) next() (next []pendingChange, ended bool) {
 	n := min(len(s.queue), changesBuffer)
 	next = append(next, s.queue[:n]...)
 	clear(s.queue[:n])
-	if s.queue = s.queue[n:]; len(s.queue) == 0 {
+	s.queue = s.queue[n:]
+	if len(s.queue) == 0 {
 		s.queue = nil
 	}
 	return next, s.ended

@@ -93,7 +93,8 @@ func TestCacheChangesLeadFromViewToView(t *testing.T) {
 				if ch.Zxid < last {
 					t.Errorf("a change of %d came after one of %d", ch.Zxid, last)
 				}
-				if last = ch.Zxid; (ch.Type == recipes.Reset) != (p == nil) {
+				last = ch.Zxid
+				if (ch.Type == recipes.Reset) != (p == nil) {
 					t.Errorf("round %d: %v", round, ch.Type)
 				}
 				p.take(t, ch)

@@ -131,7 +131,8 @@ func TestCacheIsExactThroughFaults(t *testing.T) {
 						return
 					}
 					told = ch.Zxid
-					if p.take(t, ch); t.Failed() || string(ch.New.Data) == "last" {
+					p.take(t, ch)
+					if t.Failed() || string(ch.New.Data) == "last" {
 						break
 					}
 				}

@@ -108,7 +108,8 @@ func (f *follower) handle(e *client.Event, open bool) error {
 // apply changes the tree by an event.
 func (f *follower) apply(e *client.Event) {
 	if e.Type == client.EventDeleted {
-		if old, was := f.tree.Delete(nodeAt{path: e.Path}); was {
+		old, was := f.tree.Delete(nodeAt{path: e.Path})
+		if was {
 			f.record(pendingChange{what: Deleted, zxid: e.Zxid, old: old})
 			f.countChild(e, -1)
 		}
@@ -148,7 +149,8 @@ func (f *follower) countChild(e *client.Event, by int64) {
 // record keeps a change for the readers of [Changes].
 func (f *follower) record(c pendingChange) {
 	f.differs = true
-	if f.lost = f.lost || len(f.changes) == changesWaitingMax; !f.lost {
+	f.lost = f.lost || len(f.changes) == changesWaitingMax
+	if !f.lost {
 		f.changes = append(f.changes, c)
 	}
 }

@@ -122,7 +122,8 @@ func (f *follower) readPages(ctx context.Context, pages chan<- client.ListPage, 
 			failure <- err // has room
 			return
 		}
-		if more = page.More; more {
+		more = page.More
+		if more {
 			after = page.Entries[len(page.Entries)-1].Path
 			// Reads are monotonic, so the connected server is at least as current as the first
 			// page.

@@ -292,8 +292,10 @@ func (s *stage) try(subject subject, method string, step int, silent bool) (reac
 	steps, resume := 0, make(chan struct{})
 	s.mu.Lock()
 	s.onStep = func() {
-		if steps++; steps == step+1 {
-			if reached = true; silent {
+		steps++
+		if steps == step+1 {
+			reached = true
+			if silent {
 				s.silent = resume
 			}
 			cancel()
@@ -392,7 +394,8 @@ func (s *scene) bind(subject subject, method string) (call func(context.Context)
 	}
 	in := make([]reflect.Value, 1)
 	for i, a := range arguments {
-		if _, wantRejected = a.(rejected); wantRejected {
+		_, wantRejected = a.(rejected)
+		if wantRejected {
 			break
 		}
 		if compute, ok := a.(late); ok {

@@ -93,7 +93,8 @@ func readRevision(ctx context.Context, c *client.Client, path string, options ..
 			}
 			r.external = version.Stat.Czxid < r.stat.Mzxid || !holdsValue(version.Data, r.data)
 		}
-		if r.version = r.newest(); r.external {
+		r.version = r.newest()
+		if r.external {
 			r.version++
 		}
 		return r, nil

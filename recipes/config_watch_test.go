@@ -22,7 +22,8 @@ func follow(t *testing.T, w *recipes.ConfigWatch[limits], wanted func(recipes.Ve
 		if v.Zxid < last {
 			t.Fatalf("%v after %v", v.Zxid, last)
 		}
-		if last = v.Zxid; wanted(v) {
+		last = v.Zxid
+		if wanted(v) {
 			return v
 		}
 		done(t, "another value", changed)
@@ -70,7 +71,8 @@ func TestConfigWatchStaysWithTheLastGoodValue(t *testing.T) {
 	follow(t, late, rate(1))
 	says(late, recipes.ErrInvalid)
 	late.Close()
-	if done(t, "the end", late.Done()); !errors.Is(late.Err(), recipes.ErrReleased) {
+	done(t, "the end", late.Done())
+	if !errors.Is(late.Err(), recipes.ErrReleased) {
 		t.Error(late.Err())
 	}
 
@@ -122,7 +124,8 @@ func TestConfigWatchGoesOnThroughFaults(t *testing.T) {
 			}
 			follow(t, w, rate(i+1))
 		}
-		if done(t, "the end", ends.Done()); !errors.Is(ends.Err(), client.ErrSessionExpired) {
+		done(t, "the end", ends.Done())
+		if !errors.Is(ends.Err(), client.ErrSessionExpired) {
 			t.Error(ends.Err())
 		}
 		v, changed := ends.Value()

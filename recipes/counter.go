@@ -229,7 +229,8 @@ func (n *Counter) applyBatch(batch []*counterUpdate) error {
 			}
 			lost++
 			lineExists := now.mzxid == n.seen.mzxid // the number has not changed, so the write failed because others are in line
-			switch n.seen, fresh = now, true; {
+			n.seen, fresh = now, true
+			switch {
 			case t.taken: // it is writing out of turn, or another process is
 				n.seen, err = n.node.afterConflict(ctx, &retry, now)
 			case lineExists || lost == counterConflictsMax:

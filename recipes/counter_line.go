@@ -42,7 +42,8 @@ func (t *counterTurn) await(ctx context.Context, c *client.Client, line string) 
 		return err
 	}
 	p := newContender(line, results[1])
-	if t.contender = &p; results[2].Stat.NumChildren == 1 {
+	t.contender = &p
+	if results[2].Stat.NumChildren == 1 {
 		return nil
 	}
 	short, cancel := context.WithTimeout(ctx, counterTurnMax)

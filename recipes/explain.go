@@ -184,7 +184,8 @@ func listNodes(
 			}
 			kept = append(kept, e)
 		}
-		if read++; read <= explainMax {
+		read++
+		if read <= explainMax {
 			continue
 		}
 		return nil, nil, 0, fmt.Errorf("%w: the subtree has more than %d nodes", client.ErrTooMany, explainMax)
@@ -192,7 +193,8 @@ func listNodes(
 	if missing["/"] == 1 && !slices.ContainsFunc(kept, func(e client.Entry) bool { return e.Path == access.ReservedRoot }) {
 		// The service's own subtree contains no recipes.
 		var names []string
-		if names, _, err = c.Children(ctx, "/"); slices.Contains(names, nodepath.Name(access.ReservedRoot)) {
+		names, _, err = c.Children(ctx, "/")
+		if slices.Contains(names, nodepath.Name(access.ReservedRoot)) {
 			delete(missing, "/")
 		}
 	}

@@ -27,7 +27,8 @@ func Circles(all ...Explanation) [][]Claim {
 				continue
 			}
 			g.owner[c.Path] = id
-			if c.WaitsFor = e.blockedBy(c, holders); c.WaitsFor != "" {
+			c.WaitsFor = e.blockedBy(c, holders)
+			if c.WaitsFor != "" {
 				g.out[id] = append(g.out[id], c)
 			}
 		}

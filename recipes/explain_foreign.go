@@ -21,7 +21,8 @@ type foreignSemaphore struct {
 // foreignSemaphoreAt returns the semaphore at n, or the zero value. below has a key for every node.
 func foreignSemaphoreAt(n client.Entry, below map[string][]client.Entry) (s foreignSemaphore) {
 	s.leases, s.queue = nodepath.Join(n.Path, layout.CuratorLeasesName), nodepath.Join(n.Path, layout.CuratorQueueName)
-	if s.holders = ephemeralNamed(below[s.leases], layout.IsCuratorLease); len(s.holders) > 0 {
+	s.holders = ephemeralNamed(below[s.leases], layout.IsCuratorLease)
+	if len(s.holders) > 0 {
 		s.waiters = contenderNodes(below[s.queue])
 		// The first waiter creates its lease in advance, and leaves the queue once that is valid.
 		if last := len(s.holders) - 1; last > 0 && len(s.waiters) > 0 {

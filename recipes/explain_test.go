@@ -241,7 +241,8 @@ func TestCirclesAgainstReachability(t *testing.T) {
 				c := recipes.Claim{Path: fmt.Sprintf("%s/%d", e.Path, place), Holds: place == 0}
 				c.Session.ID = client.SessionID(1 + rng.IntN(n))
 				c.Stat.Czxid = client.Zxid(rng.Uint64())
-				if owners[c.Path] = c.Session.ID; place > 0 {
+				owners[c.Path] = c.Session.ID
+				if place > 0 {
 					c.WaitsFor = e.Claims[place-1].Path
 					reach[c.Session.ID][owners[c.WaitsFor]] = true
 				}

@@ -93,7 +93,8 @@ func lockClaims(line []client.Entry, delay string) []Claim {
 		if claim.WaitsFor == "" {
 			claim.WaitsFor = delay
 		}
-		if claim.Holds = claim.WaitsFor == ""; !claim.Shared {
+		claim.Holds = claim.WaitsFor == ""
+		if !claim.Shared {
 			exclusive = m.Path
 		}
 		claims = append(claims, claim)

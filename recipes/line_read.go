@@ -89,7 +89,8 @@ func lastInRange(ctx context.Context, c *client.Client, line, prefix string, kno
 		}
 		more, bound := page.More, sequentialName(prefix, end)
 		for _, child := range page.Children {
-			if more = page.More && child.Name < bound; child.Name >= bound {
+			more = page.More && child.Name < bound
+			if child.Name >= bound {
 				break
 			}
 			if n, err := strconv.ParseInt(child.Name[len(prefix):], 10, 64); err == nil && n < end && child.Name == sequentialName(prefix, n) {

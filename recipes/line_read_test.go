@@ -27,7 +27,8 @@ func TestSampleLineAgreesWithFullListing(t *testing.T) {
 					if prefix[0] == '_' {
 						name = fmt.Sprintf(prefix+"%010d", random.Uint32(), n)
 					}
-					if ops = append(ops, client.CreateOp(line+"/"+name, nil, client.Parents())); prefix != "coxswain__lock__" {
+					ops = append(ops, client.CreateOp(line+"/"+name, nil, client.Parents()))
+					if prefix != "coxswain__lock__" {
 						names = append(names, name)
 					}
 				}

@@ -112,7 +112,8 @@ func TestAbandonedCallsModel(t *testing.T) {
 			t.Errorf("only %d calls fell into an outage", abandoned)
 		}
 		for e, err := range c.List(within(t), "/", client.WithStats()) {
-			if must(t, err); e.Stat.Kind == client.KindEphemeral || e.Stat.Kind == client.KindTTL {
+			must(t, err)
+			if e.Stat.Kind == client.KindEphemeral || e.Stat.Kind == client.KindTTL {
 				t.Errorf("%s remains", e.Path)
 			}
 		}

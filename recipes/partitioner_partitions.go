@@ -184,7 +184,8 @@ func (p *Partitions) assign(ctx context.Context) error {
 		var out chan *Partition
 		var first *Partition
 		var over <-chan struct{}
-		if p.dropReady(func(own *Partition) bool { return own.Err() != nil }); len(p.ready) > 0 {
+		p.dropReady(func(own *Partition) bool { return own.Err() != nil })
+		if len(p.ready) > 0 {
 			out, first, over = p.out, p.ready[0], p.ready[0].Context().Done()
 		}
 		select {

@@ -44,7 +44,8 @@ func TestNodesOfRecipesAreProtected(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if nodes++; e.ACL.String() != "user:root:cdrwa" {
+			nodes++
+			if e.ACL.String() != "user:root:cdrwa" {
 				t.Errorf("%s has the list %q", e.Path, e.ACL)
 			}
 		}

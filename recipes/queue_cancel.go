@@ -25,7 +25,8 @@ func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string,
 	}
 	id, _ = splitRetry(path)
 	for tried := ""; ; tried = path {
-		switch path, err = q.locate(ctx, id); {
+		path, err = q.locate(ctx, id)
+		switch {
 		case err != nil:
 		case path == "":
 			err = fmt.Errorf("%w: the item %s is not in the queue", client.ErrNoNode, nodepath.Name(id))

@@ -87,7 +87,8 @@ func (q *Queue) free(ctx context.Context, n int) (free []node, at client.Zxid, _
 			return nil, 0, err
 		}
 		for _, item := range page.Children {
-			switch after = item.Name; {
+			after = item.Name
+			switch {
 			case item.Stat.NumChildren > 0 || sequence(item.Name) == "":
 			case !isUnreadable(item):
 				free = append(free, node{path: nodepath.Join(q.items(), item.Name), czxid: item.Stat.Czxid})
@@ -113,7 +114,8 @@ func (q *Queue) takeWithTicket(ctx context.Context, ticket contender, ahead int)
 		if attempts > queueTicketAttempts { // the owners of the tickets ahead may be dead
 			ahead = 0
 		}
-		if free, ahead, err = q.assignment(ctx, ticket, ahead); len(free) == 0 {
+		free, ahead, err = q.assignment(ctx, ticket, ahead)
+		if len(free) == 0 {
 			return nil, err
 		}
 		if ahead < len(free) {
@@ -138,13 +140,15 @@ func (q *Queue) assignment(ctx context.Context, ticket contender, ahead int) ([]
 		var reading sync.WaitGroup
 		reading.Go(func() { names, _, namesErr = q.c.Children(ctx, ticket.line, local, client.WithZxid(&namesAt)) })
 		free, at, err := q.free(ctx, ahead+1)
-		if reading.Wait(); errors.Is(namesErr, client.ErrNoNode) {
+		reading.Wait()
+		if errors.Is(namesErr, client.ErrNoNode) {
 			namesErr = nil
 		}
 		if err = cmp.Or(err, namesErr); err != nil {
 			return nil, 0, err
 		}
-		if ahead = min(ahead, slices.Index(names, ticket.name)); ahead < 0 {
+		ahead = min(ahead, slices.Index(names, ticket.name))
+		if ahead < 0 {
 			return nil, 0, ticket.lossError(q.c)
 		}
 		if at == namesAt || ahead == 0 || attempts == queueTicketAttempts {

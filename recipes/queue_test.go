@@ -346,7 +346,8 @@ func TestQueueContendedTakesKeepOrder(t *testing.T) {
 				})
 			}
 			all.Wait()
-			if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+			slices.Sort(got)
+			if !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 				t.Errorf("took %v, want %v", got, want)
 			}
 			if left := countContenders(t, c, path+"/tickets"); left > 0 && first > 0 {

@@ -117,7 +117,8 @@ func (r *Registry) Lookup(ctx context.Context, name string) ([]ServiceInstance, 
 	var missing error
 	entries := func(yield func(client.Entry) bool) {
 		for e, err := range readTree(ctx, r.c, path, 1) {
-			if missing = err; err != nil || !yield(e) {
+			missing = err
+			if err != nil || !yield(e) {
 				return
 			}
 		}

@@ -119,7 +119,8 @@ func (r *Registry) register(ctx context.Context, at string, data []byte) (*clien
 	node, err := r.c.Register(ctx, at, data, client.ContainerParents())
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.own[at] = node; err != nil {
+	r.own[at] = node
+	if err != nil {
 		delete(r.own, at)
 	}
 	return node, err
@@ -242,7 +243,8 @@ func (i *Instance) nextAction(now time.Time) (o assessment, left time.Duration, 
 	case i.since.IsZero() && i.settings.ttl > 0:
 		left = i.passed.Add(i.settings.ttl).Sub(now)
 	case !i.since.IsZero() && limit > 0:
-		if left = i.since.Add(limit).Sub(now); left <= 0 {
+		left = i.since.Add(limit).Sub(now)
+		if left <= 0 {
 			i.err = &Error{Op: "register", Path: i.node.Path(), Err: ErrUnhealthy, Detail: o.note}
 			over = true
 		}

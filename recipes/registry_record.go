@@ -99,7 +99,8 @@ func (r InstanceRecord) Put(ctx context.Context, spec InstanceSpec, commit Commi
 			record.Health, record.Note = old.Health, old.Note
 			data, err = marshal(record)
 		}
-		if ops = nil; !bytes.Equal(data, n.Data) {
+		ops = nil
+		if !bytes.Equal(data, n.Data) {
 			ops = []client.Op{client.SetOp(r.path, data, client.IfCzxid(n.Stat.Czxid))}
 		}
 	case spec.Replace:
@@ -159,7 +160,8 @@ func withHealth(data []byte, health Health, note string) ([]byte, error) {
 	for name, value := range raw {
 		fields[name] = value
 	}
-	if fields["health"], fields["note"] = health, note; note == "" {
+	fields["health"], fields["note"] = health, note
+	if note == "" {
 		delete(fields, "note")
 	}
 	return marshal(fields)
@@ -177,7 +179,8 @@ func (r InstanceRecord) Delete(ctx context.Context, commit CommitFunc) error {
 func (r InstanceRecord) read(ctx context.Context) (client.Node, error) {
 	n, err := r.c.Get(ctx, r.path, linearizable)
 	if errors.Is(err, client.ErrNoNode) || err == nil && client.SessionID(n.Stat.Owner) != r.owner {
-		if err = ErrNotRegistered; r.owner == NoSession {
+		err = ErrNotRegistered
+		if r.owner == NoSession {
 			err = notPersistent{}
 		}
 	}

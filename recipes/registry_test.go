@@ -207,7 +207,8 @@ func TestInstanceEndsWhenCriticalForTooLong(t *testing.T) {
 		root := tree(t)
 		r, other := recipes.NewRegistry(view(t, root), "/s"), recipes.NewRegistry(view(t, root), "/s")
 		i := register(t, r, "a", recipes.DeregisterAfter(50*time.Millisecond))
-		if i.Fail("broken"); i.Err() != nil {
+		i.Fail("broken")
+		if i.Err() != nil {
 			t.Error(i.Err())
 		}
 		for {

@@ -145,7 +145,8 @@ func checkSemaphoreHistory(t *testing.T, watcher *client.Client, path string, hi
 	}
 	m := semaphoreModel{t: t, path: path, permits: map[string]int{}}
 	for e := range history.C() {
-		if m.see(e); e.Path == path+"/end" {
+		m.see(e)
+		if e.Path == path+"/end" {
 			history.Close()
 		}
 	}

@@ -83,7 +83,8 @@ func (r *permitRequest) awaitFit(ctx context.Context, c *client.Client, wait boo
 	}
 	if err == nil && len(fitting) == 0 {
 		var spare int
-		if spare, err = r.awaitAsFirst(ctx, c, wait); spare >= wakeMin && r.waited {
+		spare, err = r.awaitAsFirst(ctx, c, wait)
+		if spare >= wakeMin && r.waited {
 			// The limit must not be reread: the grant checks the one that the permits were counted against.
 			var front fit
 			front, err = readFit(ctx, c, r.semaphore, r.limit.permits)

@@ -182,7 +182,8 @@ func TestWritesOfAHold(t *testing.T) {
 		}},
 	} {
 		before := writes()
-		if each.do(); writes()-before != each.want {
+		each.do()
+		if writes()-before != each.want {
 			t.Errorf("%s: %d writes, want %d", each.what, writes()-before, each.want)
 		}
 	}

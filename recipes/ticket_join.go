@@ -65,7 +65,8 @@ func FindTicket(ctx context.Context, c *client.Client, path, node string, fence 
 	if err == nil && (stat.Czxid != fence || client.SessionID(stat.Owner) != c.Session().ID) {
 		err = ErrLost
 	}
-	if t.me = newContender(nodepath.Parent(node), client.Result{Path: node, Stat: stat}); err == nil && t.Purpose != PurposeSemaphore {
+	t.me = newContender(nodepath.Parent(node), client.Result{Path: node, Stat: stat})
+	if err == nil && t.Purpose != PurposeSemaphore {
 		var own []string
 		own, err = c.Ephemerals(ctx, path, local)
 		t.me.findAlias(own)

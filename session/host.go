@@ -58,7 +58,8 @@ func (h *Host) BeatDue(now Mono, lowDisk bool) bool {
 
 // BeatApplied records that a Beat from this boot was applied locally.
 func (h *Host) BeatApplied(number uint64) {
-	if at, ok := h.beats.apply(number); ok {
+	at, ok := h.beats.apply(number)
+	if ok {
 		h.coverUntil, h.covered = at+shortened(LeaseMS), true
 	}
 }

@@ -36,7 +36,8 @@ func TestScripts(t *testing.T) {
 				commands, want, _ := strings.Cut(block+"\n", "----\n")
 				var got strings.Builder
 				for line := range strings.Lines(commands) {
-					if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+					line = strings.TrimSpace(line)
+					if line != "" && line[0] != '#' {
 						if printed := subject(words(strings.Fields(line))); printed != "" {
 							fmt.Fprintln(&got, printed)
 						}

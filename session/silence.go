@@ -20,7 +20,8 @@ func (h *Host) Tick(now Mono) []Expiry { return h.TickWithin(now, nil) }
 func (h *Host) TickWithin(now Mono, count NodeCount) []Expiry {
 	h.CheckStall(now)
 	if !h.Covered(now) {
-		if h.uncoveredAt, h.uncovered = now, true; h.ticked {
+		h.uncoveredAt, h.uncovered = now, true
+		if h.ticked {
 			h.lapsed += now - h.tickedAt
 		}
 	}

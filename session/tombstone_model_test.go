@@ -211,7 +211,8 @@ func TestEachIsInOrder(t *testing.T) {
 				got = append(got, info.ID)
 				return len(got) < most
 			})
-			if want = want[:min(most, len(want))]; !slices.Equal(got, want) {
+			want = want[:min(most, len(want))]
+			if !slices.Equal(got, want) {
 				t.Fatalf("behind %v: %v, want %v", after, got, want)
 			}
 		}
@@ -289,7 +290,8 @@ func TestAdvanceForgetsABoundedNumber(t *testing.T) {
 		if i == 0 && table.Graves() != count {
 			t.Errorf("%d tombstones before their time, want %d", table.Graves(), count)
 		}
-		if table.Advance(table.Clock(), table.Clock()+MaxStepMS); table.Graves() != want {
+		table.Advance(table.Clock(), table.Clock()+MaxStepMS)
+		if table.Graves() != want {
 			t.Errorf("%d tombstones, want %d", table.Graves(), want)
 		}
 	}

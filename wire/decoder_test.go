@@ -53,7 +53,8 @@ func TestIntegersOfAnyWidthAreRead(t *testing.T) {
 		}
 	}
 	d := NewDecoder([]byte("\xcf\x80\x00\x00\x00\x00\x00\x00\x00"))
-	if d.Int(); d.Err() == nil {
+	d.Int()
+	if d.Err() == nil {
 		t.Error("2^63 was read as a signed number")
 	}
 }
@@ -168,11 +169,13 @@ func appendRandom(t *rapid.T, dst []byte, depth int) []byte {
 func TestSkipBoundsDepthAndKinds(t *testing.T) {
 	deep := func(n int) []byte { return append(bytes.Repeat([]byte{0x91}, n), 0x01) }
 	d := NewDecoder(deep(SkipDepthMax))
-	if d.Skip(); d.End() != nil {
+	d.Skip()
+	if d.End() != nil {
 		t.Errorf("%d deep: %v", SkipDepthMax, d.End())
 	}
 	d = NewDecoder(deep(SkipDepthMax + 1))
-	if d.Skip(); d.Err() == nil {
+	d.Skip()
+	if d.Err() == nil {
 		t.Error("one deeper was accepted")
 	}
 	for name, value := range map[string]string{
@@ -180,7 +183,8 @@ func TestSkipBoundsDepthAndKinds(t *testing.T) {
 		"float64": "\xcb\x00\x00\x00\x00\x00\x00\x00\x00", "fixext": "\xd4\x01\x00", "ext8": "\xc7\x00\x01", "ext32": "\xc9\x00\x00\x00\x00\x01",
 	} {
 		d := NewDecoder([]byte(value))
-		if d.Skip(); d.Err() == nil {
+		d.Skip()
+		if d.Err() == nil {
 			t.Errorf("a %s was accepted", name)
 		}
 	}

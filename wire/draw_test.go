@@ -31,7 +31,8 @@ func drawStat(t *rapid.T) znode.Stat {
 func drawOp(t *rapid.T, kind znode.OpKind) znode.Op {
 	op := znode.Op{Kind: kind, Path: anyText.Draw(t, "path")}
 	data := func() {
-		if op.Null = rapid.Bool().Draw(t, "null"); !op.Null {
+		op.Null = rapid.Bool().Draw(t, "null")
+		if !op.Null {
 			op.Data = anyData.Draw(t, "data")
 		}
 	}
@@ -45,7 +46,8 @@ func drawOp(t *rapid.T, kind znode.OpKind) znode.Op {
 		return op
 	case znode.OpIncr:
 		op.Delta = rapid.Int64().Draw(t, "delta")
-		if op.Flags = znode.CreateFlags(rapid.Uint8().Draw(t, "flags")); op.Flags != 0 {
+		op.Flags = znode.CreateFlags(rapid.Uint8().Draw(t, "flags"))
+		if op.Flags != 0 {
 			op.Mode, op.TTLMS, op.ACL = znode.Mode(rapid.Uint8().Draw(t, "mode")), rapid.Int64().Draw(t, "ttl"), drawACL(t)
 		}
 	case znode.OpSetACL:
@@ -154,7 +156,8 @@ func drawRequest(t *rapid.T) Request {
 				Path: anyText.Draw(t, "path"), Czxid: s.Czxid, Mzxid: s.Mzxid, Pzxid: s.Pzxid, CtimeMS: s.CtimeMS, MtimeMS: s.MtimeMS,
 				Version: s.Version, Created: s.Cversion, Aversion: s.Aversion, Kind: s.Kind, TTLMS: s.TTLMS, ACL: drawACL(t),
 			}
-			if n.Null = rapid.Bool().Draw(t, "null"); !n.Null {
+			n.Null = rapid.Bool().Draw(t, "null")
+			if !n.Null {
 				n.Data = anyData.Draw(t, "data")
 			}
 			r.Import.Nodes = append(r.Import.Nodes, n)
@@ -221,7 +224,8 @@ func drawResult(t *rapid.T) znode.Result {
 	case znode.OpCreate:
 		r.Existed = rapid.Bool().Draw(t, "existed")
 	case znode.OpRead:
-		if r.Existed = rapid.Bool().Draw(t, "is there"); r.Existed {
+		r.Existed = rapid.Bool().Draw(t, "is there")
+		if r.Existed {
 			r.Data = anyData.Draw(t, "data")
 		}
 	case znode.OpDeleteTree, znode.OpCopyTree, znode.OpMoveTree, znode.OpIncr:

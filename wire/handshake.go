@@ -206,7 +206,8 @@ func DecodeHello(body []byte) (Hello, error) {
 	name := 0
 	if f.Next() {
 		b := d.StringBytes()
-		if name = len(b); name <= NameBytesMax {
+		name = len(b)
+		if name <= NameBytesMax {
 			h.Name = string(b)
 		}
 	}

@@ -139,7 +139,8 @@ func (d *Decoder) Record(fields int) znode.Record {
 
 func (d *Decoder) record(fields, entriesMax int) znode.Record {
 	r := znode.Record{Path: d.String()}
-	if r.Null = d.Nil(); !r.Null {
+	r.Null = d.Nil()
+	if !r.Null {
 		r.Data = d.BytesCopy()
 	}
 	r.Czxid, r.Mzxid, r.Pzxid = znode.Zxid(d.Uint()), znode.Zxid(d.Uint()), znode.Zxid(d.Uint())

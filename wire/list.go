@@ -210,7 +210,8 @@ func decodeEntry(d *Decoder) (e Entry) {
 		e.Stat = d.Stat()
 	}
 	if f.Next() {
-		if e.Null = d.Nil(); !e.Null {
+		e.Null = d.Nil()
+		if !e.Null {
 			e.Data = d.BytesCopy()
 		}
 	}

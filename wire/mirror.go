@@ -344,7 +344,8 @@ func decodeDelta(d *Decoder, stamps bool) (v znode.Delta) {
 	if fields < deltaFields {
 		d.Fail("a delta with too few fields")
 	}
-	if v.Null = d.Nil(); !v.Null {
+	v.Null = d.Nil()
+	if !v.Null {
 		v.Data = d.BytesCopy()
 	}
 	v.Version, v.Aversion, v.CtimeMS, v.MtimeMS = d.Int(), d.Int(), d.Int(), d.Int()

@@ -127,7 +127,8 @@ func TestNumbersOfEveryWidthMatchTheLibrary(t *testing.T) {
 			}
 			// The text is recorded in replies.
 			d := NewDecoder(in[:size])
-			if d.integer(); fmt.Sprint(d.Err()) != "malformed message: at byte 1: the message ends inside a number" {
+			d.integer()
+			if fmt.Sprint(d.Err()) != "malformed message: at byte 1: the message ends inside a number" {
 				t.Fatalf("% x: %v", in[:size], d.Err())
 			}
 		}
@@ -150,7 +151,8 @@ func TestLengthsOfEveryWidthMatchTheLibrary(t *testing.T) {
 			t.Errorf("% x: the library reads %d (%v)", in, want, err)
 		}
 		d := NewDecoder(in[:size])
-		if read(&d); fmt.Sprint(d.Err()) != "malformed message: at byte 1: the message ends inside a number" {
+		read(&d)
+		if fmt.Sprint(d.Err()) != "malformed message: at byte 1: the message ends inside a number" {
 			t.Errorf("% x: %v", in[:size], d.Err())
 		}
 	}

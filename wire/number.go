@@ -45,7 +45,8 @@ func (d *Decoder) elements() uint64 {
 
 // number skips a type code and reads the big-endian number of size bytes after it.
 func (d *Decoder) number(size int) (v uint64) {
-	if d.off++; size > d.left() {
+	d.off++
+	if size > d.left() {
 		d.Fail("the message ends inside a number")
 		return 0
 	}

@@ -238,7 +238,8 @@ func decodeOp(d *Decoder, r *Request, op *znode.Op) (hasACL bool) {
 		op.Path = d.String()
 	}
 	if (op.Kind == znode.OpCreate || op.Kind == znode.OpSet) && f.Next() {
-		switch op.Null = !r.NoZooKeeper && d.Nil(); {
+		op.Null = !r.NoZooKeeper && d.Nil()
+		switch {
 		case op.Null:
 		case r.ShareData:
 			op.Data = d.Bytes()

@@ -30,7 +30,8 @@ func TestPasswordIsNeverPrinted(t *testing.T) {
 func TestPasswordsOfAnotherLengthAreRefused(t *testing.T) {
 	for _, n := range []int{0, 1, 15, 17, 32} {
 		d := NewDecoder(AppendBytes(nil, make([]byte, n)))
-		if decodePassword(&d); d.Err() == nil {
+		decodePassword(&d)
+		if d.Err() == nil {
 			t.Errorf("a password of %d bytes was accepted", n)
 		}
 	}

@@ -324,7 +324,8 @@ func (d *releasedDecoder) Skip() {
 			continue
 		}
 		for depth > 0 {
-			if open[depth-1]--; open[depth-1] > 0 {
+			open[depth-1]--
+			if open[depth-1] > 0 {
 				break
 			}
 			depth--

@@ -81,7 +81,8 @@ func decodeSetWatches(d *Decoder, r *Request) error {
 		if !ok {
 			return nil
 		}
-		if total += n; total > WatchPathsPerFrameMax {
+		total += n
+		if total > WatchPathsPerFrameMax {
 			return tooManyWatches(total)
 		}
 		*list = roomFor(*list, int(n))

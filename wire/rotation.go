@@ -19,7 +19,8 @@ func decodeRotation(d *Decoder) (r Rotation) {
 		r.Name = d.String()
 	}
 	if f.Next() {
-		if hash := d.Bytes(); len(hash) == len(r.Hash) {
+		hash := d.Bytes()
+		if len(hash) == len(r.Hash) {
 			copy(r.Hash[:], hash)
 		} else if d.Err() == nil {
 			d.Fail("a token hash must have 32 bytes")

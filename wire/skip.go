@@ -22,7 +22,8 @@ func (d *Decoder) Skip() {
 			continue
 		}
 		for depth > 0 {
-			if open[depth-1]--; open[depth-1] > 0 {
+			open[depth-1]--
+			if open[depth-1] > 0 {
 				break
 			}
 			depth--

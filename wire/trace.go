@@ -40,7 +40,8 @@ func TraceOf(frame []byte) (t Trace) {
 		f.Next()
 		d.Skip()
 	}
-	if b := d.Bytes(); d.Err() == nil && len(b) == traceBytes {
+	b := d.Bytes()
+	if d.Err() == nil && len(b) == traceBytes {
 		copy(t.ID[:], b)
 		copy(t.Span[:], b[16:])
 		t.Flags = b[24]

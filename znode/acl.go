@@ -53,13 +53,15 @@ func (t acls) move(old, next *Node) (grown int64) {
 		return 0
 	}
 	if is != nil {
-		if is.used++; is.used == 1 {
+		is.used++
+		if is.used == 1 {
 			grown += next.ACLFootprint()
 		}
 		t[is.text] = is
 	}
 	if was != nil {
-		if was.used--; was.used == 0 {
+		was.used--
+		if was.used == 0 {
 			delete(t, was.text)
 			grown -= old.ACLFootprint()
 		}

@@ -74,12 +74,14 @@ func (t *Tree) Transient() iter.Seq[*Node] {
 			return more
 		}
 		for _, owned := range t.owners {
-			if owned.ascend("", visit); !more {
+			owned.ascend("", visit)
+			if !more {
 				return
 			}
 		}
 		for _, owned := range t.leased {
-			if owned.ascend("", visit); !more {
+			owned.ascend("", visit)
+			if !more {
 				return
 			}
 		}

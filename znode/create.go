@@ -85,7 +85,8 @@ func (t *Tree) makeParents(txn Txn, op *Op, above string, list *acl, changes []C
 	var absent []string // bottom first
 	parent, bytes := (*Node)(nil), 0
 	for path := above; parent == nil; path = nodepath.Parent(path) {
-		if parent = t.Get(path); parent == nil { // the root never is
+		parent = t.Get(path)
+		if parent == nil { // the root never is
 			absent = append(absent, path)
 			bytes += len(path)
 		}

@@ -83,7 +83,8 @@ func TestHeadroomIsBoundedAndKeptForHolds(t *testing.T) {
 			lowest, hold := l.used(f), sized(root+"/"+long, ModeEphemeralSequential, holdBytes)
 			check := func() (left int64) {
 				lowest = min(lowest, l.used(f))
-				if left = max(limit, lowest) + l.headroom - l.used(f); left < 0 {
+				left = max(limit, lowest) + l.headroom - l.used(f)
+				if left < 0 {
 					t.Fatalf("%s, seed %d: %d beyond the headroom", name, seed, -left)
 				}
 				return left

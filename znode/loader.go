@@ -106,7 +106,8 @@ func (l *Loader) Finish() (*Tree, *Error) {
 			if parent.children() == 0 {
 				parents = append(parents, parent)
 			}
-			if parent.at.dir = d; path != "/" {
+			parent.at.dir = d
+			if path != "/" {
 				d.up = dirs[nodepath.Parent(path)]
 			}
 			d.children = ordered(d.children.few)

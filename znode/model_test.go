@@ -95,7 +95,8 @@ func (m model) one(txn Txn, op Op, spent *budget) (Result, []Change, *Error) {
 			return fail(CodeBadArguments, op.Path)
 		}
 		if exists {
-			if spent.read += int64(len(n.data)); spent.read > 1<<20 {
+			spent.read += int64(len(n.data))
+			if spent.read > 1<<20 {
 				return fail(CodeTooLarge, op.Path)
 			}
 			r.Existed, r.Stat = true, m.stat(op.Path)
@@ -170,10 +171,13 @@ func (m model) incr(txn Txn, op Op, spent *budget) (Result, []Change, *Error) {
 		write.Kind = OpCreate
 	} else if number, ok := new(big.Int).SetString(cmp.Or(n.data, "0"), 10); !ok || !number.IsInt64() {
 		write.Kind, sum = OpCheck, nil
-	} else if sum.Add(sum, number); !sum.IsInt64() {
-		write.Kind = OpCheck
 	} else {
-		write.Data = []byte(sum.String())
+		sum.Add(sum, number)
+		if !sum.IsInt64() {
+			write.Kind = OpCheck
+		} else {
+			write.Data = []byte(sum.String())
+		}
 	}
 	r, changes, err := m.one(txn, write, spent)
 	switch {

@@ -26,7 +26,8 @@ func TestPathsRoundTrip(t *testing.T) {
 			if nodepath.Join(parent, name) != up || !nodepath.Within(up, parent) || !nodepath.Within(path, parent) || nodepath.Within(parent, up) || ValidatePath(parent) != nil {
 				t.Errorf("%q is not %q in %q", up, name, parent)
 			}
-			if up = parent; strings.Count(up, "/") != max(1, i) {
+			up = parent
+			if strings.Count(up, "/") != max(1, i) {
 				t.Errorf("%q, component %d: above is %q", path, i, up)
 			}
 		}

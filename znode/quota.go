@@ -205,7 +205,8 @@ func (t *Tree) QuotasCrossed(exceeded func(QuotaUse)) {
 	for _, q := range t.quotas.crossed {
 		q.crossed = false
 		if is := q.SoftExceeded(); is != q.warned {
-			if q.warned = is; is {
+			q.warned = is
+			if is {
 				exceeded(q.QuotaUse)
 			}
 		}

@@ -115,7 +115,8 @@ func randomQuotas(g *generator, quotas map[string]access.Quota) (changed []acces
 		if g.IntN(3) > 0 {
 			q.Nodes.Hard, q.Bytes.Hard, q.Nodes.Soft = g.Int64N(12), g.Int64N(60), g.Int64N(5)
 		}
-		if quotas[q.Path] = q; q.None() {
+		quotas[q.Path] = q
+		if q.None() {
 			delete(quotas, q.Path)
 		}
 		changed = append(changed, q)

@@ -165,7 +165,8 @@ func (p *replicator) prune(r *Replication) *Error {
 			if listed[path] {
 				return true
 			}
-			if stale++; len(doomed) == 0 || !nodepath.Within(path, doomed[len(doomed)-1].at.path) {
+			stale++
+			if len(doomed) == 0 || !nodepath.Within(path, doomed[len(doomed)-1].at.path) {
 				doomed = append(doomed, n)
 			}
 			complete = stale <= replicateDeletesMax
@@ -177,7 +178,8 @@ func (p *replicator) prune(r *Replication) *Error {
 		if err != nil {
 			return err
 		}
-		if complete = complete && all; !all {
+		complete = complete && all
+		if !all {
 			break
 		}
 	}
@@ -192,7 +194,8 @@ func (p *replicator) drop(path string) (all bool, _ *Error) {
 	var places []*place
 	all = true
 	p.WalkFrom(path, path, func(n *Node) bool {
-		if all = p.deletes > 0; all {
+		all = p.deletes > 0
+		if all {
 			places, p.deletes = append(places, n.at), p.deletes-1
 		}
 		return all
@@ -256,7 +259,8 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 		}
 	}
 	n.hash = n.contentHash() + n.metaHash()
-	if p.do(step{old: old, new: n}); set {
+	p.do(step{old: old, new: n})
+	if set {
 		p.Changes = append(p.Changes, Change{Type: DataChanged, Path: n.at.path, Old: old, New: n})
 	}
 	return nil

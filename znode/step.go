@@ -120,7 +120,8 @@ func addOwned[K comparable](sets map[K]*places, owner K, p *place) {
 }
 
 func removeOwned[K comparable](sets map[K]*places, owner K, p *place) {
-	if sets[owner].remove(p); sets[owner].len() == 0 {
+	sets[owner].remove(p)
+	if sets[owner].len() == 0 {
 		delete(sets, owner)
 	}
 }

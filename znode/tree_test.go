@@ -50,7 +50,8 @@ func TestNodesAreImmutable(t *testing.T) {
 	if n.Stat() != stat || !sameRecord(n.Record(), record) || n.Path() != "/a" || n.Name() != "a" || string(n.Data()) != "data" {
 		t.Errorf("the node is now %+v", n.Record())
 	}
-	if _ = append(n.Data(), "XXXX"...); string(buffer) != "datatail" {
+	_ = append(n.Data(), "XXXX"...)
+	if string(buffer) != "datatail" {
 		t.Errorf("the buffer is now %q", buffer)
 	}
 }
