@@ -51,7 +51,7 @@ func dependencies(all map[string]*build.Package, dir string) []string {
 
 // pure is the deterministic core: what every replica computes in the same way, and what can be tested without a clock. The client's end
 // of a session is pure as well, but for the times that it is given.
-var pure = []string{"access", "znode", "session", "wire", "wire/jute", "server/state", "server/watch", "server/zookeeper", "server/internal/native", "server/internal/visible", "client/internal/session", "internal/nodepath", "internal/layout", "internal/migration", "internal/etcd/keyspace", "internal/etcd/kv", "internal/deletions", "internal/revocation", "internal/tokenbucket"}
+var pure = []string{"access", "znode", "session", "wire", "wire/jute", "server/state", "server/watch", "server/zookeeper", "server/internal/native", "server/internal/visible", "client/internal/session", "internal/nodepath", "internal/layout", "internal/sorted", "internal/migration", "internal/etcd/keyspace", "internal/etcd/kv", "internal/deletions", "internal/revocation", "internal/tokenbucket"}
 
 var impure = []string{"context", "net", "os", "time", "math/rand", "math/rand/v2", "crypto/rand", "sync", "sync/atomic", "syscall", "hash/maphash"}
 

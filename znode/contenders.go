@@ -4,10 +4,9 @@ import (
 	"iter"
 	"math"
 
-	"github.com/tidwall/btree"
-
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/sorted"
 )
 
 // Contends reports whether n is named like a node that affects who holds a native, ZooKeeper or etcd
@@ -30,13 +29,13 @@ func (n *Node) Contends() bool {
 
 // contenders is the set of nodes for which [Node.Contends] holds, in the order of [ComparePaths].
 type contenders struct {
-	set  *btree.BTreeG[*place]
+	set  sorted.Set[*place]
 	gone pinned
 }
 
 func newContenders() contenders {
 	less := func(a, b *place) bool { return ComparePaths(a.path, b.path) < 0 }
-	return contenders{set: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+	return contenders{set: sorted.New(less)}
 }
 
 func (c *contenders) add(n *Node) {
@@ -59,7 +58,7 @@ func (t *Tree) Contenders(root, after string) iter.Seq[*Node] {
 		after = root
 	}
 	return func(yield func(*Node) bool) {
-		t.contenders.set.Ascend(&place{path: after}, func(p *place) bool {
+		sorted.Ascend(t.contenders.set, &place{path: after}, func(p *place) bool {
 			return p.path == after || nodepath.Within(p.path, root) && yield(p.node)
 		})
 	}
@@ -85,6 +84,6 @@ func (t *Tree) Transient() iter.Seq[*Node] {
 				return
 			}
 		}
-		t.deadlines.set.Ascend(deadline{Lane{Kind: TTL}, math.MinInt64, 0, new(place)}, func(d deadline) bool { return visit(d.at) })
+		sorted.Ascend(t.deadlines.set, deadline{Lane{Kind: TTL}, math.MinInt64, 0, new(place)}, func(d deadline) bool { return visit(d.at) })
 	}
 }

@@ -7,18 +7,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/sorted"
 )
 
 // deadlines orders the container and TTL nodes that have no children by lane, then by the
 // cluster time that they live until, and then by path. Nodes with children are
 // not in it, nor are nodes of other kinds: these pay nothing.
 type deadlines struct {
-	set *btree.BTreeG[deadline]
+	set sorted.Set[deadline]
 }
 
 type deadline struct {
@@ -66,7 +65,7 @@ func (a *deadline) compareTime(b *deadline) int {
 }
 
 func newDeadlines() deadlines {
-	return deadlines{btree.NewBTreeGOptions(func(a, b deadline) bool {
+	return deadlines{sorted.New(func(a, b deadline) bool {
 		switch {
 		case a.Kind != b.Kind:
 			return a.Kind < b.Kind
@@ -74,7 +73,7 @@ func newDeadlines() deadlines {
 			return a.Namespace < b.Namespace
 		}
 		return a.compareTime(&b) < 0
-	}, btree.Options{NoLocks: true})}
+	})}
 }
 
 // move follows a node from version old to version next, either of which may be nil.
@@ -179,7 +178,7 @@ func (t *Tree) Lanes() iter.Seq2[Lane, int64] {
 	return func(yield func(Lane, int64) bool) {
 		for from, more := (Lane{}), true; more; {
 			more = false
-			t.deadlines.set.Ascend(deadline{from, math.MinInt64, 0, new(place)}, func(d deadline) bool {
+			sorted.Ascend(t.deadlines.set, deadline{from, math.MinInt64, 0, new(place)}, func(d deadline) bool {
 				from, more = Lane{d.Kind, d.Namespace + "\x00"}, yield(d.Lane, d.lastMS)
 				return false
 			})
@@ -200,7 +199,7 @@ func (t *Tree) ScanExpired(lane Lane, clockMS int64, from ExpiryCursor) iter.Seq
 		from.lastMS = math.MinInt64
 	}
 	return func(yield func(ExpiryCursor, *Node) bool) {
-		t.deadlines.set.Ascend(deadline{lane, from.lastMS, from.added, &place{path: from.path}}, func(d deadline) bool {
+		sorted.Ascend(t.deadlines.set, deadline{lane, from.lastMS, from.added, &place{path: from.path}}, func(d deadline) bool {
 			return d.Lane == lane && d.lastMS < clockMS && yield(ExpiryCursor{d.lastMS, d.added, d.at.path}, d.at.node)
 		})
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/tidwall/btree"
+
+	"github.com/coxswain-io/coxswain/internal/sorted"
 )
 
 // place is where a node lives from its create to its delete, while its versions
@@ -40,15 +42,15 @@ type places struct {
 }
 
 type manyPlaces struct {
-	*btree.BTreeG[*place]
+	set  sorted.Set[*place]
 	gone pinned
 	hint btree.PathHint // of the latest removal; the next is often its neighbor
 }
 
-func newManyPlaces(sorted []*place) *manyPlaces {
-	many := &manyPlaces{BTreeG: btree.NewBTreeGOptions(before, btree.Options{NoLocks: true})}
-	for _, p := range sorted {
-		many.Load(p)
+func newManyPlaces(in []*place) *manyPlaces {
+	many := &manyPlaces{set: sorted.New(before)}
+	for _, p := range in {
+		many.set.Load(p)
 	}
 	return many
 }
@@ -68,7 +70,7 @@ func ordered(in []*place) places {
 // len returns the number of places.
 func (s *places) len() int {
 	if s.many != nil {
-		return s.many.Len()
+		return s.many.set.Len()
 	}
 	return len(s.few)
 }
@@ -76,7 +78,7 @@ func (s *places) len() int {
 // all returns a copy of the places, in order.
 func (s *places) all() []*place {
 	if s.many != nil {
-		return s.many.Items()
+		return s.many.set.Items()
 	}
 	return slices.Clone(s.few)
 }
@@ -100,7 +102,7 @@ func (s *places) rank(path string) int {
 		if s.many == nil {
 			return s.few[i].path >= path
 		}
-		p, _ := s.many.GetAt(i)
+		p, _ := s.many.set.GetAt(i)
 		return p.path >= path
 	})
 }
@@ -116,7 +118,7 @@ func (s *places) insert(p *place) {
 		s.few, s.many = nil, newManyPlaces(s.few)
 	}
 	// Load tries the end first: that is where sequential names go.
-	s.many.Load(p)
+	s.many.set.Load(p)
 }
 
 // remove takes p out, which is in the set.
@@ -126,11 +128,11 @@ func (s *places) remove(p *place) {
 		s.few = slices.Delete(s.few, i, i+1)
 		return
 	}
-	s.many.DeleteHint(p, &s.many.hint)
-	if s.many.Len() <= fewMax/2 { // half, so that it does not flip back and forth
-		s.few, s.many = s.many.Items(), nil
+	s.many.set.DeleteHint(p, &s.many.hint)
+	if s.many.set.Len() <= fewMax/2 { // half, so that it does not flip back and forth
+		s.few, s.many = s.many.set.Items(), nil
 	} else {
-		unpin(s.many.BTreeG, &s.many.gone, p.node)
+		unpin(s.many.set, &s.many.gone, p.node)
 	}
 }
 
@@ -140,7 +142,7 @@ type pinned int64
 
 // unpin records that n was removed from set, and rebuilds the set once it may pin more than
 // pinnedBytesMax per item. That keeps the amortized cost proportional to the deleted bytes.
-func unpin[T any](set *btree.BTreeG[T], gone *pinned, n *Node) {
+func unpin[T any](set sorted.Set[T], gone *pinned, n *Node) {
 	*gone += pinned(max(n.data.len()+n.metadata()-pinnedBytesMax, 0))
 	if *gone <= pinned(set.Len()*pinnedBytesMax) {
 		return
@@ -158,7 +160,7 @@ func unpin[T any](set *btree.BTreeG[T], gone *pinned, n *Node) {
 func (s *places) ascend(after string, visit func(*place) bool) {
 	if s.many != nil {
 		first := true // the only one that can have the path itself
-		s.many.Ascend(&place{path: after}, func(p *place) bool {
+		sorted.Ascend(s.many.set, &place{path: after}, func(p *place) bool {
 			if first {
 				first = false
 				if p.path == after {

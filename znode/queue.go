@@ -5,10 +5,9 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/sorted"
 )
 
 // This file holds what the tree knows of recipes.Queue. An item is ready while it has no child,
@@ -46,7 +45,7 @@ func (t *Tree) keepPlace(txn *Txn, n *Node) *Node {
 
 // readyItems indexes the ready items of all queues in the order of delivery.
 type readyItems struct {
-	set  *btree.BTreeG[readyItem]
+	set  sorted.Set[readyItem]
 	gone pinned
 }
 
@@ -58,10 +57,10 @@ type readyItem struct {
 }
 
 func newReadyItems() readyItems {
-	return readyItems{set: btree.NewBTreeGOptions(func(a, b readyItem) bool {
+	return readyItems{set: sorted.New(func(a, b readyItem) bool {
 		order := cmp.Or(strings.Compare(a.queue, b.queue), strings.Compare(a.priority, b.priority), cmp.Compare(a.since, b.since))
 		return order < 0 || order == 0 && before(a.at, b.at)
-	}, btree.Options{NoLocks: true})}
+	})}
 }
 
 func readyItemOf(n *Node) readyItem {
@@ -91,7 +90,7 @@ func (r *readyItems) move(old, next *Node) {
 // the order in which they became available. Its cost does not depend on the other items.
 func (t *Tree) ReadyItems(parent string) iter.Seq[*Node] {
 	return func(yield func(*Node) bool) {
-		t.ready.set.Ascend(readyItem{queue: parent}, func(item readyItem) bool {
+		sorted.Ascend(t.ready.set, readyItem{queue: parent}, func(item readyItem) bool {
 			return item.queue == parent && yield(item.at.node)
 		})
 	}

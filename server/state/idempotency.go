@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/tidwall/btree"
 
+	"github.com/coxswain-io/coxswain/internal/sorted"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -19,7 +19,7 @@ import (
 // evicted before it expires, because a retry would then apply twice: new keys are rejected.
 type keyTable struct {
 	records map[keyID]*keyRecord
-	queue   *btree.BTreeG[*keyRecord] // in expiry order; nil if there are no records
+	queue   sorted.Set[*keyRecord] // in expiry order; nil if there are no records
 	bytes   int64
 	digest  uint64 // sum of the record hashes
 }
@@ -224,7 +224,7 @@ func (s *State) HasKey(user, key string) bool {
 
 func (t *keyTable) add(r *keyRecord) {
 	if t.records == nil {
-		t.records, t.queue = map[keyID]*keyRecord{}, btree.NewBTreeGOptions(expiresBefore, btree.Options{NoLocks: true})
+		t.records, t.queue = map[keyID]*keyRecord{}, sorted.New(expiresBefore)
 	}
 	t.records[r.keyID] = r
 	t.queue.Set(r)

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/sorted"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -78,7 +79,7 @@ func (t *keyTable) newerThan(zxid znode.Zxid, visit func(*keyRecord) bool) {
 		return
 	}
 	var older session.Clock // the expiry of a record up to zxid; all that expire sooner precede it
-	t.queue.Reverse(func(r *keyRecord) bool {
+	sorted.Reverse(t.queue, func(r *keyRecord) bool {
 		if r.zxid > zxid {
 			return visit(r)
 		}
