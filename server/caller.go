@@ -22,8 +22,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// caller is one login in any protocol: whom requests are authorized as, charged to, scheduled for and
-// reported against. A native or ZooKeeper connection has one, and an etcd connection one per token.
+// caller represents one login in any protocol. It is the unit of authorization, memory accounting,
+// write scheduling and rejection reporting. A native or ZooKeeper connection has one caller, and an
+// etcd connection has one per token.
 type caller struct {
 	*backend
 	endpoint   endpoint
@@ -33,11 +34,11 @@ type caller struct {
 	writer     proposer.Writer
 	scheduled  tenant.Client
 	holder     *budget.Holder
-	fixedBytes int // the charge without watches
+	fixedBytes int // memory charged to the budget, excluding watches
 
 	chargedWatches  int         // in bytes; guarded by the watch table's lock
-	admittedWatches int         // the most that it has held without headroom; guarded likewise
-	sessionEnded    atomic.Bool // so its watches will not return
+	admittedWatches int         // peak watch count within the limits; guarded by the same lock
+	sessionEnded    atomic.Bool // if set, no memory stays reserved for restoring its watches
 
 	// Owned by the goroutine that logs in.
 	admitted          bool
@@ -47,7 +48,8 @@ type caller struct {
 	id session.ID // zero without a session
 }
 
-// init prepares c. evict is called when c must give up its output: see [budget.Pool.NewHolder].
+// init initializes c. The memory budget calls evict when c must discard its unsent output; see
+// [budget.Pool.NewHolder].
 func (c *caller) init(b *backend, e endpoint, fixedBytes int, evict func()) {
 	c.backend, c.endpoint, c.fixedBytes = b, e, fixedBytes
 	c.holder = b.budget.NewHolder("", evict) // the login may move it to a namespace
@@ -74,7 +76,8 @@ func (c *caller) logIn(id session.ID, attempt login.Attempt, purpose loginPurpos
 		c.counters.Inc(metric.Logins.With("ok"))
 	}
 	if c.replica.level() < state.LevelStrict {
-		c.credentialOmitted, who.Credential = who.Credential != "", "" // older members cannot decode it
+		// Older members cannot decode the Credential field.
+		c.credentialOmitted, who.Credential = who.Credential != "", ""
 	}
 	return &who, nil
 }
@@ -147,12 +150,13 @@ func (c *caller) auditRejection(req *wire.Request, code wire.Code) {
 	}
 }
 
-// throttle returns why a write of the given size must be rejected under overload, at a key share or
-// at a write rate, or "". Its [tenant.Effect] may exempt it.
+// throttle returns the reason to reject a write of the given size, or "" to accept it. It checks
+// for server overload, the user's share of idempotency keys and the namespace's write rate. Some
+// writes are exempt, depending on their [tenant.Effect].
 func (c *caller) throttle(req *wire.Request, size int) string {
 	m := c.principal.Membership()
 	overload, rate := c.work.Full(), m.Namespace.WriteRate
-	if overload != "" && c.holder.Minor(budget.Input) { // other namespaces have caused it
+	if overload != "" && c.holder.Minor(budget.Input) { // other namespaces caused the overload
 		overload = ""
 	}
 	var keys string
@@ -170,7 +174,9 @@ func (c *caller) throttle(req *wire.Request, size int) string {
 	}
 	switch effect := tenant.EffectOf(req, size, c.lookup); {
 	case effect == tenant.Relieves && (size <= tenant.ReleaseBytesMax || rate == 0 || m.Account.Probe(measure.Now(), rate)):
-		return "" // a large one may fail on a guard, and could then be repeated without limit
+		// Large writes of this kind are rate limited above, because one that fails a precondition
+		// could otherwise be repeated without limit.
+		return ""
 	case overload != "":
 		c.refused("requests", overload)
 		return overload
@@ -214,7 +220,7 @@ func (c *caller) schedule(w tenant.Write) {
 	}
 }
 
-// attribute names the client in o.
+// attribute sets the client address, user and namespace in o.
 func (c *caller) attribute(o *measure.Operation) {
 	m := c.principal.Membership()
 	o.Client, o.User, o.Namespace = c.addr().String(), m.User, m.Namespace.Name

@@ -10,9 +10,11 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Apply lets the clients of a full observer use the cluster's headroom, but any write through a voter
-// that has space refills it. The observer therefore counts what its own clients add, and rejects
-// their writes before proposing them. Its limit equals the cluster's headroom.
+// When an observer is out of space, Apply still lets its clients use the cluster's headroom, a
+// small reserve beyond the capacity. Any write through a voter with free space resets that reserve,
+// so it does not protect the observer. The observer therefore counts the bytes that its own clients
+// add, and rejects their writes before proposing them. These constants make its limit equal to the
+// cluster's headroom.
 const (
 	observerHeadroomDivisor  = 32
 	observerHeadroomBytesMin = 4 << 20
@@ -20,8 +22,9 @@ const (
 
 const observerFullDetail = "this observer is out of memory or disk space; delete nodes, or connect to another server"
 
-// fitsObserver reports whether a write may be proposed. The second half of the headroom is only for
-// locks, so classify is called from then on. req describes the write in the audit log.
+// fitsObserver reports whether a write may be proposed, which it always may unless this server is
+// an observer that is out of space. The second half of the headroom is reserved for locks, so
+// classify is called only once the first half is used. req describes the write in the audit log.
 func (c *caller) fitsObserver(req *wire.Request, classify func() (grows, locks bool)) bool {
 	used := c.replica.headroom.used.Load()
 	limit := max(c.replica.published.footprint.Load()/observerHeadroomDivisor, observerHeadroomBytesMin)

@@ -32,8 +32,8 @@ func (c *caller) refusedAtQuota(limit, reason string) {
 	c.refusals.Add(time.Now(), r, reason)
 }
 
-// refusedForMemory reports a rejection by the memory budget. A namespace that has used its share is
-// no problem of the server.
+// refusedForMemory reports a rejection by the memory budget. If only a namespace's share is
+// exhausted, it is reported as a quota rather than as a server limit.
 func (c *caller) refusedForMemory(err error) {
 	c.resources.rejected.Store(true)
 	if full, ok := err.(*budget.Full); ok && full.Namespace != "" {
@@ -57,7 +57,7 @@ func (c *caller) reportWriteRefusal(e *state.Effect) {
 		return
 	}
 	switch code {
-	case wire.CodeNoSpace: // already a problem of the server that is full
+	case wire.CodeNoSpace: // the server that is full already reports this problem
 		c.counters.Inc(metric.Refused.With("space"))
 	case wire.CodeQuotaExceeded:
 		c.refusedAtQuota("quota", detail)

@@ -6,14 +6,16 @@ import (
 	"github.com/coxswain-io/coxswain/server/watch"
 )
 
-// watchClass decides which limits apply to a change of watches.
+// watchClass determines which limits apply when watches are added.
 type watchClass struct {
 	priority budget.Priority
-	exempt   bool // from --max-watches and the namespace's watch limit
+	exempt   bool // --max-watches and the namespace's watch limit do not apply
 
-	// held counts the client's watches. If it is nil, the change neither earns nor uses headroom.
+	// held returns the client's watch count. If held is nil, the added watches neither raise
+	// caller.admittedWatches nor may exceed a limit by using headroom.
 	held func(*watch.Table[*conn]) int
-	// headroom is called at a limit, and may be nil. See conn_watchheadroom.go.
+	// headroom, if not nil, is called when a limit is reached. It returns how many extra watches
+	// the client may hold, and whether this watch qualifies. See conn_watchheadroom.go.
 	headroom func() (watches int, eligible bool)
 }
 
@@ -68,10 +70,11 @@ func (c *caller) fitsWatchHeadroom(t *watch.Table[*conn], class watchClass) bool
 	return eligible && class.held(t) < c.admittedWatches+headroom
 }
 
-// chargeWatches sets the memory of c's watches. Those that return get what was kept for absent ones,
-// even if the pool has shrunk. The caller holds the watch table's lock.
+// chargeWatches sets the memory charged for c's watches. Restored watches may use the memory
+// reserved for recently removed watches, even if the pool has since shrunk. The caller holds the
+// watch table's lock.
 func (c *caller) chargeWatches(bytes int, priority budget.Priority) error {
-	bytes -= bytes % budget.Quantum // as the pool does
+	bytes -= bytes % budget.Quantum // round down, as the pool does
 	absent, growth := &c.watches.absent, int64(bytes-c.chargedWatches)
 	err := c.holder.Charge(c.fixedBytes+bytes, priority)
 	if err != nil && priority >= budget.Restore {

@@ -24,7 +24,7 @@ type conn struct {
 	protocol protocol
 	send     sender
 
-	local       bool         // the client is in this process, and has reserved the memory for what it sends and reads
+	local       bool         // in-process client, which reserves the memory for its own messages
 	pooled      bool         // see [Server.ConnectPooled]
 	minPriority atomic.Int32 // see [localConn.SetPriority]
 	revoked     revokedWrites
@@ -34,23 +34,23 @@ type conn struct {
 	written  chan struct{} // closed when the writer exits
 
 	readerDone chan struct{}  // closed when the client sends no more requests
-	holding    sync.WaitGroup // for [conn.proposeHeld]
+	holding    sync.WaitGroup // tracks the [conn.proposeHeld] goroutine
 
 	lingers       atomic.Bool // drain input before closing: see lingerTimeout
 	done          atomic.Bool // mirrors out.Closed, for use without mu
 	backpressured atomic.Bool // the reader is blocked, so heartbeats may be waiting unread
 	batchFull     atomic.Bool // like backpressured, for a write that is blocked in the proposer
 
-	writeBegan atomic.Pointer[time.Time] // nil unless the writer waits for the client
-	timeoutMS  atomic.Int64              // of the session; 0 during the handshake
+	writeBegan atomic.Pointer[time.Time] // start of the writer's blocking write, or nil
+	timeoutMS  atomic.Int64              // session timeout; 0 during the handshake
 
 	// Owned by the reader.
 	frames        *wire.FrameReader
-	reservedFrame io.Reader // of a frame that has a reservation; see [conn.reserveFrame]
+	reservedFrame io.Reader // reads a frame whose memory is reserved; see [conn.reserveFrame]
 	request       *wire.Request
-	arrived       time.Duration // of request, by [measure.Now]
-	trace         *wire.Trace   // of request; may be nil
-	writeDeferred bool          // the latest write is waiting to share an entry
+	arrived       time.Duration // when request arrived, from [measure.Now]
+	trace         *wire.Trace   // the request's trace; may be nil
+	writeDeferred bool          // the latest write is delayed to be batched with others
 	readingInput  bool          // see conn_panic.go
 
 	sendingOutput bool // owned by the writer; see conn_panic.go
@@ -67,23 +67,26 @@ type conn struct {
 	// Guarded by mu.
 	capacity        sync.Cond // signaled when out or queue shrinks
 	attempt         session.Attempt
-	replacedAttempt session.Attempt // of the previous connection of a resumed session
+	replacedAttempt session.Attempt // attempt number of the session's previous connection
 	attachTries     int
 	out             *outbox.Outbox
 	queue           queue
 	held            []*proposal // see [conn.hold]
 	barrier         barrierState
 	lag             lag
-	replay          *watch.Replay[*conn] // of a partly served AddWatches
-	fired           int                  // one-shot watches that have fired and were not replaced yet
+	replay          *watch.Replay[*conn] // progress of a partly served AddWatches request
+	fired           int                  // number of fired one-shot watches not yet replaced
 	withheld        []wire.Event         // hidden events whose one-shot watches must be rearmed
 	needsResume     bool                 // see [conn.resume]
-	reserved        bool                 // the first queued read has, or is waiting for, a reservation
+	reserved        bool                 // the first queued read holds or awaits reserved memory
 	established     bool                 // the handshake succeeded
-	sawAllWrites    bool                 // each applied write got a response, and none applies after a reattach
-	unrestored      error                // see [connWatches.restore]
+	// sawAllWrites is set if every applied write got a response, and no write from this connection
+	// can be applied after the session is reattached.
+	sawAllWrites bool
+	unrestored   error // see [connWatches.restore]
 
-	// restoresByReading is set for a ZooKeeper client until it sends setWatches. kazoo never does.
+	// restoresByReading is set while a ZooKeeper client may be restoring its watches by repeating
+	// its reads. It is cleared by a setWatches request, which the kazoo library never sends.
 	restoresByReading bool
 
 	inWatches bool // see conn_panic.go
@@ -133,7 +136,7 @@ func (c *conn) run() {
 	c.protocol.opened()
 	go c.writeLoop()
 	c.readLoop()
-	c.frames = nil // without a quorum, the open batch retains c
+	c.frames = nil // free the buffer: without a quorum, the open batch keeps c reachable
 	close(c.readerDone)
 	c.holding.Wait()
 	c.mu.Lock()
@@ -157,23 +160,27 @@ func (c *conn) run() {
 func (c *conn) readLoop() {
 	defer c.containReader()
 	c.conns.startHelloTimeout(c)
-	c.frames = wire.NewFrameReader(frameSource{c}, wire.HelloFrameMax) // allocated outside the accept loop
+	// Allocate the read buffer here, to keep that work out of the accept loop.
+	c.frames = wire.NewFrameReader(frameSource{c}, wire.HelloFrameMax)
 	if c.handshake() {
 		c.readRequests()
 	}
 }
 
-// closeLocked closes c without a goodbye. The caller holds c.mu and wakes the writer.
+// closeLocked closes c without sending the client a reason. The caller holds c.mu and wakes the
+// writer.
 func (c *conn) closeLocked() { c.closeAfter(nil) }
 
 // closeAfter drops the queue and any held writes, and lets the writer close the socket after the
 // responses so far and the given last frames. The caller holds c.mu and wakes the writer.
 func (c *conn) closeAfter(last []byte) {
-	if !c.out.Closed() && c.unsent() <= outMaxBytes { // not for a client that is closed for being slow
+	// Lift the socket's send limit, unless the client is being closed for reading too slowly.
+	if !c.out.Closed() && c.unsent() <= outMaxBytes {
 		budget.LiftLimit(beneathTLS(c.socket))
 	}
 	c.out.Close(last)
-	c.holder.Vacate() // now, because the session's next connection may be waiting for the memory
+	// Release the memory now, because the session's next connection may be waiting for it.
+	c.holder.Vacate()
 	c.done.Store(true)
 	c.queue.clear()
 	c.scheduler.Close(&c.scheduled)
@@ -193,7 +200,8 @@ func (c *conn) goodbyeLocked(code wire.Code, detail string) {
 	}
 }
 
-// abortLocked is like goodbyeLocked for a connection that has lost events: see [outbox.Outbox.Abort].
+// abortLocked is like goodbyeLocked for a connection that has lost events: see
+// [outbox.Outbox.Abort].
 func (c *conn) abortLocked(code wire.Code, detail string) {
 	c.out.Abort(c.protocol.appendGoodbye(nil, code, detail))
 	c.closeLocked()

@@ -9,13 +9,14 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// lag is a connection's state in the backlog.
+// lag tracks the delivery of a connection's postponed events.
 type lag struct {
-	paused     bool // its events come only from turns: see [watch.Backlog.Pause]
+	paused     bool // all events go through the backlog; see [watch.Backlog.Pause]
 	awaitsTurn [turnClasses]bool
 }
 
-// eventWindow returns the queued output from which c gets no more events.
+// eventWindow returns the size of queued output, in bytes, at which c's further events are
+// postponed.
 func (c *conn) eventWindow() int {
 	if c.holder.Roomy() {
 		return eventWindowBytes
@@ -23,8 +24,9 @@ func (c *conn) eventWindow() int {
 	return eventWindowTightBytes
 }
 
-// pauseIfFull postpones c's further events if it has no room for them. The writer requests a turn when
-// it has made some. The caller holds the state lock exclusively, and c.mu.
+// pauseIfFull postpones c's further events if its event window is full. The writer requests their
+// delivery once it has drained enough output. The caller holds the state lock exclusively, and
+// c.mu.
 func (c *conn) pauseIfFull() {
 	if queued := c.out.Queued(); queued >= eventWindowTightBytes && queued >= c.eventWindow() {
 		c.watches.with(func(t *watch.Table[*conn]) { t.Backlog.Pause(c) })
@@ -32,8 +34,8 @@ func (c *conn) pauseIfFull() {
 	}
 }
 
-// requestTurn schedules the delivery of c's postponed events, if it has room for a good part of a
-// window. The caller holds c.mu.
+// requestTurn schedules the delivery of c's postponed events if at least half of its event window
+// is free. The caller holds c.mu.
 func (c *conn) requestTurn() {
 	if !c.lag.paused || c.out.Finished() || c.out.Queued() > c.eventWindow()/2 {
 		return
@@ -48,7 +50,7 @@ func (c *conn) requestTurn() {
 	}
 }
 
-// takeTurn fills c's window with postponed events.
+// takeTurn moves postponed events to c's outbox, up to the size of its event window.
 func (c *conn) takeTurn(st *store, class turnClass) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +76,8 @@ func (c *conn) deliverPostponed(st *store, bytes int) {
 	c.wakeWriter()
 }
 
-// spill sends c postponed events although it has no room. The limits for output then apply to them.
+// spill moves postponed events to c's outbox even though its event window is full. They then count
+// against the output limits.
 func (c *conn) spill(bytes int) {
 	c.replica.read(func(st *store) {
 		c.mu.Lock()

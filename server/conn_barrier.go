@@ -10,7 +10,7 @@ import (
 // so that callers who share the connection do not wait for each other's round trips.
 type barrierState struct {
 	wanted    uint64   // the last read that needs a barrier
-	requested uint64   // the last read for which one was requested
+	requested uint64   // the last read for which a barrier was requested
 	armed     []uint64 // the last read that each barrier in flight covers; they complete in order
 	confirmed uint64   // the last read that a completed barrier covers
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// What a connection is charged to the memory budget, in bytes.
+// Memory charged to the budget for a connection, in bytes.
 const (
 	// connectionBytes covers the read buffer, two stacks, and the first watches, requests and
 	// responses: see [budget.Quantum].
@@ -19,15 +19,15 @@ const (
 	// handshakeBytes is the memory of a connection that has sent no Hello.
 	handshakeBytes = 16 << 10
 
-	// localConnectionBytes also covers the client in this process.
+	// localConnectionBytes is the charge for an in-process connection, including its client side.
 	localConnectionBytes = 3 * connectionBytes
 
 	requestOverheadBytes = 512 // a queued request's structures
 
 )
 
-// priority classifies c by its Hello. The program name proves nothing, and need not: it only opens
-// a small part of the reserve.
+// priority returns c's memory budget priority, based on its Hello. The program name is not
+// authenticated, which is acceptable because it gives access to only a small part of the reserve.
 func (c *conn) priority() budget.Priority {
 	// The session ID of a stale Hello is never verified.
 	resumes := c.hello.SessionID != 0 && c.hello.Version != wire.StaleVersion
@@ -37,7 +37,8 @@ func (c *conn) priority() budget.Priority {
 		requested = budget.Repair
 	}
 	switch {
-	case resumes && previous != nil && previous != c: // it frees the connection that it replaces
+	// c frees the memory of the connection that it replaces.
+	case resumes && previous != nil && previous != c:
 		return budget.Always
 	case c.returningHolder:
 		return max(c.budget.ReturningHolder(), requested)
@@ -118,7 +119,8 @@ func (c *conn) releaseFrame() {
 	}
 }
 
-// frameSource reads from c's socket, and lets the budget see a large frame stall.
+// frameSource reads from c's socket. For a large frame it reports progress to the memory budget,
+// which can then detect a stalled client.
 type frameSource struct{ c *conn }
 
 func (s frameSource) Read(p []byte) (int, error) {
@@ -128,12 +130,14 @@ func (s frameSource) Read(p []byte) (int, error) {
 	return s.c.socket.Read(p)
 }
 
-// sessionsShare divides the memory limit. Once memory is 80% full and sessions take that share of
-// it, only administrators can open new ones. See [conn.checkSessionMemory].
+// sessionsShare is a divisor of the memory limit. Once memory is 80% full and sessions use
+// 1/sessionsShare of the limit, only administrators can open new sessions. See
+// [conn.checkSessionMemory].
 const sessionsShare = 16
 
-// checkSessionMemory reports whether c may open a session. A full cluster needs new sessions for
-// its repair, so they are rejected only when they are themselves about to break the memory limit.
+// checkSessionMemory reports whether c may open a session. Clients need sessions to free space in a
+// full cluster, so new sessions are rejected only when sessions themselves threaten to exceed the
+// memory limit.
 func (c *conn) checkSessionMemory() bool {
 	limit := c.limits.Load().MemoryLimit
 	if used, _ := c.resources.memory.Used(); !memlimit.Critical(used, limit) {

@@ -7,8 +7,8 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// sendEvent sends an event that was not postponed. It returns false if c was already closing. The caller
-// holds the state lock exclusively.
+// sendEvent sends an event that was not postponed. It returns false if c was already closing. The
+// caller holds the state lock exclusively.
 func (c *conn) sendEvent(n watch.Notification) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -34,8 +34,8 @@ func (c *conn) sendVisible(n watch.Notification) {
 	c.rearmWithheld()
 }
 
-// sendSkippedEvent is like sendEvent for one that stands for a break or a snapshot, and so follows the
-// postponed events.
+// sendSkippedEvent is like sendEvent for an event that represents changes skipped by a snapshot or
+// a standby's promotion. The event is ordered after any postponed events.
 func (c *conn) sendSkippedEvent(n watch.Notification) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,7 +49,8 @@ func (c *conn) sendSkippedEvent(n watch.Notification) {
 	c.boundOut()
 }
 
-// countFired lets c set a one-shot watch again with priority. The caller holds c.mu.
+// countFired counts n if it fired a one-shot watch, so that the watch that replaces it gets
+// priority. The caller holds c.mu.
 func (c *conn) countFired(n *watch.Notification) {
 	if n.Event.Watch == 0 {
 		c.fired++

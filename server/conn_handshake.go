@@ -35,7 +35,7 @@ func (c *conn) handshake() bool {
 		c.goodbye(wire.CodeVersionMismatch, failed.Error())
 		return false
 	}
-	if err != nil && !c.checkExcess() { // even a client without a Hello learns of the limit
+	if err != nil && !c.checkExcess() { // report the connection limit even if no Hello was read
 		return false
 	}
 	if !c.protocol.readHello(body, err) || !c.checkExcess() {
@@ -83,7 +83,8 @@ func (c *conn) handshake() bool {
 	return !c.done.Load() // a concurrent close may have set the deadline just cleared
 }
 
-// checkExcess closes c and returns false if it arrived at a connection limit that still applies to it.
+// checkExcess decides whether to keep a connection that was provisionally accepted over a
+// connection limit. If the limit still applies, it closes c and returns false.
 func (c *conn) checkExcess() bool {
 	returning := c.returningSession()
 	c.returningHolder = returning != 0 && c.mayHoldLock(returning)
@@ -94,7 +95,8 @@ func (c *conn) checkExcess() bool {
 	return r == nil
 }
 
-// returningSession returns the session that the Hello resumes, if it was last attached to this server.
+// returningSession returns the session that the Hello resumes, if it was last attached to this
+// server.
 func (c *conn) returningSession() (id session.ID) {
 	if c.hello.SessionID == 0 || c.hello.Version == wire.StaleVersion || c.hello.Health {
 		return 0
@@ -190,7 +192,7 @@ func (c *conn) finishHandshake(e *state.Effect) {
 		return
 	}
 	if e.Previous == e.Attempt && st.Level() >= state.LevelPipelined && !st.ActsAs(e.Session, c.principal.Who()) {
-		// Apply took the attach for a duplicate, and kept the previous connection's login.
+		// Apply treated the attach as a duplicate, and kept the previous connection's login.
 		c.goodbyeLocked(wire.CodeLateAttempt, "another login has used this attempt number; use a higher one")
 		return
 	}
@@ -254,7 +256,8 @@ func attachFailure(e *state.Effect) string {
 	return ""
 }
 
-// checkSessionAllowed rejects a handshake in standby, and a guessable password on the native port.
+// checkSessionAllowed rejects a handshake while a ZooKeeper migration blocks clients. On the native
+// port, it also rejects a guessable session password.
 func (c *conn) checkSessionAllowed() bool {
 	switch {
 	case c.replica.standby():

@@ -12,8 +12,8 @@ const (
 	// recheckEvery is how often a held write checks whether its payload is still needed.
 	recheckEvery = 100 * time.Millisecond
 
-	// drainHeldMax is how long held writes are still proposed after their client has hung up: see
-	// hangUpGrace. Only those beyond the first megabyte wait at all.
+	// drainHeldMax is how long after a client disconnects its held writes may still be proposed;
+	// see hangUpGrace. The first megabyte of large writes is not delayed.
 	drainHeldMax = 2 * time.Second
 )
 
@@ -49,9 +49,9 @@ func (c *conn) omitNeedlessPayload(w *proposal) {
 	w.body, w.cost = wire.WithoutBody(w.body), 0
 }
 
-// repeatCode returns the code that the session records in place of a key's reply. It must be true
-// by itself, because a client that loses the connection may get it from an older server or a
-// tombstone.
+// repeatCode returns the code that the session records instead of the reply stored under an
+// idempotency key. The code must be accurate without that reply, because a client that reconnects
+// may get only the code, from an older server or a session tombstone.
 func repeatCode(reply []byte) wire.Code {
 	if code := wire.OutcomeCode(reply); code != wire.CodeOK {
 		return code
@@ -59,8 +59,9 @@ func repeatCode(reply []byte) wire.Code {
 	return wire.CodeAlreadyApplied
 }
 
-// hold keeps w until the gate admits it and the writes before it, so that the reader keeps
-// serving heartbeats. It returns false if w can be proposed at once. The caller holds c.mu.
+// hold queues w until the large-write gate has admitted it and all earlier writes, so that the
+// reader can keep serving heartbeats. It returns false if w can be proposed at once. The caller
+// holds c.mu.
 func (c *conn) hold(w *proposal) (held bool) {
 	if len(c.held) == 0 {
 		if !w.large() {

@@ -57,7 +57,8 @@ func (c *conn) checkUserLimits(user string, opensSession bool, priority budget.P
 		c.replica.read(func(st *store) { n = st.SessionsOf(user) })
 		allowed := limit
 		if c.hello.SessionID != 0 && priority >= budget.Resume {
-			allowed *= 2 // a ZooKeeper session is not counted between reconnecting and logging in again
+			// A ZooKeeper session is not counted between reconnecting and logging in again.
+			allowed *= 2
 		}
 		if n >= allowed {
 			reason := fmt.Sprintf("user %s has %d sessions in the cluster, and the limit is %d (--max-sessions-per-user): close one first", user, n, limit)
@@ -77,7 +78,8 @@ func (c *conn) checkUserLimits(user string, opensSession bool, priority budget.P
 	return r == nil
 }
 
-// reportRevoked keeps the session's next connection from carrying on without a login.
+// reportRevoked records that c's credentials were revoked, so that the session cannot continue on
+// another connection without logging in again.
 func (c *conn) reportRevoked() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 
 // pending is a request that awaits its response. Responses are sent in request order.
 type pending struct {
-	position  uint64 // in the connection's queue, from 1
+	position  uint64 // 1-based position in the connection's queue
 	xid       wire.Xid
 	bytes     int
 	reply     int           // estimated response size; 0 until estimated
@@ -58,7 +58,7 @@ func bulky(req *wire.Request) bool {
 type queue struct {
 	items     []pending
 	head      int
-	bytes     int    // of the requests
+	bytes     int    // total size of the queued requests
 	next      uint64 // position of the newest request
 	reads     int    // number of requests that are not writes
 	replays   int    // number of requests that need the change history

@@ -76,7 +76,8 @@ func (c *conn) enqueue(req *wire.Request, form responseForm, bytes int) (positio
 	c.request = requests.Get().(*wire.Request)
 	// The requests ahead may have completed already, so make requestBarrier resume the queue.
 	c.needsResume = true
-	if c.writeDeferred && c.queue.len() > c.queue.reads { // the read must not wait for a deferred write
+	// The read must not wait for a deferred write.
+	if c.writeDeferred && c.queue.len() > c.queue.reads {
 		c.proposer.Flush()
 	}
 	c.writeDeferred = false
@@ -84,9 +85,9 @@ func (c *conn) enqueue(req *wire.Request, form responseForm, bytes int) (positio
 	return position
 }
 
-// supersededRead returns the error for a read or watch of a superseded subtree, or nil. Its code must not
-// be NoAuth, because caches take an unreadable node for an absent one. The caller holds the state lock
-// and c.mu.
+// supersededRead returns an error if req reads or watches a subtree that has moved to another
+// cluster. The code must not be NoAuth, because client caches treat an unreadable node as absent.
+// The caller holds the state lock and c.mu.
 func (c *conn) supersededRead(req *wire.Request) (err *znode.Error) {
 	st := c.replica.locked()
 	if c.stale || len(st.Mirrors()) == 0 {

@@ -17,7 +17,7 @@ const (
 	pendingMax      = 4096
 	pendingBytesMax = 4 << 20
 
-	// pongsMax is how many pongs may be unsent although the output is full.
+	// pongsMax is how many pongs may be queued even when the output buffer is full.
 	pongsMax = 64
 
 	// Reads queued before a write are served in Apply, even if the client is not reading. A write
@@ -84,8 +84,9 @@ func (c *conn) heartbeat() bool {
 	return true
 }
 
-// hearLate holds a request while the lease renewal is merely late, and then applies the lease rule
-// again. To that rule, the wait is indistinguishable from a network delay.
+// hearLate delays a request while the server's lease renewal is late but within its grace period,
+// and then tries again to renew the session. This is safe because the wait is indistinguishable
+// from a network delay.
 func (c *conn) hearLate(id session.ID, attempt session.Attempt) bool {
 	grace := c.leaseGrace()
 	for expired := time.After(grace); ; {
@@ -108,9 +109,9 @@ func (c *conn) resetIdleTimeout() bool {
 	return !c.done.Load()
 }
 
-// canQueue reports whether c may accept another request. It may have only one while the server
-// is overloaded or its namespace has used up its memory. Unread output does not matter, because
-// heartbeats would wait behind the request. The caller holds c.mu.
+// canQueue reports whether c may accept another request. Only one request may be queued while the
+// server is overloaded or c's namespace is out of memory. Unsent output is ignored, because
+// blocking a request would also block the heartbeats behind it. The caller holds c.mu.
 func (c *conn) canQueue() bool {
 	return c.queue.len() < pendingMax && c.queue.bytes < pendingBytesMax &&
 		(c.queue.len() == 0 || !c.work.OneByOne() && c.holder.Fits(budget.Input, 0))
@@ -137,7 +138,8 @@ func (c *conn) waitUntil(ready func() bool) bool {
 	return !c.out.Closed()
 }
 
-// handlePing responds ahead of any queued request and most output: a pong only confirms the server's lease.
+// handlePing responds ahead of any queued request and most output: a pong only confirms the
+// server's lease.
 func (c *conn) handlePing(xid wire.Xid) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

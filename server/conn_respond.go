@@ -21,9 +21,9 @@ func (c *conn) resume() {
 	})
 }
 
-// respondReady serves reads from the front of the queue until it reaches a write or a read that
-// needs a barrier or memory, or out is full. If others are waiting for the caller,
-// as for Apply, it also stops at expensive reads. The caller holds the state lock and c.mu.
+// respondReady serves reads from the front of the queue. It stops at a write, at a read that must
+// wait for a barrier or for memory, and when the outbox is full. If othersWait is set, as it is in
+// Apply, it also stops before an expensive read. The caller holds the state lock and c.mu.
 func (c *conn) respondReady(othersWait bool) {
 	c.needsResume = false
 	for !c.out.Closed() {
@@ -105,7 +105,8 @@ func (c *conn) respondWrite(e *state.Effect) {
 	if c.out.Closed() || p == nil {
 		return
 	}
-	if p.rejection == nil && p.identity == nil { // reported already, or when the session ends
+	// A local rejection was already reported, and a failed login is reported when the session ends.
+	if p.rejection == nil && p.identity == nil {
 		c.reportWriteRefusal(e)
 	}
 	c.reply(func(out []byte) []byte { return c.protocol.appendWriteResult(out, p, e) })

@@ -19,12 +19,12 @@ const (
 	outHighBytes = 1 << 20          // requests wait until the client reads
 	outMaxBytes  = 64 << 20         // the client is disconnected, because Apply cannot wait for it
 
-	// A connection gets no more events while eventWindowBytes of output are queued for it. Later ones
-	// stay in the backlog, where they are stored once for all watchers. The smaller window is part of
-	// the connection's fixed charge.
+	// A connection gets no more events while eventWindowBytes of output are queued for it. Later
+	// ones stay in the backlog, where they are stored once for all watchers. The smaller window is
+	// part of the connection's fixed charge.
 	//
-	// With the 16 KiB window, a heartbeat waits behind at most one value and about 130 KiB, of which
-	// 80 KiB are in the kernel.
+	// With the 16 KiB window, a heartbeat waits behind at most one value and about 130 KiB, of
+	// which 80 KiB are in the kernel.
 	eventWindowBytes      = outbox.ChunkBytes
 	eventWindowTightBytes = budget.Quantum / 4
 
@@ -34,8 +34,8 @@ const (
 )
 
 const (
-	// A client must read the next chunk of output within writeTimeout: see [conn.writeOpen]. Once its
-	// connection is closing, it may make the writer wait for goodbyeTimeout in all.
+	// A client must read the next chunk of output within writeTimeout; see [conn.writeOpen]. Once a
+	// connection is closing, its writes may block for a total of goodbyeTimeout.
 	writeTimeout   = 10 * time.Second
 	goodbyeTimeout = time.Second
 
@@ -48,14 +48,14 @@ const (
 // blocking, which saves waking the writer for each response. The writer sends the rest; only it
 // blocks on the client and closes the socket.
 type sender struct {
-	raw     syscall.RawConn // nil: only the writer sends
+	raw     syscall.RawConn // if nil, only the writer goroutine sends
 	attempt func(fd uintptr) bool
 
 	closingWait time.Duration // owned by the writer: see [conn.writeClosing]
 
 	// Owned by the goroutine that has taken frames from the outbox.
 	sending []byte
-	n       int // how much of it was sent
+	n       int // bytes of sending that were written
 }
 
 func (w *sender) init(socket net.Conn) {
@@ -111,8 +111,9 @@ func (c *conn) outSpace() int {
 	return outHighBytes - c.unsent()
 }
 
-// beginSend takes the next frames and the exclusive right to send. It returns nil if there are none,
-// or another goroutine is sending, which will look again. The caller holds c.mu.
+// beginSend takes the next frames and the exclusive right to send. It returns nil if there are no
+// frames or if another goroutine is sending; that goroutine checks for more when it is done. The
+// caller holds c.mu.
 func (c *conn) beginSend() *outbox.Frames {
 	frames := c.out.Take()
 	if frames != nil {
@@ -203,7 +204,8 @@ func (c *conn) writeLoop() {
 			c.resume()
 		}
 		c.mu.Lock()
-		// The budget signals a reservation, and a turn signals held replies.
+		// Do not poll for memory or held replies. The budget wakes the writer when it grants a
+		// reservation, and delivering postponed events wakes it for the replies behind them.
 		more := !c.out.Empty() && (frames != nil || resumable) || c.resumable() || resumable && c.out.Finished()
 		c.mu.Unlock()
 		if more {
@@ -215,7 +217,7 @@ func (c *conn) writeLoop() {
 // hangUp closes the socket. A lingering socket is only half-closed, and run closes it.
 func (c *conn) hangUp() {
 	if c.lingers.Load() && c.conns.usesSpareDescriptor(c) {
-		c.lingers.Store(false) // a returning session may need its slot
+		c.lingers.Store(false) // a reconnecting session may need this connection's slot
 	}
 	if socket, ok := c.socket.(interface{ CloseWrite() error }); ok && c.lingers.Load() {
 		_ = socket.CloseWrite() // on failure, the next read fails too
@@ -225,7 +227,8 @@ func (c *conn) hangUp() {
 	c.socket.Close()
 }
 
-// sendAll blocks until frames are sent, or the client times out or is evicted. Only the writer calls it.
+// sendAll blocks until frames are sent, or the client times out or is evicted. Only the writer
+// calls it.
 func (c *conn) sendAll(frames *outbox.Frames, closing bool) (err error) {
 	size, sent := frames.Len(), c.send.try(frames.Contiguous())
 	if sent == size {
@@ -248,7 +251,8 @@ func (c *conn) sendAll(frames *outbox.Frames, closing bool) (err error) {
 	return err
 }
 
-// writeOpen lets a client read nothing for as long as its session would survive a pause, since its
+// writeOpen writes data to a connection that is not closing. The write may block for the session
+// timeout or writeTimeout, whichever is longer. A paused client can be given that long because its
 // events wait in the backlog.
 func (c *conn) writeOpen(data net.Buffers) error {
 	var check func()
@@ -278,12 +282,14 @@ func (c *conn) mayHaveUnreadHeartbeats() bool {
 	return c.backpressured.Load() || c.batchFull.Load()
 }
 
-// writeClosing waits for what is left of goodbyeTimeout.
+// writeClosing writes data to a closing connection, blocking for at most the remainder of
+// goodbyeTimeout.
 func (c *conn) writeClosing(data net.Buffers) error {
 	began := time.Now()
 	_ = c.socket.SetWriteDeadline(began.Add(goodbyeTimeout - c.send.closingWait))
 	defer c.socket.SetWriteDeadline(time.Time{}) // an expired deadline would fail the next try
-	if c.holder.Evicted() {                      // the deadline that evict has set was just replaced
+	// The call above may have overwritten the deadline set by evict.
+	if c.holder.Evicted() {
 		return os.ErrDeadlineExceeded
 	}
 	_, err := data.WriteTo(c.socket)
@@ -291,7 +297,8 @@ func (c *conn) writeClosing(data net.Buffers) error {
 	return err
 }
 
-// wakeIfLarge starts sending a large out early, before the reader flushes. The caller holds c.mu.
+// wakeIfLarge wakes the writer if much output is queued or c is closing, rather than waiting for
+// the reader to flush. The caller holds c.mu.
 func (c *conn) wakeIfLarge() {
 	if c.out.Queued() >= outKeepBytes || c.out.Closed() {
 		c.wakeWriter()

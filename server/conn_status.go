@@ -43,8 +43,8 @@ func (c *conn) seesUser(user string) (sees bool) {
 	return sees
 }
 
-// visibleWatchers returns the watchers that c could list as sessions. Outdated permissions might show
-// too many, so it returns nothing without a quorum.
+// visibleWatchers returns the watchers whose sessions c is permitted to list. It returns nil
+// without a quorum, because outdated permissions might reveal too many.
 func (c *conn) visibleWatchers(ctx context.Context) clusterWatchers {
 	all, visible := c.cluster.watchers(ctx), clusterWatchers{}
 	if !c.freshness.awaitCurrent() {
@@ -59,7 +59,7 @@ func (c *conn) visibleWatchers(ctx context.Context) clusterWatchers {
 			}
 			w.List = slices.DeleteFunc(slices.Clone(w.List), func(w health.Watcher) bool {
 				if id := session.ID(w.Session); id != 0 {
-					_, live := st.Sessions().Get(id) // or its user is no longer known
+					_, live := st.Sessions().Get(id) // the user of an ended session is unknown
 					return !live || !native.SeesClient(st.State, c.access(), st.UserOf(id), st.NamespaceOf(id))
 				}
 				return !native.SeesClient(st.State, c.access(), w.User, w.Namespace)

@@ -26,7 +26,8 @@ func (w connWatches) with(f func(*watch.Table[*conn])) {
 
 // add is like with, for a function that adds watches of the given class.
 func (w connWatches) add(class watchClass, f func(watch.Adder[*conn]) error) error {
-	if w.c.local { // it serves DNS, or a stream or wait that the gateway has already admitted
+	// An in-process client serves DNS, or a request that the gateway has already admitted.
+	if w.c.local {
 		class.priority = max(class.priority, budget.Restore)
 	}
 	w.c.inWatches = true
@@ -58,9 +59,10 @@ func (w connWatches) restore(f func(watch.Adder[*conn]) error) error {
 	return err
 }
 
-// Add gives priority to a watch that replaces one that has fired. It does the same for a watch on an
-// ephemeral node of the session, because a holder that cannot watch its node has to give up its lock.
-// The gateway watches on behalf of other sessions.
+// Add sets a one-shot watch. The watch gets priority if it replaces one that has fired, or if it is
+// on one of the session's ephemeral nodes, because a lock holder that cannot watch its node must
+// give up the lock. In-process clients get priority on any session's ephemeral node, because the
+// gateway watches on behalf of other sessions.
 func (w connWatches) Add(kind wire.WatchKind, path string) error {
 	c := w.c
 	replaces := c.fired > 0 && !w.Has(kind, path)
@@ -124,8 +126,9 @@ func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(wat
 	})
 }
 
-// lookupSince makes nodes look changed if since may be a position of another cluster (H-2). Only a new
-// session can bring one, because sessions end at a break.
+// lookupSince returns a lookup that reports nodes as changed if since may be a zxid from another
+// cluster (H-2). Only a new session can present such a zxid, because sessions do not survive a
+// break in the history, such as a restore.
 func (w connWatches) lookupSince(since znode.Zxid) watch.Lookup {
 	st := w.c.replica.locked()
 	if w.c.hello.SessionID != 0 {

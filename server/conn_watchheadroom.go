@@ -8,10 +8,10 @@ import (
 	"github.com/coxswain-io/coxswain/server/watch"
 )
 
-// At --max-watches, a namespace's watch limit or the memory limit, a client can still replace a watch
-// that has fired, and wait for its turn in a queue. The headroom for that is counted per client, from
-// the most watches that it was admitted with. A shared one would be used up by the watches that a
-// leaking client restores after a failover.
+// Watch headroom lets a client replace a fired watch or wait in a lock queue even at --max-watches,
+// its namespace's watch limit or the memory limit. The headroom is per client, on top of the
+// highest watch count that the client reached within the limits. Shared headroom would be exhausted
+// when a client that leaks watches restores them after a failover.
 const (
 	// watchesPerContender covers a semaphore's waiter, which watches its own node, its
 	// predecessor, the permits and their total.
@@ -22,7 +22,7 @@ const (
 	etcdWaitsMax = 256
 )
 
-// counted returns class with the count of the connection's watches.
+// counted returns class with its held function set to count this connection's watches.
 func (w connWatches) counted(class watchClass) watchClass {
 	class.held = w.held
 	return class

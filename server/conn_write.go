@@ -29,7 +29,7 @@ type proposal struct {
 	seq      session.Seq
 	code     wire.Code // if not OK, the write only consumes its sequence number
 	body     []byte
-	closes   bool             // it closes the session
+	closes   bool             // the write closes the session
 	identity *access.Identity // see [pending]
 	audit    *audit.Write
 	cost     int           // see [proposer.Cost]
@@ -89,7 +89,7 @@ func (c *conn) newProposal(p *pending, body []byte) proposal {
 	case p.rejection != nil:
 		w.code = p.rejection.code
 	case req.Mirror != nil:
-		w.cost = proposer.TreeCost // it may delete or promote a subtree
+		w.cost = proposer.TreeCost // a mirror command may delete or promote a subtree
 	default:
 		w.cost = max(proposer.Cost(req.Ops, c.isSmallTree), proposer.Cost(req.Else, c.isSmallTree))
 	}

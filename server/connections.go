@@ -29,10 +29,10 @@ const (
 	unauditedDetail = "the audit log cannot be written and --audit-required is set; try another server"
 )
 
-// connections is the registry of client connections. It enforces the connection limits, whose rules are
-// in package connlimit. Returning clients are sessions that were last attached to this server, and etcd
-// clients at an address that renews leases here. They can exceed a limit by 32, and lock and lease
-// holders by the whole limit again.
+// connections is the registry of client connections. It enforces the connection limits, whose rules
+// are in package connlimit. A client is "returning" if its session was last attached to this server
+// or, for etcd, if its address renews leases here. Returning clients can exceed a limit by 32
+// connections, and lock and lease holders can reach twice the limit.
 type connections struct {
 	*env
 	unaudited atomic.Bool // the required audit log is not writable
@@ -51,7 +51,7 @@ type connections struct {
 // connEntry is the registry's record of one connection.
 type connEntry struct {
 	slot    connlimit.Slot[endpoint]
-	number  uint64 // in accept order
+	number  uint64 // sequence number, in accept order
 	user    string
 	session session.ID
 }
@@ -60,7 +60,7 @@ func newConnections(e *env) *connections {
 	return &connections{env: e, entries: map[endpoint]*connEntry{}, bySession: map[session.ID]*conn{}}
 }
 
-// register admits c, holds it as excess, or returns the reason for rejecting it.
+// register admits c, accepts it provisionally over a limit, or returns the reason for rejecting it.
 func (cs *connections) register(c endpoint) *rejection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -74,7 +74,7 @@ func (cs *connections) register(c endpoint) *rejection {
 	}
 	from := remoteAddr(c.netConn().RemoteAddr())
 	e := &connEntry{slot: connlimit.Slot[endpoint]{Conn: c}}
-	if !from.IsLoopback() { // which all local programs share
+	if !from.IsLoopback() { // all local programs share the loopback address, so it is exempt
 		e.slot.Addr = from
 	}
 	var d connlimit.Decision[endpoint]
@@ -86,15 +86,17 @@ func (cs *connections) register(c endpoint) *rejection {
 	if r := cs.carryOut(d, e); r != nil {
 		return r
 	}
-	_ = c.netConn().SetReadDeadline(time.Now().Add(helloTimeout)) // under mu, so it cannot undo an eviction
+	// Set the deadline under mu, so that it cannot overwrite the deadline of an eviction.
+	_ = c.netConn().SetReadDeadline(time.Now().Add(helloTimeout))
 	cs.accepted++
 	e.number = cs.accepted
 	cs.entries[c] = e
 	return nil
 }
 
-// arriveAsEtcd classifies a connection by its address. New clients may share that with holders, so only
-// as many count as holders as have left.
+// arriveAsEtcd decides whether to admit an etcd connection, based on its address. New clients may
+// share an address with lease holders, so it admits only one connection as a holder for each
+// lease-renewing connection from that address that closed recently.
 func (cs *connections) arriveAsEtcd(e *connEntry, from netip.Addr) connlimit.Decision[endpoint] {
 	peer, class := cs.etcdPeers.At(from), connlimit.New
 	if peer.Renews() {
@@ -111,7 +113,7 @@ func (cs *connections) arriveAsEtcd(e *connEntry, from netip.Addr) connlimit.Dec
 	return d
 }
 
-// classOf classifies c, which is returning or not. The caller holds cs.mu.
+// classOf returns c's class for the connection limits. The caller holds cs.mu.
 func (cs *connections) classOf(c endpoint, returning bool) connlimit.Class {
 	if !returning {
 		return connlimit.New
@@ -137,11 +139,12 @@ func (cs *connections) slotLimits() connlimit.Limits {
 	}
 }
 
-// carryOut interrupts the victim of a decision on e, and returns its rejection or nil. The caller
-// holds cs.mu.
+// carryOut interrupts the connection that d evicts, if any. It returns the rejection for e, or nil
+// if e is admitted. The caller holds cs.mu.
 func (cs *connections) carryOut(d connlimit.Decision[endpoint], e *connEntry) *rejection {
 	if d.Displaced {
-		go d.Victim.Conn.interrupt(wire.CodeBusy, displacedDetail) // its lock precedes cs.mu
+		// Use a goroutine, because the victim's lock precedes cs.mu in the lock order.
+		go d.Victim.Conn.interrupt(wire.CodeBusy, displacedDetail)
 	} else if d.Victim != nil {
 		cs.counters.Inc(metric.HandshakesOusted)
 		_ = d.Victim.Conn.netConn().SetReadDeadline(time.Now())
@@ -171,8 +174,8 @@ func (cs *connections) slotOf(id session.ID) *connlimit.Slot[endpoint] {
 	return nil
 }
 
-// checkExcess decides on c if it has arrived at a limit. returning is the session of this server that
-// its Hello resumes, or zero.
+// checkExcess decides whether to keep c if it was provisionally accepted over a limit. returning is
+// the session that its Hello resumes if that was last attached to this server, and otherwise zero.
 func (cs *connections) checkExcess(c endpoint, returning session.ID) *rejection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -219,8 +222,8 @@ func (cs *connections) helloArrived(c endpoint) bool {
 	return cs.slots.Hello(&cs.entries[c].slot)
 }
 
-// setUser charges c to user, or rejects it at the user's limit. The limit does not apply if c replaces
-// one of the user's connections by resuming its session.
+// setUser charges c to user, or rejects it at the user's limit. The limit does not apply if c
+// replaces one of the user's connections by resuming its session.
 func (cs *connections) setUser(c endpoint, user string, resumes session.ID, returning bool) *rejection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -238,8 +241,8 @@ func (cs *connections) setUser(c endpoint, user string, resumes session.ID, retu
 	return nil
 }
 
-// bind makes c, which must be registered, the connection of a session, unless a limit rejects it. It
-// takes the place of the previous one, which must be closing. The caller holds the state lock.
+// bind makes c, which must be registered, the connection of a session, unless a limit rejects it.
+// It takes the place of the previous one, which must be closing. The caller holds the state lock.
 func (cs *connections) bind(c *conn, id session.ID) *rejection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
