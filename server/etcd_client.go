@@ -24,17 +24,18 @@ import (
 
 // etcdClient implements [etcd.Client].
 type etcdClient struct {
-	caller // its scheduler client is never closed, because each write must reach [etcdWrite.finish]
+	// caller.scheduled is never closed, because each write must reach [etcdWrite.finish].
+	caller
 	owner  *etcdConn
-	number session.ID // tells it from other writers; see [tenant.Contention]
+	number session.ID // distinguishes this client from other writers; see [tenant.Contention]
 	home   atomic.Pointer[etcdHome]
 
 	submitting sync.Mutex    // serializes the submissions to the scheduler
 	watched    watch.Account // guarded by the watch table's lock
 }
 
-// start logs the client in. The state that serves a request authorizes it, so the login needs no
-// quorum.
+// start logs the client in. The login needs no quorum, because each request is authorized against
+// the state that serves it.
 func (c *etcdClient) start(attempt login.Attempt, priority budget.Priority) error {
 	who, err := c.logIn(0, attempt, forOptionalStaleLogin)
 	if err != nil {
@@ -93,7 +94,8 @@ func (c *etcdClient) loginError() error {
 }
 
 func (c *etcdClient) Revision() (revision znode.Zxid) {
-	_ = c.view(c.replica.read, func(_ *store, v *kv.View) *znode.Error { // without a keyspace there is no revision
+	// Ignore the error: a client without a keyspace has no revision.
+	_ = c.view(c.replica.read, func(_ *store, v *kv.View) *znode.Error {
 		revision = v.Header()
 		return nil
 	})
@@ -146,7 +148,8 @@ func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool, quorumWait t
 
 func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool, deadline time.Time) (result *kv.Result, r etcd.Reservation, err error) {
 	serializable := stale
-	// A server that lags must not take a revision from another for a future one.
+	// A lagging server must not report a revision that the client saw on another server as a future
+	// revision.
 	op.Each(func(op *kv.Op) { stale = stale && (op.Revision <= 0 || op.Revision <= int64(c.Revision())) })
 	if !stale {
 		if err := c.awaitCurrent(ctx, deadline); err != nil {
@@ -176,9 +179,10 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool, deadline t
 			return result, r, nil
 		}
 		if !c.holder.Fits(budget.Output, 0) {
-			result = nil // it is large itself, so read again after the wait
-			// The read has grown the stack beyond the call's charge. A server that still admits a
-			// connection also lets its reads wait.
+			result = nil // free the large result while waiting for memory, then read again
+			// The read has grown the goroutine's stack beyond what the call was charged. Charge for
+			// that at Connect priority, so that reads can wait whenever connections are still
+			// admitted.
 			stack := c.newHolder()
 			if err := c.chargeOrClose(stack, etcdCalls[etcd.ShortCall].bytes, budget.Connect); err != nil {
 				return nil, nil, err
@@ -198,12 +202,12 @@ type etcdWrite struct {
 	number    uint64 // see [state.Batch.Etcd]
 	bytes     int
 	scheduled bool
-	renews    bool // it is a batch of renewals
+	renews    bool // the write is a batch of lease renewals
 
 	call     context.Context
 	timedOut atomic.Bool
 
-	done   chan struct{} // closed when one of these is set
+	done   chan struct{} // closed after result and failed are set
 	result *kv.Result
 	failed *znode.Error
 }
@@ -283,8 +287,8 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 	return w.result, nil
 }
 
-// outlineOf describes a write in native terms for the limits, which exempt what only frees memory or
-// keeps a lock. It also returns the write's [proposer.Cost].
+// outlineOf approximates an etcd write as a native request for the limit checks, which exempt
+// writes that only free memory or keep a lock alive. It also returns the write's [proposer.Cost].
 func (c *etcdClient) outlineOf(op *kv.Op, root string) (outline *wire.Request, cost int) {
 	outline = &wire.Request{Kind: wire.Multi}
 	op.Each(func(op *kv.Op) {
@@ -303,7 +307,8 @@ func (c *etcdClient) outlineOf(op *kv.Op, root string) (outline *wire.Request, c
 	return outline, cost
 }
 
-// outlinePut describes a put as a set if its key exists. It reads the state only if a limit applies.
+// outlinePut describes a put as a set if its key exists. It reads the state only if a limit
+// applies.
 func (c *etcdClient) outlinePut(op *kv.Op, root string) znode.Op {
 	limited := c.principal.Membership().Namespace.WriteRate > 0 || c.work.Full() != ""
 	if limited && !op.KeepValue {
@@ -317,10 +322,10 @@ func (c *etcdClient) outlinePut(op *kv.Op, root string) znode.Op {
 // abandoned reports whether the client has stopped waiting for w.
 func (w *etcdWrite) abandoned() bool { return w.timedOut.Load() || w.call.Err() != nil }
 
-// reached runs in Apply, when the log has reached w after transaction zxid.
+// reached records zxid as the last transaction before w. It runs in Apply.
 func (w *etcdWrite) reached(zxid znode.Zxid) { w.client.owner.server.recent.record(w.number, zxid) }
 
-// applied runs in Apply.
+// applied audits the result of w and passes it to the waiting call. It runs in Apply.
 func (w *etcdWrite) applied(e *state.Effect) {
 	c := w.client
 	c.reportWriteRefusal(e)

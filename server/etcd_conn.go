@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// etcdCutOffAfter is how long a server may lack a quorum before it rejects etcd requests. Clients
-	// have no session whose heartbeats would reveal it.
+	// etcdCutOffAfter is how long a server may lack a quorum before it rejects etcd requests. etcd
+	// clients have no session heartbeats with which to detect the outage themselves.
 	etcdCutOffAfter = 3 * ageEvery
 
 	// etcdIsolatedAfter is how long a server may lack a quorum before requests stop waiting for it.
@@ -31,7 +31,8 @@ const (
 	// etcdLoginsMax bounds the logins on one connection. Only a proxy has more than one.
 	etcdLoginsMax = 64
 
-	// A response is built whole, so it may only take a fraction of the memory limit, if there is one.
+	// A response is built entirely in memory, so it is limited to etcdResponseBytesMax, and to
+	// 1/etcdResponseShare of the memory limit if one is set.
 	etcdResponseShare, etcdResponseBytesMax = 8, 1 << 30
 )
 
@@ -46,10 +47,10 @@ type etcdConn struct {
 	server   *etcdServer
 	backend  *backend
 	accepted session.Mono
-	copies   int // of a response; set before the first request
+	copies   int // in-memory copies of each response; set before the first request
 
 	uploads, downloads budget.Progress
-	sentAt             atomic.Int64 // when a large response last began or advanced, by [env.now]
+	sentAt             atomic.Int64 // when a large response last made progress, from [env.now]
 
 	closing context.Context
 	cancel  context.CancelFunc
@@ -72,7 +73,8 @@ func (c *etcdConn) disconnect(wire.Code, string) {
 
 func (c *etcdConn) interrupt(code wire.Code, detail string) { c.disconnect(code, detail) }
 
-// expectReturn lets c's address exceed the connection limits until etcdpeers.ResumeTime after c has closed.
+// expectReturn lets c's address exceed the connection limits until etcdpeers.ResumeTime after c has
+// closed.
 func (c *etcdConn) expectReturn() {
 	peers, addr := &c.backend.conns.etcdPeers, remoteAddr(c.RemoteAddr())
 	closed := peers.Count(addr, etcdpeers.Peer{OpenRenewers: 1})
@@ -113,8 +115,9 @@ func (c *etcdConn) Authenticate(user, password string) (token string, revision z
 		return "", 0, etcdError(wire.CodeAuthFailed, "the password is empty")
 	}
 	attempt := login.Attempt{User: user, Secret: wire.Secret(password), Certificate: certificateOf(c.Conn)}
-	// The Go client logs in for each stream, so its watches and locks depend on logins in an outage.
-	// Local state suffices then, because each request's token is checked by the state that serves it.
+	// The Go client logs in for each stream, so its watches and locks depend on logins in an
+	// outage. Local state suffices then, because each request's token is checked by the state that
+	// serves it.
 	if b.checkCutOff() == nil {
 		b.freshness.awaitCurrent()
 	}
@@ -152,7 +155,9 @@ func (c *etcdConn) Client(token string, priority budget.Priority) (etcd.Client, 
 	}
 	client, err := c.startClient(attempt, priority)
 	if err != nil && token != "" {
-		// A user with the super user's name may have a credential that arrived during the login.
+		// If a regular user has the same name as the super user, that user's credential may have
+		// been replicated during the login. Decode the token again, and retry if the result
+		// differs.
 		if newer, _ := c.backend.logins.auth.door.OpenTicket(token, *c.backend.replica.users()); newer != attempt {
 			client, err = c.startClient(newer, priority)
 		}
@@ -161,7 +166,7 @@ func (c *etcdConn) Client(token string, priority budget.Priority) (etcd.Client, 
 		return nil, err
 	}
 	c.logins[token] = client
-	// Until it has a client that is admitted, the socket gives way to others at the connection limit.
+	// The connection can be evicted at the connection limit until one of its clients is admitted.
 	if !client.LockedOut() && !c.backend.conns.helloArrived(c) {
 		c.Conn.Close()
 	}
@@ -177,7 +182,8 @@ func (c *etcdConn) startClient(attempt login.Attempt, priority budget.Priority) 
 	return client, nil
 }
 
-// open returns the credentials in a token. Only current state may reject one.
+// open returns the credentials in a token. If the local state cannot decode the token, it retries
+// after a read barrier, so that stale state never causes a rejection.
 func (c *etcdConn) open(token string) (login.Attempt, error) {
 	b := c.backend
 	if token == "" {
@@ -190,7 +196,8 @@ func (c *etcdConn) open(token string) (login.Attempt, error) {
 	if !b.freshness.awaitCurrent() {
 		return attempt, b.notCurrent()
 	}
-	attempt, _ = b.logins.auth.door.OpenTicket(token, *b.replica.users()) // the login fails if this did
+	// If the token is still invalid, the login with this attempt fails.
+	attempt, _ = b.logins.auth.door.OpenTicket(token, *b.replica.users())
 	return attempt, nil
 }
 

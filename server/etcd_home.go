@@ -9,7 +9,8 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// etcdHome is a client's keyspace. etcd's requests cannot name one, so it follows from the roles.
+// etcdHome is a client's keyspace. etcd requests cannot specify a keyspace, so it is derived from
+// the user's roles.
 type etcdHome struct {
 	root    string
 	err     error  // set if the roles name several keyspaces
@@ -30,8 +31,9 @@ func (c *etcdClient) findHome() *etcdHome {
 	return home
 }
 
-// etcdHomeOf never chooses among several keyspaces: a second role could otherwise hide a user's
-// keys, and give its lock a second holder.
+// etcdHomeOf returns the keyspace of who. If the roles name several, it sets err instead of
+// choosing one: otherwise granting a second role could hide the user's keys and let two clients
+// hold the same lock.
 func etcdHomeOf(t *access.Table, who access.Identity) *etcdHome {
 	roots := keyspace.RootsOf(t, who)
 	home := &etcdHome{root: roots[0]}

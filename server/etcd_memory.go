@@ -18,20 +18,22 @@ import (
 )
 
 const (
-	// etcdLoginBytes covers a connection's transport and its free calls.
+	// etcdLoginBytes is the memory charged for a login. It covers the connection's transport and
+	// the calls that are not charged individually.
 	etcdLoginBytes = 56 << 10
 	// etcdQueuedBytes is the memory of a call that has not started, besides its request.
 	etcdQueuedBytes = 8 << 10
 	// etcdWatchBytes is the memory of a watch besides its keys.
 	etcdWatchBytes = 896
 
-	// etcdBacklogMax is how long incoming bytes count as progress of responses, whose window updates may
-	// be queued behind a burst of requests. It is finite because the client may never read some streams.
+	// etcdBacklogMax is how long incoming bytes keep a blocked response from counting as stalled.
+	// The client's flow control window updates may be queued behind a burst of requests. The time
+	// is limited because the client may never read some streams.
 	etcdBacklogMax = 5 * time.Second
 )
 
-// etcdCalls has the memory of a call (its goroutines, its gRPC stream and its small responses), and
-// its priority.
+// etcdCalls lists the memory charge and priority of each kind of call. The charge covers the call's
+// goroutines, gRPC stream and small responses.
 var etcdCalls = [...]struct {
 	bytes    int
 	priority budget.Priority
@@ -45,7 +47,8 @@ var etcdCalls = [...]struct {
 
 func (c *etcdClient) peer() etcdpeers.Peer { return c.conns.etcdPeers.At(remoteAddr(c.addr())) }
 
-// raised returns the priority for a login or call, which is higher if c may be returning.
+// raised returns the budget priority for a login or call, which is raised if c appears to be
+// reconnecting.
 func (c *etcdClient) raised(priority budget.Priority) budget.Priority {
 	switch peer := c.peer(); {
 	case priority >= budget.Resume && peer.Renews():
@@ -62,7 +65,8 @@ func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) 
 		return nil, err
 	}
 	return c.owner.bind(func() {
-		if c.owner.closing.Err() != nil || c.checkCutOff() != nil { // the client did not end the call
+		// Count the call if a lost connection or quorum ended it, rather than the client.
+		if c.owner.closing.Err() != nil || c.checkCutOff() != nil {
 			c.conns.etcdPeers.CountBriefly(remoteAddr(c.addr()), etcdpeers.Peer{CutCalls: 1})
 		}
 		h.Close()
@@ -165,16 +169,19 @@ func (c *etcdClient) checkResponse(bytes int, subject string) error {
 	return nil
 }
 
-// newHolder returns a holder for one request or response.
+// newHolder returns a memory budget holder for one request or response.
 func (c *etcdClient) newHolder() *budget.Holder {
 	return c.budget.NewHolder(c.namespace(), func() {
 		c.counters.Inc(metric.SlowClientsEvicted)
-		go c.owner.Conn.Close() // a deadline would not reach a stream that waits for its flow control window
+		// Close the socket, because a deadline would not interrupt a stream that is blocked on flow
+		// control.
+		go c.owner.Conn.Close()
 	})
 }
 
-// transfer is the memory of a large message. It implements [etcd.Admission] and [etcd.Reservation].
-// The transfers of a connection share its bandwidth, so the progress of one counts for all.
+// transfer is the memory reservation for a large message. It implements [etcd.Admission] and
+// [etcd.Reservation]. A connection's transfers share its bandwidth, so progress on one counts as
+// progress on all.
 type transfer struct {
 	conn    *etcdConn
 	holder  *budget.Holder

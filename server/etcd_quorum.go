@@ -24,9 +24,10 @@ func (c *etcdClient) Quorum() etcd.QuorumState {
 	return etcd.Isolated
 }
 
-// withQuorum waits out a short outage as etcd does, because most clients do not retry. For up to wait,
-// it postpones attempt while the quorum is lost, and calls it again if it is repeatable and found none.
-// All attempts share one deadline, which starts with the wait.
+// withQuorum calls attempt, waiting out a short outage as etcd does, because most clients do not
+// retry. For up to wait, it delays the call while the quorum is lost and, if repeatable is set,
+// retries a call that failed for lack of a quorum. All attempts share one deadline, measured from
+// the call to withQuorum.
 func (c *etcdClient) withQuorum(ctx context.Context, wait time.Duration, repeatable bool, attempt func(deadline time.Time) error) error {
 	began := time.Now()
 	for {
@@ -51,8 +52,8 @@ func lacksQuorum(err error) bool {
 	return code == wire.CodeNoQuorum || code == wire.CodeForgotten || code == wire.CodeBusy
 }
 
-// await is like [freshness.awaitLog], but waits for at least patience unless the call or the connection
-// ends. It waits beyond the deadline only for a log that makes progress.
+// await is like [freshness.awaitLog], but waits for at least patience unless the call or the
+// connection ends. It waits beyond the deadline only for a log that makes progress.
 func (c *etcdClient) await(ctx context.Context, done <-chan struct{}, patience time.Duration, deadline time.Time) bool {
 	began := time.Now()
 	left := deadline.Sub(began)
@@ -68,9 +69,9 @@ func (c *etcdClient) await(ctx context.Context, done <-chan struct{}, patience t
 	return isClosed(done)
 }
 
-// awaitRenewal is like await, but gives up after quorumWait or once the server is isolated: the lease may
-// be running out, and another server may have a quorum. The proposer resends the renewal meanwhile, so
-// proposing another would apply it twice.
+// awaitRenewal is like await, but gives up after quorumWait or once the server is isolated: the
+// lease may be running out, and another server may have a quorum. The proposer resends the renewal
+// meanwhile, so proposing another would apply it twice.
 func (c *etcdClient) awaitRenewal(ctx context.Context, done <-chan struct{}, quorumWait time.Duration, deadline time.Time) bool {
 	giveUp := deadline.Add(quorumWait - etcd.RequestTimeout)
 	for !c.await(ctx, done, quorumPollEvery, deadline) {

@@ -15,8 +15,8 @@ import (
 
 type etcdServer struct {
 	server  *Server
-	clients atomic.Uint32 // made so far
-	writes  atomic.Uint64 // proposed in this boot
+	clients atomic.Uint32 // number of clients created
+	writes  atomic.Uint64 // number of writes proposed since startup
 
 	arrivals atomic.Uint64 // see [etcdStream.Start]
 	recent   recentWrites
@@ -27,7 +27,7 @@ func (e *etcdServer) Serve(handle func(etcd.Conn)) {
 	s.conns.unlessDraining(func() {
 		s.tasks.Go(func() {
 			acceptLoop(s.running, s.ports.etcd, s.log, func(socket net.Conn) {
-				if !s.replica.hasServed() { // clients keep to the other servers while they cannot connect
+				if !s.replica.hasServed() { // closing the socket keeps clients on the other servers
 					socket.Close()
 					return
 				}

@@ -24,7 +24,7 @@ type etcdStream struct {
 	client *etcdClient
 	opened session.Mono
 	stream kv.Stream
-	space  keyspace.Space // of its watches
+	space  keyspace.Space // the keyspace being watched
 
 	keyBytes  map[*kv.Watch]int // the size of each watch's span
 	confirmed uint64            // the latest [etcd.Arrival] that a barrier has covered
@@ -71,7 +71,8 @@ func (s *etcdStream) Add(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid,
 	return w, now, err
 }
 
-// Resume goes by the age of the stream, because Go clients stay connected to all servers.
+// Resume adds a watch that may be resuming after a failover. It detects a failover by the age of
+// the stream rather than the connection, because Go clients stay connected to all servers.
 func (s *etcdStream) Resume(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error) {
 	c := s.client
 	if !c.within(etcdpeers.ResumeTime, s.opened) {
@@ -94,8 +95,9 @@ func (c *etcdClient) within(d time.Duration, since session.Mono) bool {
 	return int64(c.now()-since) < d.Milliseconds()
 }
 
-// add returns the error of a limit as full. A resumed watch is not exempt from the watch limits,
-// because it looks like a new one that follows a read.
+// add adds a watch. It returns a limit error in full and any other error in err. A resumed watch is
+// not exempt from the watch limits, because it is indistinguishable from a new watch that starts at
+// the revision of a read.
 func (s *etcdStream) add(span kv.Span, start znode.Zxid, priority budget.Priority) (w *kv.Watch, now znode.Zxid, full, err error) {
 	c := s.client
 	err = s.view(c.replica.read, func(v *kv.View) (failed *znode.Error) {
@@ -150,7 +152,7 @@ func (s *etcdStream) Remove(w *kv.Watch) {
 	delete(s.keyBytes, w)
 }
 
-// inTurn returns a [readFunc] that waits for a turn.
+// inTurn returns a [readFunc] that runs its argument through the [turnScheduler].
 func (s *etcdStream) inTurn(class turnClass) readFunc {
 	return func(f func(*store)) { s.client.replica.turns.do(class, f) }
 }
@@ -184,7 +186,8 @@ func (s *etcdStream) Poll() (batches []kv.Batch, err error) {
 }
 
 func (s *etcdStream) Progress(visit func(*kv.Watch)) (now znode.Zxid) {
-	_ = s.view(s.client.replica.read, func(v *kv.View) *znode.Error { // after an error no watch is current
+	// On an error, no watch is reported as up to date.
+	_ = s.view(s.client.replica.read, func(v *kv.View) *znode.Error {
 		now = v.Header()
 		for w := range s.keyBytes {
 			if w.Current(v) {
@@ -215,8 +218,8 @@ type etcdOrigin struct {
 	addr netip.Addr
 }
 
-// redirect reports whether c should try another server with a watch that does not fit. Clients do
-// that without telling the application, so it stops after etcdpeers.ResumeTime.
+// redirect reports whether c should retry on another server a watch that exceeds a limit here.
+// Clients retry without telling the application, so redirects stop after etcdpeers.ResumeTime.
 func (c *etcdClient) redirect() bool {
 	origin := etcdOrigin{c.principal.Who().User, remoteAddr(c.addr())}
 	_, age := c.watches.redirects.Record(origin)

@@ -10,8 +10,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// recentWrites records where this server's latest etcd writes entered the history. The state lock
-// guards it.
+// recentWrites records the zxid that preceded each of this server's latest etcd writes. The state
+// lock guards it.
 type recentWrites [1024]struct {
 	number uint64
 	before znode.Zxid
@@ -22,7 +22,8 @@ func (r *recentWrites) record(number uint64, before znode.Zxid) {
 	slot.number, slot.before = number, before
 }
 
-// before returns the zxid that preceded a write. It returns false if the write is pending or too old.
+// before returns the zxid that preceded a write. It returns false if the write is pending or too
+// old.
 func (r *recentWrites) before(number uint64) (znode.Zxid, bool) {
 	slot := &r[number%uint64(len(r))]
 	return slot.before, slot.number == number
@@ -32,9 +33,10 @@ func (e *etcdServer) Arrive() etcd.Arrival {
 	return etcd.Arrival{Number: e.arrivals.Add(1), Writes: e.writes.Load()}
 }
 
-// Start needs a revision that includes everything acknowledged before the request arrived. Any barrier
-// that began later yields one. So does the next write through this server, which may come sooner, and
-// which the client expects to see.
+// Start adds a watch that has no start revision. The watch must start after every write
+// acknowledged before the request arrived, which any later read barrier ensures. If the next write
+// through this server was applied before the barrier completed, the watch starts at that write
+// instead: that is equally safe, and the client expects to see its event.
 func (s *etcdStream) Start(span kv.Span, arrival etcd.Arrival) (*kv.Watch, znode.Zxid, error) {
 	c, server := s.client, s.client.owner.server
 	if arrival.Number > s.confirmed {

@@ -65,7 +65,7 @@ func (c *nativeConn) readHello(body []byte, err error) bool {
 func (c *nativeConn) serve(body []byte) bool {
 	req := c.request
 	req.NoAccess = !c.replica.hasAccess()
-	req.ShareData = true // a write is proposed as it was encoded
+	req.ShareData = true // no copy is needed, because a write is proposed in its encoded form
 	c.readingInput = true
 	err := req.Decode(body, &c.decoder)
 	c.trace = c.meter.traceOf(body)
@@ -78,7 +78,8 @@ func (c *nativeConn) serve(body []byte) bool {
 	case c.stale && (req.Seq != 0 || err == nil && (!req.Kind.Stale() || req.Watch || req.Kind.Read() && req.Level != wire.Session)):
 		return c.handleRejected(pending{xid: req.Xid}, wire.CodeBadArguments, "without a session, only reads at consistency level 1 (local state) are allowed, and no watches")
 	case req.Kind == wire.RotateToken && c.credentialOmitted && c.replica.level() >= state.LevelStrict:
-		// Apply would take the login for a password, which may rotate any of the user's tokens.
+		// Apply would treat this token login as a password login, which may rotate any of the
+		// user's tokens.
 		c.disconnect(wire.CodeBusy, "the feature level was raised since the login; reconnect")
 		return false
 	case req.Seq != 0 && (req.Kind.Write() || !req.Known()):
@@ -91,7 +92,8 @@ func (c *nativeConn) serve(body []byte) bool {
 		if c.needsSuperUser(req) {
 			return c.rejectQuotaRequest(req)
 		}
-		return c.handleWrite(pending{xid: req.Xid}, body) // even if invalid, it consumes its sequence number
+		// Even an invalid write must consume its sequence number.
+		return c.handleWrite(pending{xid: req.Xid}, body)
 	case err != nil:
 		code, detail := state.RefusalOf(err)
 		return c.handleRejected(pending{xid: req.Xid}, code, detail)
@@ -105,7 +107,7 @@ func (c *nativeConn) serve(body []byte) bool {
 	case wire.Ping:
 		return c.handlePing(req.Xid)
 	case wire.SetWatches, wire.RemoveWatch:
-		req.Level = wire.Session // they need no barrier
+		req.Level = wire.Session // these requests need no read barrier
 	case wire.AddWatches:
 		req.Level, req.AtLeast = wire.AtLeast, req.Newest() // the replay starts from these zxids
 	}
@@ -191,7 +193,7 @@ func (c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseF
 	}, req)
 	if c.unrestored != nil {
 		redirected := c.redirectWatches()
-		if redirected { // the response would end the watches
+		if redirected { // drop the error response, which would make the client cancel its watches
 			out = out[:mark]
 			c.goodbyeLocked(wire.CodeBusy, c.unrestored.Error())
 		}
@@ -204,8 +206,9 @@ func (c *nativeConn) appendEvent(out []byte, n watch.Notification) []byte {
 	return c.responder.AppendEvent(out, c.replica.locked().Tree(), c.access(), &n)
 }
 
-// redirectWatches reports whether a session whose watches do not fit should try another server. It
-// does so once, because it needs a connection to release its locks.
+// redirectWatches reports whether a session should try another server because there is no memory to
+// restore its watches. A session is redirected only once, because it needs a connection to release
+// its locks.
 func (c *nativeConn) redirectWatches() bool {
 	repeated, _ := c.watches.redirects.Record(c.id)
 	return !repeated

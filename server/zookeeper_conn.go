@@ -32,13 +32,13 @@ type zookeeperConn struct {
 
 	// Owned by the reader after the handshake.
 	lastZxid    znode.Zxid      // from the connect request
-	proven      access.Identity // includes authentication requests in flight
+	proven      access.Identity // the verified identity, including logins not yet applied
 	exchange    *sasl.Exchange  // nil unless a SASL login is in progress
 	saslName    string          // the SASL identity, for the audit log
 	rejected    bool            // a final error is queued
 	knowsConfig bool            // the client has read or watched /zookeeper/config
 
-	received, sent atomic.Uint64 // frames
+	received, sent atomic.Uint64 // frame counts
 }
 
 func (*zookeeperConn) traits() traits { return traits{authAfterAttach: true} }
@@ -112,7 +112,8 @@ func (c *zookeeperConn) appendWelcome(out []byte, w *wire.Welcome) []byte {
 		return out
 	}
 	if c.stale {
-		// Clients take 0, or a changed ID, for an expired session. The ID grants nothing here.
+		// Clients treat a zero or changed session ID as an expired session. The ID grants no access
+		// here.
 		w.SessionID, c.view.Seen = cmp.Or(c.hello.SessionID, math.MaxInt64), w.Zxid
 	} else if c.hello.SessionID != 0 {
 		c.view.Seen = c.port.cursors.resume(c.id, c.replacedAttempt, w.Zxid)
@@ -236,7 +237,8 @@ func (c *zookeeperConn) appendReadResult(out []byte, req *wire.Request, form res
 		c.closeLocked()
 		return out, wire.CodeOK, true
 	}
-	if !c.watchesLost && c.supersededRead(req) != nil { // only a lost connection makes clients look elsewhere
+	// Only a lost connection makes ZooKeeper clients try another server.
+	if !c.watchesLost && c.supersededRead(req) != nil {
 		since := c.lastZxid
 		if isSetWatches(req) {
 			since = req.Since
@@ -252,8 +254,10 @@ func (c *zookeeperConn) appendReadResult(out []byte, req *wire.Request, form res
 	switch {
 	case next == zookeeper.Close && isSetWatches(req):
 		c.loseWatches(req.Since)
-		out = c.appendUnserved(out, req) // after the events that the restored watches had missed
-	case c.unrestored != nil && c.restoresByReading: // kazoo's watchers would log the error and stop
+		// The response follows the events that the restored watches had missed.
+		out = c.appendUnserved(out, req)
+	// On a limit error, the kazoo library's watchers would log it and stop.
+	case c.unrestored != nil && c.restoresByReading:
 		c.loseWatches(c.lastZxid)
 		out = c.appendUnserved(out[:mark], req)
 	default:

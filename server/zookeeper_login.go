@@ -45,8 +45,8 @@ func (c *zookeeperConn) addAuth(a zookeeper.Action) bool {
 // logInDigest returns the user with these credentials, or nil if they are only a digest identity.
 // An error means that the server cannot tell now.
 //
-// In an open cluster most digests name no user and do not count as failed logins. If logins are
-// required they all count, so that timing does not reveal which users exist.
+// If logins are optional, most digests name no user and do not count as failed logins. If logins
+// are required they all count, so that timing does not reveal which users exist.
 func (c *zookeeperConn) logInDigest(name string, secret wire.Secret) (*access.Identity, error) {
 	switch {
 	case secret == "":
@@ -141,8 +141,9 @@ func (c *zookeeperConn) extendIdentity(a zookeeper.Action, ids []access.ID, logI
 	return c.handleWrite(pending{xid: c.request.Xid, form: responseForm{a.Form}, identity: &who}, nil)
 }
 
-// loginPriority classifies c when a login moves it to a namespace. A new client that is rejected here
-// already has a session, and reconnects with it. It is still new until a request has been served.
+// loginPriority returns c's memory budget priority when a login moves it to a namespace. A new
+// client that is rejected at this point already has a session and reconnects with it, so a client
+// counts as new until one of its requests has been served.
 func (c *zookeeperConn) loginPriority() budget.Priority {
 	served := c.lastZxid != 0
 	c.replica.read(func(st *store) { served = served || st.Tree().EphemeralCount(uint64(c.hello.SessionID)) > 0 })

@@ -41,7 +41,7 @@ func (c *zookeeperConn) refreshConfig(req *wire.Request) {
 	}
 	c.knowsConfig = true
 	config := ensembleConfig(c.raft.Status())
-	if config == c.view.Config { // only the reader writes it
+	if config == c.view.Config { // no lock is needed: only the reader writes view.Config
 		return
 	}
 	c.replica.read(func(st *store) {

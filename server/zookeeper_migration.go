@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// switchWaitMax is the longest that a ZooKeeper handshake waits for an imminent switch.
+// switchWaitMax limits how long a ZooKeeper handshake waits for an imminent take-over.
 const switchWaitMax = 2 * time.Second
 
 // checkMigration reports whether a ZooKeeper handshake may proceed, and chooses the kind of
@@ -38,9 +38,10 @@ func (c *zookeeperConn) checkMigration() bool {
 	return true
 }
 
-// awaitSwitch holds a handshake once the source is retired, and reports whether the cluster took
-// over meanwhile. A rejected client would try every other server and then back off. ZooKeeper may
-// still be serving, so the wait leaves the client most of its timeout to go there.
+// awaitSwitch delays a handshake if the migration's source ZooKeeper member has been retired, and
+// reports whether this cluster took over meanwhile. Rejecting the client would make it try every
+// other server and then back off. ZooKeeper may still be serving, so the wait leaves the client
+// most of its session timeout to connect there.
 func (c *zookeeperConn) awaitSwitch() bool {
 	if m := c.replica.migration(); m.Phase == migration.Armed && m.Member(m.Source).Retired {
 		select {

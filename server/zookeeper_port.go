@@ -24,7 +24,7 @@ type zookeeperPort struct {
 
 	mu             sync.Mutex
 	open           map[*conn]*zookeeperConn
-	received, sent uint64 // frames of closed connections
+	received, sent uint64 // frame counts of closed connections
 }
 
 func newZooKeeperPort(ports *listeners) *zookeeperPort {
@@ -80,7 +80,8 @@ func (p *zookeeperPort) stats() (open int, received, sent uint64) {
 	return len(p.open), received, sent
 }
 
-// Rejected clients keep reconnecting. Each code has its own limit, so one cause hides no other.
+// Rejection logging is rate limited because rejected clients keep reconnecting. Each error code has
+// its own limit, so that a frequent cause does not hide the others.
 const rejectionLogBurst, rejectionLogPeriod = 5, 30 * time.Second
 
 // logRejection logs why a handshake or login failed, which the protocol cannot tell the client.

@@ -22,10 +22,11 @@ type eventCursors struct {
 
 type eventCursor struct {
 	attempt session.Attempt
-	sent    atomic.Uint64 // no later event was sent to the session
+	sent    atomic.Uint64 // upper bound on the zxids of the events sent to the session
 }
 
-// resume returns the newest zxid whose events may have reached a session that is reattached at now.
+// resume returns the newest zxid whose events may have been sent to a reattached session. now is
+// the zxid at which it was reattached.
 func (cs *eventCursors) resume(id session.ID, previous session.Attempt, now znode.Zxid) znode.Zxid {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

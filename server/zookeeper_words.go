@@ -29,14 +29,17 @@ func (c *zookeeperConn) serveWord() {
 	}
 }
 
-// appendWordWhileStarting responds to a four-letter word on a connection that a first start has
-// rejected. Probes expect imok without a quorum, and may delay the other members until they get it.
+// appendWordWhileStarting responds to a four-letter word on a connection that was rejected because
+// the server's first start is still waiting for other members. Health probes expect "imok" even
+// without a quorum, and the other members may not be started until a probe succeeds.
 func (c *zookeeperConn) appendWordWhileStarting(out []byte) []byte {
-	var first [64]byte // with any line ending, because closing with unread input resets the connection
+	// Read any line ending too, because closing with unread input resets the connection.
+	var first [64]byte
 	if _, err := io.ReadAtLeast(c.socket, first[:], 4); err != nil || c.plaintextRefused() {
 		return out
 	}
-	if word, ok := zookeeper.Word([4]byte(first[:])); ok && word != "conf" && word != "envi" { // those need figures
+	// The conf and envi words need figures that are not available yet.
+	if word, ok := zookeeper.Word([4]byte(first[:])); ok && word != "conf" && word != "envi" {
 		return zookeeper.AppendWord(out, word, c.config.ZooKeeperWords, &zookeeper.Figures{})
 	}
 	return out
@@ -53,11 +56,13 @@ func (p *zookeeperPort) figures(b *backend, word string) zookeeper.Figures {
 		DataDir: b.config.DataDir, ServerID: st.Server, ConnectionsMax: b.limits.Load().ConnectionsPerAddressMax,
 		SessionTimeoutMinMS: b.config.ZooKeeper.SessionTimeoutMin.Milliseconds(),
 		SessionTimeoutMaxMS: b.config.ZooKeeper.SessionTimeoutMax.Milliseconds(),
-		TickMS:              b.config.ZooKeeper.SessionTimeoutMin.Milliseconds() / 2, // ZooKeeper's minimum is two ticks
-		ClientPort:          p.plainPort, SecurePort: p.securePort, Latency: p.latency.Summary(),
+		// ZooKeeper's minimum session timeout is two ticks.
+		TickMS:     b.config.ZooKeeper.SessionTimeoutMin.Milliseconds() / 2,
+		ClientPort: p.plainPort, SecurePort: p.securePort, Latency: p.latency.Summary(),
 		UptimeMS: int64(b.now()), Voters: len(st.Members), LeaderID: st.Leader,
 	}
-	f.LeaderHost, _, _ = net.SplitHostPort(st.Members[strconv.FormatUint(st.Leader, 10)]) // empty if unknown
+	// LeaderHost stays empty if the leader is unknown.
+	f.LeaderHost, _, _ = net.SplitHostPort(st.Members[strconv.FormatUint(st.Leader, 10)])
 	switch {
 	case b.readOnlyMode():
 		f.Mode, f.Serving = zookeeper.ModeReadOnly, true
@@ -92,7 +97,7 @@ func (p *zookeeperPort) figures(b *backend, word string) zookeeper.Figures {
 		f.DataDirBytes = bytesBelow(b.config.DataDir)
 	case "mntr":
 		files, _ := os.ReadDir("/proc/self/fd") // Linux only
-		most, _ := openFiles()                  // 0 where it is unknown
+		most, _ := openFiles()                  // 0 if unknown
 		f.FilesOpen, f.FilesMax = int64(len(files)), int64(min(most, math.MaxInt64))
 		b.replica.read(func(st *store) {
 			st.Sessions().Each(0, func(i session.Info) bool {
