@@ -42,11 +42,13 @@ type monitor struct {
 	overview pollCache[health.Cluster]
 	watchers pollCache[clusterWatchers]
 
-	mirrorsMu    sync.Mutex
-	notFollowing map[string]time.Time // since when, by standby root; guarded by mirrorsMu
+	mirrorsMu sync.Mutex
+	// notFollowing records when each standby root stopped following. It is guarded by mirrorsMu.
+	notFollowing map[string]time.Time
 
-	issueDates        issueDates
-	loggedCredentials map[string]bool                             // by title; used only by run
+	issueDates issueDates
+	// loggedCredentials is keyed by credential title. Only run uses it.
+	loggedCredentials map[string]bool
 	namedCredentials  atomic.Pointer[map[string][]health.Problem] // see [health.Report]
 }
 
@@ -99,8 +101,8 @@ func (m *monitor) checkCapacity(now time.Time) {
 	}, "the connection count is back below the limit")
 }
 
-// checkMemory warns before the budget rejects new work. Data shrinks the budget, so the warning also
-// precedes [health.MemoryFull].
+// checkMemory warns before the budget rejects new work. Data shrinks the budget, so the warning
+// also precedes [health.MemoryFull].
 func (m *monitor) checkMemory(now time.Time) {
 	me, limit, usage := uint64(m.me), m.limits.Load().MemoryLimit, m.budget.Usage()
 	threshold := limit / 16
@@ -153,7 +155,7 @@ func (m *monitor) checkBackups(now time.Time) {
 
 // laggards tracks the members that have not applied what the leader had applied one check earlier.
 type laggards struct {
-	applied uint64               // by the leader at the last check; 0 if it was not leading
+	applied uint64               // the leader's applied index at the last check; 0 if not leading
 	behind  map[uint64]time.Time // when each member fell behind
 }
 
@@ -172,7 +174,8 @@ func (m *monitor) checkMembers(ctx context.Context, now time.Time, l *laggards) 
 			report, err := health.UnmarshalReport(peer.Report)
 			member := status.Members[peer.ID] != "" || status.Observers[peer.ID] != ""
 			over := fmt.Sprintf("server %d has caught up", peer.ID)
-			if err != nil || !member || report.Applied >= l.applied { // unreachable members are reported elsewhere
+			// Unreachable members are reported elsewhere.
+			if err != nil || !member || report.Applied >= l.applied {
 				m.problems.End(now, health.MemberBehind, peer.ID, over)
 				continue
 			}
@@ -194,11 +197,11 @@ func (m *monitor) checkMembers(ctx context.Context, now time.Time, l *laggards) 
 	l.applied = status.Applied
 }
 
-// leaderRank implements [consensus.Config].LeaderRank. A transfer blocks writes until its target
-// has caught up, so a lagging server is not fit.
+// leaderRank implements [consensus.Config].LeaderRank. A leadership transfer blocks writes until
+// its target has caught up, so a lagging server reports that it is unfit to lead.
 func (m *monitor) leaderRank() (rank uint, fit bool) {
 	limits := m.limits.Load()
-	// Until the server has served, the log may still be opening.
+	// Check hasServed first: until the server has been ready, the log may still be opening.
 	return limits.leaderRank, limits.mayLead && m.replica.hasServed() && m.ready() && m.freshness.recentlyCurrent()
 }
 

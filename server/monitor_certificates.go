@@ -17,8 +17,9 @@ func (m *monitor) portCredentials() map[string]*tlsfiles.Credentials {
 	return all
 }
 
-// reloadCertificates reports TLS files that hang. Unusable ones are only logged, because they are
-// normal while a certificate and its key are replaced one by one.
+// reloadCertificates reloads changed TLS files, and raises a problem if reading them hangs. Invalid
+// files are only logged, because a mismatch is normal while a certificate and its key are replaced
+// one after the other.
 func (m *monitor) reloadCertificates() {
 	for port, credentials := range m.portCredentials() {
 		_ = m.problems.Task(uint64(m.me), "reading the TLS files of the "+port).Run(duty.StallLimit, func() error {

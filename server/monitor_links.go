@@ -29,8 +29,8 @@ type linkOutage struct {
 	checks int
 }
 
-// watchLinks finds broken links by comparing which peers each server reaches. It also judges the
-// links between other servers, whose release may not do so.
+// watchLinks finds broken links by comparing which peers each server reaches. It also checks the
+// links between other servers, which may run a release that lacks this check.
 func (m *monitor) watchLinks(ctx context.Context) {
 	raft, ok := m.raft.Log.(probingLog)
 	if !ok {

@@ -21,7 +21,7 @@ var mirrorProblems = []struct {
 	grace          time.Duration
 	code           health.Code
 	what, do, over string
-	source         bool // the subtree is or may be a source
+	source         bool // the subtree may be a mirror's source rather than a standby
 }{
 	{
 		state: standby.Stalled, code: health.MirrorStalled, what: "mirroring has stalled or lags",
@@ -58,12 +58,13 @@ const (
 	failedStartsMax = 64
 )
 
-// failedStarts holds the roots of the mirrors that have reported a failure before their first batch,
-// and when they last did. Such a mirror has no record, so this is not part of the replicated state.
+// failedStarts holds the roots of the mirrors that have reported a failure before their first
+// batch, and when they last did. Such a mirror has no record, so this is not part of the replicated
+// state.
 type failedStarts map[string]time.Time
 
-// observe notes the outcome of c, which may be nil. timeMS is the time of its log entry, so that
-// replaying the log revives no old failure.
+// observe records the outcome of c, which may be nil. timeMS is the time of its log entry, so that
+// old failures do not appear recent when the log is replayed.
 func (f *failedStarts) observe(c *wire.MirrorCommand, effects []state.Effect, timeMS int64) {
 	if c == nil || len(effects) == 0 {
 		return
@@ -101,8 +102,8 @@ func (m *monitor) mirrors() (all []wire.MirrorState) {
 	return all
 }
 
-// checkMirrors reports the standbys that are not ready for a failover. Only the leader reports them,
-// because another server's records may be outdated.
+// checkMirrors reports the standbys that are not ready for a failover. Only the leader reports
+// them, because another server's records may be outdated.
 func (m *monitor) checkMirrors() {
 	m.mirrorsMu.Lock()
 	defer m.mirrorsMu.Unlock()

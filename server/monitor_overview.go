@@ -56,7 +56,7 @@ func (m *monitor) pollCluster(ctx context.Context) health.Cluster {
 		for _, peer := range m.pollMembers(ctx) {
 			server := servers[peer.ID]
 			if server == nil {
-				continue // it has just been removed
+				continue // the member has just been removed
 			}
 			server.Answers, server.Release = peer.Err == nil || peer.Report != nil, peer.Release
 			server.Starting = peer.Starting()
@@ -77,8 +77,9 @@ func (m *monitor) pollCluster(ctx context.Context) health.Cluster {
 	return c
 }
 
-// pollMembers queries all members. A query needs a new connection, so if it fails, a recent response
-// to a probe accompanies the error, unless the member has closed its port since.
+// pollMembers queries all members. A query needs a new connection, so it can fail while probes
+// still succeed. In that case the member's recent probe response is returned along with the error,
+// unless the connection was refused.
 func (m *monitor) pollMembers(ctx context.Context) []consensus.MemberLevel {
 	raft, ok := m.raft.Log.(probingLog)
 	if !ok {
@@ -92,7 +93,9 @@ func (m *monitor) pollMembers(ctx context.Context) []consensus.MemberLevel {
 			continue
 		}
 		if before[member.ID].Report != nil && after[member.ID].Report != nil {
-			members[i] = before[member.ID] // the later one would make the others seem to lag
+			// Use the earlier response, because the later one would make the other members seem to
+			// lag.
+			members[i] = before[member.ID]
 			members[i].Err = member.Err
 		}
 	}

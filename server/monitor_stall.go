@@ -11,8 +11,8 @@ import (
 const (
 	// stallChecks is how many consecutive checks, problemsEvery apart, must see no progress.
 	stallChecks = 3
-	// lapseChecks is for how many checks a lapsed lease is reported, so that repeated lapses
-	// appear as one problem.
+	// lapseChecks is the number of checks for which a lapsed lease is reported, so that repeated
+	// lapses appear as one problem.
 	lapseChecks = 5
 
 	diskStalledDetail = "this server's disk has stalled; use another server"

@@ -12,26 +12,29 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// As for certificates, the warning period is the last fifth of a token's lifetime, and at most 30 days.
+// As for certificates, the warning period is the last fifth of a token's lifetime, and at most 30
+// days.
 const (
 	tokenWarningShare = 5
 	tokenWarningMax   = 30 * 24 * time.Hour
 )
 
-// tokenTerm identifies a token's validity. A rotation that extends nothing continues the same term.
+// tokenTerm identifies a token's validity period. A rotation that does not change the expiry keeps
+// the same term.
 type tokenTerm struct {
 	user, name string
 	endMS      int64
 }
 
-// issueDates estimates when tokens were issued, which they do not record. Issuing one changes its
-// user's node, so the estimate is that node's time when the term is first seen. If that time
-// precedes the server's start, it may be that of any later edit; see [earlyIssueDate].
+// issueDates estimates when tokens were issued, since tokens do not record that. Issuing a token
+// modifies its user's node, so the estimate is the node's modification time when the term is first
+// seen. A modification time before the server started may belong to a later edit of the user; see
+// [earlyIssueDate].
 type issueDates struct {
-	started time.Time // of the server
+	started time.Time // when the server started
 
 	mu      sync.Mutex
-	version uint64              // of the access table
+	version uint64              // access table version that byTerm reflects
 	byTerm  map[tokenTerm]int64 // in Unix milliseconds; replaced, but never modified
 }
 
@@ -62,9 +65,9 @@ func (d *issueDates) current(st *store) map[tokenTerm]int64 {
 	return dates
 }
 
-// earlyIssueDate estimates an issue date that the server has missed, so that no edit of the user can
-// postpone the warning. A rotation that extended the token took place before the previous secret's
-// expiry. Any other token may be as old as its user.
+// earlyIssueDate estimates the issue date of a token that predates the server's start, in such a
+// way that editing the user cannot postpone the expiry warning. A rotation that extended the token
+// took place before the previous secret expired. Any other token may be as old as its user.
 func earlyIssueDate(token access.Token, earlier []access.Token, extensible bool, user znode.Stat) int64 {
 	if previous, ok := findToken(earlier, token.Name); ok && extensible && previous.EndMS < token.EndMS {
 		return min(user.MtimeMS, previous.EndMS)
@@ -81,12 +84,13 @@ func findToken(tokens []access.Token, name string) (access.Token, bool) {
 	return access.Token{}, false
 }
 
-// usedTokens returns the secrets whose latest use is no older than their warning period. A token that
-// was issued for one job therefore expires quietly. A use also counts for the token's newest secret,
-// on which the client will depend next.
+// usedTokens returns the secrets whose latest use is no older than their warning period. A token
+// that was issued for one job therefore expires quietly. A use also counts for the token's newest
+// secret, on which the client will depend next.
 //
 // Clients are expected to use a replaced secret early in its grace period, and some present it once
-// more when that ends. It therefore counts only from a use in its warning period until its expiry.
+// more when it expires. A replaced secret is therefore included only if it was used during its
+// warning period and has not yet expired.
 func (m *monitor) usedTokens(now time.Time) map[tokenTerm]expiringCredential {
 	uses, used := m.replica.auth.door.TokenUses(), map[tokenTerm]expiringCredential{}
 	m.replica.read(func(st *store) {

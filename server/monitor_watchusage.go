@@ -11,8 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/watch"
 )
 
-// watchersMax bounds the watchers in a response, to a peer or a client. At up to 300 bytes each, they fit
-// into wire.ReplyFrameMax.
+// watchersMax bounds the watchers in a response, to a peer or a client. At up to 300 bytes each,
+// they fit into wire.ReplyFrameMax.
 const watchersMax = 12_000
 
 // clusterWatchers holds the watchers of each server that has reported them.
@@ -53,7 +53,7 @@ func (m *monitor) ownWatchers() (w health.Watchers) {
 }
 
 func (m *monitor) encodedWatchers() []byte {
-	text, _ := json.Marshal(m.ownWatchers()) // none of the fields can fail
+	text, _ := json.Marshal(m.ownWatchers()) // marshaling these types cannot fail
 	return text
 }
 

@@ -25,7 +25,7 @@ type store struct {
 	*state.State
 	history    *watch.Ring
 	emptied    bool         // the nodes were freed for an incoming snapshot
-	index      uint64       // of the last applied entry
+	index      uint64       // log index of the last applied entry
 	appliedAt  session.Mono // when the latest Apply began
 	reattached uint64       // detached sessions that were attached again
 
@@ -75,7 +75,7 @@ type replica struct {
 	mu        sync.RWMutex // the state lock
 	st        store
 	boot      session.Boot // zero until the log is open; entries until then are from earlier boots
-	touched   []*conn      // connections whose writers update must wake
+	touched   []*conn      // connections whose writers are woken at the end of update
 	firing    []fired
 	delivered int // events that the current Apply has delivered
 

@@ -34,8 +34,8 @@ type applyTargets struct {
 	spareDisk func() uint64 // see [resources.spareDisk]
 }
 
-// Apply applies entries, delivers or postpones their events and responds to this server's writes, all
-// under the state lock, so that no client sees a change before its event.
+// Apply applies entries, delivers or postpones their events and responds to this server's writes,
+// all under the state lock, so that no client sees a change before its event.
 func (r *replica) Apply(entries []consensus.Entry) {
 	var committed time.Duration
 	backlogWeight := r.watches.backlog.weight.Load()
@@ -57,11 +57,12 @@ func (r *replica) Apply(entries []consensus.Entry) {
 	}
 }
 
-// replayTime returns how long the commands of the latest Apply took, which is about nine tenths of
-// their replay. Apply's own duration is a poor estimate, because for a small write most of it is
-// spent waiting for readers and waking clients.
+// replayTime returns the time spent executing commands in the latest Apply, which is about 90% of
+// the time needed to replay them at startup. Apply's total duration is a poor estimate, because for
+// a small write most of it is spent waiting for readers and waking clients.
 //
-// It returns 0 while a snapshot would omit the history, which is worth more than a short restart.
+// It returns 0 while a snapshot would omit the change history, because keeping the history matters
+// more than a fast restart.
 func (r *replica) replayTime() time.Duration {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -212,7 +213,7 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		r.watches.with(func(t *watch.Table[*conn]) { t.Break(e.Detail, e.Zxid, r.st.stat, r.addFired) })
 		r.deliverSkipped()
 	case state.Migrated:
-		r.publishStandby() // at once: a thaw may follow in the same update
+		r.publishStandby() // publish now: a later command in this update may resume service
 		r.migrated(e)
 	case state.Unsupported:
 		r.fatal(errors.New(e.Detail))
@@ -229,7 +230,8 @@ func (r *replica) moved(e *state.Effect, to *conn) {
 		}
 	}
 	if e.Server != r.me || e.Boot != r.boot {
-		r.lease.Forget(e.Session) // last, or a request could close the connection with NoLease
+		// Do this last, or a concurrent request could close the connection with NoLease.
+		r.lease.Forget(e.Session)
 	}
 }
 
@@ -256,8 +258,9 @@ func (r *replica) closeRevoked() {
 	}
 }
 
-// withdrawn runs in Apply, when w's command has had no effect. Another copy may have applied within a
-// snapshot, or may still apply without a waiter, so the audit log records an unknown outcome.
+// withdrawn completes a waiter whose command had no effect. It runs in Apply. A duplicate of the
+// command may be included in a snapshot, or may be applied later without a waiter, so the audit log
+// records an unknown outcome.
 func (r *replica) withdrawn(w waiter) {
 	if w.etcd != nil {
 		if client := w.etcd.client.principal.Audit; client != nil && !w.etcd.renews {

@@ -2,8 +2,8 @@ package server
 
 import "github.com/coxswain-io/coxswain/server/watch"
 
-// scheduleLagging starts the turns of the connections that have fallen behind. The caller holds the
-// state lock exclusively.
+// scheduleLagging schedules event delivery for the connections that have newly postponed events.
+// The caller holds the state lock exclusively.
 func (r *replica) scheduleLagging() {
 	if r.watches.backlog.weight.Load() == 0 {
 		return
@@ -23,9 +23,10 @@ func (r *replica) scheduleLagging() {
 	}
 }
 
-// paceLog follows an Apply that found the backlog at the given weight. One burst may have any size. If
-// the backlog was already too long, paceLog delivers as many events as Apply added, within
-// [backlogShare]. Slow clients request few turns, and so do not slow the log.
+// paceLog slows the log to the rate of event delivery. It runs after Apply; before is the backlog's
+// weight when Apply began. A single burst of any size is allowed, but if the backlog was already
+// too long, paceLog delivers as many events as Apply added, up to 1/[backlogShare] of the backlog.
+// Slow clients rarely request deliveries, so they do not slow the log.
 func (r *replica) paceLog(before int64) {
 	if before <= backlogWeightMax {
 		return
@@ -38,10 +39,11 @@ func (r *replica) paceLog(before int64) {
 	}
 }
 
-// shrinkBacklog follows an Apply that found the backlog overfull at the given size; one burst may have any
-// size. The connections that are furthest behind must give up what Apply added. If that is little and
-// their account has memory, they get it although they have no room, which spares a fast client in the middle
-// of a burst. Otherwise they are disconnected.
+// shrinkBacklog reduces the backlog to before, its size in bytes when Apply began. It runs only if
+// the backlog was already over its limit then, so a single burst of any size is allowed. It removes
+// the events of the connections that are furthest behind. If there is little to copy and their
+// budget account has memory, the events move to their outboxes regardless of the event window,
+// which keeps a fast client connected during a burst. Otherwise those connections are closed.
 func (r *replica) shrinkBacklog(before int64) {
 	b := r.watches.backlog
 	for excess := int(b.bytes.Load() - before); excess > 0; excess = int(b.bytes.Load() - before) {

@@ -77,7 +77,8 @@ func (r *replica) observeLoad(effects []state.Effect) {
 	}
 }
 
-// abandonValues charges the values that changes have replaced to the connections that are still sending them.
+// abandonValues charges the values that changes have replaced to the connections that are still
+// sending them.
 func (r *replica) abandonValues(changes []znode.Change) {
 	for i := range changes {
 		if old := changes[i].Old; old != nil && len(old.Data()) >= native.SharedValueBytes {

@@ -6,13 +6,14 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// notifyWatchers passes a transaction to the watches of all protocols, and records it in the history
-// for watches that resume later.
+// notifyWatchers passes a transaction to the watches of all protocols, and records it in the
+// history for watches that resume later.
 func (r *replica) notifyWatchers(zxid znode.Zxid, changes []znode.Change) {
 	r.fire(zxid, changes)
 	etcdWatched := r.watches.etcd.Notify(zxid, changes)
 	if etcdWatched {
-		r.st.history.AppendWatched(zxid, changes, int64(r.now())) // a large one takes seconds to apply
+		// Read the clock again, because a large transaction takes seconds to apply.
+		r.st.history.AppendWatched(zxid, changes, int64(r.now()))
 	} else {
 		r.st.history.Append(zxid, changes, int64(r.st.appliedAt))
 	}
@@ -26,7 +27,8 @@ func (r *replica) fire(zxid znode.Zxid, changes []znode.Change) {
 			t.Backlog.Postpone = r.delivered >= promptEventsMax
 			t.Fire(zxid, changes[i:i+1], r.addFired)
 			r.watches.backlog.publish(t)
-			watched = t.Len() > 0 || len(r.firing) > 0 // a withheld event sets its watch again
+			// An event that is withheld from its client rearms its watch.
+			watched = t.Len() > 0 || len(r.firing) > 0
 		})
 		r.deliverFired()
 	}
@@ -42,8 +44,8 @@ func (r *replica) addFired(c *conn, n watch.Notification) {
 	r.firing = append(r.firing, fired{c, n})
 }
 
-// deliverSkipped is like deliverFired for the events of a break or a snapshot, which must follow the
-// postponed ones.
+// deliverSkipped is like deliverFired for events that represent changes skipped by a snapshot or a
+// standby's promotion. They must be ordered after any postponed events.
 func (r *replica) deliverSkipped() {
 	for _, f := range r.firing {
 		f.conn.sendSkippedEvent(f.notification)

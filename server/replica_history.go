@@ -10,46 +10,51 @@ import (
 	"github.com/coxswain-io/coxswain/server/watch"
 )
 
-// Since [state.LevelHeads], the log's snapshots continue after the state with the history of changes,
-// so that a server that loads one can still resume watches. The history is a sequence of blocks, each
-// after its length as a big-endian uint32. The log checksums them. Backups have no history.
+// Since [state.LevelHeads], a Raft snapshot contains the change history after the state, so that a
+// server that loads it can still resume watches. The history is a sequence of blocks, each prefixed
+// with its length as a big-endian uint32. The log checksums them. Backups contain no history.
 const (
 	historyBlockBytes     = 256 << 10
-	historyLongBlockBytes = 2 << 20  // after a long wait for the state lock
-	historyBlockBytesMax  = 16 << 20 // a block may begin with all breaks, and end with a large change
+	historyLongBlockBytes = 2 << 20 // block size after a long wait for the state lock
+	// historyBlockBytesMax allows for a block that starts with the list of all breaks in the
+	// history and ends with a large change.
+	historyBlockBytesMax = 16 << 20
 )
 
-// logGrowthBytes is what the log may grow by until the next snapshot has replaced a new one.
+// logGrowthBytes is the disk space allowed for log growth between one snapshot and the next.
 const logGrowthBytes = 128 << 20
 
-// savedHistoryExtraBytes is how much larger than the nodes a snapshot's history may be. A follower
-// that needs a snapshot must receive both, and writes may be waiting for it. The value holds the
-// changes of the 20,000 small entries between two snapshots. It scales up with a history above the
-// default size.
+// savedHistoryExtraBytes is how far a snapshot's history may exceed the size of its tree. It is
+// limited because a follower that needs a snapshot must receive both, and writes may be waiting for
+// that follower. The value is enough for the 20,000 small entries between two snapshots. It is
+// scaled up if the history is larger than the default.
 const savedHistoryExtraBytes = 8 << 20
 
-// savedHistoryLimit bounds the recent changes in a snapshot, and separately the changes to etcd keys.
-// The caller holds the state lock.
+// savedHistoryLimit bounds the recent changes in a snapshot, and separately the changes to etcd
+// keys. The caller holds the state lock.
 func (r *replica) savedHistoryLimit() int64 {
 	scale := max(1, r.st.history.MaxBytes()/watch.RingBytes)
 	return r.treeBytes() + scale*savedHistoryExtraBytes
 }
 
-// savedHistoryBytes estimates the size of both. The caller holds the state lock.
+// savedHistoryBytes estimates the size of the history in a snapshot, including the changes to etcd
+// keys. The caller holds the state lock.
 func (r *replica) savedHistoryBytes() int64 {
 	limit, archived := r.savedHistoryLimit(), r.st.history.ArchivedBytes()
 	return min(r.st.history.Bytes()-archived, limit) + min(archived, limit)
 }
 
-// savesHistory reports whether a snapshot would include the history. That must not fill a disk which
-// is sized for the nodes, so two such snapshots must fit. The caller holds the state lock.
+// savesHistory reports whether a snapshot would include the history. The history must not fill a
+// disk that was sized for the tree alone, so it is included only if two such snapshots fit. The
+// caller holds the state lock.
 func (r *replica) savesHistory() bool {
 	needed := 2*(r.treeBytes()+r.savedHistoryBytes()) + logGrowthBytes
 	return r.st.Level() >= state.LevelHeads && r.spareDisk() >= uint64(needed)
 }
 
-// fitHistory frees what the history has kept beyond its size for the watchers of a large transaction.
-// Apply does that too, but a cluster without sessions or leases may apply nothing for hours.
+// fitHistory trims the history to its size limit, which it may exceed temporarily for the watchers
+// of a large transaction. Apply also trims it, but a cluster without sessions or leases may apply
+// nothing for hours.
 func (r *replica) fitHistory() {
 	var oversized bool
 	r.read(func(st *store) { oversized = st.history.Bytes() > st.history.MaxBytes() })

@@ -14,7 +14,8 @@ const (
 	// foreignLocksMax limits the lock paths that a mixDetector remembers.
 	foreignLocksMax = 4096
 
-	// lockMixFor is how long the problem outlasts the mix, so that brief overlaps are noticed.
+	// lockMixFor is how long a [lockMix] is still reported after it was last seen, so that brief
+	// overlaps are noticed.
 	lockMixFor = 10 * time.Minute
 )
 
@@ -26,7 +27,7 @@ type mixDetector struct {
 	latest  lockMix
 }
 
-// lockMix is a native contender that a library ignores.
+// lockMix describes a lock at which a ZooKeeper library ignores a native contender.
 type lockMix struct {
 	path, library string
 	seen          time.Time

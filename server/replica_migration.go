@@ -27,7 +27,8 @@ func (r *replica) migrated(e *state.Effect) {
 // standby reports whether a migration keeps this server from serving sessions.
 func (r *replica) standby() bool { return r.published.standby.Load() }
 
-// publishStandby closes all connections when the cluster freezes. The caller holds the state lock.
+// publishStandby publishes whether a migration keeps this server from serving, and closes all
+// connections when that begins. The caller holds the state lock.
 func (r *replica) publishStandby() {
 	phase := r.st.Migration().Phase
 	standby := !phase.Serves() || phase == migration.None && r.config.ZooKeeper.TakeOver

@@ -7,10 +7,11 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// observerHeadroom measures the growth of the tree that a full observer has caused. It counts by node,
-// because those expire in the leader's entries, along with other clients' nodes.
+// observerHeadroom measures how much an observer's clients have grown the tree since it ran out of
+// space. It tracks growth per node, because their nodes may expire in entries that the leader
+// proposes, along with other clients' nodes.
 type observerHeadroom struct {
-	full  atomic.Bool      // as of the latest entry that this server has proposed
+	full  atomic.Bool      // the observer was out of space when it last proposed an entry
 	used  atomic.Int64     // the sum of added
 	added map[string]int64 // bytes by path; guarded by the state lock
 }

@@ -15,9 +15,10 @@ import (
 
 const loadingDetail = "this server is loading a snapshot; try another server"
 
-// After waiting d for the state lock, a snapshot may hold it for d/snapshotHoldShare. Among long
-// commands it gets the lock only once per command, so one shard each time would take hundreds of
-// commands. The hold is capped because the wait also includes any stall of the process.
+// After waiting d for the state lock, a snapshot may hold it for d/snapshotHoldShare. While slow
+// commands are being applied, the snapshot gets the lock only once per command, so writing one
+// shard each time would take hundreds of commands. The hold time is capped because the wait also
+// includes any process stall.
 const (
 	snapshotHoldShare = 8
 	snapshotHoldMax   = 25 * time.Millisecond
@@ -28,7 +29,7 @@ type snapshot struct {
 	replica *replica
 	state   *state.Snapshot
 	history *watch.Saver  // may be nil
-	waited  time.Duration // in Lock
+	waited  time.Duration // total time spent waiting in Lock
 	holdEnd time.Time     // see MayHold
 }
 
@@ -149,7 +150,9 @@ func (r *replica) resync(before *store) {
 	r.watches.with(func(t *watch.Table[*conn]) {
 		t.Resync(before.Zxid(), r.st.Zxid(), before.stat, r.st.stat, deliver)
 	})
-	for _, c := range resuming { // before any event moves its position past the changes that it missed
+	// Close these connections first, before an event advances a client's resume position past the
+	// changes that it missed.
+	for _, c := range resuming {
 		c.skippedEntries()
 		r.closeConn(c, wire.CodeNoQuorum, "this server has loaded a snapshot; reconnect to resume the watches")
 	}
@@ -164,7 +167,8 @@ func (r *replica) resync(before *store) {
 			c.goodbye(wire.CodeSessionExpired, "the session ended while this server was behind")
 		case !info.Attached || info.Server != r.me || info.Boot != r.boot || info.Attempt != attempt:
 			c.sessionMoved("the session moved while this server was behind")
-		case c.hasReadBeforeWrite(): // the snapshot may contain the write, which the read must not see
+		// The snapshot may contain a queued write, which an earlier queued read must not see.
+		case c.hasReadBeforeWrite():
 			c.goodbye(wire.CodeNoQuorum, loadingDetail)
 		}
 		r.touch(c)

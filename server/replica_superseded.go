@@ -11,11 +11,12 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// This file keeps a subtree that has moved to another cluster from appearing current. The server stays
-// ready, because it may have other data, and cox mirror reset must be able to reach it.
+// This file keeps a subtree that has moved to another cluster from appearing current. The server
+// stays ready, because it may have other data, and cox mirror reset must be able to reach it.
 // [conn.supersededRead] rejects the reads.
 
-// supersededKeys is like [conn.supersededRead] for an etcd keyspace, where NotReached has another meaning.
+// supersededKeys is like [conn.supersededRead] for an etcd keyspace, where NotReached has another
+// meaning.
 func (st *store) supersededKeys(v *kv.View) *znode.Error {
 	if m := st.Superseded(v.Keys, false); m != nil {
 		return &znode.Error{Code: znode.CodeNoAuth, Detail: m.ReadOnlyDetail()}
@@ -23,8 +24,8 @@ func (st *store) supersededKeys(v *kv.View) *znode.Error {
 	return nil
 }
 
-// publishMoved disconnects the watchers of the subtrees that have moved since the last update, whether by
-// an entry or a snapshot. The caller holds the state lock.
+// publishMoved disconnects the watchers of the subtrees that have moved since the last update,
+// whether by an entry or a snapshot. The caller holds the state lock.
 func (r *replica) publishMoved() {
 	var roots []string
 	known, mirrors := r.movedRoots(), r.st.Mirrors()

@@ -6,14 +6,15 @@ import (
 )
 
 const (
-	// turnsTimeMax is the longest that the scheduler starts new turns without releasing the state lock.
+	// turnsTimeMax limits how long the scheduler keeps starting turns without releasing the state
+	// lock.
 	turnsTimeMax = 50 * time.Millisecond
 
-	// urgentRunMax is how many urgent turns may pass before a waiting bulk turn.
+	// urgentRunMax is how many consecutive urgent turns may run while a bulk turn is waiting.
 	urgentRunMax = 8
 )
 
-// A turn reads the state on behalf of one watcher, briefly.
+// A turn is a short task that reads the state on behalf of one watcher.
 type turn func(*store)
 
 // turnClass selects the queue of a turn.
@@ -54,7 +55,7 @@ func (s *turnScheduler) do(class turnClass, t turn) {
 		close(done)
 	})
 	if first {
-		more := s.serve() // a lone caller saves two goroutine switches
+		more := s.serve() // serving inline saves two goroutine switches when uncontended
 		if more {
 			go s.run()
 		}
@@ -79,8 +80,9 @@ func (s *turnScheduler) run() {
 
 // serve takes the state lock once, and reports whether it must be called again.
 //
-// A busy log admits readers only once per Apply, so a thousand separate turns would wait for a thousand
-// Applies. It therefore keeps the lock for as long as it waited for it.
+// Under write load, a reader gets the lock only once per Apply, so a thousand separate turns would
+// wait for a thousand Applies. serve therefore keeps running turns for as long as it waited for the
+// lock.
 func (s *turnScheduler) serve() (more bool) {
 	began := time.Now()
 	s.read(func(st *store) {
