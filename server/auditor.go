@@ -48,7 +48,8 @@ func (a *auditor) setError(err error) {
 		p.What = "the audit log cannot be written: clients are rejected because of --audit-required"
 		a.conns.setUnaudited(err != nil)
 	}
-	a.problems.Set(time.Now(), err != nil, p, "the audit log can be written again") // logs, so it goes last
+	// Do this last, because it writes to the server log.
+	a.problems.Set(time.Now(), err != nil, p, "the audit log can be written again")
 }
 
 // loggedIn records a login and returns the client for later records, or nil if auditing is off.

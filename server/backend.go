@@ -46,8 +46,9 @@ type reporter interface {
 	watchers(context.Context) clusterWatchers
 }
 
-// largeWriteGrace is the lease grace while a large write is replicated. With the lease it spans the
-// 6.7 s for which a ZooKeeper client with a 10 s session waits for a response.
+// largeWriteGrace is the lease's grace period while a large write is replicated. Together, the
+// lease and this period cover the 6.7 s that a ZooKeeper client with a 10 s session waits for a
+// response.
 const largeWriteGrace = 4 * time.Second
 
 // leaseGrace is how long clients stay connected, unserved, after the lease has lapsed. It is zero
@@ -83,8 +84,9 @@ func (b *backend) checkCutOff() error {
 	return nil
 }
 
-// notCurrent returns the error of a server that cannot catch up. Only a missing leader makes some
-// clients give up rather than try another server.
+// notCurrent returns the etcd error to send when this server cannot catch up. It reports a missing
+// leader only if none is known, because that error makes some clients give up rather than try
+// another server.
 func (b *backend) notCurrent() error {
 	if _, _, known := b.raft.Leader(); known {
 		return etcdError(wire.CodeBusy, "this server is behind the leader; try another server")
@@ -100,8 +102,8 @@ func (b *backend) readOnlyMode() bool {
 // followerPollTimeout keeps mntr well within the one-second timeout of common probes.
 const followerPollTimeout = 200 * time.Millisecond
 
-// countFollowers counts the live members for a leader's mntr. Members that are too distant to
-// report in time are judged by their Raft traffic.
+// countFollowers counts the live members for the leader's response to the mntr command. A member
+// that does not report in time counts as live if it has recently sent Raft traffic.
 func (b *backend) countFollowers(f *zookeeper.Figures) {
 	if b.raft.process == nil {
 		return

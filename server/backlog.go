@@ -13,31 +13,38 @@ const (
 	// about a millisecond.
 	promptEventsMax = 2048
 
-	// turnEvents is how many postponed events a connection gets while Apply and all others wait.
+	// turnEvents is the maximum number of postponed events delivered to a connection in one turn.
+	// Apply and the other connections' turns wait meanwhile.
 	turnEvents = 256
 
-	// backlogWeightMax is about half a second of deliveries. Beyond it, a write that adds to the
-	// backlog slows the log down to the rate of delivery.
+	// backlogWeightMax is a backlog weight that takes about half a second to deliver. Above it, an
+	// Apply that adds to the backlog pauses to deliver events, which slows the log to the delivery
+	// rate.
 	backlogWeightMax = 1 << 20
 
-	// One such pause delivers at most 1/backlogShare of the backlog, which can therefore grow to
-	// backlogShare bursts.
+	// backlogShare limits each pause in [replica.paceLog] to delivering 1/backlogShare of the
+	// backlog. The backlog can therefore grow to backlogShare times the size of one burst of
+	// events.
 	backlogShare = 16
 
 	// The backlog may take as much memory as a namespace's output, which is three quarters of the
 	// free memory, but at most backlogBytesMax. That is about 400,000 events without data.
 	backlogBytesMax = 128 << 20
 
-	// spillBytesMax bounds the private copies that one Apply makes to relieve the backlog.
+	// spillBytesMax limits the bytes that one Apply copies into connections' outboxes to shrink the
+	// backlog.
 	spillBytesMax = 4 << 20
 )
 
-// backlogAccount pays for the backlog, which all namespaces share. It is not a valid namespace.
+// backlogAccount is the budget account charged for the backlog, which all namespaces share. It is
+// not a valid namespace name.
 const backlogAccount = "/backlog"
 
-// backlog delivers the events in [watch.Backlog], in short turns under the shared state lock.
+// backlog delivers the postponed events in [watch.Backlog], in small batches under the shared state
+// lock. See [turnScheduler].
 type backlog struct {
-	// Copies of [watch.Backlog.Weight] and [watch.Backlog.Bytes], stored under the watch table's lock.
+	// Copies of [watch.Backlog.Weight] and [watch.Backlog.Bytes], stored under the watch table's
+	// lock.
 	weight, bytes atomic.Int64
 	holder        *budget.Holder
 
@@ -55,7 +62,8 @@ func (b *backlog) overfull() (bytes int64, over bool) {
 	return bytes, bytes > backlogBytesMax || b.holder.Flooded()
 }
 
-// publish must follow each change of t.Backlog, under the table's lock.
+// publish records the size of t.Backlog and charges it to the memory budget. It must be called
+// after each change to t.Backlog, under the watch table's lock.
 func (b *backlog) publish(t *watch.Table[*conn]) {
 	b.weight.Store(int64(t.Backlog.Weight()))
 	b.bytes.Store(int64(t.Backlog.Bytes()))

@@ -46,8 +46,8 @@ type Config struct {
 	// AdvertiseEtcdAddr is the host and port that etcd's member list gives for this server (default
 	// EtcdAddr, with RaftAddr's host in place of a wildcard).
 	AdvertiseEtcdAddr string
-	// EtcdTxnOpsMax limits the conditions and each branch of an etcd transaction (default 128). More
-	// than the default requires feature level 11.
+	// EtcdTxnOpsMax limits the conditions and each branch of an etcd transaction (default 128).
+	// More than the default requires feature level 11.
 	EtcdTxnOpsMax int
 	// ZooKeeperWords lists the enabled four-letter words, or "*" for all (default srvr, ruok, isro
 	// and mntr).
@@ -63,7 +63,8 @@ type Config struct {
 	// Members maps the ids of the initial servers to their Raft addresses (default: this server
 	// alone). It must be identical on all of them, and is used only on the first start.
 	Members map[uint64]string
-	// OutdatedMembers, for [Restore], is another list with which the restored server may be started.
+	// OutdatedMembers is used only by [Restore]. It is an alternative to Members that the restored
+	// server also accepts at startup.
 	OutdatedMembers map[uint64]string
 	// Join makes the first start wait for [Server.AddMember] instead of creating a cluster.
 	Join bool
@@ -126,12 +127,13 @@ type Config struct {
 	// cluster rejects writes that add data. The caller is responsible for
 	// [runtime/debug.SetMemoryLimit].
 	MemoryLimit uint64
-	// HistorySize and HistoryAge limit the changes that are kept for resumed watches and for reads at
-	// an earlier zxid (default 64 MiB and 10 minutes). At most an eighth of MemoryLimit is used.
+	// HistorySize and HistoryAge limit the changes that are kept for resumed watches and for reads
+	// at an earlier zxid (default 64 MiB and 10 minutes). At most an eighth of MemoryLimit is used.
 	// With EtcdAddr, changes to etcd keys have no age limit unless HistoryAge is set.
 	HistorySize int64
 	HistoryAge  time.Duration
-	// ReadHeap measures the memory in use (default [overload.ReadHeap], which covers the whole process).
+	// ReadHeap measures the memory in use (default [overload.ReadHeap], which covers the whole
+	// process).
 	ReadHeap func() overload.Heap
 	// TuneGC lets the server call [runtime/debug.SetGCPercent], to keep less garbage as the tree
 	// grows. Set it only if the process runs nothing else.
@@ -151,10 +153,11 @@ type Config struct {
 	ElectionTimeout time.Duration
 	// NoOffers keeps this server, as the leader, from letting distant followers commit early.
 	NoOffers bool
-	// OffersMinRTT is the round-trip time from which a follower is distant (default 5 ms).
+	// OffersMinRTT is the minimum round-trip time at which a follower counts as distant (default 5
+	// ms). See NoOffers.
 	OffersMinRTT time.Duration
-	// PreferredLeaders lists the IDs of the servers that should lead, best first. A server uses only
-	// its own position, so set the same list on all of them.
+	// PreferredLeaders lists the IDs of the servers that should lead, best first. A server uses
+	// only its own position, so set the same list on all of them.
 	PreferredLeaders []uint64
 	// Interrupt, when closed, cancels a first start that is waiting for other members.
 	Interrupt <-chan struct{}
@@ -356,8 +359,8 @@ func (c *Config) CheckFiles() (superUser, auditLog, backups error) {
 	return superUser, auditLog, backups
 }
 
-// newHistory returns an empty history. etcd never discards a revision unasked, and its clients rely
-// on that, so only an explicit age limit applies to their keys.
+// newHistory returns an empty change history. etcd discards revisions only on compaction, and its
+// clients rely on that, so changes to etcd keys have an age limit only if HistoryAge is set.
 func (c *Config) newHistory() *watch.Ring {
 	age := cmp.Or(c.HistoryAge, watch.RingAgeMS*time.Millisecond)
 	history := watch.NewRing(c.HistorySize, age.Milliseconds())
@@ -367,7 +370,7 @@ func (c *Config) newHistory() *watch.Ring {
 	return history
 }
 
-// leaderRank returns this server's position in PreferredLeaders, from 1, or 0.
+// leaderRank returns this server's 1-based position in PreferredLeaders, or 0 if it is not listed.
 func (c *Config) leaderRank() uint { return uint(slices.Index(c.PreferredLeaders, c.ID) + 1) }
 
 // mayLead reports whether PreferredLeaders lets this server ask for the leadership.

@@ -45,7 +45,8 @@ type limits struct {
 	SlowLog                                                         time.Duration
 	leaderRank                                                      uint
 	mayLead                                                         bool
-	descriptors                                                     int // that are available to clients
+	// descriptors is the number of file descriptors available to clients.
+	descriptors int
 }
 
 func (c *Config) limits() *limits {

@@ -30,8 +30,9 @@ type ZooKeeperConfig struct {
 	ReadOnly bool
 	// TakeOver rejects sessions of all protocols until the cluster has taken over from ZooKeeper.
 	TakeOver bool
-	// KeepWayBack gives sessions opened after a take-over [session.ZooKeeperPassword] instead of a
-	// random password, so that ZooKeeper accepts them after a hand-back.
+	// KeepWayBack derives the passwords of sessions opened after a take-over with
+	// [session.ZooKeeperPassword] instead of choosing random ones, so that ZooKeeper accepts those
+	// sessions if the migration is reversed.
 	KeepWayBack bool
 
 	// SecureAddr opens a TLS-only port. It implies Plaintext.
@@ -54,7 +55,8 @@ type ZooKeeperConfig struct {
 	// from principals that match a rule.
 	KerberosRules                           string
 	KerberosRemoveHost, KerberosRemoveRealm bool
-	// RequiredSchemes disconnects clients that send a request without an identity in any of them.
+	// RequiredSchemes, if set, lists authentication schemes. A client that sends a request without
+	// an identity in at least one of them is disconnected.
 	RequiredSchemes []string
 	// SuperUsers are the sasl, x509 and digest identities that have administrator access.
 	SuperUsers []access.ID

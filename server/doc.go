@@ -8,9 +8,9 @@
 //
 // # Components
 //
-// [Server] wires, starts and stops these components. Each owns its state and its lock. A file's name
-// begins with its component, as in conn_write.go. docs/architecture.md lists the functions on the
-// main paths, and docs/semantics.md defines numbered rules such as W-9.
+// [Server] wires, starts and stops these components. Each owns its state and its lock. A file's
+// name begins with its component, as in conn_write.go. docs/architecture.md lists the functions on
+// the main paths, and docs/semantics.md defines numbered rules such as W-9.
 //
 //   - replica holds the replicated state and applies the log.
 //   - connections indexes client connections, and admits them under the rules of package connlimit.
@@ -40,9 +40,9 @@
 // and responses to the outboxes. An entry that may have been lost is proposed again. Applying
 // it twice is harmless, because each session numbers its writes (see package session).
 //
-// A large write first needs a ticket from the gate. Until then its connection holds it and the writes
-// behind it, but keeps serving heartbeats. A retry whose outcome is recorded needs no ticket, because
-// only its header is proposed.
+// A large write first needs a ticket from the gate. Until then its connection holds it and the
+// writes behind it, but keeps serving heartbeats. A retry whose outcome is recorded needs no
+// ticket, because only its header is proposed.
 //
 // An abandoned write is not sent to a leader (C-4). It still gets one attempt within hangUpGrace of
 // being read, even if its connection has ended or its etcd call is canceled, because some programs
@@ -60,9 +60,9 @@
 // # Ordering
 //
 // All output of a connection goes through its outbox (package outbox), under the state lock. Events
-// therefore arrive in zxid order, and before any response that reveals their change (W-9). Responses
-// are sent in request order (C-3), except for pongs, which overtake other output and carry the zxid up
-// to which the connection has all events.
+// therefore arrive in zxid order, and before any response that reveals their change (W-9).
+// Responses are sent in request order (C-3), except for pongs, which overtake other output and
+// carry the zxid up to which the connection has all events.
 //
 // # Flow control
 //
@@ -73,8 +73,8 @@
 // window small also keeps heartbeats prompt on a slow link.
 //
 // The backlog is charged to the memory budget. When it is too large, the connections that are
-// furthest behind must take their events or are disconnected: see replica.shrinkBacklog. No event is
-// dropped from a connection that stays open.
+// furthest behind have their events moved to their outboxes or are disconnected; see
+// replica.shrinkBacklog. No event is dropped from a connection that stays open.
 //
 // The reader stops, and so misses heartbeats, while the request queue is full. It also stops at a
 // write while too much output is unsent or a watch is being replayed, because Apply cannot wait for
@@ -109,7 +109,8 @@
 //
 // Each server times its own sessions. Server leases, detached sessions, TTLs, idempotency keys and
 // tombstones expire on the cluster clock, which the leader advances through the log. Package
-// timekeeper chooses the steps, so that the clock keeps time with slow commits but stops in an outage.
+// timekeeper chooses the steps, so that the clock keeps time with slow commits but stops in an
+// outage.
 //
 // The leader deletes expired nodes fast enough that a backlog does not grow with the write rate.
 // One namespace's backlog does not delay another's, and containers do not delay TTL nodes.
@@ -142,7 +143,7 @@
 //
 // # Adding a setting
 //
-// Follow --slow-log:
+// Use --slow-log as an example:
 //
 //  1. Add the field and its default to [Config] in config.go.
 //  2. Add a fixed, reloadable or boolean entry to the table in cmd/coxswain/settings.go. It defines

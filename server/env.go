@@ -22,10 +22,10 @@ import (
 type env struct {
 	config  Config
 	me      session.Server
-	started time.Duration          // on config.Clock
+	started time.Duration          // start time, from config.Clock
 	limits  atomic.Pointer[limits] // supersedes the limits in config
 	work    *overload.Work         // the requests in flight
-	budget  budget.Pool            // the memory of clients
+	budget  budget.Pool            // memory budget for clients
 
 	log      zerolog.Logger
 	warned   sync.Map // messages logged by warnOnce

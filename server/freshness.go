@@ -27,9 +27,9 @@ type freshness struct {
 	proposer *proposer.Proposer[waiter]
 
 	upToDateAt atomic.Int64 // when the state was last known to be current; -1 if never
-	passedAt   atomic.Int64 // when the barrier that showed this completed
+	passedAt   atomic.Int64 // when the periodic barrier last succeeded
 	probing    atomic.Bool  // the periodic barrier is in flight
-	probedAt   atomic.Int64 // when it was requested
+	probedAt   atomic.Int64 // when the periodic barrier was last requested
 	abandoned  atomic.Int64 // barriers in flight that awaitCurrent has given up on
 }
 
@@ -67,8 +67,8 @@ func (f *freshness) ageMS() int64 {
 	return int64(f.now()) - at
 }
 
-// cutOffFor returns the time since the periodic barrier last passed, or 0 if it never has. Unlike the
-// age, it drops as soon as an outage ends.
+// cutOffFor returns the time since the periodic barrier last passed, or 0 if it never has. Unlike
+// the age, it drops as soon as an outage ends.
 func (f *freshness) cutOffFor() time.Duration {
 	if f.upToDateAt.Load() < 0 {
 		return 0
@@ -126,13 +126,14 @@ func (f *freshness) passBarrier(await func(done <-chan struct{}) bool) bool {
 	return false
 }
 
-// awaitLog reports whether done is closed before the log stops making progress. If the pending
-// entries, at least two, were applied without a result, a snapshot has skipped the proposal.
+// awaitLog waits for done to be closed, and reports whether it was. It gives up when the log stops
+// making progress. It also gives up once all entries pending at the call, and at least two, have
+// been applied, because a snapshot must then have skipped the proposal.
 func (f *freshness) awaitLog(done <-chan struct{}) bool {
 	return f.awaitLogWithin(done, f.raft.progressTimeout())
 }
 
-// awaitLogWithin is like awaitLog, with another timeout for the first progress.
+// awaitLogWithin is like awaitLog, but first checks for progress after the given timeout.
 func (f *freshness) awaitLogWithin(done <-chan struct{}, timeout time.Duration) bool {
 	if f.raft.diskStalled() {
 		return false
@@ -177,7 +178,8 @@ type countedBarrier struct {
 	abandoned *atomic.Int64
 }
 
-// release is called by the log, and by a client that gives up. The later call uncounts b.
+// release is called when the barrier completes, and when its client gives up. If both happen, the
+// second call removes b from the abandoned count.
 func (b *countedBarrier) release() {
 	wasReleased := b.released.Swap(true)
 	if wasReleased {

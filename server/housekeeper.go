@@ -13,12 +13,13 @@ import (
 )
 
 const (
-	// periodicEvery is the interval of lease renewal and session expiry. With [session.ExpirePerTick],
-	// each server expires up to 10,000 sessions per second, and as many again expire for failed servers.
+	// periodicEvery is the interval of lease renewal and session expiry. With
+	// [session.ExpirePerTick], each server expires up to 10,000 sessions per second. Another 10,000
+	// per second can expire for failed servers.
 	periodicEvery = 100 * time.Millisecond
 
-	standstillEvery = 500 * time.Millisecond // decisions to pause the cluster clock
-	diskEvery       = time.Second            // free disk space measurements
+	standstillEvery = 500 * time.Millisecond // how often to decide on pausing the cluster clock
+	diskEvery       = time.Second            // how often to measure free disk space
 )
 
 // housekeeper runs the server's timers. All its changes go through the log, so it is harmless if
@@ -90,7 +91,9 @@ func (h *housekeeper) run(ctx context.Context) {
 					next |= proposer.Advance
 				}
 			}
-			// An idle cluster applies clock steps. After a pause, Apply may run before this tick.
+			// Even an idle cluster applies clock steps, so a long gap since the last Apply
+			// indicates a stall. Check the last tick too, because after a process pause Apply may
+			// run first.
 			steady := !paused && now-min(st.appliedAt, ticked) <= session.MaxStepMS
 			if !leader || h.replica.standby() {
 				h.replica.reaper.StepDown()

@@ -50,8 +50,8 @@ func (h *housekeeper) finishBatch(b *batch) {
 // have waited there for an unknown time, and a cancellation or hang-up may be right behind them.
 const stallDrain = 100 * time.Millisecond
 
-// drainAfterStall delays a sealed batch of writes until stallDrain after a stall, and denies the
-// grace to all writes that were read by then.
+// drainAfterStall delays a sealed batch of writes until stallDrain has elapsed since the last
+// stall. Writes read before then do not get hangUpGrace.
 func (h *housekeeper) drainAfterStall() {
 	now := h.now()
 	resumedAt := h.lease.CheckStall(now)
@@ -59,7 +59,8 @@ func (h *housekeeper) drainAfterStall() {
 		return
 	}
 	h.drainedStall = resumedAt
-	wait := stallDrain - time.Duration(now-resumedAt)*time.Millisecond // negative if it is over
+	// wait is negative if the drain period has already passed.
+	wait := stallDrain - time.Duration(now-resumedAt)*time.Millisecond
 	h.graceFrom.Store(int64(measure.Now() + wait))
 	time.Sleep(wait)
 }

@@ -31,7 +31,8 @@ func (h *housekeeper) expireSilent(now session.Mono) {
 // creditUnreadHeartbeats renews the sessions whose heartbeats may be waiting unread.
 func (h *housekeeper) creditUnreadHeartbeats(now session.Mono) {
 	for _, c := range h.conns.allBound() {
-		if c.mayHaveUnreadHeartbeats() { // assuming so only delays expiry, and only while the client reads
+		// A wrong guess only delays expiry, and only while the client keeps reading.
+		if c.mayHaveUnreadHeartbeats() {
 			id, attempt := c.session()
 			h.lease.Hear(id, attempt, now)
 		}
@@ -64,7 +65,8 @@ func (h *housekeeper) disconnectIfUnavailable(now session.Mono, covered bool) {
 	}
 }
 
-// expireLoggedOut disconnects and then expires this server's sessions that have lost their credentials.
+// expireLoggedOut disconnects and then expires this server's sessions that have lost their
+// credentials.
 func (h *housekeeper) expireLoggedOut(now session.Mono) {
 	var lapses []principal.Lapse
 	h.replica.read(func(st *store) {

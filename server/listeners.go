@@ -31,15 +31,16 @@ type listeners struct {
 	zookeeper, zookeeperSecure net.Listener          // nil if disabled
 	etcd                       net.Listener          // nil if disabled
 	tls                        *tlsfiles.Credentials // nil without TLS
-	zookeeperTLS               *tlsfiles.Credentials // nil unless the ZooKeeper ports have their own
+	zookeeperTLS               *tlsfiles.Credentials // nil without ZooKeeper-specific TLS files
 	certificates               *clientcerts.Tracker
 }
 
 // portPolicy holds the access settings that differ between ports.
 type portPolicy struct {
-	plaintext  bool // accepted even if the port has TLS
+	plaintext  bool // accept plaintext even if the port has TLS
 	superUsers []access.ID
-	// derivesPasswords gives new sessions ZooKeeper's passwords, and acceptsDerived resumes them.
+	// derivesPasswords gives new sessions a [session.ZooKeeperPassword], and acceptsDerived allows
+	// sessions with such a password to be resumed.
 	derivesPasswords, acceptsDerived bool
 }
 

@@ -34,7 +34,7 @@ var _ inprocess.Peer = (*localConn)(nil)
 // Namespace returns the namespace that the client is charged to, or "".
 func (l *localConn) Namespace() string { return l.conn.namespace() }
 
-// NewHolder returns a holder of memory in that namespace.
+// NewHolder returns a memory budget holder that is charged to the client's namespace.
 func (l *localConn) NewHolder(interrupt func()) *budget.Holder {
 	if interrupt == nil {
 		return l.server.budget.NewHolder(l.Namespace(), nil)
@@ -45,10 +45,11 @@ func (l *localConn) NewHolder(interrupt func()) *budget.Holder {
 	})
 }
 
-// SetPriority sets the lowest priority at which the connection is admitted. It must precede the Hello.
+// SetPriority sets the lowest priority at which the connection is admitted. It must precede the
+// Hello.
 func (l *localConn) SetPriority(p budget.Priority) { l.conn.minPriority.Store(int32(p)) }
 
-// Delegate opens a connection with every permission that is charged to that namespace.
+// Delegate opens an administrator connection that is charged to the client's namespace.
 func (l *localConn) Delegate() (net.Conn, error) {
 	return l.server.connectAdministrator(l.conn.principal.Membership().User)
 }
@@ -63,8 +64,8 @@ func (l *localConn) ValueBytes(path string) (bytes int) {
 	return bytes
 }
 
-// BorrowValue returns the tree's copy of a node's large value and lends it to h, or returns nil if that
-// differs from value.
+// BorrowValue returns the tree's own copy of value, and records that h references it. It returns
+// nil if value is small or is not the current data of the node at path.
 func (l *localConn) BorrowValue(h *budget.Holder, path string, value []byte) (current []byte) {
 	l.server.replica.read(func(st *store) {
 		if n := st.Tree().Get(path); n != nil && len(value) >= native.SharedValueBytes && bytes.Equal(n.Data(), value) {
@@ -97,7 +98,7 @@ func (l *localConn) SubtreeBytes(path string) (nodes, bytes int) {
 // Granted reports whether the client may read path and all its descendants, whatever their ACLs.
 func (l *localConn) Granted(path string) (granted bool) {
 	l.asClient(func(_ *store, caller *access.Caller) {
-		// Grants cover subtrees, except for the reserved one below the root.
+		// A grant covers a whole subtree, but a grant on the root excludes the reserved subtree.
 		granted = caller.Administrator() || path != "/" && !access.Reserved(path) && caller.Allowed(access.Read, path, access.List{})
 	})
 	return granted
@@ -136,8 +137,8 @@ func (r *revokedWrites) contains(seq session.Seq) bool {
 	return slices.Contains(r.seqs, seq)
 }
 
-// Revoke stops the sending of write seq, although the connection stays open for other HTTP requests.
-// The client has the responses up to acked.
+// Revoke cancels the write numbered seq without closing the connection, which other HTTP requests
+// share. acked is the sequence number up to which the client has received responses.
 func (l *localConn) Revoke(seq, acked session.Seq) {
 	r := &l.conn.revoked
 	r.mu.Lock()

@@ -18,7 +18,7 @@ type authenticator struct {
 
 	mu     sync.Mutex
 	logins map[*caller]*trackedLogin
-	sasl   map[*caller]*sasl.Password // of DIGEST-MD5 logins
+	sasl   map[*caller]*sasl.Password // passwords used in DIGEST-MD5 logins
 }
 
 // trackedLogin is the immutable outcome of a login.

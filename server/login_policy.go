@@ -21,9 +21,11 @@ const loginExpiryEvery = 500 * time.Millisecond
 type loginPurpose uint8
 
 const (
-	forSession            loginPurpose = iota
-	forOptionalLogin                   // a session of an in-process reader, or of a ZooKeeper client before addauth
-	forOptionalStaleLogin              // a ZooKeeper client in read-only mode
+	forSession loginPurpose = iota
+	// forOptionalLogin is for the session of an in-process reader, or of a ZooKeeper client before
+	// addauth.
+	forOptionalLogin
+	forOptionalStaleLogin // a ZooKeeper client in read-only mode
 	forStaleReads
 	forHealth
 )
@@ -37,7 +39,8 @@ type loginPolicy struct {
 	freshness *freshness
 }
 
-// logIn decides a login, and counts and audits a failure. It may block; the caller holds no lock.
+// logIn authenticates a login attempt, and counts and audits a failure. It may block; the caller
+// holds no lock.
 func (p *loginPolicy) logIn(id session.ID, from net.Addr, attempt login.Attempt, purpose loginPurpose) (*trackedLogin, error) {
 	attempt.Addr = remoteAddr(from)
 	l, err := p.decideLogin(attempt, purpose)
@@ -48,8 +51,9 @@ func (p *loginPolicy) logIn(id session.ID, from net.Addr, attempt login.Attempt,
 	return l, err
 }
 
-// decideLogin rejects a login only by state that a quorum has confirmed to be current. It accepts
-// one by local state only where mayAcceptLocally allows it.
+// decideLogin accepts or rejects a login. It rejects credentials only after a read barrier has
+// confirmed that the state is current. It accepts them without a barrier only if mayAcceptLocally
+// allows it.
 func (p *loginPolicy) decideLogin(attempt login.Attempt, purpose loginPurpose) (*trackedLogin, error) {
 	decide := func() (*trackedLogin, error) {
 		users := p.replica.users()

@@ -18,7 +18,7 @@ type meter struct {
 	slow     *measure.SlowLog
 
 	// Owned by Apply.
-	proposed time.Duration // when this server's latest entry was sealed, by [measure.Now]
+	proposed time.Duration // when this server's latest entry was sealed, from [measure.Now]
 	writes   []appliedWrite
 }
 
@@ -27,8 +27,8 @@ func newMeter(e *env) *meter { return &meter{env: e, slow: measure.NewSlowLog(e.
 // subject identifies a request in measurements.
 type subject struct {
 	kind    wire.Kind
-	path    string        // of its first node, if any
-	arrived time.Duration // by [measure.Now]
+	path    string        // the first path in the request, if any
+	arrived time.Duration // arrival time, from [measure.Now]
 	trace   *wire.Trace   // may be nil
 }
 

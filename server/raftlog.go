@@ -62,7 +62,7 @@ type sharedLinkLog interface {
 	Round() time.Duration
 }
 
-// pipelinedLog is implemented by logs that let a server overlap its entries.
+// pipelinedLog is implemented by logs that let a server have several entries in flight.
 type pipelinedLog interface {
 	Window() consensus.Window
 	Pipeline(cmd []byte) (consensus.Submission, error)
@@ -82,7 +82,9 @@ type raftLog struct {
 	process processLog // may be nil
 	timed   timedLog   // may be nil
 
-	otherClock bool // the lease runs on a [Config.Clock] to which measured times do not apply
+	// otherClock is set if the lease uses a custom [Config.Clock], to which real-time measurements
+	// do not apply.
+	otherClock bool
 }
 
 func (l *raftLog) open(open func(consensus.Config, consensus.Machine) (Log, error), config consensus.Config, m consensus.Machine) (err error) {

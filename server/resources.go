@@ -32,7 +32,7 @@ type resources struct {
 
 	// Owned by measureMemory.
 	collections uint64 // garbage collections so far
-	clientBytes uint64 // the clients' part of the memory in use, as of the latest one
+	clientBytes uint64 // client memory counted as used at the latest garbage collection
 	judge       memlimit.Judge
 
 	gcPercent int // owned by paceGC
@@ -73,7 +73,8 @@ func (r *resources) capacity() int64 {
 	case r.limits.Load().MemoryLimit == 0:
 		return 0
 	}
-	// One more frame lets ordinary writes cross the threshold, so that the server reports it.
+	// Allow one extra frame, so that ordinary writes can cross the threshold and make the server
+	// report that memory is full.
 	return int64(min(max(r.memory.Capacity(), r.dataFloor.Load())+wire.FrameMax, math.MaxInt64))
 }
 

@@ -4,11 +4,11 @@ import "runtime/debug"
 
 // Garbage allowed between collections, as a percentage of the live heap.
 const (
-	// treeGarbagePercent applies to the tree, which dominates a large server's memory. A lower value
-	// saves little more memory and slows the creation of nodes.
+	// treeGarbagePercent applies to the tree, which dominates a large server's memory. A lower
+	// value saves little more memory and slows the creation of nodes.
 	treeGarbagePercent = 35
-	// otherGarbagePercent applies to buffers and the change history, and to the whole heap until the
-	// garbage reaches garbageBytesMin.
+	// otherGarbagePercent applies to buffers and the change history, and to the whole heap until
+	// the garbage reaches garbageBytesMin.
 	otherGarbagePercent = 75
 	garbageBytesMin     = 16 << 20
 )

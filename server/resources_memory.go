@@ -21,15 +21,15 @@ const (
 	historyShareMax = 8
 	historyShareMin = 64 // keeps paged lists and reconnecting watches working on a full server
 	requestsShare   = 8
-	clientsShare    = 16 // remains for clients when the data has used up its part
+	clientsShare    = 16 // reserved for clients even when the data has used up its share
 	dropTreeShare   = 16 // a larger tree is freed before a snapshot is loaded
 )
 
 // collectPauseFactor limits forced garbage collection to about 5% of the time.
 const collectPauseFactor = 20
 
-// measureMemory compares the memory in use with the limit, and sizes the clients' budget. The change
-// history does not count as used: it shrinks to fit what the data leaves free.
+// measureMemory compares the memory in use with the limit, and sizes the clients' budget. The
+// change history does not count as used: it shrinks to fit what the data leaves free.
 func (r *resources) measureMemory() {
 	limit := r.limits.Load().MemoryLimit
 	if _, usable := r.memory.Used(); limit == 0 && usable == 0 {
@@ -52,7 +52,8 @@ func (r *resources) measureMemory() {
 	resident := r.budget.Held(budget.Resident)
 	expected := uint64(resident + r.watches.measureAbsent(resident))
 	if heap.Collections != r.collections {
-		// Clients count against the data, but not with their own share or the reserve.
+		// Client memory reduces the memory available for data, except for what fits in the clients'
+		// own share or is drawn from the budget's reserve.
 		r.collections, r.clientBytes = heap.Collections, max(charged, expected)
 		r.clientBytes -= min(r.clientBytes, limit/clientsShare+uint64(r.budget.Usage().Overdraft))
 		heap.Live += r.clientBytes
@@ -91,15 +92,16 @@ func (r *resources) judgeMemory(limit, data uint64) (changed bool) {
 	return r.full.Swap(r.judge.Full) != r.judge.Full
 }
 
-// clientBudget returns the memory for clients: their reserved share, and whatever the data leaves
-// free. While writes are rejected, clients do not get what must be freed for them to resume.
+// clientBudget returns the memory for clients: their reserved share, plus whatever the data leaves
+// free. While writes are rejected, it excludes the margin that must be free before writes resume.
 func (r *resources) clientBudget(limit, data uint64) int64 {
 	used, usable := r.memory.Used()
 	used = max(data, used-min(used, r.clientBytes))
 	if r.full.Load() {
 		usable -= usable / memlimit.RecoveryShare
 	}
-	return int64(min(limit/clientsShare+usable-min(used, usable), math.MaxInt64/8)) // package budget multiplies it
+	// The cap prevents overflow when package budget multiplies the result.
+	return int64(min(limit/clientsShare+usable-min(used, usable), math.MaxInt64/8))
 }
 
 // historyBudget returns the size limit for the change history. It takes half of the free memory,
@@ -146,13 +148,14 @@ func (r *resources) memoryLeft() string {
 		binaryBytes(r.limits.Load().MemoryLimit))
 }
 
-// standbyShare is how much more of the memory for data a cluster with a standby may fill, as a divisor.
-// That is three quarters of the limit in all, which stays below [memlimit.Critical].
+// standbyShare lets a cluster that holds a standby exceed its memory for data by 1/standbyShare.
+// The total is three quarters of the memory limit, which stays below [memlimit.Critical].
 const standbyShare = 8
 
-// standbyFloor returns the size that the data may reach on account of a standby, or 0 without one. A
-// source accepts writes until its own measurement says that it is full. With the same threshold, its
-// standby would be full too, and could neither take the last of them nor free memory to resume.
+// standbyFloor returns the size that the data may reach if the cluster holds a standby, and 0
+// otherwise. The source cluster accepts writes until its own memory is full. A standby with the
+// same threshold would then be full too, and could neither mirror the last writes nor free memory
+// to resume.
 func (r *resources) standbyFloor(data uint64) uint64 {
 	var following bool
 	r.replica.read(func(st *store) {

@@ -19,9 +19,9 @@ import (
 // the same values.
 //
 // Sessions and ephemeral nodes are dropped. Zxids continue above those of every earlier cluster
-// with this data: see [state.State.Refound]. Versions and sequence counters stay as they are,
-// except those of queues. To skip those of lost writes, use
-// [RestoreState] after [state.State.SkipCounters].
+// with this data; see [state.State.Refound]. Versions and sequence counters are unchanged, except
+// for the counters of queues. To avoid reusing values that lost writes may have issued, call
+// [state.State.SkipCounters] and then [RestoreState].
 func Restore(config Config, from io.Reader) (backup.Header, error) {
 	header, st, err := backup.ReadState(from)
 	if err != nil {
@@ -46,8 +46,9 @@ func RestoreState(config Config, st *state.State) error {
 	}, beginning)
 }
 
-// refound converts st to a new cluster's initial state. Its log position derives from the zxid, to
-// exceed the log that produced st, and from the digest, so that servers detect differing states.
+// refound converts st to a new cluster's initial state. The initial log position depends on the
+// zxid, so that it is beyond the end of the old log, and on the digest, so that servers restored
+// from different states detect the mismatch.
 func refound(st *state.State) (consensus.Beginning, error) {
 	skipItemIDs(st)
 	if err := st.Refound(); err != nil {
@@ -68,7 +69,8 @@ func refound(st *state.State) (consensus.Beginning, error) {
 	}, nil
 }
 
-// itemIDGap is the number of lost items per queue that a restore allows for, as a promotion does.
+// itemIDGap is how many item IDs a restore skips in each queue. Promoting a standby skips the same
+// number.
 const itemIDGap = 1_000_000
 
 // skipItemIDs keeps queues from giving the IDs of lost items to new ones.
@@ -81,7 +83,8 @@ func skipItemIDs(st *state.State) {
 		if !layout.MayHoldItems(path) {
 			return false
 		}
-		// A standby's containers do not expire. They must equal the source's until the promotion.
+		// Exclude a standby's containers, which do not expire. Their counters must match the
+		// source's until the standby is promoted.
 		n := tree.Get(path)
 		return n.Kind() == znode.Container && n.ExpiredIfChildless(0)
 	})

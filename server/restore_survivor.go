@@ -70,7 +70,8 @@ func (s *Survivor) Answering(ctx context.Context) (ids []uint64, majority bool) 
 	return s.directory.Answering(ctx)
 }
 
-// SkipCounters makes Recover pass the versions and sequence numbers that lost writes may have issued.
+// SkipCounters advances versions and sequence counters by gap, so that the recovered cluster does
+// not reuse values that lost writes may have issued.
 func (s *Survivor) SkipCounters(gap int64) { s.state.SkipCounters("/", gap) }
 
 // Recover converts the directory to a new single-server cluster, treating sessions and zxids as

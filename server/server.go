@@ -35,13 +35,13 @@ type Server struct {
 	monitor   *monitor
 	archive   *archive.Archive // nil without periodic backups
 
-	running   context.Context // until Close
+	running   context.Context // canceled by Close
 	cancel    context.CancelFunc
 	tasks     sync.WaitGroup
 	closeOnce sync.Once
 	closeErr  error
 
-	graceFrom atomic.Int64 // see [housekeeper.drainAfterStall]; by [measure.Now]
+	graceFrom atomic.Int64 // a [measure.Now] time; see [housekeeper.drainAfterStall]
 }
 
 // newServer wires the components together, in dependency order. It starts nothing.
@@ -209,9 +209,9 @@ func (s *Server) register(ctx context.Context) error {
 // ZooKeeper migration holds clients off, and after [Server.Drain].
 func (s *Server) IsReady() bool { return s.monitor.ready() }
 
-// Proposals returns how many log entries this server has made since startup, including the open
+// Proposals returns how many log entries this server has created since startup, including the open
 // batch, and how many of them it has applied. Everything proposed before a call has taken effect
-// once applied reaches that call's made.
+// once applied reaches the value of made that the call returned.
 func (s *Server) Proposals() (made, applied uint64) { return s.proposer.Progress() }
 
 // Apply applies committed entries. It implements consensus.Machine.

@@ -7,8 +7,9 @@ import (
 	"github.com/coxswain-io/coxswain/server/state"
 )
 
-// hangUpGrace is how long the first attempt to send a write may take although its connection has ended.
-// Some programs write asynchronously and exit, and ZooKeeper and etcd apply those writes.
+// hangUpGrace is how long after it was proposed a write may still be sent to the leader for the
+// first time, even if its connection has closed. Some programs write asynchronously and exit, and
+// ZooKeeper and etcd apply those writes.
 const hangUpGrace = 200 * time.Millisecond
 
 // withdrawAbandoned implements [consensus.Config].Revise.

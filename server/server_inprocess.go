@@ -17,10 +17,10 @@ func (s *Server) Connect(from net.Addr, certificate *x509.Certificate) (net.Conn
 	return s.connect(from, certificate, localOptions{})
 }
 
-// ConnectPooled is like Connect, for the session in which a gateway serves a remote client's
-// requests and lock waits. The gateway must open it again after a restart or an idle period, so
-// session limits do not apply, nor do watch limits to its one-shot watches. The gateway must bound
-// both.
+// ConnectPooled is like Connect, for the pooled session in which a gateway serves a remote client's
+// requests and lock waits. The gateway must be able to reopen that session after a restart or an
+// idle period, so the session is exempt from session limits, and its one-shot watches from watch
+// limits. The gateway must limit both itself.
 func (s *Server) ConnectPooled(from net.Addr, certificate *x509.Certificate) (net.Conn, error) {
 	return s.connect(from, certificate, localOptions{pooled: true})
 }
@@ -33,7 +33,7 @@ func (s *Server) ConnectReader(path string) (net.Conn, error) {
 }
 
 // ConnectAdministrator opens an in-process connection with every permission, for a component that
-// must clean up after a client that has lost its own.
+// must clean up after a client whose permissions were revoked.
 func (s *Server) ConnectAdministrator() (net.Conn, error) {
 	return s.connectAdministrator("")
 }

@@ -9,21 +9,21 @@ import (
 	"github.com/coxswain-io/coxswain/server/state"
 )
 
-// Levels describes the feature levels of a cluster. Level is in force. Next is the following level,
-// or zero if this release supports none, and Changes describes it.
+// Levels describes the feature levels of a cluster. Level is the current level. Next is the
+// following level, or zero if this release supports none, and Changes describes what Next changes.
 type Levels struct {
 	Level   uint64        `json:"level"`
 	Next    uint64        `json:"next"`
 	Changes string        `json:"changes"`
 	Members []MemberLevel `json:"members"` // sorted by id
 
-	Bounds []LevelBound `json:"bounds,omitempty"` // by path
+	Bounds []LevelBound `json:"bounds,omitempty"` // sorted by path
 }
 
 // LevelBound is usage that is close to or over a limit which a later feature level enforces.
 type LevelBound struct {
 	Level uint64 `json:"level"`
-	Path  string `json:"path"` // of the quota
+	Path  string `json:"path"` // the path that the quota applies to
 	What  string `json:"what"`
 	Used  int64  `json:"used_bytes"`
 	Limit int64  `json:"limit_bytes"`
@@ -72,7 +72,8 @@ func comingBounds(st *state.State) (bounds []LevelBound) {
 		check("long paths and ACLs", q.Metadata.Used, q.Metadata.Limit)
 		check("sessions", q.Sessions.Used, q.Sessions.Limit)
 		check("unacknowledged write outcomes", q.Outcomes.Used, q.Outcomes.Limit)
-		check("idempotency keys", q.Keys.Used, q.Keys.Limit/2) // they may all be one user's
+		// Use the per-user limit, because all the keys may belong to one user.
+		check("idempotency keys", q.Keys.Used, q.Keys.Limit/2)
 	}
 	return bounds
 }

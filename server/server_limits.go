@@ -30,9 +30,10 @@ func (s *Server) SetLimits(config Config) error {
 	return nil
 }
 
-// GuestLoad returns 1, which means that the server admits no guests.
+// GuestLoad always returns 1, which means that the server admits no clients as guests from other
+// servers.
 //
-// Deprecated: A client that has moved is an ordinary client.
+// Deprecated: A client that moves from another server is treated like any other client.
 func (s *Server) GuestLoad() float64 { return 1 }
 
 // WritesRefused returns why the cluster rejects writes that add data, or "" if it accepts them.

@@ -14,7 +14,8 @@ import (
 // Migrate, it exists for the coxswain command.
 func (s *Server) Migration() migration.State { return s.replica.migration() }
 
-// CurrentMigration is like Migration, but linearizable. A final phase needs no quorum.
+// CurrentMigration is like Migration, but linearizable. It needs no quorum once the migration has
+// reached a final phase.
 func (s *Server) CurrentMigration(ctx context.Context) (migration.State, error) {
 	for !s.Migration().Phase.Final() && !s.freshness.awaitCurrent() {
 		if sleep.For(ctx, periodicEvery) != nil {

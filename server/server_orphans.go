@@ -18,9 +18,10 @@ const orphanScanNodes = 1000
 
 var _ inprocess.OrphanLister = (*Server)(nil)
 
-// OrphanedInstances returns the instances of detached sessions that this server must check, for the
-// use of package gateway. A server keeps those of its earlier runs, since it is known to reach them.
-// The leader takes those of servers that have no lease.
+// OrphanedInstances returns the service instances whose sessions are detached and whose health
+// checks this server must run. It is for use by package gateway. A server checks the instances
+// whose sessions were last attached to it, since it is known to be able to reach them. The leader
+// also checks the instances of servers that have no lease.
 func (s *Server) OrphanedInstances() (orphans []inprocess.Orphan) {
 	var registries []string
 	s.replica.read(func(st *store) {
@@ -34,7 +35,7 @@ func (s *Server) OrphanedInstances() (orphans []inprocess.Orphan) {
 	})
 	for _, registry := range registries {
 		for o, data := range s.detachedNodes(registry) {
-			var record struct{ Check json.RawMessage } // of a [layout.Instance]
+			var record struct{ Check json.RawMessage } // the Check field of a [layout.Instance]
 			if bytes.Contains(data, []byte(`"check"`)) && json.Unmarshal(data, &record) == nil {
 				o.Check = string(record.Check)
 				orphans = append(orphans, o)

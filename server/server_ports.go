@@ -63,5 +63,6 @@ func (s *Server) ZooKeeperCommand(name string) (response map[string]any, known b
 	})
 }
 
-// ClientCertificates returns the record of TLS handshakes, for the use of packages gateway and admin.
+// ClientCertificates returns the record of TLS handshakes, for the use of packages gateway and
+// admin.
 func (s *Server) ClientCertificates() *clientcerts.Tracker { return s.certificates }

@@ -14,17 +14,17 @@ import (
 // Status is a server's view of itself and its cluster.
 type Status struct {
 	Server      uint64            `json:"server"`
-	Version     string            `json:"version"`     // of the program
-	Commit      string            `json:"commit"`      // of the build; empty if unknown
-	CommitDate  string            `json:"commit_date"` // of Commit, as in RFC 3339
+	Version     string            `json:"version"`     // program version
+	Commit      string            `json:"commit"`      // build commit; empty if unknown
+	CommitDate  string            `json:"commit_date"` // date of Commit, in RFC 3339 format
 	Ready       bool              `json:"ready"`
 	Draining    bool              `json:"draining,omitempty"` // the server is shutting down
-	Leader      uint64            `json:"leader"`             // 0: none known
+	Leader      uint64            `json:"leader"`             // 0 if no leader is known
 	Term        uint64            `json:"term"`
 	Applied     uint64            `json:"applied_index"`
 	Members     map[string]string `json:"members"`   // Raft addresses of voters, by id
-	Joining     map[string]string `json:"joining"`   // likewise for members still catching up
-	Observers   map[string]string `json:"observers"` // likewise for observers
+	Joining     map[string]string `json:"joining"`   // addresses of members still catching up
+	Observers   map[string]string `json:"observers"` // addresses of observers
 	Zxid        znode.Zxid        `json:"zxid"`
 	ClockMS     int64             `json:"cluster_clock_ms"`
 	Znodes      int64             `json:"znodes"`
@@ -34,8 +34,8 @@ type Status struct {
 	Watches     int               `json:"watches"`
 	// UsedIDs lists the current and former members, whose IDs a new server cannot have.
 	UsedIDs []uint64 `json:"used_ids,omitempty"`
-	// The ZooKeeper share of Connections, and its requests and replies (including events) since
-	// startup.
+	// The number of Connections that use the ZooKeeper protocol, and the ZooKeeper requests and
+	// replies (including events) since startup.
 	ZooKeeperConnections int    `json:"zookeeper_connections"`
 	ZooKeeperRequests    uint64 `json:"zookeeper_requests"`
 	ZooKeeperReplies     uint64 `json:"zookeeper_replies"`

@@ -12,19 +12,19 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// waiter is the connection that awaits the result of a command, or zero.
+// waiter identifies the client that awaits the result of a command. It is zero if no client does.
 type waiter struct {
 	conn  *conn
 	hello bool         // the command is an Open or Attach rather than a write
 	audit *audit.Write // nil unless the write is audited
-	etcd  *etcdWrite   // instead of conn
+	etcd  *etcdWrite   // set instead of conn for an etcd write
 
-	ticket *bulk.Ticket // of a large write
+	ticket *bulk.Ticket // set only for a large write
 	repeat []byte       // see [conn.omitNeedlessPayload]
 
 	seq      session.Seq
 	closes   bool          // the write closes the session
-	proposed time.Duration // by [measure.Now]
+	proposed time.Duration // when the write was proposed, from [measure.Now]
 }
 
 type batch = proposer.Batch[waiter]
@@ -44,8 +44,8 @@ func (w waiter) reached(before znode.Zxid, entryBytes int) {
 	}
 }
 
-// fate decides whether the waiter's command is still sent (rule C-4). A native client that is still
-// interested resends a withdrawn write on its next connection.
+// fate decides whether the waiter's command should still be sent to the leader (rule C-4). A native
+// client that is still waiting for a withdrawn write resends it on its next connection.
 func (w waiter) fate(inGrace bool) state.Fate {
 	switch {
 	case w.etcd != nil && w.etcd.abandoned() && !inGrace:
@@ -60,8 +60,8 @@ func (w waiter) fate(inGrace bool) state.Fate {
 	return state.Kept
 }
 
-// restoreRepeat replaces that code with the key's reply, unless Apply rejected the header for
-// another reason.
+// restoreRepeat replaces the placeholder result from [repeatCode] with the reply recorded under the
+// write's idempotency key, unless Apply rejected the write for another reason.
 func (w waiter) restoreRepeat(e *state.Effect) {
 	if w.repeat != nil && wire.OutcomeCode(e.Reply) == repeatCode(w.repeat) {
 		e.Reply, e.Replayed = w.repeat, true

@@ -16,9 +16,10 @@ type watchTable struct {
 	mu      sync.Mutex
 	table   *watch.Table[*conn]
 	leaving map[*conn]*watch.Leaving[*conn] // closed connections that still have watches
-	etcd    kv.Index                        // changed only under the state lock, so Apply reads it without mu
+	// etcd changes only under the state lock, so Apply reads it without mu.
+	etcd kv.Index
 
-	etcdWatchers map[*etcdClient]struct{} // those that have watches
+	etcdWatchers map[*etcdClient]struct{} // etcd clients that have watches
 	absent       memlimit.AbsentWatches
 
 	backlog   *backlog
@@ -63,9 +64,9 @@ func (w *watchTable) drop(c *conn) {
 	w.backlog.discard(c)
 }
 
-// absentWatchesAge is how often [memlimit.AbsentWatches] ages. When a watch fires, is removed or
-// loses its connection, data cannot take its memory for one to two such periods, unless the client
-// closed its session.
+// absentWatchesAge is the aging interval of [memlimit.AbsentWatches]. When a watch fires, is
+// removed or loses its connection, its memory stays reserved and unavailable for data for one to
+// two intervals, unless the client closed its session.
 const absentWatchesAge = 15 * time.Second
 
 func (w *watchTable) measureAbsent(resident int64) int64 {
