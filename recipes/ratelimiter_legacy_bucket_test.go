@@ -156,7 +156,8 @@ func (w *world) check() (tokens int) {
 			w.t.Fatalf("what was decided at %v became known after what was decided at %v", x.at, last)
 		}
 		level = min(float64(w.state.Burst), level+(x.at-last).Seconds()*w.state.Rate) - float64(x.n)
-		if last = x.at; level < -1e-6 {
+		last = x.at
+		if level < -1e-6 {
 			w.t.Fatalf("at %v %d tokens were taken, and %.3f of them were not there", x.at, x.n, -level)
 		}
 		tokens += x.n
