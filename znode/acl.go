@@ -14,10 +14,11 @@ import (
 type acl struct {
 	list access.List
 	text string
-	used int64 // by so many current nodes
+	used int64 // number of current nodes with this ACL
 }
 
-// hash is the share of a list in the digest of the node at path; 0 for no list, as in trees from before there were any.
+// hash returns the ACL's contribution to the hash of the node at path. It is 0 for a nil ACL, which
+// preserves the digests of trees that predate ACLs.
 func (a *acl) hash(path string) uint64 {
 	if a == nil {
 		return 0
@@ -30,10 +31,11 @@ func (a *acl) hash(path string) uint64 {
 	return d.Sum64()
 }
 
-// acls has the lists of all current nodes, by their text.
+// acls interns the ACLs of all current nodes, keyed by their text.
 type acls map[string]*acl
 
-// get returns the list that nodes share, which is a new one if no node has it yet; nil for none.
+// get returns the shared copy of list, or a new copy if no node uses it yet. It returns nil for an
+// empty list.
 func (t acls) get(list access.List) *acl {
 	if len(list) == 0 {
 		return nil
@@ -42,11 +44,11 @@ func (t acls) get(list access.List) *acl {
 	if a := t[text]; a != nil {
 		return a
 	}
-	return &acl{list: slices.Clone(list), text: text} // list has capacity for its duplicates
+	return &acl{list: slices.Clone(list), text: text} // drops capacity left by deduplication
 }
 
-// move follows a node from version old to version next, either of which may be nil. It returns the
-// change in the lists' memory.
+// move updates the reference counts when node version old is replaced by next, either of which may
+// be nil. It returns the change in ACL memory, in bytes.
 func (t acls) move(old, next *Node) (grown int64) {
 	was, is := old.acl(), next.acl()
 	if was == is {
@@ -97,8 +99,8 @@ var permitted = map[access.Perms]string{
 	access.Read: "read", access.Write: "write", access.Create: "create nodes below", access.Delete: "delete nodes below", access.Admin: "administer",
 }
 
-// mayChange checks the permissions that an operation on n needs, except for those on the nodes below it. n is nil if there is no node. It
-// comes before everything that would tell something about n.
+// mayChange checks the permissions that op needs on n or its parent, but not on its descendants. n
+// is nil if the node does not exist. Call it before any check that could reveal something about n.
 func (t *Tree) mayChange(c *access.Caller, op *Op, n *Node) *Error {
 	if c.Administrator() {
 		return nil
@@ -118,7 +120,8 @@ func (t *Tree) mayChange(c *access.Caller, op *Op, n *Node) *Error {
 	if err := permit(c, want, on); err != nil {
 		return err
 	}
-	if want != access.Read && (!op.Guard.VersionOnly() || op.Kind == OpIncr || op.Kind == OpDraw || op.Kind == OpReserve) { // the answer tells something about the data
+	// A write whose result reveals something about the data also needs read permission.
+	if want != access.Read && (!op.Guard.VersionOnly() || op.Kind == OpIncr || op.Kind == OpDraw || op.Kind == OpReserve) {
 		return permit(c, access.Read, n)
 	}
 	return nil
@@ -158,7 +161,8 @@ func (t *Tree) mayChangeAll(c *access.Caller, kind OpKind, all []*place) *Error 
 	return nil
 }
 
-// MayRead returns CodeNoAuth if c may not read n, the node at path, or, if n is nil, may not know that there is none.
+// MayRead returns CodeNoAuth if c may not read n, the node at path. If n is nil, it checks instead
+// that c may learn that the node does not exist.
 func MayRead(c *access.Caller, path string, n *Node) *Error {
 	if n == nil {
 		return mayAsk(c, path)
@@ -166,7 +170,8 @@ func MayRead(c *access.Caller, path string, n *Node) *Error {
 	return permit(c, access.Read, n)
 }
 
-// mayAsk is permit for reading what is absent. Where only administrators may know that, the error is the one for a node that exists.
+// mayAsk checks that c may learn that there is no node at path. The error is the same as for an
+// unreadable node, so it does not reveal whether the node exists.
 func mayAsk(c *access.Caller, path string) *Error {
 	if c.MayAsk(path) {
 		return nil
@@ -174,7 +179,7 @@ func mayAsk(c *access.Caller, path string) *Error {
 	return noAuth(access.Read, path)
 }
 
-// setACL runs an OpSetACL of n.
+// setACL applies an OpSetACL to n.
 func (t *Tree) setACL(txn Txn, op *Op, n *Node) (Result, *Error) {
 	version := txn.version(n.rare().aversion)
 	if want, ok := op.Guard.Version(); ok && want != version {
@@ -189,7 +194,7 @@ func (t *Tree) setACL(txn Txn, op *Op, n *Node) (Result, *Error) {
 	return Result{Path: op.Path, Kind: op.Kind, Stat: next.Stat()}, nil
 }
 
-// resolve returns the list that op gives to a node; nil for none.
+// resolve returns the ACL that op assigns to a node, or nil if op has no ACL.
 func (t *Tree) resolve(c *access.Caller, op *Op) (*acl, *Error) {
 	if len(op.ACL) == 0 {
 		return nil, nil

@@ -8,18 +8,17 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// Apply runs ops in order as one transaction (rules T-1 to T-6): each sees what
-// those before it did, and either all of them happen or none. It appends one
-// Result per operation to results and what happened, in order, to changes, and
-// returns both. On an error the tree is as before, sequential suffixes included
-// (M-3), and both slices come back as they were given.
+// Apply runs ops in order as one atomic transaction (rules T-1 to T-6). Each operation sees the
+// effects of the preceding ones. Apply appends one Result per operation to results, appends the
+// node changes in order to changes, and returns both slices. On error it returns the slices
+// unchanged and rolls back the tree, including its sequence counters (M-3).
 //
-// A single write is a transaction of one; no operations at all are fine and
-// change nothing. The tree keeps the Data, Path and To of ops: the caller must not
-// modify them afterwards, and should not hand over parts of larger buffers. The
-// slice itself is not kept.
+// A single write is a transaction with one operation. An empty transaction succeeds and changes
+// nothing. The tree retains each operation's Data, Path and To, so the caller must not modify them
+// afterwards and should not pass slices of larger buffers. The ops slice itself is not retained.
 //
-// Errors, the first that applies, of the first operation that fails:
+// Apply returns the error of the first operation that fails. The table lists each operation's
+// errors in order of precedence, with the argument or node that causes them:
 //
 //	create: CodeBadArguments ephemeral without owner, mode, TTL · CodeUnimplemented, CodeBadArguments flags ·
 //	        CodeBadArguments, CodeTooLarge path · CodeTooLarge data · CodeNoNode parent · CodeNodeExists ·
@@ -41,11 +40,10 @@ import (
 //	all that create or set: CodeNoSpace, CodeQuotaExceeded, after everything else
 //	all: CodeThrottled, last
 //
-// Where a node exists, CodeNoAuth comes right after the check that it does; for a
-// create it comes right after the check of its parent, with CodeInvalidACL before.
-// Here path and guard stand for the CodeBadArguments and CodeTooLarge of
-// [Op.Validate]. More than MaxOps operations give CodeTooMany at the first one too
-// many.
+// Here path and guard stand for the CodeBadArguments and CodeTooLarge errors of [Op.Validate].
+// Permissions (CodeNoAuth) are checked as soon as the node, or the parent for a create, is found to
+// exist. A create reports CodeInvalidACL before that. A transaction with more than MaxOps
+// operations fails with CodeTooMany at the index of the first excess operation.
 func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]Result, []Change, *Error) {
 	if limit := txn.maxOps(); len(ops) > limit {
 		return results, changes, &Error{Code: CodeTooMany, Path: clip(ops[limit].Path), Index: limit,
@@ -53,7 +51,9 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 				strconv.Itoa(limit) + "; split it"}
 	}
 	done, what, aclBytes := results, changes, t.aclBytes
-	var overQuota *Error // from the operation since which a strict transaction has been over a quota
+	// overQuota is the error of the operation that took a strict transaction over a quota. It is
+	// cleared if a later operation frees enough.
+	var overQuota *Error
 	for i := range ops {
 		result, more, err := t.apply(txn, &ops[i], what)
 		if err == nil && !txn.Strict {
@@ -112,10 +112,10 @@ func (t *Tree) veto(txn *Txn, results []Result, changes []Change) *Error {
 	return nil
 }
 
-// Holds evaluates an OpCheck without changing anything: nil if it holds, otherwise
-// the error that Apply would return. CodeNoNode, CodeNodeExists, CodeBadVersion
-// and CodeMismatch say that it does not hold; the errors of [Op.Validate], and
-// CodeBadArguments for an operation of another kind, that it can never be asked.
+// Holds evaluates an OpCheck without changing the tree. It returns nil if the condition holds, and
+// otherwise the error that Apply would return. CodeNoNode, CodeNodeExists, CodeBadVersion and
+// CodeMismatch mean that the condition is false. The errors of [Op.Validate] mean that op is
+// invalid, as does CodeBadArguments if op is not an OpCheck.
 func (t *Tree) Holds(op *Op) *Error {
 	if op.Kind != OpCheck {
 		return &Error{Code: CodeBadArguments, Path: clip(op.Path), Detail: "a condition is a check, not a " + op.Kind.String()}
@@ -126,7 +126,7 @@ func (t *Tree) Holds(op *Op) *Error {
 	return op.Guard.holds(&Txn{}, op.Path, t.Get(op.Path))
 }
 
-// admit makes the checks of op that do not depend on the tree.
+// admit runs the checks on op that do not depend on the tree.
 func (txn *Txn) admit(op *Op) *Error {
 	if op.Kind == OpCreate && op.Mode.Kind() == Ephemeral && txn.Owner == 0 {
 		return &Error{Code: CodeBadArguments, Path: clip(op.Path), Detail: "an ephemeral node needs a session that owns it"}
@@ -147,8 +147,8 @@ func checkEmpty(n *Node) *Error {
 	return &Error{Code: CodeNotEmpty, Path: n.at.path, Detail: "its children come first, it has " + strconv.FormatInt(n.children(), 10)}
 }
 
-// apply runs one operation and appends what it changed to changes. After an error
-// the tree may be changed in part, to be rolled back.
+// apply runs one operation and appends its effects to changes. On error the tree may be partially
+// modified, and the caller must roll it back.
 func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Error) {
 	if err := txn.admit(op); err != nil {
 		return Result{}, nil, err
@@ -206,7 +206,7 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 	return result, changes, nil // OpCheck
 }
 
-// read runs an OpRead of n, which is nil if there is no node.
+// read applies an OpRead to n, which is nil if the node does not exist.
 func (t *Tree) read(op *Op, n *Node) (Result, *Error) {
 	if n == nil {
 		return Result{Path: op.Path, Kind: OpRead}, nil

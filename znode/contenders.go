@@ -9,8 +9,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sorted"
 )
 
-// Contends reports whether n is named like a node that affects who holds a native, ZooKeeper or etcd
-// lock, election or semaphore. Only reads depend on it, so it may change without a feature level.
+// Contends reports whether n is named like a node that affects who holds a native, ZooKeeper or
+// etcd lock, election or semaphore. Only reads depend on it, so it may change without a feature
+// level.
 func (n *Node) Contends() bool {
 	if n.Lease() != 0 {
 		return n.isNamedAfterLease()

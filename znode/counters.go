@@ -8,18 +8,19 @@ import (
 	"github.com/coxswain-io/coxswain/internal/layout"
 )
 
-// raisedCounterMax leaves room for all later writes and gaps: see [Record.hasHeadroom].
+// raisedCounterMax is the highest value to which a client can raise a counter. It is low enough
+// that later writes and counter gaps cannot cause an overflow; see [Record.hasHeadroom].
 const raisedCounterMax = 1 << 48
 
-// Counters are the numbers that a node issues. A copy that is made with ordinary writes needs them,
-// or it would issue the original's numbers again.
+// Counters holds a node's sequence counter and data version. A client that copies a node with
+// ordinary writes sets them so that the copy does not reuse the original's suffixes and versions.
 type Counters struct {
 	Sequence int64 // the suffix of the next sequential child
 	Version  int64
 }
 
-// SequenceOf returns the number that a sequential create may have appended to the name at path. It ignores
-// numbers without two leading zeros, which are more likely timestamps or telephone numbers.
+// SequenceOf returns the number that a sequential create may have appended to the name at path. It
+// ignores numbers without two leading zeros, which are more likely timestamps or telephone numbers.
 func SequenceOf(path string) (sequence int64, ok bool) {
 	path = layout.WithoutDelay(path)
 	digits := path[max(len(path)-layout.SequenceDigits, 0):]
@@ -44,7 +45,8 @@ func (n *Node) raiseCounters(op *Op) *Error {
 	return nil
 }
 
-// mayRaise checks that caller could use up the sequence numbers that op skips in n.
+// mayRaise checks that caller may create children of n if op raises n's sequence counter. Such a
+// caller could also consume the skipped numbers by creating nodes.
 func mayRaise(caller *access.Caller, op *Op, n *Node) *Error {
 	if op.Counters == nil || op.Counters.Sequence <= n.Created() {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// create runs an OpCreate that Validate has passed.
+// create applies a validated OpCreate.
 func (t *Tree) create(txn Txn, op *Op, changes []Change) (Result, []Change, *Error) {
 	fail := func(code Code, path, detail string) (Result, []Change, *Error) {
 		return Result{}, nil, &Error{Code: code, Path: path, Detail: detail}
@@ -73,20 +73,19 @@ func (t *Tree) create(txn Txn, op *Op, changes []Change) (Result, []Change, *Err
 	return Result{Path: path, Kind: OpCreate, Stat: n.Stat()}, changes, nil
 }
 
-// existed is the result of a create that found n there already.
+// existed returns the result of a create whose node n already exists.
 func existed(n *Node) Result {
 	return Result{Path: n.at.path, Kind: OpCreate, Stat: n.Stat(), Existed: true}
 }
 
-// makeParents makes the node at above, which is absent, and those of its ancestors
-// that are absent too, top first, all with the access control list of op. It returns
-// the node at above.
+// makeParents creates and returns the missing node whose path is given by above. It first creates
+// any missing ancestors, from the top down. list is the ACL for the new nodes.
 func (t *Tree) makeParents(txn Txn, op *Op, above string, list *acl, changes []Change) (*Node, []Change, *Error) {
-	var absent []string // bottom first
+	var absent []string // deepest first
 	parent, bytes := (*Node)(nil), 0
 	for path := above; parent == nil; path = nodepath.Parent(path) {
 		parent = t.Get(path)
-		if parent == nil { // the root never is
+		if parent == nil { // the root always exists, so the loop ends
 			absent = append(absent, path)
 			bytes += len(path)
 		}
@@ -118,7 +117,7 @@ func (t *Tree) makeParents(txn Txn, op *Op, above string, list *acl, changes []C
 		if denied != nil && !txn.grantCreates(absent[i], absent[i]) {
 			list = nil // an ACL above the grant would extend the caller's permissions
 		}
-		// A path of its own: the node may outlive the one it is made for.
+		// Clone the path, because the ancestor may outlive the node that op creates.
 		n := newNode(txn, strings.Clone(absent[i]), &made, list)
 		changes = append(changes, t.link(txn.Zxid, parent, n))
 		parent = n

@@ -5,19 +5,19 @@ import (
 	"slices"
 )
 
-// A Detacher makes versions of nodes that are not in its tree, for a history of changes. As in the
-// tree, they share ACLs, and whatever the next version of a node leaves unchanged. It does not modify
-// the tree.
+// A Detacher builds past versions of nodes for a change history, without modifying the tree. Like
+// nodes in the tree, these versions share ACLs, and share unchanged fields with the next version.
 type Detacher struct {
 	tree    *Tree
-	retired acls // lists that no current node has
+	retired acls // ACLs that no current node uses
 }
 
 // NewDetacher returns a Detacher for earlier versions of the nodes of tree.
 func NewDetacher(tree *Tree) *Detacher { return &Detacher{tree: tree, retired: acls{}} }
 
-// Version returns the node that r describes, which may refer to r's Path and Data. later is a later
-// version of the same node, with which it shares what is equal, or nil if this version was deleted.
+// Version returns the node that r describes, and may retain r's Path and Data. later is a newer
+// version of the same node, or nil if this version was deleted. The result shares unchanged fields
+// with later.
 func (d *Detacher) Version(r Record, later *Node) *Node {
 	n := nodeWithACL(&r, d.acl(&r, later))
 	if later == nil {
@@ -34,12 +34,12 @@ func (d *Detacher) Version(r Record, later *Node) *Node {
 	return n
 }
 
-// acl returns the shared copy of r's list, or nil if it has none.
+// acl returns the shared copy of r.ACL, or nil if r has no ACL.
 func (d *Detacher) acl(r *Record, later *Node) *acl {
 	if len(r.ACL) == 0 {
 		return nil
 	}
-	if later != nil && slices.Equal(r.ACL, later.ACL()) { // the usual case, which needs no formatting
+	if later != nil && slices.Equal(r.ACL, later.ACL()) { // common case; avoids formatting the ACL
 		return later.acl()
 	}
 	list := d.tree.acls.get(r.ACL)

@@ -6,16 +6,15 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// The digest of a tree is the sum, modulo 2^64, of the hashes of its nodes: it
-// does not depend on any order, and replacing a node costs the difference of
-// two hashes. It finds replicas that diverged by accident; it does not resist
-// somebody who looks for collisions.
+// A tree's digest is the sum, modulo 2^64, of its node hashes. It is independent of order, and
+// replacing a node only subtracts one hash and adds another. It detects accidental divergence
+// between replicas but is not collision-resistant.
 //
-// The hash of a node is itself a sum of two, of which a change of the children's
-// counters needs only the second, however large the parent's data are.
+// A node's hash is the sum of contentHash and metaHash. Updating a parent's child counters
+// recomputes only metaHash, so the cost does not depend on the size of the parent's data.
 
-// contentHash covers path and data. A path holds no zero byte, so a zero byte
-// separates the two. It is missing where there are no data.
+// contentHash hashes the path and data, separated by a zero byte, which no path contains. The
+// separator is omitted for null data.
 func (n *Node) contentHash() uint64 {
 	var d xxhash.Digest
 	d.Reset()
@@ -29,7 +28,7 @@ func (n *Node) contentHash() uint64 {
 
 var zeroByte = []byte{0}
 
-// metaHash covers all other fields, bound to the path.
+// metaHash hashes the path together with every field except the data.
 func (n *Node) metaHash() uint64 {
 	x := n.rare()
 	kind := uint64(x.kind)

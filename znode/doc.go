@@ -20,24 +20,23 @@
 //	       └────────────────────────▶ Snapshot ────▶ │ Record…  │ ────▶ Loader
 //	                                                 └──────────┘
 //
-// A [Node] is one version of a node and never changes: a write replaces it by the
-// next version. A place exists as long as the node does; it has the path, the
-// directory and a pointer to the current version. Directories list places, so a
-// set changes no directory.
+// A [Node] is one immutable version of a node; a write replaces it with the next version. A place
+// is the node's identity from creation to deletion, and holds the path, the directory of children
+// and a pointer to the current version. Directories list places, so setting a node's data does not
+// modify any directory.
 //
 // # Invariants
 //
 //   - Every node but the root has a parent; ephemeral nodes have no children.
 //   - A node's number of children is the number of places in its directory.
 //     [Node.Created], the source of sequential suffixes, never decreases.
-//   - All else but the [Overdraft]s and [Tree.ItemTick] follows from the [Record]s of the nodes:
-//     counts, digest, owners, deadlines, directories. One function, put, maintains all of
-//     it, and also undoes a step.
+//   - Except for the [Overdraft]s and [Tree.ItemTick], all state is derived from the nodes'
+//     [Record]s: counts, digest, owners, deadlines and directories. A single function, put,
+//     maintains this state, both when applying a change and when undoing it.
 //   - Results depend only on the tree and the arguments: there is no clock, no
 //     random number, and no dependence on the order of a Go map.
-//   - A list of [Change]s can be undone: replacing New and NewParent by Old and
-//     OldParent, beginning with the last change, restores the nodes before it. So
-//     a reader that has the recent changes can rebuild an earlier tree.
+//   - A list of [Change]s can be undone by replacing New and NewParent with Old and OldParent, in
+//     reverse order. A reader can therefore rebuild an earlier tree from recent changes.
 //
 // # Operations on whole trees
 //
@@ -47,22 +46,20 @@
 // each: parents are created first and deleted last. MaxTreeNodes and MaxTreeBytes
 // limit the nodes of one transaction.
 //
-// A copied or moved node is a new node: it gets new zxids and version 0. Otherwise
-// a moved node would look as if it had always been at its new path, to a client
-// that holds its czxid as a fencing token or asks for the changes since a zxid.
-// Data, kind and TTL are copied. The TTL starts anew, and so does the time that a
-// container waits for its first child. The number of children ever created is
-// copied too, so the copy does not give a sequential name again that the original
-// has given; and a container that is empty after having had children is reaped
-// soon, like the original. An ephemeral node can be moved but not copied.
+// A copied or moved node is a new node, with new zxids and version 0. Otherwise a client that uses
+// its czxid as a fencing token, or requests the changes since a zxid, would see a moved node as
+// having always been at its new path. Data, kind and TTL are copied. The TTL restarts, as does the
+// time that a container waits for its first child. The count of children ever created is also
+// copied. The copy therefore never reuses the original's sequential names, and a copy of an emptied
+// container is reaped soon, like the original. An ephemeral node can be moved but not copied.
 //
 // # Headroom
 //
-// Freeing space takes space: a consumer claims an item before it deletes it. With [Txn].Headroom,
-// each limit therefore has headroom that new data cannot use. A transaction that exceeds a limit is
-// ranked by its shape, and its rank says how much of the headroom may be in use afterwards. A
-// producer whose writes have some rank thus leaves a quarter for each higher one. A small node has
-// up to 4 KiB.
+// Freeing space can require space: a queue consumer creates a claim node before it deletes an item.
+// With [Txn].Headroom, each limit therefore has extra capacity, its headroom, that new data cannot
+// use. A transaction that exceeds a limit is ranked by the kind of writes that it makes, and its
+// rank determines how much of the headroom may be in use afterwards. Writes of one rank thus leave
+// a quarter of the headroom for each higher rank. In the table, a small node is at most 4 KiB.
 //
 //	Share  Write
 //	none   new data, such as a queue item or a new Once key
@@ -71,58 +68,58 @@
 //	3/4    an empty container, or an etcd lease of up to ten minutes
 //	all    a small ephemeral node, or an etcd lock or election key that is named after its lease
 //
-// The headroom in use is counted as an [Overdraft], because usage does not reveal it: a disk can
-// fill at any size of the tree, and a quota can be set below its usage. Whatever is freed under a
-// limit repays its overdraft. So usage never exceeds the limit, or else its own lowest value since
-// it was last within the limit, by more than the headroom. A full cluster has an overdraft for each
-// namespace, and forgets them at the first transaction that finds space.
+// The headroom in use is tracked as an [Overdraft], because it cannot be derived from usage: a disk
+// can fill at any tree size, and a quota can be set below its current usage. Freeing space that
+// counts toward a limit reduces that limit's overdraft. Usage therefore never exceeds the limit by
+// more than the headroom or, if it was already over the limit, never rises by more than the
+// headroom above its lowest value since then. A full cluster tracks one overdraft per namespace,
+// and clears them in the first transaction after space becomes available.
 //
-// A quota and its allowance for paths and ACLs have an eighth as headroom, and at least 256 nodes
-// and 64 KiB. Full memory or a full disk has 3% of the data, and at least 4 MiB, of which a
-// namespace gets half of what the others leave. Outside the tree, acquisitions may exceed a user's
-// share of the idempotency keys by about a fifth.
+// The headroom of a quota, and of its allowance for paths and ACLs, is an eighth of the limit, and
+// at least 256 nodes and 64 KiB. When memory or disk is full, the headroom is 3% of the tree's
+// size, and at least 4 MiB. Each namespace may use half of the part that other namespaces are not
+// using. Outside this package, acquisitions may exceed a user's share of the idempotency keys by
+// about a fifth.
 //
 // # Concurrency
 //
-// The package starts no goroutines and takes no locks. The caller has a
+// The package starts no goroutines and takes no locks. The caller guards the tree with a
 // readers-writer lock. [Tree.Apply], [Tree.Edit], [Tree.CloseOwner], [Tree.EndLeases], [Tree.Reap],
-// [Tree.Snapshot] and [Snapshot.Close] need it exclusively. All other methods of
-// [Tree], and [Snapshot.Shard], need it shared. The methods of [Node] and the other
-// methods of [Snapshot] need no lock: a reply can be written from a node after the
-// lock was released, without a copy of its data. Several reads under one hold of
-// the lock see the same point in time (rule T-8).
+// the other methods that modify the tree, [Tree.Snapshot] and [Snapshot.Close] require the
+// exclusive lock. The remaining [Tree] methods and [Snapshot.Shard] require the shared lock. Unless
+// documented otherwise, [Node] methods and the other [Snapshot] methods need no lock, so a reply
+// can be written from a node after unlocking, without copying its data. Reads within one critical
+// section see the same state (rule T-8).
 //
 // # Decisions
 //
-// Nodes are in hash maps. For: a lookup costs a few cache misses; a tree that can be
-// copied in constant time needs dozens of comparisons. Against: order and snapshots
-// need structures of their own.
+// Nodes are indexed by hash maps. A lookup costs a few cache misses, whereas a copy-on-write search
+// tree would need dozens of comparisons. The drawback is that ordering and snapshots need separate
+// structures.
 //
-// The maps have no pointers, only numbers of nodes in a list. For: the garbage
-// collector reads the list in order, a map with pointers makes it jump from node to
-// node, and each jump is a cache miss: it needs three times as long. Against: a
-// lookup goes through the list, and paths with the same hash need a map of their own.
+// The maps hold indexes into a list of nodes rather than pointers. The garbage collector scans the
+// list sequentially; a map of pointers causes a cache miss per node and takes three times as long
+// to scan. The drawbacks are an extra indirection per lookup and a separate map for hash
+// collisions.
 //
-// An open snapshot keeps the old version of each node that a write replaces. For:
-// each write pays only for itself; copying the list of a shard at its first write
-// would stall the first batch after a snapshot, which touches every shard. Against:
-// one map entry per replaced node until its shard was read.
+// An open snapshot retains the old version of each node that a write replaces, which spreads the
+// cost evenly over writes. Copying a whole shard on its first write would stall the first batch
+// after a snapshot, which touches every shard. The drawback is one map entry per replaced node
+// until its shard has been read.
 //
-// Small sets of children are sorted slices, large ones B-trees. For: nearly all
-// directories are small, and a slice is the smallest structure.
+// Small sets of children are sorted slices, and large ones are B-trees. Nearly all directories are
+// small, and a slice uses the least memory.
 //
-// A tree is copied node by node, with a new version of the parent for each child.
-// For: the list of changes can be undone, and there is one way to change the tree.
-// Against: a version of the parent per node. Deletes, which can be far larger, avoid that
-// with [Txn].SharesParents.
+// A subtree is copied node by node, with a new version of the parent for each child. This keeps the
+// list of changes reversible and uses the same code as other writes, at the cost of one parent
+// version per node. Deletes, which can be far larger, avoid that cost with [Txn].SharesParents.
 //
-// The digest is a sum of hashes that each write updates. For: comparing two replicas
-// is comparing two numbers. Against: each write hashes its nodes.
+// The digest is a sum of hashes that each write updates, so replicas can be compared by a single
+// number. The drawback is that each write must hash the nodes that it changes.
 //
 // # What it does not do
 //
-// It knows no sessions (an owner is a number) and no watches (it reports each
-// [Change]), and has no encoding, and no time but
-// that of a [Txn]. The caller assigns the zxids and asks for expired nodes. The tree
-// keeps no history.
+// The package does not implement sessions (an owner is just a number), watches (it only reports
+// each [Change]), encoding or history. Its only source of time is the [Txn]. The caller assigns
+// zxids and polls for expired nodes.
 package znode

@@ -12,17 +12,17 @@ import (
 //
 // Clients refill it by their own clocks, so the tree interprets only two fields.
 type bucket struct {
-	settings string  // the text before them
-	tokens   float64 // a lower bound on the level after the latest draw
+	settings string  // the JSON text before the tokens field
+	tokens   float64 // a lower bound on the tokens left after the latest draw
 	taken    int64   // all tokens ever drawn
-	rest     string  // the text after them
+	rest     string  // the JSON text after the taken field
 }
 
 const (
 	tokensField = `,"tokens":`
 	takenField  = `,"taken":`
 
-	// bucketBytesMax is more than the longest numbers need.
+	// bucketBytesMax limits the size of an encoded bucket. It allows for the longest numbers.
 	bucketBytesMax = 1 << 10
 )
 
@@ -44,8 +44,8 @@ func (b bucket) encode() []byte {
 	return []byte(b.settings + tokensField + tokens + takenField + strconv.FormatInt(b.taken, 10) + b.rest)
 }
 
-// draw runs an OpDraw of n. op.Data is the bucket that the client would store if no other client
-// had drawn since its read. It subtracts what others have drawn, as a retrying client would.
+// draw applies an OpDraw to n. op.Data is the bucket that the client would store if no other client
+// had drawn since its read. draw subtracts the tokens that others took, as a retrying client would.
 func (t *Tree) draw(txn Txn, op *Op, n *Node, changes []Change) (Result, []Change, *Error) {
 	fail := func(code Code, detail string) (Result, []Change, *Error) {
 		return Result{}, nil, &Error{Code: code, Path: op.Path, Detail: detail}

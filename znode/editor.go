@@ -45,8 +45,8 @@ func (e *Editor) Do(op *Op) (err *Error) {
 	return err
 }
 
-// Delete is a faster form of one OpDelete for each of nodes, which must be distinct and in the tree.
-// A node must have no children before the call. attempted includes the operation that failed.
+// Delete is equivalent to one OpDelete per node, but faster. The nodes must be distinct, in the
+// tree, and childless before the call. attempted counts the deletes, including one that failed.
 func (e *Editor) Delete(nodes []*Node) (attempted int, err *Error) {
 	all := make([]*place, len(nodes))
 	op, permitted := Op{Kind: OpDelete}, ""

@@ -8,32 +8,36 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// Code is the reason why an operation failed. The numbers are part of the protocol
-// and of recorded replies, so they never change. Those at or below -200 are our
-// own, the others are ZooKeeper's. A Code is an error: errors.Is(err, CodeNoNode) works with
-// every error of this package.
+// Code is the reason why an operation failed. The values are part of the protocol and of recorded
+// replies, so they never change. Those at or below -200 are specific to coxswain, and the rest
+// match ZooKeeper's. Code implements error, and errors.Is(err, CodeNoNode) works with every error
+// from this package.
 type Code int32
 
 const (
-	CodeOK                      Code = 0
-	CodeRuntimeInconsistency    Code = -2   // an operation after the one that failed; a damaged snapshot
-	CodeUnimplemented           Code = -6   // an operation or a flag that this version does not know
-	CodeBadArguments            Code = -8   // an invalid path, mode, TTL, flag or guard; a copy of an ephemeral node
+	CodeOK                   Code = 0
+	CodeRuntimeInconsistency Code = -2 // an earlier operation failed; corrupt snapshot
+	CodeUnimplemented        Code = -6 // unknown operation or flag
+	// CodeBadArguments reports an invalid path, mode, TTL, flag or guard, or an attempt to copy an
+	// ephemeral node.
+	CodeBadArguments            Code = -8
 	CodeNoNode                  Code = -101 // the node, or the parent of a create, is absent
 	CodeNoAuth                  Code = -102 // the client lacks a permission
-	CodeBadVersion              Code = -103 // the operation expects another version
+	CodeBadVersion              Code = -103 // the version does not match the guard
 	CodeNoChildrenForEphemerals Code = -108 // the parent of a create is ephemeral
-	CodeNodeExists              Code = -110 // the node to create, or checked to be absent, is there already
+	CodeNodeExists              Code = -110 // the node exists but is required to be absent
 	CodeNotEmpty                Code = -111 // the node to delete has children
 	CodeInvalidACL              Code = -114 // an invalid access control list
-	CodeQuotaExceeded           Code = -125 // a hard limit of a quota
+	CodeQuotaExceeded           Code = -125 // a quota's hard limit would be exceeded
 	CodeThrottled               Code = -127 // see Txn.ResultBytesMax
-	CodeTooLarge                Code = -200 // a path or data over the limit, or all that a transaction copies or reads
-	CodeTooMany                 Code = -201 // too many operations, nodes of a tree at once, or ephemerals of one owner
-	CodeMismatch                Code = -214 // the operation expects another czxid or mzxid, or other data
-	CodeNotNumber               Code = -218 // the data of the node to increment are no whole number
-	CodeNoSpace                 Code = -208 // see Txn.Full and Txn.Capacity
-	CodeOverflow                Code = -219 // a sum that does not fit in 64 bits
+	CodeTooLarge                Code = -200 // oversized path, data, or total copied or read
+	// CodeTooMany reports too many operations or subtree nodes in one transaction, or too many
+	// ephemeral nodes for one owner.
+	CodeTooMany   Code = -201
+	CodeMismatch  Code = -214 // the czxid, mzxid or data does not match the guard
+	CodeNotNumber Code = -218 // the node to increment does not hold an integer
+	CodeNoSpace   Code = -208 // see Txn.Full and Txn.Capacity
+	CodeOverflow  Code = -219 // a sum that does not fit in 64 bits
 )
 
 // Error returns the meaning of the code in a few words.
@@ -81,22 +85,22 @@ func (c Code) Error() string {
 	return "code " + strconv.Itoa(int(c))
 }
 
-// Error is the reason why a transaction or a snapshot was refused. Replies are part
-// of the replicated state, so every field, Detail included, depends only on the state
-// and the transaction, and the texts change only with a new feature level.
+// Error describes why a transaction or snapshot was rejected. Replies are part of the replicated
+// state, so every field, including Detail, depends only on the state and the transaction, and
+// messages change only with a new feature level.
 //
 // Functions of this package return *Error, not error: compare it with nil before you
 // convert it to the interface.
 type Error struct {
 	Code   Code
-	Path   string // of the node or parent that caused it; a long invalid path is cut
-	Index  int    // which operation of the transaction, from 0
-	Actual int64  // CodeBadVersion: the version that the node has
-	Detail string // for people: which rule or limit, and what to do
+	Path   string // the offending node or parent; a long invalid path is truncated
+	Index  int    // zero-based index of the failed operation
+	Actual int64  // CodeBadVersion: the node's current version
+	Detail string // human-readable: the violated rule or limit, and what to do
 }
 
-// Error returns "no node: /a/b (what to do)", after "op 3: " if the operation is
-// not the first of its transaction. Unprintable paths are quoted.
+// Error returns a message such as "no node: /a/b (detail)", with a prefix such as "op 3: " unless
+// the first operation failed. Unprintable paths are quoted.
 func (e *Error) Error() string {
 	var b strings.Builder
 	if e.Index > 0 {

@@ -13,17 +13,16 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sorted"
 )
 
-// deadlines orders the container and TTL nodes that have no children by lane, then by the
-// cluster time that they live until, and then by path. Nodes with children are
-// not in it, nor are nodes of other kinds: these pay nothing.
+// deadlines indexes childless container and TTL nodes by lane, then by deadline on the cluster
+// clock, then by path. Other nodes are not indexed and add no cost.
 type deadlines struct {
 	set sorted.Set[deadline]
 }
 
 type deadline struct {
 	Lane
-	lastMS int64 // the node is due when the cluster clock is past this
-	added  Zxid  // of a queue item's delay, so that equal delays end in order; else 0
+	lastMS int64 // the node expires once the cluster clock passes this time
+	added  Zxid  // czxid of a queue item's delay node, to order equal deadlines; otherwise 0
 	at     *place
 }
 
@@ -76,7 +75,7 @@ func newDeadlines() deadlines {
 	})}
 }
 
-// move follows a node from version old to version next, either of which may be nil.
+// move updates the index when node version old is replaced by next. Either may be nil.
 func (d deadlines) move(old, next *Node) {
 	was, is := deadlineOf(old), deadlineOf(next)
 	if was == is {
@@ -90,10 +89,9 @@ func (d deadlines) move(old, next *Node) {
 	}
 }
 
-// lastMS returns the cluster time that n lives until, and whether time ends its
-// life at all. The node goes when the clock is past it, not when it is reached:
-// the clock may have been about to tick when the node was touched, and a TTL is
-// never cut short (rules M-8, M-9).
+// lastMS returns the last cluster time at which n is alive, and whether n can expire at all. A node
+// expires only once the clock has passed that time, because the clock may have been about to tick
+// when the node was written, and a TTL must never be cut short (rules M-8, M-9).
 func lastMS(n *Node) (int64, bool) {
 	if n == nil || n.extra == nil || n.children() > 0 {
 		return 0, false
@@ -107,7 +105,7 @@ func (n *Node) lastChildlessMS() (int64, bool) {
 	}
 	switch x := n.rare(); x.kind {
 	case Container:
-		if n.Created() > 0 { // it has served
+		if n.Created() > 0 { // its last child was deleted, so it expires immediately
 			return math.MinInt64, true
 		}
 		return later(x.touchMS, ContainerUnusedMS), true
@@ -117,7 +115,7 @@ func (n *Node) lastChildlessMS() (int64, bool) {
 	return 0, false
 }
 
-// later adds a span to a time, and stops at the end of time.
+// later returns atMS+spanMS, saturating at math.MaxInt64.
 func later(atMS, spanMS int64) int64 {
 	if atMS > math.MaxInt64-spanMS {
 		return math.MaxInt64
@@ -125,13 +123,13 @@ func later(atMS, spanMS int64) int64 {
 	return atMS + spanMS
 }
 
-// Expiry is a node that has expired, to be deleted by [Tree.Reap]. If the node was
-// changed, or deleted and created again, before that is applied, it stays (rule M-10).
+// Expiry identifies an expired node for [Tree.Reap] to delete. Reap ignores it if the node has
+// since been modified or recreated (rule M-10).
 type Expiry struct {
 	Path    string
 	Czxid   Zxid
 	Mzxid   Zxid
-	Created int64 // children ever created (C)
+	Created int64 // number of children ever created (C in rule S-1)
 }
 
 // Expiry returns the [Expiry] of n. It stays valid when children of n are deleted.
@@ -139,17 +137,17 @@ func (n *Node) Expiry() Expiry {
 	return Expiry{Path: n.at.path, Czxid: n.czxid, Mzxid: n.mzxid, Created: n.Created()}
 }
 
-// ExpiredIfChildless reports whether only its children, if any, keep n alive at clockMS.
+// ExpiredIfChildless reports whether n would be expired at clockMS if it had no children.
 func (n *Node) ExpiredIfChildless(clockMS int64) bool {
 	last, mortal := n.lastChildlessMS()
 	return mortal && last < clockMS
 }
 
-// Expired returns up to limit nodes that have expired at cluster time clockMS, those that
-// expired first, in bytewise order of their paths. Expired nodes are containers whose
-// last child was deleted, containers that had no child for ContainerUnusedMS since they
-// were created or set, and TTL nodes without children that were not set for their TTL.
-// Its cost does not depend on the nodes that have not expired.
+// Expired returns the nodes that are expired at cluster time clockMS, sorted bytewise by path. If
+// there are more than limit, it returns those that expired first. A container expires when its last
+// child is deleted or, if it never had one, ContainerUnusedMS after it was created or set. A TTL
+// node expires when it has no children and has not been set for its TTL. The cost does not depend
+// on the number of unexpired nodes.
 func (t *Tree) Expired(clockMS int64, limit int) []Expiry {
 	var first []deadline
 	for lane := range t.Lanes() {
@@ -172,8 +170,8 @@ func (t *Tree) Expired(clockMS int64, limit int) []Expiry {
 	return due
 }
 
-// Lanes iterates over the lanes that contain childless nodes, each with the earliest cluster time
-// that one of them lives until.
+// Lanes iterates over the lanes that contain childless nodes, yielding each lane with its earliest
+// deadline on the cluster clock.
 func (t *Tree) Lanes() iter.Seq2[Lane, int64] {
 	return func(yield func(Lane, int64) bool) {
 		for from, more := (Lane{}), true; more; {
@@ -193,7 +191,7 @@ type ExpiryCursor struct {
 	path   string
 }
 
-// ScanExpired iterates over the expired nodes of a lane in the order of their expiry, starting at from.
+// ScanExpired iterates over a lane's expired nodes in expiry order, starting at from.
 func (t *Tree) ScanExpired(lane Lane, clockMS int64, from ExpiryCursor) iter.Seq2[ExpiryCursor, *Node] {
 	if from.path == "" {
 		from.lastMS = math.MinInt64
@@ -205,8 +203,8 @@ func (t *Tree) ScanExpired(lane Lane, clockMS int64, from ExpiryCursor) iter.Seq
 	}
 }
 
-// Reap deletes the node of e and appends the change. If the node has changed, or has not
-// expired at txn.ClockMS, it does nothing and reports false.
+// Reap deletes the node that e identifies and appends the change. If the node has changed, or has
+// not expired at txn.ClockMS, Reap does nothing and reports false.
 func (t *Tree) Reap(txn Txn, e Expiry, changes []Change) ([]Change, bool) {
 	n := t.Get(e.Path)
 	if n == nil || n.czxid != e.Czxid || n.mzxid != e.Mzxid || n.Created() != e.Created {

@@ -2,9 +2,9 @@ package znode
 
 import "strconv"
 
-// Guard is the condition of an operation on its node. The zero value only requires
-// that the node exists. If there are several expectations, all must be met. No
-// version is special: -1 never matches. Guards can be compared with ==.
+// Guard is a precondition on the node that an operation targets. The zero value requires only that
+// the node exist. If a guard has several conditions, all must hold. There is no wildcard version:
+// -1 never matches. Guards can be compared with ==.
 type Guard struct {
 	version      int64
 	czxid, mzxid Zxid
@@ -12,7 +12,7 @@ type Guard struct {
 	has          guardParts
 }
 
-// guardParts says which of a guard's expectations there are.
+// guardParts is a bit set of the conditions present in a guard.
 type guardParts uint8
 
 const (
@@ -23,38 +23,36 @@ const (
 	guardAbsent
 )
 
-// IfVersion returns a guard for exactly the data version v.
+// IfVersion returns a guard that requires data version v.
 func IfVersion(v int64) Guard { return Guard{}.AndVersion(v) }
 
-// AndVersion returns g with the expectation of exactly the data version v.
+// AndVersion returns a copy of g that also requires data version v.
 func (g Guard) AndVersion(v int64) Guard {
 	g.version, g.has = v, g.has|guardVersion
 	return g
 }
 
-// AndCzxid returns g with the expectation that the node was created by
-// transaction z, and so was not deleted and created again since. This fences a write
-// with the token of a lock.
+// AndCzxid returns a copy of g that also requires the node to have been created by transaction z,
+// and thus not recreated since. Use it to fence a write with a lock's token.
 func (g Guard) AndCzxid(z Zxid) Guard {
 	g.czxid, g.has = z, g.has|guardCzxid
 	return g
 }
 
-// AndMzxid returns g with the expectation that the data were last set by
-// transaction z.
+// AndMzxid returns a copy of g that also requires the data to have been last set by transaction z.
 func (g Guard) AndMzxid(z Zxid) Guard {
 	g.mzxid, g.has = z, g.has|guardMzxid
 	return g
 }
 
-// AndData returns g with the expectation of exactly these data, which it copies.
+// AndData returns a copy of g that also requires the node's data to equal data. It copies data.
 func (g Guard) AndData(data []byte) Guard {
 	g.data, g.has = string(data), g.has|guardData
 	return g
 }
 
-// AndAbsent returns g with the expectation that there is no node. Only OpCheck
-// accepts it, and only without other expectations.
+// AndAbsent returns a copy of g that requires the node not to exist. Such a guard is valid only in
+// an OpCheck, and only without other conditions.
 func (g Guard) AndAbsent() Guard {
 	g.has |= guardAbsent
 	return g
@@ -69,13 +67,13 @@ func (g Guard) Czxid() (Zxid, bool) { return g.czxid, g.has&guardCzxid != 0 }
 // Mzxid returns the expected mzxid, and whether there is one.
 func (g Guard) Mzxid() (Zxid, bool) { return g.mzxid, g.has&guardMzxid != 0 }
 
-// Data returns the expected data, and whether there are any.
+// Data returns the expected data, and whether g checks the data.
 func (g Guard) Data() (string, bool) { return g.data, g.has&guardData != 0 }
 
-// Absent reports whether the guard expects that there is no node.
+// Absent reports whether g requires the node not to exist.
 func (g Guard) Absent() bool { return g.has&guardAbsent != 0 }
 
-// VersionOnly reports whether g expects nothing, or a data version and nothing else.
+// VersionOnly reports whether g is empty or checks only the data version.
 func (g Guard) VersionOnly() bool { return g.has&^guardVersion == 0 }
 
 // validate checks g without looking at the tree.
@@ -96,9 +94,9 @@ func (g Guard) validate(op *Op) *Error {
 	return nil
 }
 
-// holds checks the expectations of g for n, the node at path, or nil. Errors, in this
-// order: CodeNodeExists if the node must be absent; CodeNoNode; CodeBadVersion;
-// CodeMismatch for czxid, mzxid and data.
+// holds checks g against n, the node at path, which is nil if it does not exist. The errors are, in
+// order of precedence: CodeNodeExists if the node must be absent, CodeNoNode, CodeBadVersion, and
+// CodeMismatch for the czxid, mzxid or data.
 func (g Guard) holds(txn *Txn, path string, n *Node) *Error {
 	switch {
 	case g.Absent() && n != nil:

@@ -34,11 +34,11 @@ const (
 	quotaMetadata limitKind = 3
 )
 
-// An Overdraft is the headroom in use beyond one limit. It does not follow from the nodes, so it
-// must be stored with them.
+// An Overdraft is the headroom in use beyond one limit. It cannot be derived from the nodes, so
+// snapshots must store it.
 type Overdraft struct {
 	Path   string // the root of the quota or namespace; "/" also stands for no namespace
-	Limit  uint8  // which of its limits
+	Limit  uint8  // 0: cluster space; 1, 2, 3: the quota's nodes, bytes, metadata
 	Amount int64  // nodes or bytes
 }
 
@@ -67,7 +67,7 @@ func (t *Tree) SetOverdraft(o Overdraft) {
 	}
 }
 
-// A gauge is one hard limit of a quota, with its use before the transaction in progress and now.
+// A gauge is one hard limit of a quota, with its usage before and after the current transaction.
 type gauge struct {
 	overdraftKey
 	hard, before, used, headroomMin int64
@@ -83,8 +83,8 @@ func (q *quota) gauges() [3]gauge {
 
 func (g gauge) headroom() int64 { return max(g.hard/quotaHeadroomDivisor, g.headroomMin) }
 
-// overdraft returns g's overdraft after its use has grown by the given amount, which may be
-// negative. It is less than the excess over the limit only if the limit was set below the use.
+// overdraft returns g's overdraft after its usage has changed by grown, which may be negative. The
+// overdraft equals the excess over the limit, or less if the limit was set below the usage.
 func (t *Tree) overdraft(g gauge, grown int64) Overdraft {
 	o := Overdraft{Path: g.path, Limit: g.limit}
 	if g.hard > 0 {
@@ -93,9 +93,9 @@ func (t *Tree) overdraft(g gauge, grown int64) Overdraft {
 	return o
 }
 
-// checkLimits decides whether the transaction in progress, which consists of ops, fits into the
-// cluster and its quotas. It has added aclBytes to [Tree.ACLFootprint], and overQuota is its error
-// at the hard limits of quotas.
+// checkLimits checks the current transaction, which consists of ops, against the cluster's capacity
+// and quotas. aclBytes is the amount that it added to [Tree.ACLFootprint]. overQuota is the error
+// from checking hard quota limits without headroom, if any.
 func (t *Tree) checkLimits(txn *Txn, ops []Op, aclBytes int64, overQuota *Error) *Error {
 	noSpace := t.checkSpace(txn, aclBytes)
 	if !txn.Headroom {
@@ -138,8 +138,8 @@ func (t *Tree) overdrawQuotas(r rank) bool {
 	return true
 }
 
-// overdrawCluster is like [Tree.overdrawQuotas] for a full cluster. A namespace's headroom is half
-// of what the others have left, so it cannot exhaust theirs.
+// overdrawCluster is like [Tree.overdrawQuotas] for a full cluster. A namespace may use half of the
+// headroom that other namespaces are not using, so that it cannot starve them.
 func (t *Tree) overdrawCluster(txn *Txn, r rank) bool {
 	if _, rewritten := t.growth(txn); r == rankData || rewritten > fullRewriteBytesMax {
 		return false
@@ -170,9 +170,9 @@ func (t *Tree) clusterHeadroomLeft() int64 {
 	return left
 }
 
-// checkRelease holds a transaction to its share of the headroom if it fills the space of ephemeral
-// nodes that it deletes. Such a transaction need not grow anything, but a series of claims and
-// acknowledgements would otherwise turn the share of holds into data.
+// checkRelease limits a transaction to its share of the headroom if it reuses the space of
+// ephemeral nodes that it deletes, even without net growth. Otherwise repeated queue claims and
+// acknowledgements could fill the headroom reserved for ephemeral nodes with persistent data.
 func (t *Tree) checkRelease(txn *Txn, ops []Op) *Error {
 	if len(t.overdrafts) == 0 || !slices.ContainsFunc(t.undo, step.releases) {
 		return nil
@@ -207,8 +207,8 @@ func (t *Tree) checkRelease(txn *Txn, ops []Op) *Error {
 	return nil
 }
 
-// releasedWithin returns, for each limit of the quota at root, the use of the ephemeral nodes that
-// the transaction in progress deletes.
+// releasedWithin returns the usage that the current transaction frees by deleting ephemeral nodes,
+// for each limit of the quota at root.
 func (t *Tree) releasedWithin(root string) (use [quotaMetadata + 1]int64) {
 	for _, s := range t.undo {
 		if s.releases() && nodepath.Within(s.old.at.path, root) {
@@ -220,8 +220,8 @@ func (t *Tree) releasedWithin(root string) (use [quotaMetadata + 1]int64) {
 	return use
 }
 
-// settleOverdrafts charges what the transaction in progress has overdrawn, and credits what it has
-// freed.
+// settleOverdrafts adds the headroom that the current transaction used to the overdrafts, and
+// subtracts the space that it freed.
 func (t *Tree) settleOverdrafts() {
 	for _, o := range t.overdrawn {
 		t.SetOverdraft(o)
@@ -238,7 +238,8 @@ func (t *Tree) settleOverdrafts() {
 	}
 	grown, total := t.growthByNamespace()
 	for root, bytes := range grown {
-		if freed := min(-bytes, -total); freed > 0 { // a move to another namespace frees nothing
+		// A move to another namespace frees nothing.
+		if freed := min(-bytes, -total); freed > 0 {
 			t.SetOverdraft(Overdraft{root, clusterSpace, t.overdrafts[overdraftKey{root, clusterSpace}] - freed})
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// Holders returns one ephemeral node for each session and lease that owns any in the subtree at root,
-// in bytewise order of their paths. Its cost depends on the number of owners, not of nodes.
+// Holders returns one ephemeral node for each session and lease that owns any in the subtree at
+// root, in bytewise order of their paths. Its cost depends on the number of owners, not of nodes.
 func (t *Tree) Holders(root string) (nodes []*Node) {
 	if n := t.Get(root); n != nil && n.Kind() == Ephemeral {
 		return []*Node{n}

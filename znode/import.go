@@ -4,15 +4,14 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// Import creates nodes as another service has had them, in one transaction: with their
-// times, versions and zxids, and with the number of children that they have ever had, so
-// that sequential names go on behind the old ones. Parents come before their children.
-// Of the root, which exists, everything is replaced but its children. TouchMS, Owner and
-// NumChildren of the records are ignored. The tree keeps Path and Data.
+// Import creates nodes exported from another service, in one transaction. It preserves their times,
+// versions, zxids and child creation counts, so that sequential names continue where they left off.
+// Parents must precede their children. A record for the root overwrites the existing root but keeps
+// its children. TouchMS, Owner and NumChildren are ignored. The tree retains Path and Data.
 //
-// Results are as those of [Tree.Apply]. Errors: those of [ValidatePath] and of reserved
-// paths; CodeBadArguments for an ephemeral node, a zxid above that of txn, or a record
-// that no node can have; CodeInvalidACL; CodeNoNode for a missing parent; CodeNodeExists.
+// Import appends to changes as [Tree.Apply] does. It fails with the errors of [ValidatePath]; with
+// CodeBadArguments for a reserved path, an ephemeral node, a zxid above txn.Zxid or an inconsistent
+// record; with CodeNoNode for a missing parent; or with CodeInvalidACL or CodeNodeExists.
 func (t *Tree) Import(txn Txn, nodes []Record, changes []Change) ([]Change, *Error) {
 	done := changes
 	for i := range nodes {
@@ -91,7 +90,7 @@ func (t *Tree) linkForeign(zxid Zxid, n *Node) (Change, *Error) {
 	case parent.Kind() == Ephemeral:
 		return Change{}, &Error{Code: CodeNoChildrenForEphemerals, Path: above, Detail: "import into an empty tree"}
 	}
-	// The parent has counted this child already, unless its record was wrong.
+	// The parent's creation count already includes this child, unless its record was wrong.
 	after := parent.withChildren(zxid, max(parent.Created(), parent.children()+1), parent.children()+1)
 	t.do(step{in: parent.at, new: n})
 	t.do(step{old: parent, new: after})

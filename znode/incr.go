@@ -2,7 +2,7 @@ package znode
 
 import "strconv"
 
-// increment runs an OpIncr of n.
+// increment applies an OpIncr to n.
 func (t *Tree) increment(txn Txn, op *Op, n *Node, changes []Change) (Result, []Change, *Error) {
 	number := int64(0)
 	if len(n.Data()) > 0 {
@@ -23,7 +23,7 @@ func (t *Tree) increment(txn Txn, op *Op, n *Node, changes []Change) (Result, []
 		append(changes, Change{Type: DataChanged, Path: n.at.path, Old: n, New: next}), nil
 }
 
-// createNumber runs an OpIncr whose node is absent and to be created.
+// createNumber applies an OpIncr to a missing node by creating it with the value op.Delta.
 func (t *Tree) createNumber(txn Txn, op *Op, changes []Change) (Result, []Change, *Error) {
 	made := *op
 	made.Kind, made.Data, made.Null = OpCreate, strconv.AppendInt(nil, op.Delta, 10), false

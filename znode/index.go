@@ -8,19 +8,20 @@ import (
 
 // index finds the current version of a node by its path.
 //
-// The garbage collector follows each pointer, and nearly each one that leads elsewhere is a cache miss. So the maps have none: they lead to
-// slots, which are in the order in which the nodes came, about as these lie in memory.
+// The garbage collector follows every pointer, and following them in hash order would nearly always
+// miss the cache. The maps therefore hold slot numbers instead. Slots are assigned in creation
+// order, which roughly matches the order of the nodes in memory.
 type index struct {
 	shards [shardCount]shard
 	slots  []*[slotChunk]*Node
-	used   uint32   // slots that were ever used
-	free   []uint32 // those of them that are free again
+	used   uint32   // number of slots ever allocated
+	free   []uint32 // slots available for reuse
 }
 
-// shard has the nodes whose paths belong to it.
+// shard indexes the nodes whose paths hash to it.
 type shard struct {
-	slots map[uint32]uint32 // by the key of the path
-	twins map[string]*Node  // nodes whose key was taken: about one in 200,000 at ten million nodes
+	slots map[uint32]uint32 // slot numbers, keyed by the high 32 bits of the path hash
+	twins map[string]*Node  // nodes with colliding keys: about 1 in 200,000 at 10 million nodes
 }
 
 func newIndex() index {
@@ -31,10 +32,11 @@ func newIndex() index {
 	return x
 }
 
-// hashOf returns the hash of a path. It is the same in all releases, because the order of snapshots depends on it.
+// hashOf returns the hash of a path. It is the same in all releases, because the order of snapshots
+// depends on it.
 func hashOf(path string) uint64 { return xxhash.Sum64String(path) }
 
-// shardOf returns which shard holds path.
+// shardOf returns the index of the shard that holds path.
 func shardOf(path string) int { return int(hashOf(path) & (shardCount - 1)) }
 
 // locate returns the shard that holds path, and its key there.
@@ -87,7 +89,7 @@ func (x *index) add(n *Node) bool {
 	return true
 }
 
-// replace puts n in the place of the version before it, which is in the index.
+// replace replaces the previous version of n, which must be in the index.
 func (x *index) replace(n *Node) {
 	s, key := x.locate(n.at.path)
 	if _, twin := s.twins[n.at.path]; twin {
@@ -97,7 +99,7 @@ func (x *index) replace(n *Node) {
 	*x.slot(s.slots[key]) = n
 }
 
-// remove takes the node at path out, which is in the index.
+// remove removes the node at path, which must be in the index.
 func (x *index) remove(path string) {
 	s, key := x.locate(path)
 	if _, twin := s.twins[path]; twin {

@@ -11,7 +11,8 @@ import (
 // A leased node is an ephemeral node whose owner is a lease rather than a session. The lease is an
 // ordinary node, usually with a TTL, and [Tree.EndLeases] deletes the leased nodes along with it.
 
-// LeasesName is the name of the node whose children are the leases of its siblings' children.
+// LeasesName is the name of a node that holds leases. For example, the leases for the children of
+// /a/keys are the children of /a/leases.
 const LeasesName = "leases"
 
 // LeasePath returns the path of lease id for the children of dir: for /a/keys, /a/leases/ID.
@@ -20,7 +21,7 @@ func LeasePath(dir string, id int64) string {
 	return nodepath.Join(nodepath.Parent(dir), LeasesName) + "/" + strings.Repeat("0", 16-len(digits)) + digits
 }
 
-// Lease returns the ID of the lease that owns n, or 0. [Stat].Owner has the same bits.
+// Lease returns the ID of the lease that owns n, or 0. [Stat].Owner holds the ID as a uint64.
 func (n *Node) Lease() int64 {
 	if x := n.rare(); x.leased {
 		return int64(x.owner)

@@ -6,8 +6,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// Loader builds a tree from records in any order. It returns an error if no tree can have had
-// them, because the snapshot is damaged. A loader builds one tree, in one goroutine.
+// Loader builds a tree from records supplied in any order. It returns an error if the records are
+// inconsistent, which means that the snapshot is corrupt. A Loader builds only one tree and is not
+// safe for concurrent use.
 type Loader struct {
 	*loading // a pointer, because Loader was released as a comparable type
 }
@@ -16,7 +17,7 @@ type loading struct {
 	tree    *Tree
 	dirs    map[string]*dir // by the parent's path; the children are not sorted yet
 	parents []*Node         // nodes whose records have children
-	leaf    *extra          // of the latest childless node that has one
+	leaf    *extra          // the most recent extra of a childless node; see shareExtra
 }
 
 // NewLoader returns an empty loader.
@@ -24,9 +25,9 @@ func NewLoader() *Loader {
 	return &Loader{&loading{tree: emptyTree(), dirs: map[string]*dir{"/": {}}}}
 }
 
-// Add adds the node of one record, and keeps its Path and Data. After an error the loader must
-// not be used any more. Errors: those of ValidatePath and of reserved paths; CodeNodeExists for a
-// second record of a path; CodeRuntimeInconsistency for invalid content.
+// Add adds the node that r describes, retaining r's Path and Data. It fails with the errors of
+// [ValidatePath], CodeBadArguments for a reserved path, CodeNodeExists for a duplicate path, or
+// CodeRuntimeInconsistency for invalid content. The loader must not be used after an error.
 func (l *Loader) Add(r Record) *Error {
 	if err := validateLoadedPath(r.Path); err != nil {
 		return err
@@ -60,7 +61,8 @@ func (l *Loader) Add(r Record) *Error {
 	return nil
 }
 
-// shareExtra saves memory after a break in history, which gives all childless nodes the same counter.
+// shareExtra makes consecutive childless nodes share their extra if it is equal. This saves memory
+// after a restore or mirror promotion has advanced all their sequence counters to the same value.
 func (l *Loader) shareExtra(n *Node) {
 	switch {
 	case n.extra == nil || n.children() > 0:
@@ -127,7 +129,7 @@ func (l *Loader) Finish() (*Tree, *Error) {
 	return t, nil
 }
 
-// firstError keeps the error of the lowest path.
+// firstError keeps the error whose path sorts first.
 type firstError struct {
 	path string
 	err  *Error

@@ -9,15 +9,15 @@ type Zxid uint64
 // String returns the zxid as "0x" and hexadecimal digits.
 func (z Zxid) String() string { return "0x" + strconv.FormatUint(uint64(z), 16) }
 
-// Kind is the kind of a node; it decides when the service deletes the node by itself.
-// The numbers are part of the snapshot format.
+// Kind is the kind of a node, which determines when it is deleted automatically. The values are
+// part of the snapshot format.
 type Kind uint8
 
 const (
 	Persistent Kind = 0 // stays until it is deleted
-	Ephemeral  Kind = 1 // is deleted when its owner's session ends; has no children (M-7)
-	Container  Kind = 2 // is deleted when its last child was deleted (M-8)
-	TTL        Kind = 3 // is deleted when it has no children and was not set for its TTL (M-9)
+	Ephemeral  Kind = 1 // deleted when its owner's session ends; cannot have children (M-7)
+	Container  Kind = 2 // deleted after its last child is deleted (M-8)
+	TTL        Kind = 3 // deleted once it has no children and has not been set for its TTL (M-9)
 )
 
 // Valid reports whether k is one of the kinds above.
@@ -46,7 +46,7 @@ type Mode uint8
 
 const (
 	ModePersistent              Mode = 0 // a Persistent node with the given name
-	ModeEphemeral               Mode = 1 // an Ephemeral node, owned by the session that creates it
+	ModeEphemeral               Mode = 1 // an Ephemeral node, owned by the creating session
 	ModePersistentSequential    Mode = 2 // Persistent, with the parent's counter appended
 	ModeEphemeralSequential     Mode = 3 // Ephemeral, with the parent's counter appended
 	ModeContainer               Mode = 4 // a Container

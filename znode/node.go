@@ -5,22 +5,22 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// Stat describes a node, except its path and data (rules S-1 to S-7). All
-// numbers are 64-bit; ZooKeeper's 32-bit ones are a projection of them (S-3).
+// Stat holds a node's metadata (rules S-1 to S-7). All numbers are 64-bit, and ZooKeeper's 32-bit
+// fields are derived from them (S-3).
 type Stat struct {
 	Czxid       Zxid   // transaction that created the node
 	Mzxid       Zxid   // transaction that last set its data
 	Pzxid       Zxid   // transaction that last created or deleted a child of it
 	CtimeMS     int64  // wall clock when it was created, ms since 1970; for information only
 	MtimeMS     int64  // wall clock when its data was last set
-	Version     int64  // number of sets
+	Version     int64  // number of times the data was set
 	Cversion    int64  // number of creates and deletes of children
 	Aversion    int64  // number of changes of the ACL
 	Owner       uint64 // session or etcd lease that owns an ephemeral node, else 0
 	DataLength  int64  // bytes of data
 	NumChildren int64
 	Kind        Kind
-	TTLMS       int64 // of a TTL node, in ms of cluster time, else 0
+	TTLMS       int64 // a TTL node's lifetime in ms of cluster time; otherwise 0
 }
 
 // Node is one version of a node. It never changes: a write replaces it by the next
@@ -36,26 +36,26 @@ type Node struct {
 	ctimeMS int64
 	mtimeMS int64
 	version int64
-	hash    uint64 // this version's share of Tree.Digest
+	hash    uint64 // this version's contribution to Tree.Digest
 }
 
 // extra holds the fields that most nodes do not need. It is immutable and shared between versions.
 type extra struct {
 	owner    uint64 // Ephemeral: the session, or the lease
 	ttlMS    int64  // TTL: the lifetime
-	touchMS  int64  // Container, TTL: cluster clock of the create or last set
+	touchMS  int64  // Container, TTL: cluster time when created or last set
 	aversion int64
 	kind     Kind
 	leased   bool // see [Node.Lease]
 	acl      *acl // nil for a node without an access control list
 
 	pzxid    Zxid  // 0 if it equals czxid
-	created  int64 // C of rule S-1: children ever created; the next sequential suffix
-	children int64 // children now
+	created  int64 // children ever created (C in rule S-1); the next sequential suffix
+	children int64 // current number of children
 	dueZxid  Zxid  // see [Record].DueZxid
 }
 
-// ordinary stands for the extra of the nodes that have none.
+// ordinary is the zero extra, which rare returns for nodes whose extra is nil.
 var ordinary extra
 
 func (n *Node) rare() *extra {
@@ -74,15 +74,15 @@ func (n *Node) Name() string {
 	return nodepath.Name(n.at.path)
 }
 
-// Data returns the node's data, nil if it is empty or [Node.Null]. It is shared with
-// every reader and must not be modified; it may be kept.
+// Data returns the node's data, or nil if it is empty or [Node.Null]. The slice is shared: the
+// caller may retain it but must not modify it.
 func (n *Node) Data() []byte { return n.data.bytes() }
 
-// Null reports whether the node has no data, which clients of ZooKeeper tell from empty
-// data. Others see empty data.
+// Null reports whether the node's data is null. Only ZooKeeper clients distinguish null data from
+// empty data.
 func (n *Node) Null() bool { return n.data.null }
 
-// Created returns how many children were ever created (C of rule S-1): the suffix of the
+// Created returns the number of children ever created (C in rule S-1), which is the suffix of the
 // next sequential child.
 func (n *Node) Created() int64 { return n.rare().created }
 
@@ -115,8 +115,9 @@ func (n *Node) ACL() access.List {
 	return n.extra.acl.list
 }
 
-// Newest returns the newest version of the node, which may be n: the current one, or the last one if the node was deleted. The access
-// control list of that version also protects the earlier ones. It needs the tree's lock.
+// Newest returns the node's current version, or its final version if it was deleted. The result may
+// be n itself, and its ACL also governs access to earlier versions. The caller must hold the tree's
+// lock.
 func (n *Node) Newest() *Node { return n.at.node }
 
 // Kind returns the kind of the node.
@@ -142,7 +143,7 @@ func (n *Node) Stat() Stat {
 	}
 }
 
-// newNode returns the first version of a node at a place of its own.
+// newNode returns the first version of a node, with a newly allocated place.
 func newNode(txn Txn, path string, op *Op, list *acl) *Node {
 	n := &Node{
 		at:      &place{path: path},
@@ -167,10 +168,9 @@ func newNode(txn Txn, path string, op *Op, list *acl) *Node {
 	return n
 }
 
-// copied returns the first version of a copy of n at path: a node that was created
-// by txn, with n's data, kind and lifetime. It has no children yet; once it has
-// copies of n's, its counters are those of n, so that a name that was given below
-// n is not given again below the copy.
+// copied returns a childless copy of n at path, created by txn, with n's data, kind and TTL. Once
+// n's children have been copied too, the copy's child counters equal n's, so it never reuses one of
+// n's sequential names.
 func (n *Node) copied(txn Txn, path string) *Node {
 	c := &Node{
 		at:      &place{path: path},
@@ -197,7 +197,7 @@ func (n *Node) withData(txn Txn, op *Op) *Node {
 	next.mzxid = txn.Zxid
 	next.mtimeMS = txn.TimeMS
 	next.version++
-	if n.Kind().Expires() { // a set prolongs the life (rule M-9)
+	if n.Kind().Expires() { // a set restarts the lifetime (rule M-9)
 		x := *n.extra
 		x.touchMS = txn.ClockMS
 		next.extra = &x
@@ -206,7 +206,7 @@ func (n *Node) withData(txn Txn, op *Op) *Node {
 	return &next
 }
 
-// withACL returns the version of n with another access control list; nil for none.
+// withACL returns the next version of n with its ACL replaced by list, which may be nil.
 func (n *Node) withACL(list *acl) *Node {
 	next := *n
 	x := *n.rare()
@@ -234,9 +234,9 @@ func (n *Node) withChildren(zxid Zxid, created, children int64) *Node {
 	return &next
 }
 
-// Before returns an earlier version of n: the one before so many creates and deletes of
-// children, if nothing else has changed since. pzxid is that version's. A history can
-// so do without the old versions of parents. Before needs no lock.
+// Before reconstructs the version of n that preceded the given numbers of child creations and
+// deletions, assuming that nothing else has changed. pzxid is that version's pzxid. This saves a
+// change history from storing old versions of parents. Before needs no lock.
 func (n *Node) Before(created, deleted int64, pzxid Zxid) *Node {
 	was := *n
 	was.setChildren(pzxid, n.Created()-created, n.children()+deleted-created)

@@ -1,7 +1,7 @@
 package znode
 
-// Outline returns a node with the path and permissions that n has now, which retains no data of n
-// or of its later versions. It needs the tree's lock.
+// Outline returns a stub with n's path and current permissions. The stub does not keep the data of
+// n or its later versions in memory. The caller must hold the tree's lock.
 func (n *Node) Outline() *Node {
 	outline := &struct {
 		Node

@@ -10,27 +10,26 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// reserved are the subtrees that the service keeps for itself (rules ).
-// The tree holds no node in them, except for those of [access.Root], which
-// administrators may write.
+// reserved lists the subtrees reserved for the service (rules ). They contain only the
+// nodes of [access.Root], which administrators may write.
 var reserved = [...]string{"/zookeeper", "/coxswain"}
 
-// ValidatePath checks path against the rules P-1 to P-12 and the limits of
-// length and depth, for reads and as the first step of every write. The error
-// is CodeBadArguments, or CodeTooLarge beyond a limit.
+// ValidatePath checks path against rules P-1 to P-12 and the length and depth limits. It applies to
+// reads and is the first step of every write. It returns CodeBadArguments for an invalid path and
+// CodeTooLarge for one that exceeds a limit.
 func ValidatePath(path string) *Error {
 	return validate(path, false, MaxLongPathBytes)
 }
 
-// ValidateCreatePath checks the path of a create in the given mode: what
-// [ValidatePath] checks, and that it is not reserved. A sequential path is a
-// prefix: digits follow, so it may end in "/", "." or ".." (rule P-13).
+// ValidateCreatePath is like [ValidatePath] for a create in mode m, and also rejects reserved
+// paths. A sequential path is a prefix to which digits are appended, so it may end in "/", "." or
+// ".." (rule P-13).
 func ValidateCreatePath(path string, m Mode) *Error {
 	return validateWritePath(path, m.Sequential(), false, MaxLongPathBytes)
 }
 
-// validateWritePath checks the path of an operation that writes. If open, digits will be appended
-// to it. An administrator may write some reserved paths.
+// validateWritePath checks the path of a write. If open is set, path is a prefix to which a
+// sequential suffix will be appended. An administrator may write some reserved paths.
 func validateWritePath(path string, open, admin bool, room int) *Error {
 	if err := validate(path, open, room); err != nil {
 		return err
@@ -46,8 +45,8 @@ func validateLoadedPath(path string) *Error {
 	return validateWritePath(path, false, true, MaxLongPathBytes)
 }
 
-// notReserved refuses paths in the reserved subtrees. If open, digits will be
-// appended to path, so "/zookeeper" becomes another name and is not reserved.
+// notReserved rejects paths in the reserved subtrees. If open is set, a sequential suffix will be
+// appended to path, so "/zookeeper" itself is allowed.
 func notReserved(path string, open, admin bool) *Error {
 	if admin && !open && access.Concerns(path) {
 		return nil
@@ -61,9 +60,10 @@ func notReserved(path string, open, admin bool) *Error {
 	return nil
 }
 
-// validate checks a path of up to room bytes; if open, as if a digit were appended to it.
+// validate checks that path is valid and at most room bytes long. If open is set, it allows for a
+// sequential suffix.
 func validate(path string, open bool, room int) *Error {
-	// The length first: the rest is work that grows with what a client sent.
+	// Check the length first, because the other checks take time proportional to it.
 	if open {
 		room -= maxSuffixDigits
 	}
@@ -76,7 +76,7 @@ func validate(path string, open bool, room int) *Error {
 	return tooDeep(path)
 }
 
-// tooLong refuses a path of more than room bytes.
+// tooLong returns an error if len(path) exceeds room.
 func tooLong(path string, room int) *Error {
 	if len(path) > room {
 		return &Error{Code: CodeTooLarge, Path: clip(path), Detail: "the path has " + strconv.Itoa(len(path)) +
@@ -85,7 +85,7 @@ func tooLong(path string, room int) *Error {
 	return nil
 }
 
-// tooDeep refuses a path of more than MaxDepth components.
+// tooDeep returns an error if path has more than MaxDepth components.
 func tooDeep(path string) *Error {
 	if depth := strings.Count(path, "/"); depth > MaxDepth {
 		return &Error{Code: CodeTooLarge, Path: clip(path), Detail: "the path has " + strconv.Itoa(depth) +
@@ -94,9 +94,9 @@ func tooDeep(path string) *Error {
 	return nil
 }
 
-// fault returns the first broken rule as a clause for humans, "" if there is
-// none. The rules were made for UTF-16, where a code point above U+FFFF is a
-// pair of surrogates, and malformed input reads as U+FFFD: both are illegal.
+// fault describes the first rule that path violates, or returns "" if path is valid. The rules were
+// defined for UTF-16, where a code point above U+FFFF is a surrogate pair and malformed input
+// decodes as U+FFFD. Both are invalid.
 func fault(path string, open bool) string {
 	if path == "" {
 		return "the path is empty; the root is \"/\""
@@ -164,7 +164,7 @@ func runeFault(r rune, width int) string {
 	return ""
 }
 
-// clip returns path, or its beginning if it is longer than an error may repeat.
+// clip truncates path to maxErrorPathBytes, plus an ellipsis, for use in an error.
 func clip(path string) string {
 	if len(path) <= maxErrorPathBytes {
 		return path

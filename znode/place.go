@@ -10,41 +10,40 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sorted"
 )
 
-// place is where a node lives from its create to its delete, while its versions
-// come and go. Listings lead to places, so replacing a node touches no listing.
+// place is a node's identity from creation to deletion, shared by all its versions. Directories and
+// ordered indexes point to places, so replacing a version does not require updating them.
 type place struct {
 	path string // immutable
-	node *Node  // the current version, the last one after a delete; guarded by the tree's lock
+	node *Node  // the current version, or the final one if deleted; guarded by the tree's lock
 	dir  *dir   // the children; nil until the first one is created; guarded by the tree's lock
 }
 
-// dir is the directory of a node that has or had children. It is guarded by the
-// tree's lock, and mutable: nothing published leads to it.
+// dir is the directory of a node that has or had children. It is mutable and guarded by the tree's
+// lock; readers that use a Node without the lock never access it.
 type dir struct {
-	up          *dir // of the parent; nil for the root
+	up          *dir // the parent's directory; nil for the root
 	children    places
 	descendants int64 // children, their children, and so on
 }
 
-// add counts delta more nodes below d and below all above it.
+// add adds delta to the descendant counts of d and its ancestors.
 func (d *dir) add(delta int64) {
 	for ; d != nil; d = d.up {
 		d.descendants += delta
 	}
 }
 
-// places is a set of places ordered by path, bytewise; of siblings, that is the
-// order of their names. Small sets, which is most directories and most owners,
-// are a sorted slice.
+// places is a set of places ordered bytewise by path, which orders siblings by name. Small sets, as
+// most directories and owners have, are stored in a sorted slice.
 type places struct {
-	few  []*place    // all of them, if many is nil
+	few  []*place    // the elements, if many is nil
 	many *manyPlaces // nil while there are at most fewMax
 }
 
 type manyPlaces struct {
 	set  sorted.Set[*place]
 	gone pinned
-	hint btree.PathHint // of the latest removal; the next is often its neighbor
+	hint btree.PathHint // position of the last removal; the next is often adjacent
 }
 
 func newManyPlaces(in []*place) *manyPlaces {
@@ -59,10 +58,10 @@ func before(a, b *place) bool { return a.path < b.path }
 
 func comparePath(p *place, path string) int { return strings.Compare(p.path, path) }
 
-// ordered returns the set of the sorted, distinct places in.
+// ordered builds a set from a sorted slice of distinct places.
 func ordered(in []*place) places {
 	if len(in) <= fewMax {
-		return places{few: slices.Clone(in)} // in may have twice the capacity
+		return places{few: slices.Clone(in)} // drops spare capacity, up to half of the slice
 	}
 	return places{many: newManyPlaces(in)}
 }
@@ -117,11 +116,11 @@ func (s *places) insert(p *place) {
 	if s.many == nil {
 		s.few, s.many = nil, newManyPlaces(s.few)
 	}
-	// Load tries the end first: that is where sequential names go.
+	// Load has a fast path for appending, which is the usual case for sequential names.
 	s.many.set.Load(p)
 }
 
-// remove takes p out, which is in the set.
+// remove removes p, which must be in the set.
 func (s *places) remove(p *place) {
 	if s.many == nil {
 		i, _ := slices.BinarySearchFunc(s.few, p.path, comparePath)
@@ -129,7 +128,7 @@ func (s *places) remove(p *place) {
 		return
 	}
 	s.many.set.DeleteHint(p, &s.many.hint)
-	if s.many.set.Len() <= fewMax/2 { // half, so that it does not flip back and forth
+	if s.many.set.Len() <= fewMax/2 { // half, to avoid converting back and forth
 		s.few, s.many = s.many.set.Items(), nil
 	} else {
 		unpin(s.many.set, &s.many.gone, p.node)
@@ -155,11 +154,11 @@ func unpin[T any](set sorted.Set[T], gone *pinned, n *Node) {
 	*gone = 0
 }
 
-// ascend visits the places whose path is greater than after, in order, until
-// visit returns false. It changes nothing, so readers may share it.
+// ascend visits the places whose path is greater than after, in order, until visit returns false.
+// It does not modify s, so concurrent readers may call it.
 func (s *places) ascend(after string, visit func(*place) bool) {
 	if s.many != nil {
-		first := true // the only one that can have the path itself
+		first := true // only the first place visited can equal after
 		sorted.Ascend(s.many.set, &place{path: after}, func(p *place) bool {
 			if first {
 				first = false

@@ -10,9 +10,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sorted"
 )
 
-// This file holds what the tree knows of recipes.Queue. An item is ready while it has no child,
-// which would be a claim or a delay. A delayed item is always a new node, whose first child is its
-// only delay.
+// This file implements the tree's support for recipes.Queue. An item's children are claim or delay
+// nodes, and the item is ready while it has none. A delayed item is always a new node with exactly
+// one delay node, its first child.
 
 // hasBecomeDue reports whether n is a delayed item whose delay has ended, and that has not been
 // claimed since.
@@ -29,8 +29,9 @@ func (n *Node) availableSince() Zxid {
 	return max(n.czxid, n.rare().dueZxid)
 }
 
-// keepPlace returns the version of n that is to get a child. A claim overwrites the pzxid of an
-// item, so that is recorded first: the item must keep its place if it is released.
+// keepPlace prepares n for a new child and returns the version to use as the parent. A delayed
+// item's queue position depends on its pzxid, which a claim overwrites. keepPlace saves the pzxid
+// in dueZxid so that the item keeps its position if the claim is released.
 func (t *Tree) keepPlace(txn *Txn, n *Node) *Node {
 	if !txn.KeepsPlaces || !n.hasBecomeDue() {
 		return n
@@ -71,7 +72,7 @@ func readyItemOf(n *Node) readyItem {
 	return item
 }
 
-// move follows a node from version old to version next, either of which may be nil.
+// move updates the index when node version old is replaced by next. Either may be nil.
 func (r *readyItems) move(old, next *Node) {
 	if !layout.IsDeliverable(cmp.Or(old, next).at.path) {
 		return

@@ -10,24 +10,24 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// QuotaUse is a quota and what the nodes at and below its path use.
+// QuotaUse is a quota together with the current usage of its subtree.
 type QuotaUse struct {
 	access.Quota
 	UsedNodes int64
-	UsedBytes int64 // of data
+	UsedBytes int64 // total size of the nodes' data
 
-	// Metadata is what long paths and ACLs take. It is zero without a hard byte limit.
+	// Metadata is the memory used by long paths and ACLs. It is zero without a hard byte limit.
 	Metadata Overhead
-	// Sessions, Outcomes and Keys are what a namespace's sessions, unacknowledged write outcomes and
-	// idempotency keys take. They are zero for other quotas.
+	// Sessions, Outcomes and Keys are the memory used by a namespace's sessions, unacknowledged
+	// write outcomes and idempotency keys. They are zero for other quotas.
 	Sessions, Outcomes, Keys Overhead
-	// UserKeys is what the keys of the namespace's busiest user take, and that user's share of Keys.
-	// The share shrinks as other users' keys grow.
+	// UserKeys is the idempotency key memory of the namespace's busiest user. Its limit is that
+	// user's share of Keys, which shrinks as other users store more keys.
 	UserKeys Overhead
 }
 
-// Overhead is memory besides nodes and data, in bytes. Since feature level 9, requests that need more
-// are rejected at the limit.
+// Overhead is the usage and limit, in bytes, of memory other than nodes and data. Since feature
+// level 9, requests that would exceed the limit are rejected.
 type Overhead struct{ Used, Limit int64 }
 
 // SoftExceeded reports whether a soft limit is exceeded.
@@ -46,15 +46,15 @@ func (u *QuotaUse) Fullness() float64 {
 	return max(ratio(u.UsedNodes, u.Nodes), ratio(u.UsedBytes, u.Bytes))
 }
 
-// quota is a quota of the tree. The use follows from the nodes: put keeps it up to date.
+// quota tracks one quota. Its usage is derived from the nodes and maintained by [Tree.put].
 type quota struct {
 	QuotaUse
-	before  QuotaUse // at the start of the operation in progress, if charged is set
-	charged bool     // it is in quotas.charged
-	crossed bool     // it is in quotas.crossed
-	warned  bool     // a soft limit was exceeded when the last transaction was over
+	before  QuotaUse // usage before the current operation; valid if charged is set
+	charged bool     // listed in quotas.charged
+	crossed bool     // listed in quotas.crossed
+	warned  bool     // a soft limit was exceeded at the end of the last transaction
 
-	metadata, metadataBefore int64 // sum of Node.metadata, now and as of before
+	metadata, metadataBefore int64 // sum of Node.metadata, now and before the current operation
 }
 
 func (q *quota) use() QuotaUse {
@@ -65,14 +65,14 @@ func (q *quota) use() QuotaUse {
 	return u
 }
 
-// quotas has all quotas of a tree. Without any, a step costs one comparison.
+// quotas holds a tree's quotas. If there are none, they cost one comparison per node change.
 type quotas struct {
 	byPath  map[string]*quota
-	charged []*quota // their use has changed in the operation in progress
-	crossed []*quota // their use may have crossed a soft limit since [Tree.QuotasCrossed] was called
+	charged []*quota // quotas whose usage the current operation has changed
+	crossed []*quota // quotas that may have crossed a soft limit since [Tree.QuotasCrossed] ran
 }
 
-// above calls visit with all quotas that count the node at path, the deepest first.
+// above calls visit for each quota that covers path, deepest first.
 func (t *quotas) above(path string, visit func(*quota)) {
 	if access.Reserved(path) {
 		return
@@ -88,7 +88,7 @@ func (t *quotas) above(path string, visit func(*quota)) {
 	}
 }
 
-// charge counts a change of the node at path.
+// charge adds the given amounts to the usage of every quota that covers path.
 func (t *quotas) charge(path string, nodes, bytes, metadata int64) {
 	if nodes == 0 && bytes == 0 && metadata == 0 {
 		return
@@ -104,8 +104,9 @@ func (t *quotas) charge(path string, nodes, bytes, metadata int64) {
 	})
 }
 
-// settle ends an operation. The error is CodeQuotaExceeded if it has used more of a quota than a hard limit allows. What only frees, or
-// moves nodes within a quota, never fails, even if the limit is exceeded already.
+// settle finishes the accounting for an operation. It returns CodeQuotaExceeded if the operation
+// increased usage beyond a hard limit. An operation that only frees space, or moves nodes within a
+// quota, never fails, even if the limit is already exceeded.
 func (t *quotas) settle(path string) *Error {
 	exceeded := t.check(path, false)
 	for _, q := range t.charged {
@@ -134,7 +135,8 @@ func (t *quotas) note(q *quota) {
 	}
 }
 
-// exceeded returns the error of an operation on the node at path that crosses a hard limit.
+// exceeded returns an error for path if the current operation increased q's usage beyond a hard
+// limit, and nil otherwise.
 func (q *quota) exceeded(path string, metadata bool) *Error {
 	switch {
 	case q.Nodes.Hard > 0 && q.UsedNodes > max(q.Nodes.Hard, q.before.UsedNodes):
@@ -153,8 +155,8 @@ func (q *quota) refusal(path, what string, limit, before, use int64) *Error {
 		strconv.FormatInt(use, 10) + ": delete some, or raise the quota"}
 }
 
-// SetQuotas takes over quotas, one after the other; one without limits ends the quota of its path. The use of new quotas is counted in one
-// walk through their nodes, which takes about 0.15 s for a million.
+// SetQuotas applies quota changes in order. An entry without limits removes the quota on its path.
+// The usage of new quotas is computed in a single walk, which takes about 0.15 s per million nodes.
 func (t *Tree) SetQuotas(changed []access.Quota) {
 	fresh := quotas{byPath: map[string]*quota{}}
 	if t.quotas.byPath == nil {
@@ -167,7 +169,7 @@ func (t *Tree) SetQuotas(changed []access.Quota) {
 			fresh.byPath[c.Path] = q
 		}
 		q.Quota = c
-		for _, g := range q.gauges() { // a higher limit covers what was overdrawn
+		for _, g := range q.gauges() { // raising a limit reduces its overdraft
 			t.SetOverdraft(t.overdraft(g, 0))
 		}
 		t.quotas.byPath[c.Path] = q
@@ -200,7 +202,7 @@ func (t *Tree) SetQuotas(changed []access.Quota) {
 	}
 }
 
-// QuotasCrossed calls exceeded for each quota of which a soft limit was exceeded since the last call, and was not before.
+// QuotasCrossed calls exceeded for each quota that has gone over a soft limit since the last call.
 func (t *Tree) QuotasCrossed(exceeded func(QuotaUse)) {
 	for _, q := range t.quotas.crossed {
 		q.crossed = false

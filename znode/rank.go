@@ -11,37 +11,40 @@ import (
 
 // These values are part of feature level 13.
 const (
-	// smallNodeBytes of data, long path and ACL fit a candidate's value or a service instance.
+	// smallNodeBytes is the maximum size of a small node, counting its data, long path and ACL. It
+	// is enough for an election candidate's value or a service instance.
 	smallNodeBytes = 4 << 10
 
-	// smallUpdateBytes is the growth of a vote, a decision, a counter or a token bucket.
+	// smallUpdateBytes is the most that a small update may add to a node. It is enough for a vote,
+	// a decision, a counter or a token bucket.
 	smallUpdateBytes = 64
 
-	// sessionLeaseMS is the longest lease that counts as a session: the longest session timeout.
+	// sessionLeaseMS is the longest TTL at which an etcd lease is treated like a session. It equals
+	// the maximum session timeout.
 	sessionLeaseMS = 10 * 60 * 1000
 )
 
-// A rank is how many quarters of the headroom a transaction may fill. Clients do not say what a
-// write is for, so the more it resembles a producer's, the earlier it is refused.
+// A rank is the number of quarters of the headroom that a transaction may fill. Clients do not
+// declare a write's purpose, so the more it looks like adding new data, the lower its rank.
 type rank int64
 
 const (
 	rankData    rank = iota // everything else
 	rankRecord              // a fenced write, or a small node that expires
-	rankOutcome             // a write that ends a hold, or a small conditional update
-	rankPrelude             // what precedes a hold: an empty container or an etcd lease
+	rankOutcome             // releasing an ephemeral node, or a small conditional update
+	rankPrelude             // setup for a lock: an empty container or an etcd lease
 	rankHold                // a small ephemeral node
 )
 
 func (r rank) share(headroom int64) int64 { return headroom / int64(rankHold) * int64(r) }
 
-// traits are the properties of a transaction that rank its steps.
+// traits holds the properties of a transaction that determine the rank of its steps.
 type traits struct {
-	acquires    bool     // it creates an ephemeral node
-	releases    bool     // it deletes an earlier one
-	fenced      bool     // it checks one, or the czxid of any node
-	lines       []string // the parents of the ephemeral nodes that it checks
-	conditional bool     // it increments, or sets under a guard
+	acquires    bool     // creates an ephemeral node
+	releases    bool     // deletes an ephemeral node from an earlier transaction
+	fenced      bool     // checks an ephemeral node, or the czxid of any node
+	lines       []string // parent paths of the checked ephemeral nodes
+	conditional bool     // increments a node, takes tokens, or sets a node with a guard
 }
 
 func (t *Tree) traits(txn *Txn, ops []Op) traits {
@@ -70,7 +73,9 @@ func (t *Tree) traits(txn *Txn, ops []Op) traits {
 	return tr
 }
 
-// rank ranks the transaction in progress, which consists of ops, by the lowest rank of what it adds.
+// rank returns the rank of the current transaction, which consists of ops. This is the lowest rank
+// among the steps that add memory, raised if the transaction is fenced or deletes an ephemeral
+// node.
 func (t *Tree) rank(txn *Txn, ops []Op) rank {
 	if t.startsOnce() != "" {
 		return rankData
@@ -134,9 +139,9 @@ func (tr *traits) marksHold(n *Node) bool {
 	return inLine && n.Name() == layout.MarkName
 }
 
-// startsOnce returns the path of the lock if the transaction in progress starts a step of the Once
-// recipe, and otherwise "". That lock counts as the result that will follow: a step must not start
-// unless it can be recorded, because released clients would repeat it.
+// startsOnce returns the lock's path if the current transaction starts a step of the Once recipe,
+// and "" otherwise. The lock is ranked as new data, like the result that follows it. A step must
+// not start unless its result can be stored, because existing client releases would run it again.
 func (t *Tree) startsOnce() (lock string) {
 	for _, s := range t.undo {
 		if s.old != nil || s.new.Kind() != Container || !strings.HasPrefix(s.new.Name(), layout.OnceKeyPrefix) {
@@ -154,7 +159,8 @@ func (t *Tree) startsOnce() (lock string) {
 	return lock
 }
 
-// checkOnce applies [Tree.startsOnce] to byte quotas, which the empty lock itself never exceeds.
+// checkOnce rejects the start of a Once step (see [Tree.startsOnce]) if a byte quota is full. The
+// lock has no data, so the ordinary quota check would allow it.
 func (t *Tree) checkOnce() *Error {
 	for _, q := range t.quotas.charged {
 		if q.Bytes.Hard == 0 || q.UsedBytes < q.Bytes.Hard {

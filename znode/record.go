@@ -7,23 +7,23 @@ import "github.com/coxswain-io/coxswain/access"
 type Record struct {
 	Path        string
 	Data        []byte // shared with the node, read-only
-	Null        bool   // there are no data, see [Node.Null]
+	Null        bool   // the data is null; see [Node.Null]
 	Czxid       Zxid
 	Mzxid       Zxid
 	Pzxid       Zxid
 	CtimeMS     int64
 	MtimeMS     int64
-	TouchMS     int64 // Container, TTL: cluster clock of the create or last set; else 0
+	TouchMS     int64 // Container, TTL: cluster time when created or last set; otherwise 0
 	Version     int64
-	Created     int64  // children ever created (C of rule S-1)
-	Aversion    int64  // changes of the access control list
+	Created     int64  // number of children ever created (C in rule S-1)
+	Aversion    int64  // number of ACL changes
 	Owner       uint64 // Ephemeral: the session; else 0
 	Kind        Kind
 	TTLMS       int64       // TTL: the lifetime; else 0
-	NumChildren int64       // children now; the loader checks it
-	ACL         access.List // nil for none
+	NumChildren int64       // current number of children; verified by the loader
+	ACL         access.List // nil if the node has no ACL
 	Leased      bool        // Owner is a lease; see [Node.Lease]
-	DueZxid     Zxid        // of a queue item that was claimed after a delay: the end of that delay; else 0
+	DueZxid     Zxid        // when a delayed queue item became due; 0 until it is first claimed
 }
 
 // Record returns the content of n. It may be called without a lock.
@@ -75,8 +75,8 @@ func nodeWithACL(r *Record, list *acl) *Node {
 // that clients supply must be checked, or one write could make every later snapshot invalid.
 func (r *Record) hasHeadroom() bool { return max(r.Version, r.Aversion, r.Created) <= maxCounter/2 }
 
-// fault returns what is wrong with r by itself, as a clause for humans, "" if
-// nothing is. No sequence of transactions leads to a node that it refuses.
+// fault describes why r is invalid regardless of other records, or returns "" if r is valid. It
+// accepts every node that transactions can produce.
 func (r *Record) fault(dataMax int) string {
 	switch {
 	case len(r.Data) > dataMax:

@@ -8,16 +8,17 @@ const (
 	releaseNodesMax = 10_000
 )
 
-// Release turns replicated nodes of the subtree at root into ordinary ones, starting at the path
-// from. Their lifetimes restart, and their counters skip gap values. With txn.Breaks they also get
-// txn's zxid, because any of their own may have meant something else in the source.
+// Release turns the replicated nodes in the subtree at root into ordinary nodes, starting at the
+// path from. Their lifetimes restart, and their counters advance by gap. With txn.Breaks their
+// zxids are also set to txn.Zxid, because the source cluster may have used their old zxids for
+// other transactions.
 func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
 	return t.ReleaseStamped(txn, root, from, gap, Stamps{})
 }
 
 // Stamps holds the zxids and ages for a range of nodes.
 type Stamps struct {
-	ByPath map[string]*Delta // with zxids of this cluster; nil if there are no stamps
+	ByPath map[string]*Delta // zxids are local to this cluster; nil if there are no stamps
 	To     string            // the first path after the range, or "" for the end of the subtree
 }
 
@@ -68,14 +69,15 @@ func (s Stamps) ageMS(n *Node) int64 {
 	return ttlMS
 }
 
-// SkipCounters advances the versions and sequence counters by gap, in the nodes at and below root that
-// selected accepts. It reports no changes, so nothing may be watching the tree.
+// SkipCounters adds gap to the versions and sequence counters of the selected nodes in the subtree
+// at root. It reports no changes, so the tree must have no watchers.
 func (t *Tree) SkipCounters(root string, gap int64, selected func(path string) bool) {
 	rules := Txn{Breaks: true, SkipsVersions: true}
 	t.rewrite(root, func(n *Node) bool { return selected(n.at.path) }, func(n *Node) { rules.skipCounters(n, gap) })
 }
 
-// skipCounters passes the numbers that lost writes may have issued (H-4). n must not be in the tree yet.
+// skipCounters advances n's counters by gap, past any values that lost writes may have used (H-4).
+// n must not be in the tree yet.
 func (txn *Txn) skipCounters(n *Node, gap int64) {
 	x := *n.rare()
 	if txn.skipsSequence(n) {
@@ -92,8 +94,9 @@ func (txn *Txn) skipCounters(n *Node, gap int64) {
 	}
 }
 
-// skipsSequence reports whether a break may raise n's child counter. It must not where the counter
-// is data: it makes an unused container expire, and counts a queue item's deliveries.
+// skipsSequence reports whether skipCounters may raise n's child counter. It must not if the
+// counter has another meaning: a nonzero value makes an unused container expire, and a queue item's
+// counter records its deliveries.
 func (txn *Txn) skipsSequence(n *Node) bool {
 	switch n.Kind() {
 	case Ephemeral:
@@ -127,7 +130,7 @@ func (t *Tree) rewrite(root string, selected func(*Node) bool, change func(*Node
 		change(&n)
 		n.hash = n.contentHash() + n.metaHash()
 		t.do(step{old: at.node, new: &n})
-		t.keep() // at once, so that the tree is not in memory twice
+		t.keep() // commit each node, so that the undo log does not retain the whole old tree
 	}
 }
 

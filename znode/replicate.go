@@ -33,8 +33,9 @@ const (
 	DeltaStamp  DeltaKind = 4 // carries a node's zxids and age to [Tree.ReleaseStamped]
 )
 
-// A Delta brings one node up to date with its counterpart in another cluster. [Tree.Replicate] ignores
-// the record's zxids, TouchMS, Owner and NumChildren, because they have no meaning in this cluster.
+// A Delta brings one node up to date with its counterpart in another cluster. [Tree.Replicate]
+// ignores the record's zxids, TouchMS, Owner and NumChildren, because they have no meaning in this
+// cluster.
 type Delta struct {
 	Op DeltaKind
 	Record
@@ -45,7 +46,8 @@ type Delta struct {
 	AgeMS int64 // DeltaStamp: at least this much of a TTL node's lifetime has passed
 }
 
-// shrinks reports whether d has less data than n, or as much and a shorter ACL. n may be nil.
+// shrinks reports whether d has less data than n, or the same amount and a shorter ACL. n may be
+// nil.
 func (d *Delta) shrinks(n *Node) bool {
 	return n != nil && d.Op == DeltaPut && cmp.Or(len(d.Data)-len(n.Data()), len(d.ACL)-len(n.ACL())) < 0
 }
@@ -62,7 +64,8 @@ type Replication struct {
 	// Shrink skips the deltas that would not make an existing node smaller, and all counters.
 	Shrink bool
 
-	// Pinned reports whether a node must outlive its counterpart. Its descendants are still deleted.
+	// Pinned reports whether a node must be kept even if the source deletes it. Its descendants are
+	// still deleted.
 	Pinned func(path string) bool
 }
 
@@ -87,8 +90,8 @@ type replicator struct {
 // Replicate applies r as one transaction, with the permissions of txn.Caller and subject to quotas.
 // Changed nodes get txn's zxid, but keep the source's versions, times and sequence counters.
 //
-// If there is too much to delete, Replicate only deletes some of it, and reports in Unfinished where
-// the subtree is no longer up to date.
+// If more than replicateDeletesMax nodes must be deleted, Replicate deletes only some of them, and
+// sets Unfinished to the first path that is not up to date.
 func (t *Tree) Replicate(txn Txn, r *Replication) (Replicated, *Error) {
 	p := replicator{Tree: t, txn: txn, pinned: r.Pinned, deletes: replicateDeletesMax}
 	aclBytes := t.aclBytes
@@ -107,7 +110,8 @@ func (t *Tree) Replicate(txn Txn, r *Replication) (Replicated, *Error) {
 	}
 	if err == nil {
 		overQuota := t.quotas.check(r.Root, txn.Metadata)
-		if overQuota != nil && txn.Headroom && t.overdrawQuotas(rankHold) { // the source may have done so
+		// The source may have used its quota headroom, so the mirror may too.
+		if overQuota != nil && txn.Headroom && t.overdrawQuotas(rankHold) {
 			overQuota = nil
 		}
 		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), overQuota)
@@ -226,7 +230,9 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 	if broken := r.fault(p.txn.storedBytesMax()); broken != "" {
 		return &Error{Code: CodeBadArguments, Path: r.Path, Detail: "it cannot be mirrored: " + broken}
 	}
-	if old != nil && old.Kind() != r.Kind { // prune could not remove it, and the tree indexes nodes by kind
+	// The kinds differ only if prune could not remove the old node. A node's kind cannot change in
+	// place, because the tree indexes nodes by kind.
+	if old != nil && old.Kind() != r.Kind {
 		return &Error{Code: CodeBadArguments, Path: r.Path, Detail: "it cannot be mirrored: its kind cannot change"}
 	}
 	list, err := p.resolve(p.txn.Caller, &Op{Path: r.Path, ACL: d.ACL})

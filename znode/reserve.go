@@ -2,7 +2,7 @@ package znode
 
 import "github.com/coxswain-io/coxswain/internal/tokenbucket"
 
-// reserve runs an OpReserve of n. It stores the refilled bucket even if it grants nothing.
+// reserve applies an OpReserve to n. It stores the refilled bucket even if no tokens are granted.
 func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Change, *Error) {
 	slackMS := int64(txn.SlackMS)
 	now := tokenbucket.Time{Cluster: int64(txn.Cluster) + 1, ClockMS: txn.ClockMS - slackMS, SlackMS: slackMS, WallMS: txn.TimeMS}

@@ -7,29 +7,28 @@ import (
 	"strings"
 )
 
-// Snapshot is the tree at one point in time. It is read shard by shard while writes go
-// on. Nodes are immutable, so the snapshot only keeps pointers to those that are replaced
-// before their shard was read; the others are still in the tree. So a write during a
-// snapshot costs one more map entry.
+// Snapshot is a point-in-time view of the tree, read shard by shard while writes continue. Nodes
+// are immutable, so the snapshot only saves pointers to nodes that are replaced before their shard
+// is read, and finds the rest in the tree. Each write during a snapshot costs one extra map entry.
 //
-// Only one goroutine may read a snapshot. Close it, or it keeps the old versions of nodes.
+// Only one goroutine may read a snapshot. Call Close to release the old node versions.
 type Snapshot struct {
 	tree      *Tree
 	cuts      [shardCount]cut
 	count     int64
 	dataBytes int64
 	digest    uint64
-	sorted    []named // memory that Sort uses again
-	paths     []byte  // likewise
+	sorted    []named // scratch space for Sort
+	paths     []byte  // scratch space for Sort
 }
 
 // cut is one shard of a snapshot.
 type cut struct {
-	// Until the shard is read: for each path written since the snapshot, what
-	// was there before the first such write; nil for nothing.
+	// before maps each path written since the snapshot was opened to its original node, or to nil
+	// if there was none. It is maintained until the shard is read.
 	before map[string]*Node
 
-	taken bool // the shard was read: nodes holds the answer, before is nil
+	taken bool // the shard has been read into nodes, and before is nil
 	nodes []*Node
 }
 
@@ -41,7 +40,7 @@ func (t *Tree) Snapshot() *Snapshot {
 	return s
 }
 
-// save keeps old, which is about to be replaced at path (nil: nothing was there).
+// save records old, the node at path, before it is replaced. old is nil for a create.
 func (s *Snapshot) save(path string, old *Node) {
 	c := &s.cuts[shardOf(path)]
 	if c.taken {
@@ -59,10 +58,10 @@ func (s *Snapshot) save(path string, old *Node) {
 // Shards returns the number of shards, which is the same for all trees.
 func (s *Snapshot) Shards() int { return shardCount }
 
-// Shard returns the nodes of shard i, including the root, in no particular order. The caller
-// holds the tree's lock, shared or exclusive, for as long as it takes to copy 1/256 of the
-// tree's pointers. Later calls return the same slice; only [Snapshot.Sort] changes it. Shard
-// panics after Close.
+// Shard returns the nodes in shard i, which may include the root, in no particular order. It copies
+// about 1/256 of the tree's node pointers, and the caller must hold the tree's lock, shared or
+// exclusive. Later calls return the same slice, which only [Snapshot.Sort] modifies. Shard panics
+// after Close.
 func (s *Snapshot) Shard(i int) []*Node {
 	if s.tree == nil {
 		panic("znode: Shard of a snapshot that was closed")
@@ -71,7 +70,7 @@ func (s *Snapshot) Shard(i int) []*Node {
 	if c.taken {
 		return c.nodes
 	}
-	// By pointer, not by path: comparing paths would read the memory of every node.
+	// Compare pointers, because comparing paths would read the memory of every node.
 	written := make(map[*Node]struct{}, len(c.before))
 	for path := range c.before {
 		if n := s.tree.Get(path); n != nil {
@@ -124,20 +123,19 @@ type named struct {
 	node *Node
 }
 
-// CompareStored orders paths as the records of a whole snapshot are: shard by shard, and by bytes
-// within each. The order is the same in all releases, so two snapshots can be compared while they
-// are read.
+// CompareStored compares paths in snapshot order: by shard, then bytewise. The order is the same in
+// all releases, so two snapshots can be compared as streams.
 func CompareStored(a, b string) int {
 	return cmp.Or(cmp.Compare(shardOf(a), shardOf(b)), strings.Compare(a, b))
 }
 
-// Len returns the number of nodes in the snapshot, the root not counted.
+// Len returns the number of nodes in the snapshot, excluding the root.
 func (s *Snapshot) Len() int64 { return s.count - 1 }
 
 // DataBytes returns the sum of the lengths of all data in the snapshot.
 func (s *Snapshot) DataBytes() int64 { return s.dataBytes }
 
-// Digest returns the digest of the tree at that point in time.
+// Digest returns the tree's digest as of the snapshot.
 func (s *Snapshot) Digest() uint64 { return s.digest }
 
 // Close ends the snapshot and frees the old versions of nodes. Slices that Shard has returned

@@ -18,14 +18,16 @@ const (
 
 // These values are part of feature level 9.
 const (
-	// metadataFreeBytes of a node's path and ACL are covered by the limit on nodes.
+	// metadataFreeBytes is how much of a node's path and ACL is exempt from a quota's metadata
+	// allowance. The node limit already bounds that memory.
 	metadataFreeBytes = 256
 
 	// aclEntryBytes and aclOverheadBytes estimate the memory of an ACL besides its text.
 	aclEntryBytes    = 32
 	aclOverheadBytes = 128
 
-	// pathStepBytes is the unit in which paths grow, so that a full cluster allows most renames.
+	// pathStepBytes is the granularity at which a full cluster counts path length, so that most
+	// renames do not count as growth.
 	pathStepBytes = 64
 
 	// resultOverheadBytes bounds a typical encoded result without its path and data.
@@ -52,7 +54,8 @@ func (n *Node) ACLFootprint() int64 {
 	return aclOverheadBytes + 2*n.aclSize()
 }
 
-// aclSize is charged to each node that has an ACL, because snapshots do not share ACLs.
+// aclSize returns the size of n's ACL in bytes. Each node is charged in full, because snapshots do
+// not share ACLs.
 func (n *Node) aclSize() int64 {
 	a := n.acl()
 	if a == nil {
@@ -61,7 +64,7 @@ func (n *Node) aclSize() int64 {
 	return int64(len(a.text) + len(a.list)*aclEntryBytes)
 }
 
-// metadata returns what n, which may be nil, takes of a quota's allowance.
+// metadata returns the path and ACL bytes that n counts against a quota's allowance. n may be nil.
 func (n *Node) metadata() int64 {
 	if n == nil {
 		return 0
@@ -86,8 +89,8 @@ func (t *Tree) checkSpace(txn *Txn, aclBytes int64) *Error {
 	return nil
 }
 
-// growth returns the weight that the transaction in progress adds, and the bytes of non-ephemeral
-// data that it replaces.
+// growth returns the bytes that the current transaction adds, as measured by [Txn.weight], and the
+// bytes of non-ephemeral data that it replaces.
 func (t *Tree) growth(txn *Txn) (grown, rewritten int64) {
 	for _, s := range t.undo {
 		if access.Reserved(cmp.Or(s.new, s.old).at.path) && !txn.LimitReserved {
@@ -101,7 +104,7 @@ func (t *Tree) growth(txn *Txn) (grown, rewritten int64) {
 	return grown, rewritten
 }
 
-// exceedsCapacity reports whether the tree would exceed txn.Capacity with extra more bytes.
+// exceedsCapacity reports whether the tree's footprint plus extra bytes exceeds txn.Capacity.
 func (t *Tree) exceedsCapacity(txn *Txn, extra int64) bool {
 	if txn.Metadata {
 		extra += t.aclBytes
@@ -112,7 +115,7 @@ func (t *Tree) exceedsCapacity(txn *Txn, extra int64) bool {
 // sameData reports whether two successive versions of a node differ only in metadata.
 func sameData(old, next *Node) bool { return old.version == next.version }
 
-// weight is the space that n, which may be nil, takes in a full cluster.
+// weight returns the size in bytes that is charged for n in a full cluster. n may be nil.
 func (txn *Txn) weight(n *Node) int64 {
 	if n == nil {
 		return 0

@@ -6,17 +6,16 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// step is the smallest change of a tree: one node is created (old is nil),
-// deleted (new is nil) or replaced by its next version. Everything derived from
-// the nodes is kept up to date in put and nowhere else, and a step is undone by
-// putting its reverse: so a transaction that fails half-way leaves no trace.
+// step is the smallest change to a tree: one node is created (old is nil), deleted (new is nil) or
+// replaced by its next version. Only put updates the state derived from nodes, so applying the
+// reverse steps completely undoes a failed transaction.
 type step struct {
-	in  *place // the parent's place of a node created or deleted; nil for the root
+	in  *place // the parent of a created or deleted node; nil for the root
 	old *Node
 	new *Node
 }
 
-// put takes a step.
+// put applies s and updates all derived state.
 func (t *Tree) put(s step) {
 	n := s.new
 	if n == nil {
@@ -67,7 +66,7 @@ func (t *Tree) put(s step) {
 	}
 }
 
-// enter lists a node that now exists.
+// enter adds a new node to its parent's directory and the tree-wide indexes.
 func (t *Tree) enter(in *place, n *Node) {
 	t.count++
 	if in != nil {
@@ -78,7 +77,7 @@ func (t *Tree) enter(in *place, n *Node) {
 	t.list(n)
 }
 
-// leave takes a node that is no more out of the listings.
+// leave removes a deleted node from its parent's directory and the tree-wide indexes.
 func (t *Tree) leave(in *place, n *Node) {
 	t.count--
 	in.dir.children.remove(n.at)
@@ -86,7 +85,7 @@ func (t *Tree) leave(in *place, n *Node) {
 	t.unlist(n)
 }
 
-// list puts a node into the listings of the whole tree that its kind belongs to.
+// list adds n to the tree-wide indexes and counts for its kind.
 func (t *Tree) list(n *Node) {
 	t.contenders.add(n)
 	switch kind := n.Kind(); {
@@ -126,8 +125,8 @@ func removeOwned[K comparable](sets map[K]*places, owner K, p *place) {
 	}
 }
 
-// dirOf returns the directory of p, made if p never had a child. As p is a child
-// itself, or the root, its parent has one.
+// dirOf returns p's directory, creating it if p has never had a child. The root and p's parent
+// always have a directory.
 func (t *Tree) dirOf(p *place) *dir {
 	if p.dir == nil {
 		p.dir = &dir{up: t.Get(nodepath.Parent(p.path)).at.dir}
@@ -135,13 +134,13 @@ func (t *Tree) dirOf(p *place) *dir {
 	return p.dir
 }
 
-// do takes a step of the transaction in progress.
+// do applies s and records it in the current transaction's undo log.
 func (t *Tree) do(s step) {
 	t.put(s)
 	t.undo = append(t.undo, s)
 }
 
-// keep ends the transaction in progress: what it did stays.
+// keep commits the current transaction.
 func (t *Tree) keep() {
 	t.itemTick = max(t.itemTick, t.spent.itemTick)
 	t.settleOverdrafts()
@@ -149,7 +148,7 @@ func (t *Tree) keep() {
 }
 
 func (t *Tree) endTransaction() {
-	clear(t.undo) // let go of the versions that were replaced
+	clear(t.undo) // drop references to the replaced versions
 	t.undo = t.undo[:0]
 	if cap(t.undo) > 4*MaxTreeNodes { // only an etcd range delete needs more
 		t.undo = nil
@@ -158,7 +157,7 @@ func (t *Tree) endTransaction() {
 	t.spent, t.overdrawn = budget{}, nil
 }
 
-// rollBack ends the transaction in progress: what it did is undone, newest first.
+// rollBack aborts the current transaction, undoing its steps in reverse order.
 func (t *Tree) rollBack() {
 	for i := len(t.undo) - 1; i >= 0; i-- {
 		s := t.undo[i]
@@ -167,7 +166,7 @@ func (t *Tree) rollBack() {
 	t.endTransaction()
 }
 
-// link creates n below parent, whose current version that is.
+// link adds n as a child of parent, which must be that node's current version.
 func (t *Tree) link(zxid Zxid, parent, n *Node) Change {
 	after := parent.withChild(zxid)
 	t.do(step{in: parent.at, new: n})
@@ -175,8 +174,8 @@ func (t *Tree) link(zxid Zxid, parent, n *Node) Change {
 	return Change{Type: Created, Path: n.at.path, New: n, OldParent: parent, NewParent: after}
 }
 
-// unlink deletes the nodes at all in order, and appends the changes. Each must have no children by its
-// turn. Successive siblings take one step for their parent.
+// unlink deletes the given nodes in order and appends the changes. Each node must be childless by
+// the time it is deleted. Consecutive siblings share a single update of their parent.
 func (t *Tree) unlink(txn *Txn, changes []Change, all ...*place) []Change {
 	changes, t.undo = slices.Grow(changes, len(all)), slices.Grow(t.undo, len(all)+1)
 	for len(all) > 0 {

@@ -11,18 +11,17 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// budget is what the transaction in progress has used up of the limits that its
-// operations share.
+// budget tracks the current transaction's usage of the per-transaction limits.
 type budget struct {
-	nodes int64 // of MaxTreeNodes
-	bytes int64 // of MaxTreeBytes
-	read  int64 // of MaxDataBytes: the data that its reads return
+	nodes int64 // nodes counted against MaxTreeNodes
+	bytes int64 // bytes counted against MaxTreeBytes
+	read  int64 // bytes returned by reads, counted against MaxDataBytes
 
-	itemTick int64 // of its latest queue item, or 0
+	itemTick int64 // the tick of the transaction's latest queue item, or 0; see [Tree.ItemTick]
 }
 
-// spendNodes takes n nodes that op will create or delete off the transaction's
-// budget. The error is CodeTooMany.
+// spendNodes charges the transaction for n nodes that op will create or delete. It returns
+// CodeTooMany if the total exceeds MaxTreeNodes.
 func (t *Tree) spendNodes(n int64, op *Op) *Error {
 	t.spent.nodes += n
 	if t.spent.nodes <= MaxTreeNodes {
@@ -33,8 +32,8 @@ func (t *Tree) spendNodes(n int64, op *Op) *Error {
 		"; do it part by part, the smaller trees inside first"}
 }
 
-// spendBytes takes n bytes of paths and data that op will copy off the
-// transaction's budget. The error is CodeTooLarge.
+// spendBytes charges the transaction for n bytes of paths and data that op will copy. It returns
+// CodeTooLarge if the total exceeds MaxTreeBytes.
 func (t *Tree) spendBytes(n int64, op *Op) *Error {
 	t.spent.bytes += n
 	if t.spent.bytes <= MaxTreeBytes {
@@ -44,7 +43,7 @@ func (t *Tree) spendBytes(n int64, op *Op) *Error {
 		strconv.Itoa(MaxTreeBytes) + " bytes of paths and data; do it part by part"}
 }
 
-// deleteTree runs an OpDeleteTree of top, which is not the root.
+// deleteTree applies an OpDeleteTree to top, which must not be the root.
 func (t *Tree) deleteTree(txn Txn, op *Op, top *Node, changes []Change) (Result, []Change, *Error) {
 	count := top.at.size()
 	if err := t.spendNodes(count, op); err != nil {
@@ -58,8 +57,8 @@ func (t *Tree) deleteTree(txn Txn, op *Op, top *Node, changes []Change) (Result,
 	return Result{Path: op.Path, Kind: op.Kind, Count: count}, changes, nil
 }
 
-// copyTree runs an OpCopyTree or OpMoveTree of top. The copy is made node by node,
-// so that there is a change, with the versions of the parents around it, for each.
+// copyTree applies an OpCopyTree or OpMoveTree to top. It copies one node at a time, so that each
+// node gets a Change with the old and new versions of its parent.
 func (t *Tree) copyTree(txn Txn, op *Op, top *Node, changes []Change) (Result, []Change, *Error) {
 	from, err := t.planCopy(txn, op, top)
 	if err != nil {
@@ -80,8 +79,8 @@ func (t *Tree) copyTree(txn Txn, op *Op, top *Node, changes []Change) (Result, [
 	return Result{Path: op.To, Kind: op.Kind, Stat: t.Get(op.To).Stat(), Count: int64(len(from))}, changes, nil
 }
 
-// planCopy checks all that a copy or move of top needs, and returns what is to be
-// copied, a node before its children. What is too many is found before it is walked.
+// planCopy validates a copy or move of top and returns the nodes to copy, parents first. It checks
+// MaxTreeNodes before walking the subtree.
 func (t *Tree) planCopy(txn Txn, op *Op, top *Node) ([]*place, *Error) {
 	above := nodepath.Parent(op.To)
 	parent := t.Get(above)
@@ -100,7 +99,7 @@ func (t *Tree) planCopy(txn Txn, op *Op, top *Node) ([]*place, *Error) {
 	count := top.at.size()
 	cost := count
 	if op.Kind == OpMoveTree {
-		cost *= 2 // made and deleted
+		cost *= 2 // each node is both created and deleted
 	}
 	if err := t.spendNodes(cost, op); err != nil {
 		return nil, err
@@ -183,17 +182,18 @@ func (t *Tree) checkCopy(op *Op, p *place, pathMax int) *Error {
 	if err := tooDeep(to); err != nil {
 		return err
 	}
-	if len(p.node.Data()) > nodepath.DataLimit(to) { // its export could not be imported
+	if len(p.node.Data()) > nodepath.DataLimit(to) { // an export of the copy could not be imported
 		return &Error{Code: CodeTooLarge, Path: p.path, Detail: "only an etcd key can exceed " + strconv.Itoa(MaxDataBytes) +
 			" bytes; choose a destination that keeps it under etcd/keys, such as /old/etcd/keys"}
 	}
 	return t.spendBytes(int64(len(to)+len(p.node.Data())), op)
 }
 
-// copyOf returns the path that the node at p, in the tree at op.Path, has in op's copy.
+// copyOf returns the destination path of p, a node in the subtree that op copies or moves.
 func (op *Op) copyOf(p *place) string { return op.To + p.path[len(op.Path):] }
 
-// unlinkAll deletes the nodes of a tree as tree returned them, the last first. It reverses all.
+// unlinkAll deletes the nodes returned by [place.tree], children first. It reverses the slice in
+// place.
 func (t *Tree) unlinkAll(txn *Txn, all []*place, changes []Change) []Change {
 	slices.Reverse(all)
 	return t.unlink(txn, changes, all...)
@@ -207,7 +207,7 @@ func (p *place) size() int64 {
 	return 1 + p.dir.descendants
 }
 
-// tree returns the places at and below p, which are count, in the order of ComparePaths.
+// tree returns p and its descendants in [ComparePaths] order. count is their expected number.
 func (p *place) tree(count int64) []*place {
 	all := make([]*place, 0, count)
 	p.walk(func(p *place) bool {

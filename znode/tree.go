@@ -6,35 +6,36 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// Tree is the tree of nodes: an index of them by path, and what is derived from it. The package comment says which lock each method needs.
+// Tree holds the nodes, indexed by path, and the state derived from them. See the package comment
+// for the lock that each method requires.
 type Tree struct {
 	index     index
-	count     int64              // nodes, the root included
+	count     int64              // number of nodes, including the root
 	dataBytes int64              // sum of the lengths of all data
 	pathBytes int64              // sum of the lengths of all paths
 	aclBytes  int64              // memory of the distinct ACLs
 	digest    uint64             // sum of the hashes of all nodes
 	owners    map[uint64]*places // ephemeral nodes by owner; no set is empty
-	leased    map[string]*places // those of leases instead, by the path of the lease
-	expiring  int64              // container and TTL nodes
-	deadlines deadlines          // those of them that expire by the clock
-	expired   pinned             // by deadlines
-	acls      acls               // the access control lists that nodes have
-	quotas    quotas             // limits of parts of the tree, with their use
-	snapshots []*Snapshot        // open ones
+	leased    map[string]*places // leased nodes by lease path; these are not in owners
+	expiring  int64              // number of container and TTL nodes
+	deadlines deadlines          // childless container and TTL nodes, by expiry time
+	expired   pinned             // bytes of deleted nodes that deadlines may keep reachable
+	acls      acls               // the distinct ACLs in use
+	quotas    quotas             // subtree limits and their usage
+	snapshots []*Snapshot        // open snapshots
 	undo      []step             // the steps of the current transaction
 
 	contenders contenders // the holders and waiters of locks
-	ready      readyItems // of all queues
+	ready      readyItems // the ready items of all queues
 
 	itemTick int64 // see [Tree.ItemTick]
 
 	overdrafts map[overdraftKey]int64 // the headroom in use; no value is zero
-	overdrawn  []Overdraft            // those that the current transaction raises
+	overdrawn  []Overdraft            // overdrafts that the current transaction increases
 
 	// MaxNodesWithCopies and MaxDataWithCopies; fields so that tests can lower them.
 	maxNodes, maxData int64
-	spent             budget // of the current transaction
+	spent             budget // the current transaction's usage of its limits
 }
 
 // NewTree returns a tree with only the root, whose stat is zero.
@@ -55,8 +56,8 @@ func emptyTree() *Tree {
 	}
 }
 
-// Get returns the node at path, or nil. The path need not be valid. The node may be
-// kept and read without the lock.
+// Get returns the node at path, or nil. The path need not be valid. The caller may retain the node
+// and read it without the lock.
 func (t *Tree) Get(path string) *Node {
 	return t.index.get(path)
 }
@@ -65,7 +66,7 @@ func (t *Tree) Get(path string) *Node {
 // all), in bytewise order, until visit returns false. It reports false if parent is
 // absent.
 //
-// Both name and child may be kept. visit must not change the tree.
+// visit may retain name and child, but must not modify the tree.
 func (t *Tree) Children(parent, after string, visit func(name string, child *Node) bool) bool {
 	n := t.Get(parent)
 	if n == nil {
@@ -113,7 +114,7 @@ func (t *Tree) Ephemerals(owner uint64, prefix, after string, visit func(path st
 		set.ascend(after, func(p *place) bool { return visit(p.path) })
 		return
 	}
-	// "/a-b" sorts between "/a" and "/a/b": first the node itself, then the rest.
+	// Visit the node and its descendants separately, because "/a-b" sorts between "/a" and "/a/b".
 	if n := t.Get(prefix); n != nil && n.rare().owner == owner && n.Lease() == 0 && after < prefix && !visit(prefix) {
 		return
 	}
@@ -135,7 +136,7 @@ func (t *Tree) EphemeralCount(owner uint64) int64 {
 // clock.
 func (t *Tree) HasExpiring() bool { return t.expiring > 0 }
 
-// Len returns the number of nodes, the root not counted.
+// Len returns the number of nodes, excluding the root.
 func (t *Tree) Len() int64 { return t.count - 1 }
 
 // DataBytes returns the sum of the lengths of all data.

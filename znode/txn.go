@@ -8,21 +8,21 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// Txn is what a transaction has besides its operations. It comes from the proposer or
-// the replicated state, so it is the same on every replica.
+// Txn holds the parameters of a transaction, other than its operations. They come from the proposer
+// or the replicated state, so they are the same on every replica.
 type Txn struct {
-	Zxid    Zxid   // of the transaction; larger than all before
+	Zxid    Zxid   // the transaction's zxid; greater than all earlier ones
 	TimeMS  int64  // the proposer's wall clock, ms since 1970; for Stat and OpReserve
 	ClockMS int64  // the cluster clock, ms; expiry depends on it alone (M-11)
-	Owner   uint64 // the session that writes; it owns the ephemeral nodes that are created
+	Owner   uint64 // the writing session, which owns any ephemeral nodes created
 
-	SlackMS int32  // for OpReserve: the padding in ClockMS
+	SlackMS int32  // for OpReserve: how far ClockMS is padded beyond the cluster clock
 	Cluster uint32 // for OpReserve: distinguishes ClockMS from other clusters' clocks
 
-	Caller *access.Caller // who writes; nil may write everywhere, but for what is reserved
+	Caller *access.Caller // the writer's identity; nil may write any path that is not reserved
 
-	// ZooKeeper is for the clients of ZooKeeper: their guards have only the low 31
-	// bits of a version, and there may be MaxOpsZooKeeper operations.
+	// ZooKeeper marks a transaction from a ZooKeeper client. Its guards compare only the low 31
+	// bits of a version, and it may contain up to MaxOpsZooKeeper operations.
 	ZooKeeper bool
 
 	// Strict enables the rules of feature level 7: a grant can create its own path, a copy cannot
@@ -32,16 +32,19 @@ type Txn struct {
 
 	// Full rejects the transaction with CodeNoSpace if it adds nodes or data overall.
 	Full bool
-	// Capacity, if not zero, does the same if the transaction grows [Tree.Footprint] beyond it.
+	// Capacity, if nonzero, rejects the transaction with CodeNoSpace if it grows [Tree.Footprint]
+	// beyond this many bytes.
 	Capacity int64
 
-	// Headroom lets coordination exceed Full, Capacity and quotas by a bounded amount, as feature
-	// level 13 does. See the package comment.
+	// Headroom lets coordination writes, such as acquiring a lock, exceed Full, Capacity and quotas
+	// by a bounded amount (feature level 13). See the package comment.
 	Headroom bool
-	// Conditional says that the caller has checked a guard, which counts like one on each set.
+	// Conditional indicates that the caller has already checked a guard. For headroom, every set
+	// then counts as guarded.
 	Conditional bool
 
-	// Fenced says that the caller has checked the czxid of a node, which counts like an OpCheck.
+	// Fenced indicates that the caller has already checked a node's czxid. For headroom, this
+	// counts as an OpCheck.
 	Fenced bool
 
 	// Metadata enables the rules of feature level 9: paths and ACLs count as growth for Full and
@@ -62,26 +65,27 @@ type Txn struct {
 	// LongPaths raises the path limit to [MaxLongPathBytes], as feature level 12 does.
 	LongPaths bool
 
-	// SkipsVersions makes [Tree.Release] advance versions too, and spare the counters of delayed queue
-	// items, as feature level 12 does.
+	// SkipsVersions makes [Tree.Release] also advance versions, and leave the child counters of
+	// delayed queue items unchanged (feature level 12).
 	SkipsVersions bool
 
 	// KeepsVersions leaves versions unchanged despite SkipsVersions.
 	KeepsVersions bool
 
-	// KeepsPlaces records [Record].DueZxid, as feature level 13 does.
+	// KeepsPlaces records [Record].DueZxid, so that a delayed queue item keeps its position when
+	// its claim is released (feature level 13).
 	KeepsPlaces bool
 
 	// Items numbers queue items independently of their parents, as feature level 14 does.
 	Items ItemNumbering
 
-	// SparesReleases exempts deleting an ephemeral node, or the lease of one, from Veto, as feature
-	// level 12 does.
+	// SparesReleases exempts the deletion of an ephemeral node, or of a lease that owns nodes, from
+	// Veto (feature level 12).
 	SparesReleases bool
 
-	// SharesParents saves a version of the parent per node where one operation deletes successive
-	// siblings. The first [Change] of such a run leads to the version after all of them, which the
-	// others have as both OldParent and NewParent. The tree ends up the same.
+	// SharesParents avoids allocating a parent version per node when one operation deletes
+	// consecutive siblings. The first [Change] has the parent's final version as NewParent, and the
+	// rest have it as both OldParent and NewParent. The resulting tree is the same.
 	SharesParents bool
 
 	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with the
@@ -90,7 +94,7 @@ type Txn struct {
 	Veto interface{ Veto(path string) *Error }
 }
 
-// version returns what a guard of this transaction is compared with.
+// version returns v as this transaction's guards compare it: truncated to 31 bits for ZooKeeper.
 func (txn *Txn) version(v int64) int64 {
 	if txn.ZooKeeper {
 		return v & math.MaxInt32
@@ -136,15 +140,15 @@ const (
 	OpCreate OpKind = 1 // creates a node below an existing parent
 	OpDelete OpKind = 2 // deletes a node without children
 	OpSet    OpKind = 3 // replaces the data of a node
-	OpCheck  OpKind = 4 // checks the guard: that the node exists and matches it, or that there is no node
+	OpCheck  OpKind = 4 // checks that the node matches the guard, which may require its absence
 
 	OpDeleteTree OpKind = 7  // deletes a node and everything below it
-	OpCopyTree   OpKind = 8  // copies a node and everything below it to a free path
-	OpMoveTree   OpKind = 9  // moves a node and everything below it to a free path
-	OpRead       OpKind = 12 // returns the data and stat of a node at this point of the transaction; the node may be absent
+	OpCopyTree   OpKind = 8  // copies a subtree to a path that does not exist yet
+	OpMoveTree   OpKind = 9  // moves a subtree to a path that does not exist yet
+	OpRead       OpKind = 12 // returns a node's data and stat mid-transaction; it may be absent
 	OpSetACL     OpKind = 13 // replaces the access control list of a node
-	OpIncr       OpKind = 15 // adds to the number in a node, which are its data in decimal digits; no data are 0
-	OpDraw       OpKind = 21 // takes tokens from the token bucket in a node, without conflicting with other draws
+	OpIncr       OpKind = 15 // adds to the decimal integer in a node; empty data counts as 0
+	OpDraw       OpKind = 21 // takes tokens from a token bucket; concurrent draws do not conflict
 	OpReserve    OpKind = 22 // refills the token bucket in a node, and reserves tokens
 )
 
@@ -196,34 +200,45 @@ const (
 // ignored.
 type Op struct {
 	Kind  OpKind
-	Path  string      // of the node; for a sequential create, without the digits
-	Data  []byte      // OpCreate, OpSet, OpDraw, OpReserve; empty and nil are the same
-	Null  bool        // OpCreate, OpSet: there are no data, not even empty ones; Data is ignored. See [Node.Null]
-	Mode  Mode        // OpCreate, and OpIncr with CreateIfAbsent
-	TTLMS int64       // as Mode: 1 to MaxTTLMS for the TTL modes, else 0
-	Flags CreateFlags // OpCreate; OpIncr, which creates the node only with CreateIfAbsent, and if nothing is expected of it
-	Guard Guard       // all but OpCreate and OpRead; for OpCopyTree and OpMoveTree of the original; for OpSetACL of the list
-	To    string      // OpCopyTree, OpMoveTree: the path of the copy
-	ACL   access.List // OpSetACL; as Mode, also for the parents that are made. Nil: the node has no list
-	Delta int64       // OpIncr: what is added. OpDraw: the number of tokens
+	Path  string // the target node; for a sequential create, without the suffix
+	Data  []byte // OpCreate, OpSet, OpDraw, OpReserve; empty and nil are the same
+	Null  bool   // OpCreate, OpSet: store null data and ignore Data; see [Node.Null]
+	Mode  Mode   // OpCreate, and OpIncr with CreateIfAbsent
+	TTLMS int64  // used with Mode: 1 to MaxTTLMS for the TTL modes, otherwise 0
+	// Flags applies to OpCreate and OpIncr. OpIncr creates a missing node only if CreateIfAbsent is
+	// set and Guard is empty.
+	Flags CreateFlags
+	// Guard applies to all kinds except OpCreate and OpRead. It checks the source node for
+	// OpCopyTree and OpMoveTree, and the ACL version for OpSetACL.
+	Guard Guard
+	To    string // OpCopyTree, OpMoveTree: the path of the copy
+	// ACL is the new ACL for OpSetACL, or the ACL of a created node and any parents created with
+	// it. Nil means no ACL.
+	ACL   access.List
+	Delta int64 // OpIncr: the amount to add. OpDraw: the number of tokens
 
-	// Lease, unless nil, makes an OpCreate or OpSet bind the node to that lease, or to none for 0.
-	// See [Node.Lease]. The native protocol does not carry it.
+	// Lease, if not nil, makes an OpCreate or OpSet bind the node to that lease, or unbind it if
+	// the ID is 0. See [Node.Lease]. The native protocol does not carry this field.
 	Lease *int64
 
-	// Counters, unless nil, are the least that the node has after an OpCreate or OpSet.
+	// Counters, if not nil, makes an OpCreate or OpSet raise the node's counters to at least these
+	// values.
 	Counters *Counters
 }
 
 // Result is the outcome of one operation of a transaction that was applied.
 type Result struct {
-	Path string // of the node; for a create with its digits, for a copy or move that of the copy
-	Stat Stat   // after this operation and before the next; zero for OpDelete, OpDeleteTree and OpCheck (T-4)
+	Path string // the node's path, with any sequential suffix; the destination of a copy or move
+	// Stat is the node's stat immediately after this operation. It is zero for OpDelete,
+	// OpDeleteTree and OpCheck (T-4).
+	Stat Stat
 	Kind OpKind
 
-	Existed bool   // OpIncr, and OpCreate with CreateIfAbsent: the node existed before. OpRead: it exists
+	Existed bool   // OpRead, OpIncr, OpCreate with CreateIfAbsent: the node already existed
 	Data    []byte // OpRead, OpDraw, OpReserve; shared, must not be modified
-	Count   int64  // OpDeleteTree, OpCopyTree, OpMoveTree: number of nodes deleted or created. OpIncr: the sum. OpReserve: the request's count
+	// Count is the number of nodes deleted or created for OpDeleteTree, OpCopyTree and OpMoveTree,
+	// the sum for OpIncr, and the count defined by package tokenbucket for OpReserve.
+	Count int64
 }
 
 // ChangeType is what happened to a node. The numbers are those of ZooKeeper's events;

@@ -6,17 +6,16 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// Validate checks what can be told from the operation alone, in the order of the
-// rules' precedence: a server may refuse early what Apply would refuse later.
-// The errors are CodeUnimplemented for an unknown kind or flag; CodeBadArguments
-// for mode, TTL, path, and flags or a guard that contradict themselves; and
-// CodeTooLarge for a path or data beyond their limits.
+// Validate runs the checks that do not depend on the tree, in the same order as Apply, so that a
+// server can reject an invalid operation early. It returns CodeUnimplemented for an unknown kind or
+// flag; CodeBadArguments for an invalid mode, TTL or path, or contradictory flags or guard
+// conditions; and CodeTooLarge for an oversized path or data.
 func (op *Op) Validate() *Error {
 	return op.validate(true, nodepath.EtcdValueBytesMax, MaxLongPathBytes)
 }
 
-// validate is like Validate for a caller that may not be an administrator. etcdMax is the data limit
-// of an etcd key.
+// validate is like Validate for a caller that may not be an administrator. etcdMax is the data
+// limit of an etcd key.
 func (op *Op) validate(admin bool, etcdMax, pathMax int) *Error {
 	switch op.Kind {
 	case OpCreate:
@@ -62,7 +61,9 @@ func (op *Op) validate(admin bool, etcdMax, pathMax int) *Error {
 		if err := op.validateFlags(); err != nil {
 			return err
 		}
-		if err := validateWritePath(op.Path, false, false, pathMax); err != nil { // users, roles and quotas are no numbers
+		// Even administrators cannot increment reserved nodes: users, roles and quotas are not
+		// numbers.
+		if err := validateWritePath(op.Path, false, false, pathMax); err != nil {
 			return err
 		}
 		return op.Guard.validate(op)
@@ -118,8 +119,8 @@ func (op *Op) validateFlags() *Error {
 	return nil
 }
 
-// validateCopy checks both paths of a copy or move. What is reserved can be neither
-// end, and the root contains every path.
+// validateCopy checks the source and destination of a copy or move. Neither may be reserved or be
+// the root, which contains every path.
 func (op *Op) validateCopy(pathMax int) *Error {
 	if err := validateWritePath(op.Path, false, false, pathMax); err != nil {
 		return err

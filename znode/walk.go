@@ -16,7 +16,7 @@ func ComparePaths(a, b string) int { return nodepath.Compare(a, b) }
 // false. It begins after the path after ("" for all), which need not exist. It reports false if
 // root is absent.
 //
-// The nodes may be kept. visit must not change the tree.
+// visit may retain the nodes, but must not modify the tree.
 func (t *Tree) Walk(root, after string, visit func(*Node) bool) bool {
 	n := t.Get(root)
 	if n == nil {
@@ -26,8 +26,8 @@ func (t *Tree) Walk(root, after string, visit func(*Node) bool) bool {
 	return true
 }
 
-// walkAfter visits those of p and the nodes below it that come after the path after. It reports
-// false if visit has returned false.
+// walkAfter visits the nodes in p's subtree whose paths sort later than after. It reports false if
+// visit stopped the walk.
 func (t *Tree) walkAfter(p *place, after string, visit func(*place) bool) bool {
 	if ComparePaths(after, p.path) < 0 {
 		return p.walk(visit)
@@ -35,12 +35,12 @@ func (t *Tree) walkAfter(p *place, after string, visit func(*place) bool) bool {
 	if p.dir == nil {
 		return true
 	}
-	child := "" // whose tree after is in, or would be; "" if after is p itself
+	child := "" // the child whose subtree would contain after; "" if after is p's path
 	if after != p.path {
 		prefix := nodepath.Join(p.path, "")
 		rest, inside := strings.CutPrefix(after, prefix)
 		if !inside {
-			return true // p, all below it, and then after
+			return true // p's whole subtree precedes the starting point
 		}
 		name, _, _ := strings.Cut(rest, "/")
 		child = prefix + name
@@ -56,8 +56,8 @@ func (p *place) walk(visit func(*place) bool) bool {
 	return visit(p) && (p.dir == nil || p.walkChildren("", visit))
 }
 
-// walkChildren visits the children of p that come after the path after, and all nodes below them. p
-// has a directory.
+// walkChildren visits the subtrees of p's children whose paths sort later than after. p.dir must
+// not be nil.
 func (p *place) walkChildren(after string, visit func(*place) bool) bool {
 	on := true
 	p.dir.children.ascend(after, func(c *place) bool {
