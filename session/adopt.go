@@ -17,7 +17,7 @@ func ZooKeeperPassword(id ID) (password [16]byte) {
 	return password
 }
 
-// ZooKeeperSecret returns the secret of [ZooKeeperPassword].
+// ZooKeeperSecret returns the [Secret] that corresponds to [ZooKeeperPassword].
 func ZooKeeperSecret(id ID) Secret {
 	password := ZooKeeperPassword(id)
 	return sha256.Sum256(password[:])
@@ -75,7 +75,8 @@ func (r *Record) graceMax() Clock {
 	return 0
 }
 
-// Detach is like [Table.Expire], but leaves the session another timeout on the cluster clock.
+// Detach is like [Table.Expire], but only detaches the session, which then has one more timeout on
+// the cluster clock in which to reattach.
 func (t *Table) Detach(id ID, a Attempt) {
 	if e := t.sessions[id]; e != nil && e.attached && e.attempt == a {
 		t.unlink(e)

@@ -6,7 +6,7 @@ package session
 // on the client's monotonic clock. No method allocates.
 type Belief struct {
 	timeoutMS  int64
-	attempt    Attempt // of the current connection; 0 if none
+	attempt    Attempt // the current connection's attempt number; 0 if none
 	welcomed   bool    // attempt has attached the session
 	helloAt    Mono    // when attempt was first sent
 	validUntil Mono

@@ -9,8 +9,9 @@ type Advanced struct {
 	Expired     []ID     // removed, in (deadline, id) order; at most ExpirePerAdvance
 }
 
-// Slack returns how much time from before this moment the clock may still count. It pads every
-// deadline, and limits the next step. The sum of the clock and its slack never decreases.
+// Slack returns the maximum amount of already elapsed time that later Advances may still add to the
+// clock. It is added to every deadline and limits the next step. The sum of the clock and its slack
+// never decreases.
 func (t *Table) Slack() Clock { return MaxStepMS + t.extraSlack }
 
 // Advance moves the cluster clock forward by to-from, capped at [Table.Slack] (the clock rule). It
@@ -30,13 +31,14 @@ func (count NodeCount) of(id ID) int {
 	return count(id)
 }
 
-// AdvanceWithin is like Advance, but stops removing sessions once they have [ExpireNodes] nodes.
+// AdvanceWithin is like Advance, but stops removing sessions once the removed sessions own a total
+// of [ExpireNodes] ephemeral nodes.
 func (t *Table) AdvanceWithin(from, to Clock, count NodeCount) Advanced {
 	return t.advance(from, to, MaxStepMS, GraveKeepMS, count)
 }
 
-// AdvanceWithSlack is like AdvanceWithin, and sets the slack to the nearest allowed value. It
-// pads the retention of tombstones with the largest slack, so that none is dropped early.
+// AdvanceWithSlack is like AdvanceWithin, but also sets [Table.Slack] to slack, clamped to the
+// allowed range. It retains tombstones for an extra [SlackMaxMS], so that none is dropped early.
 func (t *Table) AdvanceWithSlack(from, to, slack Clock, count NodeCount) Advanced {
 	return t.advance(from, to, slack, GraveKeepMS+SlackMaxMS, count)
 }

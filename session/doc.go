@@ -69,8 +69,8 @@
 //
 // Tombstones are replicated and included in the digest and in snapshots. They are retained for
 // [GraveKeepMS] on the cluster clock, subject to [GravesMax] and [GraveBytesMax], and the oldest
-// are evicted first; those that a [Ledger] has found a payer for are bounded by the ledger instead.
-// They do not keep the clock running, so an idle cluster retains them longer.
+// are evicted first. Tombstones charged to a [Ledger] account are bounded by the ledger instead.
+// Tombstones do not keep the clock running, so an idle cluster retains them longer.
 //
 // # Cost
 //

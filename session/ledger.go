@@ -6,23 +6,23 @@ type Ledger interface {
 	// ChargeReplies reports a change in a session's [Table.Excess].
 	ChargeReplies(id ID, bytes int64)
 
-	// Payer returns who is charged for the tombstone of a session that has just ended, or false if
-	// it must not be kept. Tombstones with a payer other than "" are not subject to [GravesMax] and
-	// [GraveBytesMax], so other payers' tombstones cannot evict them.
+	// Payer returns the account to charge for the tombstone of a session that has just ended, and
+	// whether to keep the tombstone. Tombstones with a non-empty payer are not subject to
+	// [GravesMax] and [GraveBytesMax], so other payers' tombstones cannot evict them.
 	Payer(id ID, bytes int64) (payer string, keep bool)
 
 	// ChargeGrave reports that a tombstone was added or removed.
 	ChargeGrave(payer string, bytes int64)
 }
 
-// noLedger is the ledger of a new table.
+// noLedger is the default Ledger. It charges nothing and keeps every tombstone.
 type noLedger struct{}
 
 func (noLedger) ChargeReplies(ID, int64)        {}
 func (noLedger) Payer(ID, int64) (string, bool) { return "", true }
 func (noLedger) ChargeGrave(string, int64)      {}
 
-// SetLedger charges l with everything that t retains, now and in future.
+// SetLedger makes l the table's ledger and charges it for the existing replies and tombstones.
 func (t *Table) SetLedger(l Ledger) {
 	t.ledger = l
 	for _, e := range t.sessions {
@@ -33,8 +33,8 @@ func (t *Table) SetLedger(l Ledger) {
 	}
 }
 
-// Excess returns the memory of a session's unacknowledged replies beyond [WindowShareBytes], below
-// which an idle client does not acknowledge them.
+// Excess returns the bytes by which a session's unacknowledged replies exceed [WindowShareBytes].
+// Smaller amounts are not counted, because an idle client leaves them unacknowledged.
 func (t *Table) Excess(id ID) int64 {
 	if e := t.sessions[id]; e != nil {
 		return e.replies.excess()

@@ -32,18 +32,19 @@ const (
 	// change or a slow disk. When a server dies, its sessions take that much longer to expire.
 	LeaseMS = 3_000
 
-	// MaxStepMS is the default and least [Table.Slack], twice the usual interval between Advances.
+	// MaxStepMS is the default and minimum [Table.Slack], twice the usual Advance interval.
 	MaxStepMS = 1_000
 
-	// SlackMaxMS is the largest slack. It covers two commits that are too slow to keep a lease.
+	// SlackMaxMS is the maximum [Table.Slack]. It allows for two commits at a latency at which
+	// servers can no longer renew their leases in time.
 	SlackMaxMS = 4_000
 
 	// ExpirePerAdvance limits the sessions removed by one Advance, because their ephemeral nodes
 	// are deleted under the state lock. Later Advances remove the rest.
 	ExpirePerAdvance = 1_000
 
-	// ExpireNodes is the number of ephemeral nodes after which an Advance or Tick leaves further
-	// sessions to the next. Deleting them takes about 50 ms. It is part of feature level 12.
+	// ExpireNodes makes an Advance or Tick stop expiring sessions once they own this many ephemeral
+	// nodes in total, which take about 50 ms to delete. It is part of feature level 12.
 	ExpireNodes = 5_000
 
 	// SessionsMax is the maximum number of sessions in a cluster. Each takes 240 bytes plus its
@@ -116,7 +117,8 @@ const (
 	tombstoneOverheadBytes = 256
 
 	// ringKeep is the number of 32-byte reply slots that a session may retain once all replies are
-	// acknowledged. A client with 64 writes in flight would otherwise reallocate them in every batch.
+	// acknowledged. A client with 64 writes in flight would otherwise reallocate them in every
+	// batch.
 	ringKeep = 128
 )
 

@@ -20,7 +20,7 @@ type Record struct {
 	Deadline  Clock // 0 while attached
 	Last      Seq
 	Acked     Seq
-	Replies   [][]byte // to writes (Acked, Last], in order; shared and immutable
+	Replies   [][]byte // replies to writes (Acked, Last], in order; shared and immutable
 	Name      string   // at most NameBytesMax bytes
 }
 

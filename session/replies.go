@@ -5,8 +5,8 @@ type replies struct {
 	ring  []kept // nil, or its length is a power of two
 	head  int    // index of the oldest reply
 	count int
-	bytes int    // sum of their lengths
-	sum   uint64 // sum of their hashes
+	bytes int    // total size of the replies
+	sum   uint64 // sum of the reply hashes
 }
 
 type kept struct {

@@ -16,7 +16,8 @@ type Expiry struct {
 // unread client requests, so all timeouts restart. That can only delay expiry.
 func (h *Host) Tick(now Mono) []Expiry { return h.TickWithin(now, nil) }
 
-// TickWithin is like Tick, but stops once the sessions have [ExpireNodes] nodes.
+// TickWithin is like Tick, but stops once the returned sessions own a total of [ExpireNodes]
+// ephemeral nodes.
 func (h *Host) TickWithin(now Mono, count NodeCount) []Expiry {
 	h.CheckStall(now)
 	if !h.Covered(now) {
@@ -39,8 +40,9 @@ func (h *Host) TickWithin(now Mono, count NodeCount) []Expiry {
 			heardAt = max(heardAt, h.freshAt)
 		}
 		if s.outlasts && h.uncovered {
-			// A lapse restarts the timeout, so that the client has time to reconnect. Recurring
-			// lapses must not keep a dead client's locks, so together they add at most one timeout.
+			// A gap in lease coverage restarts the timeout, so that the client has time to
+			// reconnect. Repeated gaps must not keep a dead client's locks alive, so the restarts
+			// add at most one timeout in total.
 			heardAt = max(heardAt, min(h.uncoveredAt, heardAt+h.lapsed-s.lapsed+Mono(s.timeoutMS)))
 		}
 		if due := heardAt + Mono(s.timeoutMS); due > now {

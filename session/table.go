@@ -31,12 +31,12 @@ type Table struct {
 	// extraSlack is added while commits are slow.
 	extraSlack Clock
 
-	replyBytes    int // of all sessions
+	replyBytes    int // total size of all sessions' unacknowledged replies
 	replyBytesMax int // WindowsBytes; a field so that tests can lower it
 
-	tombstoneBytes    int // of the evictable tombstones, as GraveBytesMax counts them; not in replyBytes
+	tombstoneBytes    int // evictable tombstones' size, for GraveBytesMax; not in replyBytes
 	tombstoneBytesMax int // GraveBytesMax; a field so that tests can lower it
-	tombstonesMax     int // GravesMax; likewise
+	tombstonesMax     int // GravesMax; a field so that tests can lower it
 
 	ledger Ledger
 }
@@ -60,7 +60,7 @@ type entry struct {
 	last, acked Seq
 	replies     replies
 
-	hash uint64 // its share of Table.sum
+	hash uint64 // this session's contribution to Table.sum
 }
 
 // replica is one server.
@@ -74,7 +74,7 @@ type replica struct {
 	lowDisk  bool  // false unless live
 	attached *btree.BTreeG[*entry]
 
-	hash uint64 // its share of Table.sum
+	hash uint64 // this server's contribution to Table.sum
 }
 
 // NewTable returns an empty table with its clock at 0.
@@ -115,7 +115,8 @@ func (t *Table) Len() int { return len(t.sessions) }
 // Detached returns the number of sessions that are attached to no server.
 func (t *Table) Detached() int { return t.deadlines.Len() }
 
-// Overdue reports whether the last Advance left expired sessions for the next: see [ExpirePerAdvance].
+// Overdue reports whether expired sessions remain for the next Advance to remove; see
+// [ExpirePerAdvance].
 func (t *Table) Overdue() bool {
 	e, ok := t.deadlines.Min()
 	return ok && e.deadline <= t.clock
@@ -161,7 +162,7 @@ type Info struct {
 	Last       Seq   // the newest write applied
 	Acked      Seq   // replies through Acked were acknowledged and discarded
 	Replies    int   // number of recorded replies
-	ReplyBytes int   // their size
+	ReplyBytes int   // total size of the recorded replies
 }
 
 // Get returns the session with the given ID. It reports false if the session is unknown or has
@@ -174,7 +175,8 @@ func (t *Table) Get(id ID) (Info, bool) {
 	return e.info(), true
 }
 
-// AttemptOf is a faster [Table.Get] for one field.
+// AttemptOf returns a session's attempt number and whether the session exists. It is faster than
+// [Table.Get].
 func (t *Table) AttemptOf(id ID) (Attempt, bool) {
 	e := t.sessions[id]
 	if e == nil {

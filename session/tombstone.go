@@ -8,15 +8,15 @@ type Grave struct {
 	Acked   Seq
 	Last    Seq      // no later write was applied, and none will be
 	Buried  Clock    // when the session ended
-	Replies [][]byte // to writes (Acked, Last], in order; shared and immutable
+	Replies [][]byte // replies to writes (Acked, Last], in order; shared and immutable
 	Payer   string   // see [Ledger]
 }
 
-// tombstone is a Grave with its share of the table's sums.
+// tombstone is a Grave with its cached size and hash.
 type tombstone struct {
 	Grave
-	bytes int    // of the replies, with their overhead
-	hash  uint64 // in Table.sum
+	bytes int    // total size of the replies, including overhead
+	hash  uint64 // this tombstone's contribution to Table.sum
 }
 
 func (g *tombstone) footprint() int64 { return int64(tombstoneOverheadBytes + g.bytes) }
