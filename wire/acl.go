@@ -163,11 +163,11 @@ type AccessInfo struct {
 	Allowed  bool   // the requested permission is granted
 	Why      string // why it is granted or denied
 
-	// Only if no permission was requested.
+	// Roles and Namespaces are set only if no permission was requested.
 	Roles      []string
 	Namespaces []string // see [access.Caller.Namespaces]
 
-	// Tokens are those that the client can rotate. Earlier releases send none.
+	// Tokens lists the tokens that the client can rotate. Older servers omit it.
 	Tokens []TokenLimit
 }
 

@@ -167,7 +167,8 @@ func (d *Decoder) StringBytes() []byte {
 	if !ok {
 		return nil
 	}
-	if n := int(code & msgpcode.FixedStrMask); msgpcode.IsFixedString(code) && n < d.left() { // most names
+	// Fast path for short strings, which include most names.
+	if n := int(code & msgpcode.FixedStrMask); msgpcode.IsFixedString(code) && n < d.left() {
 		d.off += 1 + n
 		return d.in[d.off-n : d.off : d.off]
 	}

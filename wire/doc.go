@@ -176,12 +176,12 @@
 //	12 read      [s path]
 //
 // A path is an absolute UTF-8 path of at most 32 KiB (4096 bytes below feature level 12) and 256
-// names. It is either "/" or a
-// sequence of names, each preceded by "/", with no trailing slash. A name must not be empty, "." or
-// "..". It must not contain control characters (up to U+001F, U+007F to U+009F), private-use or
-// special code points (U+D800 to U+F8FF, U+FFF0 to U+FFFF) or code points above U+FFFF. /zookeeper
-// and its subtree are not writable, and /coxswain is reserved for the records defined by package
-// access. An invalid path fails with BadArguments, and one that exceeds a limit with TooLarge.
+// names. It is either "/" or a sequence of names, each preceded by "/", with no trailing slash. A
+// name must not be empty, "." or "..". It must not contain control characters (up to U+001F, U+007F
+// to U+009F), private-use or special code points (U+D800 to U+F8FF, U+FFF0 to U+FFFF) or code
+// points above U+FFFF. /zookeeper and its subtree are not writable, and /coxswain is reserved for
+// the records defined by package access. An invalid path fails with BadArguments, and one that
+// exceeds a limit with TooLarge.
 //
 // The path of a sequential node is a prefix. It may end in "/" and must leave space for 19 digits.
 // The server appends the parent's counter, padded to at least ten digits, as in
@@ -210,9 +210,9 @@
 // create and delete at most 50,000 nodes (TooMany; a move counts each node twice) and create at
 // most 64 MiB of paths and data (TooLarge).
 //
-// If a Create or Set has a sequence and version, the node's counters are raised to at least those values.
-// Raising the sequence of an existing node needs permission to create its children. Clusters below feature
-// level 12 ignore both.
+// If a Create or Set has a sequence and version, the node's counters are raised to at least those
+// values. Raising the sequence of an existing node needs permission to create its children.
+// Clusters below feature level 12 ignore both.
 //
 // Incr adds delta to the decimal integer stored in a node and returns the sum. Empty data counts as
 // 0. Non-numeric data fails with NotNumber, and a sum that does not fit in 64 bits with Overflow.

@@ -4,18 +4,21 @@ package wire
 type Selection uint8
 
 const (
-	// FindTransient selects what FindContenders does, and all other ephemeral and TTL nodes.
+	// FindTransient selects the same nodes as FindContenders, plus all other ephemeral and TTL
+	// nodes.
 	FindTransient Selection = 0
 	// FindContenders selects the holders and waiters of native, ZooKeeper and etcd locks, elections
 	// and semaphores. A page's cost does not depend on the size of the tree.
 	FindContenders Selection = 1
-	// FindRoots selects the requested node if the client may read it, and otherwise the top nodes of
-	// the client's read grants and the readable standard folders, such as /locks, below it.
+	// FindRoots selects the requested node if the client may read it. Otherwise it selects the
+	// descendants that are roots of the client's read grants or readable standard folders, such as
+	// /locks.
 	FindRoots Selection = 2
 )
 
-// FindTransientMax limits the nodes that FindTransient examines, above which it fails with TooMany. For
-// a subtree of more nodes than this, all of the cluster's ephemeral and TTL nodes count.
+// FindTransientMax is the number of nodes that FindTransient may examine before failing with
+// TooMany. If the subtree is larger than this, the limit applies to all ephemeral and TTL nodes in
+// the cluster instead.
 const FindTransientMax = 10_000
 
 func appendFind(dst []byte, r *Request) []byte {

@@ -17,7 +17,8 @@ func BeginFrame(dst []byte) ([]byte, FrameMark) {
 // EndFrame fills in the length prefix at mark. The body is everything appended since [BeginFrame].
 func EndFrame(dst []byte, mark FrameMark) []byte { return endFrameAround(dst, mark, 0) }
 
-// endFrameAround is like EndFrame for a body with omitted more bytes than were appended.
+// endFrameAround is like EndFrame, but adds omitted to the length, for bytes that the caller sends
+// separately.
 func endFrameAround(dst []byte, mark FrameMark, omitted int) []byte {
 	binary.BigEndian.PutUint32(dst[mark:], uint32(len(dst)-int(mark)-frameHeadBytes+omitted))
 	return dst

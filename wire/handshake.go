@@ -29,9 +29,9 @@ const ProtocolVersion Version = 1
 // [CodeVersionMismatch].
 //
 // The Hello's session ID, password, attempt and last zxid are ignored, and the Welcome carries this
-// version and session ID 0. The allowed requests are Ping and all reads except Ephemerals, Sync and
-// Outcomes. Reads must use level 1 and set no watch (BadArguments). The server closes a connection
-// that is idle for the timeout. Each read reply is preceded by an age frame:
+// version and session ID 0. The allowed requests are Ping and all reads except Ephemerals, Sync,
+// Outcomes and Changes. Reads must use level 1 and set no watch (BadArguments). The server closes a
+// connection that is idle for the timeout. Each read reply is preceded by an age frame:
 //
 //	age [u 3, i age ms]
 //
@@ -46,12 +46,12 @@ type Capabilities uint64
 // CanReportHidden means that watches accept the option [ReportHidden].
 const CanReportHidden Capabilities = 1
 
-// CanListWatchers, with [HealthMagic], requests the object {"watchers": {SERVER: health.Watchers}} in
-// place of the health report. Releases without it send that report.
+// CanListWatchers, with [HealthMagic], requests the object {"watchers": {SERVER: health.Watchers}}
+// in place of the health report. Older servers ignore the bit and send the health report.
 const CanListWatchers Capabilities = 2
 
-// AsGuest asked a server for spare capacity only. The bit must not be reused: some released clients
-// move to any nearer server that sets it.
+// AsGuest formerly asked a server to accept the client only if it had spare capacity. The bit must
+// not be reused: some released clients move to any nearer server that sets it.
 //
 // Deprecated: Servers ignore it.
 const AsGuest Capabilities = 4

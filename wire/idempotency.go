@@ -43,7 +43,8 @@ func wrapperFields(k Kind) int {
 	return 4
 }
 
-// AppendKeyedBody appends the body of an [Idempotency.Wrapper] request around an encoded write body.
+// AppendKeyedBody appends the body of an [Idempotency.Wrapper] request around an encoded write
+// body.
 func AppendKeyedBody(dst []byte, id Idempotency, kind Kind, body []byte) []byte {
 	dst = AppendString(AppendString(AppendArray(dst, wrapperFields(id.Wrapper())), id.Key), id.Operation)
 	if id.Sequence > 0 {

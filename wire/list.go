@@ -80,7 +80,7 @@ type SessionEntry struct {
 	Ephemerals int64
 	LastSeq    session.Seq // sequence number of the latest write
 	User       string      // empty if anonymous
-	Namespace  string      // the user's home, if any
+	Namespace  string      // the user's home namespace, if any
 }
 
 const sessionEntryFields = 8

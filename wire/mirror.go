@@ -13,7 +13,8 @@ const (
 	// MirrorBatchBytesMax bounds the encoded deltas, so that a batch fits in a request.
 	MirrorBatchBytesMax = FrameMax - 64<<10
 
-	// MirrorDeltasMax bounds the deltas, and so the time to apply them, like a tree operation.
+	// MirrorDeltasMax limits the number of deltas, and thus the time to apply a batch. It equals
+	// the node limit for subtree operations.
 	MirrorDeltasMax = znode.MaxTreeNodes
 
 	// MirrorKeysMax bounds the idempotency keys, which then take at most 450 KiB.
@@ -22,35 +23,36 @@ const (
 	// MirrorUpstreamMax bounds the length of a chain of mirrors.
 	MirrorUpstreamMax = 16
 
-	// MirrorRevokedMax and MirrorCopiersMax bound those fields of a [MirrorState].
+	// MirrorRevokedMax and MirrorCopiersMax limit the lengths of [MirrorState].Revoked and Copiers.
 	MirrorRevokedMax, MirrorCopiersMax = 2048, 64
 
-	// addressBytesMax bounds a [Successor].Address, which is only shown.
+	// addressBytesMax limits the length of [Successor].Address, which is used only for display.
 	addressBytesMax = 200
 )
 
-// The details of the errors that reject a write to a read-only subtree. They are recorded, and
-// so must not change.
+// Error details for writes to a read-only subtree. They appear in recorded replies and must not
+// change.
 const (
 	readOnlyPrefix = "this subtree is a read-only "
 
-	// FollowingDetail is that of a standby, unless it has a [Successor].
+	// FollowingDetail is the error detail for a standby without a [Successor].
 	FollowingDetail = readOnlyPrefix + "standby; write to its source"
 
-	// PromotingDetail is that of a standby that is being promoted.
+	// PromotingDetail is the error detail for a standby that is being promoted.
 	PromotingDetail = readOnlyPrefix + "standby until its promotion finishes"
 
-	// StandbyDetail replaces both below feature level 13.
+	// StandbyDetail replaces FollowingDetail and PromotingDetail below feature level 13.
 	StandbyDetail = FollowingDetail + ", or run cox mirror promote"
 
-	// MirroredAccessDetail is that of mirrored users, roles, quotas and namespaces.
+	// MirroredAccessDetail is the error detail for mirrored users, roles, quotas and namespaces.
 	MirroredAccessDetail = readOnlyPrefix + "copy, except for revocations; change users, roles, quotas and namespaces in the writable cluster"
 )
 
-// IsReadOnly reports whether detail explains a rejection by a read-only subtree.
+// IsReadOnly reports whether detail is the error detail for a write to a read-only subtree.
 func IsReadOnly(detail string) bool { return strings.HasPrefix(detail, readOnlyPrefix) }
 
-// ReadOnlyDetail says why the subtree rejects writes, and where they belong.
+// ReadOnlyDetail returns an error detail that explains why the subtree rejects writes and where to
+// send them.
 func (m *MirrorState) ReadOnlyDetail() string {
 	switch {
 	case m.Successor == Successor{}:
@@ -61,14 +63,14 @@ func (m *MirrorState) ReadOnlyDetail() string {
 	return readOnlyPrefix + "copy; its data has moved to " + m.Successor.Address
 }
 
-// A Successor is the subtree of another cluster that takes the place of a source.
+// A Successor is the subtree in another cluster that replaces a mirror's source in a switch-over.
 //
 //	successor [b16 cluster, s path, s address, u zxid]
 type Successor struct {
 	Cluster Cluster
 	Path    string
 	Address string     // for error messages
-	Zxid    znode.Zxid // the latest that is known of Cluster
+	Zxid    znode.Zxid // Cluster's latest known zxid
 }
 
 // A Checkpoint states how much of its source a mirrored subtree holds: all nodes before Next, as of
@@ -84,7 +86,8 @@ type Checkpoint struct {
 func (c Checkpoint) Complete() bool { return c.Next == "" }
 
 // A MirrorBatch advances a mirrored subtree from one checkpoint to the next. It is the result of a
-// Changes request. Its checkpoints, Listed and deltas have paths in which "/" is the subtree's root.
+// Changes request. Paths in From, To, Listed and Deltas are relative to the subtree, whose root is
+// "/".
 //
 //	batch [b16 source, s path, [b16 upstream…], u fence, from, to, s listed, t current, [delta…],
 //	       u level, [[b16 hash, u sequence]…]]
@@ -94,22 +97,22 @@ func (c Checkpoint) Complete() bool { return c.Next == "" }
 type MirrorBatch struct {
 	Source   Cluster
 	Path     string     // the subtree's root in Source
-	Upstream []Cluster  // the clusters that Source itself mirrors there, directly or not
-	Fence    znode.Zxid // the highest zxid known of Source and Upstream
+	Upstream []Cluster  // the clusters from which Source mirrors Path, directly or indirectly
+	Fence    znode.Zxid // the highest known zxid in Source and Upstream
 
 	From, To Checkpoint
 	Listed   string // unless empty, Deltas include every node from Listed up to To.Next
 	Current  bool   // To.Zxid was the source's latest transaction
 	Deltas   []znode.Delta
 
-	// These are absent below feature level 11.
-	Level uint64      // the lowest feature level of Source and Upstream; 0 stands for any below 11
-	Keys  []MirrorKey // of the writes to the subtree between From and To
+	// The following fields are absent below feature level 11.
+	Level uint64      // the lowest feature level of Source and Upstream; 0 if below 11
+	Keys  []MirrorKey // idempotency keys of the subtree's writes between From and To
 }
 
 // A MirrorKey is an idempotency key that was used in the source of a mirror.
 type MirrorKey struct {
-	Hash     [16]byte // of the user and the key
+	Hash     [16]byte // hash of the user and the key
 	Sequence uint64   // see [Idempotency]
 }
 
@@ -118,24 +121,35 @@ type MirrorAction uint8
 
 // The actions, with the fields of [MirrorCommand] that they use.
 const (
-	MirrorStart   MirrorAction = 1 // makes an empty subtree a standby and applies Batch
-	MirrorReset   MirrorAction = 2 // likewise, but replaces any nodes and any mirror at the path
-	MirrorApply   MirrorAction = 3 // applies Batch; fails with Mismatch unless it starts at the checkpoint
-	MirrorReport  MirrorAction = 4 // stores Problem until the next batch
-	MirrorPromote MirrorAction = 5 // starts or continues a promotion: Force, SequenceGap, KeepVersions
+	MirrorStart MirrorAction = 1 // makes an empty subtree a standby and applies Batch
+	MirrorReset MirrorAction = 2 // like MirrorStart, but replaces existing nodes and mirrors
+	// MirrorApply applies Batch. It fails with Mismatch unless Batch starts at the checkpoint.
+	MirrorApply  MirrorAction = 3
+	MirrorReport MirrorAction = 4 // stores Problem until the next batch
+	// MirrorPromote starts or continues a promotion. It uses Force, SequenceGap and KeepVersions.
+	MirrorPromote MirrorAction = 5
 	MirrorForget  MirrorAction = 6 // removes the record of a promoted mirror
-	MirrorShrink  MirrorAction = 7 // applies what frees space in Batch's listing, which is then copied again
+	// MirrorShrink applies only the changes in Batch's listed range that free space. The range is
+	// then copied again.
+	MirrorShrink MirrorAction = 7
 
-	// These need feature level 12, and apply to the source of a switch-over.
-	MirrorFreeze    MirrorAction = 8  // makes a writable subtree read-only: Settled, Successor, WaitMS, Force
-	MirrorThaw      MirrorAction = 9  // undoes a freeze: Settled
-	MirrorSupersede MirrorAction = 10 // makes a freeze final, or fails with NotEmpty: Settled, WaitMS, Force
+	// MirrorFreeze, MirrorThaw and MirrorSupersede need feature level 12, and apply to the source
+	// of a switch-over.
+
+	// MirrorFreeze makes a writable subtree read-only. It uses Settled, Successor, WaitMS and
+	// Force.
+	MirrorFreeze MirrorAction = 8
+	// MirrorThaw undoes a freeze. It uses Settled.
+	MirrorThaw MirrorAction = 9
+	// MirrorSupersede makes a freeze final, or fails with NotEmpty. It uses Settled, WaitMS and
+	// Force.
+	MirrorSupersede MirrorAction = 10
 
 	// MirrorClaimAccess sets [MirrorState].Access. It needs feature level 12 and an administrator.
 	MirrorClaimAccess MirrorAction = 11
 
-	// MirrorReportSplit sets or clears the Problem of a promoted subtree, whose source may be writable
-	// too. It needs feature level 12.
+	// MirrorReportSplit sets or clears the Problem of a promoted subtree, whose source may be
+	// writable too. It needs feature level 12.
 	MirrorReportSplit MirrorAction = 12
 
 	// MirrorConfirm removes Problem from [MirrorState].Revoked. It needs feature level 13 and an
@@ -164,17 +178,18 @@ type MirrorCommand struct {
 	RequestedMS int64  // when Batch was requested from the source, in milliseconds since 1970
 	Problem     string
 
-	// Force promotes even an incomplete copy or a former source. In a switch-over, it freezes despite
-	// holders that outlast WaitMS, and makes MirrorSupersede disconnect the holders.
+	// Force promotes even an incomplete copy or a former source. In a switch-over, it lets
+	// MirrorFreeze proceed even if a lock holder's timeout or TTL exceeds WaitMS, and makes
+	// MirrorSupersede disconnect the holders.
 	Force bool
 
 	SequenceGap int64
 	Batch       MirrorBatch
 
-	// These are absent below feature level 12.
+	// The following fields are absent below feature level 12.
 
-	// Settled makes a step of a switch-over fail with Mismatch unless the record has the same. It is 0
-	// for a subtree without a record, and for a reset or promotion that is not such a step.
+	// Settled must equal [MirrorState].Settled, or a switch-over step fails with Mismatch. It is 0
+	// for a subtree without a MirrorState, and for a reset or promotion outside a switch-over.
 	Settled   znode.Zxid
 	Successor Successor
 	WaitMS    int64 // the longest timeout or TTL of a holder that the switch-over waits for
@@ -183,17 +198,18 @@ type MirrorCommand struct {
 	// lower levels always keep versions.
 	KeepVersions bool
 
-	// Order, unless 0, says that a switch-over's MirrorPromote has the stamps from Batch.From.Next up to
-	// Batch.To.Next. Their zxids are ranks from 1 to Batch.Fence, and Order identifies that ranking. A
-	// promotion starts over for another one. Feature level 12 ignores it.
+	// Order, if nonzero, indicates that a switch-over's MirrorPromote carries [znode.DeltaStamp]
+	// deltas for the paths from Batch.From.Next up to Batch.To.Next. Their zxids are replaced by
+	// ranks from 1 to Batch.Fence, and Order identifies that ranking. The promotion restarts if
+	// Order changes. Feature level 12 ignores this field.
 	Order uint64
 }
 
 // MirrorPhase is the phase of a mirrored subtree. The values are stored.
 type MirrorPhase uint8
 
-// The phases, in order. The subtree is writable only while it is promoted. A source without a record
-// starts at MirrorFrozen, and a superseded one becomes a standby again.
+// Mirror phases, in order. The subtree is writable only in MirrorPromoted. A source without a
+// [MirrorState] starts at MirrorFrozen, and a superseded source becomes a standby again.
 const (
 	MirrorStandby    MirrorPhase = 1
 	MirrorPromoting  MirrorPhase = 2 // accepts no more batches
@@ -218,7 +234,7 @@ type MirrorState struct {
 	Upstream   []Cluster
 	Fence      znode.Zxid // see [MirrorBatch]; after a promotion, the zxid that it advanced to
 	Checkpoint Checkpoint
-	Settled    znode.Zxid // the target's zxid when the checkpoint last became complete, or of the freeze
+	Settled    znode.Zxid // local zxid when the checkpoint last became complete, or at the freeze
 	SyncedMS   int64      // the subtree holds all source writes before this time; 0 if unknown
 	Resyncs    int64      // how often a complete checkpoint became incomplete
 	Problem    string     // why the mirror last failed, unless it has recovered
@@ -226,21 +242,23 @@ type MirrorState struct {
 	SourceLevel uint64 // see [MirrorBatch].Level; absent if 0
 	PromotedMS  int64  // when the promotion began; absent if 0
 
-	// These are absent if all are zero.
-	Successor Successor // of a frozen or superseded source, and of the standby that it has become
+	// The next three fields are omitted if all are zero.
+	Successor Successor // set on a frozen or superseded source, and kept when it becomes a standby
 	Drained   bool      // a switch-over has promoted the subtree, and so no write was lost
-	Access    bool      // this mirror, and no other, copies the cluster's users, roles, quotas and namespaces
+	Access    bool      // only this mirror copies users, roles, quotas and namespaces
 
 	Unreleased   string // MirrorPromoting: the first node that is still to be promoted
 	SequenceGap  int64
 	KeepVersions bool   // see [MirrorCommand]; absent if false
-	Order        uint64 // likewise
+	Order        uint64 // see [MirrorCommand]; absent if 0
 
-	// These belong to a read-only subtree with Access, and are absent below feature level 13.
+	// The following fields apply to a read-only subtree with Access set, and are absent below
+	// feature level 13.
 	Revoked []string // the rights that were revoked here, but not yet in the other cluster
-	Copiers []uint64 // the sessions of its mirrors, which alone may make other changes to users
+	Copiers []uint64 // the mirror sessions; only they may change users other than by revocation
 
-	// Direct writes to the subtree are rejected and counted. The other fields describe the latest.
+	// Rejected counts rejected direct writes to the subtree. RejectedMS, RejectedPath and
+	// RejectedUser describe the most recent one.
 	Rejected, RejectedMS       int64
 	RejectedPath, RejectedUser string
 }
@@ -248,7 +266,7 @@ type MirrorState struct {
 // Outgoing reports whether the subtree is a frozen or superseded source.
 func (m *MirrorState) Outgoing() bool { return m.Phase == MirrorFrozen || m.Phase == MirrorSuperseded }
 
-// Moved reports whether the subtree is a superseded source, or the standby that one has become.
+// Moved reports whether the subtree is a superseded source, or was one and is now a standby.
 func (m *MirrorState) Moved() bool { return m.Successor != Successor{} && m.Phase != MirrorFrozen }
 
 func appendCheckpoint(dst []byte, c Checkpoint) []byte {
@@ -396,7 +414,7 @@ func decodeMirrorBatch(d *Decoder, b *MirrorBatch, extended, stamps bool) error 
 		if d.Err() != nil {
 			return nil
 		}
-		if have := len(b.Deltas); have == cap(b.Deltas) { // append would add only a quarter
+		if have := len(b.Deltas); have == cap(b.Deltas) { // append would grow it by only 25%
 			b.Deltas = slices.Grow(b.Deltas, min(7*have, int(n)-have))
 		}
 		b.Deltas = append(b.Deltas, v)
@@ -491,7 +509,7 @@ func decodeChanges(d *Decoder, r *Request) {
 
 // AppendMirrorState appends m, as listed by a Mirrors request and stored in snapshots.
 func AppendMirrorState(dst []byte, m *MirrorState) []byte {
-	extra := 0 // the optional fields, up to the last that is set
+	extra := 0 // number of optional fields, through the last one that is set
 	switch {
 	case len(m.Revoked)+len(m.Copiers) > 0 || m.Order != 0:
 		extra = 9
@@ -540,7 +558,7 @@ func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	return dst
 }
 
-// MirrorState reads what [AppendMirrorState] has appended.
+// MirrorState reads a value encoded by [AppendMirrorState].
 func (d *Decoder) MirrorState() MirrorState {
 	fields := d.Array(mirrorStateFields, FieldsMax)
 	m := MirrorState{

@@ -126,7 +126,8 @@ func AppendEvent(dst []byte, e *Event) []byte {
 // returned offset.
 func AppendEventAround(dst []byte, e *Event) (_ []byte, at int) { return appendEvent(dst, e, nil) }
 
-// appendEvent appends data, which is e.Data or nil, in place of e.Data.
+// appendEvent appends an event frame. data is either e.Data or nil; if it is nil, the caller must
+// send e.Data at the returned offset.
 func appendEvent(dst []byte, e *Event, data []byte) (_ []byte, at int) {
 	fields := 4
 	switch {

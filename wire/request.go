@@ -61,12 +61,13 @@ type Request struct {
 	// NoCounters makes Decode skip the [znode.Counters] of a create or set. Reset keeps it.
 	NoCounters bool
 
-	// NoSwitch makes Decode skip the Settled, Successor and WaitMS of a [MirrorCommand]. Reset keeps it.
+	// NoSwitch makes Decode skip the Settled, Successor and WaitMS of a [MirrorCommand]. Reset
+	// keeps it.
 	NoSwitch bool
 
 	// NoProgress makes Decode treat Find and [znode.OpDraw] as unknown, as below feature level 13.
-	// It also skips the KeepVersions, Order and stamps of a [MirrorCommand], and the
-	// Stamps of Changes. Reset keeps it.
+	// It also skips the KeepVersions, Order and stamps of a [MirrorCommand], and the Stamps of
+	// Changes. Reset keeps it.
 	NoProgress bool
 
 	// NoReserve makes Decode treat [znode.OpReserve] as unknown, as below feature level 14. Reset
@@ -75,7 +76,7 @@ type Request struct {
 
 	Rotation Rotation       // RotateToken
 	Mirror   *MirrorCommand // Mirror
-	Source   Cluster        // Changes: the expected cluster, or zero; Since and After hold the checkpoint
+	Source   Cluster        // Changes: expected cluster or zero; Since and After are the checkpoint
 	Stamps   bool           // Changes: list a [znode.DeltaStamp] for each node from After onward
 
 	Idempotency Idempotency // writes; see [Kind.TakesKey]
@@ -104,7 +105,7 @@ type Request struct {
 	AsOf     znode.Zxid // List, Find: the zxid returned with the first page; 0 means now
 	WithData bool       // Children, List: include each node's data
 	Leaves   bool       // Children: the server may omit children that have children
-	Ready    bool       // Children: list the first ready queue items instead; see [znode.Tree.ReadyItems]
+	Ready    bool       // Children: list only the first [znode.Tree.ReadyItems] of a queue
 	WithACL  bool       // List: include each node's stat, data and ACL
 	Select   Selection  // Find
 
@@ -225,7 +226,7 @@ func roomFor[E any](s []E, n int) []E {
 // replies with [CodeUnimplemented] and keeps the connection open. The error text appears in
 // recorded replies and must not change.
 type UnknownKind struct {
-	Kind Kind // of the request, or of the operation or read inside it
+	Kind Kind // the unsupported request, operation or read kind
 	Part int  // -1 for the request itself, else the index of the operation (in its branch) or read
 }
 

@@ -22,8 +22,8 @@ func PeekHeader(head []byte) (kind Kind, xid Xid, seq, ack session.Seq, ok bool)
 	return r.Kind, r.Xid, r.Seq, r.Ack, d.Err() == nil
 }
 
-// AppendBareHeader appends a request that consists of only its header. A server proposes that in
-// place of a write whose outcome is decided already.
+// AppendBareHeader appends a request without a body. A server proposes such a request in place of a
+// write whose outcome is already decided.
 func AppendBareHeader(dst []byte, kind Kind, xid Xid, seq, ack session.Seq) []byte {
 	dst = AppendArray(dst, 4)
 	for _, field := range []uint64{uint64(kind), uint64(xid), uint64(seq), uint64(ack)} {
@@ -104,7 +104,8 @@ func needsBody(k Kind) bool {
 	}
 }
 
-// decodeRequestBody returns any refusal. Malformed input is reported through d.
+// decodeRequestBody decodes the body for r.Kind, and returns an error if the request must be
+// rejected. Malformed input is reported through d instead.
 func decodeRequestBody(d *Decoder, r *Request) error {
 	switch r.Kind {
 	case Create, Delete, Set, DeleteTree, CopyTree, MoveTree, SetACL, Incr:

@@ -195,7 +195,8 @@ func AppendRequestBody(dst []byte, r *Request) []byte {
 	panic("wire: a request of unknown " + r.Kind.String())
 }
 
-// optional returns a message's field count, including more trailing fields if they are present.
+// optional returns a message's field count: fields+more if the optional trailing fields are
+// present, and fields otherwise.
 func optional(fields, more int, present bool) int {
 	if present {
 		return fields + more

@@ -40,7 +40,7 @@ func (t EventType) String() string {
 
 // Event is a watch event. A one-shot watch sets only Zxid, Type, Path (W-6) and First.
 type Event struct {
-	Zxid znode.Zxid // of the change
+	Zxid znode.Zxid // the transaction that made the change
 	Type EventType
 	Path string // the watched node, or the changed node for a recursive watch
 

@@ -15,7 +15,7 @@ type UsageReport struct {
 type TrafficSample struct {
 	IntervalMS int64
 	Requests   int64
-	LatencyUS  int64 // mean
+	LatencyUS  int64 // mean latency in microseconds
 }
 
 // AppendUsageReply appends the reply frame for a Usage request.
