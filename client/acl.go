@@ -22,7 +22,7 @@ func (c *Client) Protected(list access.List) *Client {
 	return &Client{core: c.core, root: c.root, acl: &list}
 }
 
-// protect returns op with the list of the view.
+// protect returns op with the view's ACL if op may create a node and specifies no ACL itself.
 func (c *Client) protect(op *Op) *Op {
 	creates := op.op.Kind == znode.OpCreate || op.op.Kind == znode.OpIncr && op.op.Flags != 0
 	if c.acl == nil || !creates || op.op.ACL != nil {
@@ -78,8 +78,8 @@ type Identity struct {
 	Others        []access.ID // address and certificate identities, also usable in ACLs
 	LoginRequired bool        // whether the cluster rejects anonymous clients
 
-	// Roles are the user's roles, and Namespaces those in which a role grants anything. Namespaces is
-	// empty for administrators, and both are empty if the server's release predates them.
+	// Roles are the user's roles, and Namespaces those in which a role grants anything. Namespaces
+	// is empty for administrators, and both are empty if the server's release predates them.
 	Roles, Namespaces []string
 }
 

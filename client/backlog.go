@@ -8,12 +8,12 @@ import "sync"
 type backlog struct {
 	events []Event
 	bytes  int
-	gap    bool // the last event is a gap made here, which may still grow
+	gap    bool // the last event is a gap caused by overflow, and may still grow
 
 	bytesMax int // see [WithBacklog]; the default limits apply unless it is positive
 }
 
-// fits reports whether e is within the limits of b.
+// fits reports whether e can be added without exceeding b's limits.
 func (b *backlog) fits(e *Event) bool {
 	if b.bytesMax > 0 {
 		return b.bytes+e.size() <= b.bytesMax
@@ -21,14 +21,15 @@ func (b *backlog) fits(e *Event) bool {
 	return len(b.events) < backlogEventsMax && b.bytes+e.size() <= backlogBytesMax
 }
 
-// backlogs are those of all watches of a client. All but sending is guarded by Client.mu.
+// backlogs tracks the backlogs of all of a client's watches. All fields except sending are guarded
+// by Client.mu.
 type backlogs struct {
 	senders []*backlogSender
 	bytes   int
 	sending sync.WaitGroup
 }
 
-// size is what an event counts for in the bounds of backlogs.
+// size returns the number of bytes that e counts toward the backlog limits.
 func (e *Event) size() int { return eventBytes + len(e.Path) + len(e.Data) }
 
 // put delivers an event, immediately if the channel has space and nothing is queued. The caller
@@ -47,13 +48,14 @@ func (w *PersistentWatch) put(e Event) {
 	}
 }
 
-// mark notes that an event was put into the channel; the caller holds mu.
+// mark records that e was sent on the channel. The caller must hold mu.
 func (w *PersistentWatch) mark(e *Event) {
 	w.marks[w.sent%eventsBuffer] = before(e)
 	w.sent++
 }
 
-// keep puts an event into the backlog, or into the gap at its end; the caller holds mu.
+// keep appends e to the backlog or, on overflow, merges it into a trailing gap. The caller must
+// hold mu.
 func (w *PersistentWatch) keep(e *Event) {
 	b, all := &w.backlog, &w.client.backlogs.bytes
 	full := !b.fits(e) || *all+e.size() > backlogsBytesMax
@@ -94,7 +96,7 @@ func (w *PersistentWatch) shift() {
 func (w *PersistentWatch) offer() bool {
 	b := &w.backlog
 	if w.dropping && len(b.events) > 0 {
-		w.stream.Rewind(before(&b.events[0])) // the user has not got what is dropped
+		w.stream.Rewind(before(&b.events[0])) // the dropped events were never delivered
 	}
 	for len(b.events) > 0 {
 		if w.dropping {
@@ -118,7 +120,7 @@ func (w *PersistentWatch) offer() bool {
 	return false
 }
 
-// before returns what is complete before an event.
+// before returns the zxid through which all transactions are fully delivered when e is next.
 func before(e *Event) Zxid {
 	switch {
 	case e.Type == EventGap:

@@ -6,19 +6,19 @@ import (
 	"sync"
 )
 
-// backlogSender is a goroutine that sends the backlogs of persistent watches into their channels,
-// each as its user takes the events: a slow user holds up neither the others nor the connection.
-// There is none while nothing is queued, and one for every senderWatchesMax watches otherwise,
-// because the time of one round grows with their number.
+// A backlogSender is a goroutine that drains the backlogs of persistent watches into their
+// channels, so that a slow consumer blocks neither other watches nor the connection. Senders run
+// only while events are queued. Each serves at most senderWatchesMax watches, because the cost of a
+// round grows with the number of watches.
 type backlogSender struct {
 	client *core
-	wake   chan struct{} // the watches, or what is to be done with them, have changed
-	round  sync.Cond     // of Client.mu: the sender has checked all its watches
+	wake   chan struct{} // signaled when a watch is added or needs to be rechecked
+	round  sync.Cond     // broadcast after each pass over the watches; uses Client.mu
 
 	// owned by the sender's goroutine
-	ready []*PersistentWatch   // those with an offered event
-	cases []reflect.SelectCase // of ready, in the same order, and one for wake
-	moved *PersistentWatch     // its offered event was sent; the backlog does not reflect that yet
+	ready []*PersistentWatch   // watches with an event to send
+	cases []reflect.SelectCase // one per watch in ready, in order, plus one for wake
+	moved *PersistentWatch     // watch whose offered event was sent but is still in its backlog
 
 	watches []*PersistentWatch // guarded by Client.mu
 }
@@ -31,8 +31,7 @@ func (p *backlogSender) signal() {
 	}
 }
 
-// serve gives a watch that has a backlog to a sender, and starts one if need be. The caller holds
-// mu.
+// serve assigns a backlogged watch to a sender, starting one if necessary. The caller must hold mu.
 func (b *backlogs) serve(w *PersistentWatch) {
 	i := slices.IndexFunc(b.senders, func(p *backlogSender) bool { return len(p.watches) < senderWatchesMax })
 	if i < 0 {
@@ -52,8 +51,8 @@ func (p *backlogSender) run() {
 	}
 }
 
-// next prepares the sending of one event of each watch, and reports whether there is anything to
-// send. If not, the goroutine ends.
+// next prepares one event per watch and reports whether there is anything to send. If not, the
+// goroutine exits.
 func (p *backlogSender) next() bool {
 	c := p.client
 	c.mu.Lock()

@@ -53,7 +53,7 @@ func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) erro
 		end.Err = failed.of(op, path, znode.Guard{})
 	}
 	if cl.Kind == wire.Exists && absent(end.Err) {
-		end.Err = nil // an answer like any other
+		end.Err = nil // a missing node is a normal result for Exists
 	}
 	c.mu.Lock() // the session may still own the call
 	end.Attempts = cl.Sendings()
@@ -65,7 +65,7 @@ func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) erro
 	return err
 }
 
-// carryOut is do without an observer.
+// carryOut is like do but does not call [Config].Observe.
 func (c *Client) carryOut(ctx context.Context, cl *machine.Call, op, path string) error {
 	if p := patience.Of(ctx); p.RetryFor(c.cfg.RetryFor) > 0 || p.Caller != nil || p.Droppable {
 		return c.retry(ctx, cl, op, path, p)
@@ -76,7 +76,8 @@ func (c *Client) carryOut(ctx context.Context, cl *machine.Call, op, path string
 	return c.awaitAcrossLogins(ctx, cl, op, path)
 }
 
-// awaitAcrossLogins is like await for a new call, and repeats a write that was denied to an old secret.
+// awaitAcrossLogins is like await for a new call, but retries a write that may have been denied
+// because its password or token was replaced in flight.
 func (c *Client) awaitAcrossLogins(ctx context.Context, cl *machine.Call, op, path string) error {
 	for sent := 0; ; {
 		err := c.await(ctx, cl, op, path)
@@ -91,10 +92,10 @@ func (c *Client) awaitAcrossLogins(ctx context.Context, cl *machine.Call, op, pa
 	}
 }
 
-// deniedToOldSecret reports whether err may be due to a password or token that was replaced while the
-// write cl was in flight. The cluster records that denial, and replays it after the client has logged in
-// with the new secret. The write had no effect, so it is safe to repeat. sent is cl.Sendings() before
-// the attempt.
+// deniedToOldSecret reports whether err may be due to a password or token that was replaced while
+// the write cl was in flight. The cluster records that denial, and replays it after the client has
+// logged in with the new secret. The write had no effect, so it is safe to repeat. sent is
+// cl.Sendings() before the attempt.
 func (c *core) deniedToOldSecret(cl *machine.Call, sent int, err error) bool {
 	denied, ok := err.(*serviceError)
 	return ok && denied.code == wire.CodeNoAuth && cl.Kind.Write() && c.cfg.secret != nil && cl.Sendings() > sent+1
@@ -114,7 +115,7 @@ func (c *Client) retry(ctx context.Context, cl *machine.Call, op, path string, p
 	}
 	reached, cancel := c.whileReached(caller)
 	defer cancel()
-	if !cl.Kind.Write() { // a write that was sent may have an effect: it is not given up
+	if !cl.Kind.Write() { // a write that was sent may take effect, so only reads are abandoned
 		ctx = reached
 	}
 	c.mu.Lock()
@@ -152,7 +153,7 @@ func (c *Client) retry(ctx context.Context, cl *machine.Call, op, path string, p
 func (c *core) withdrawUnnumbered(ctx context.Context, cl *machine.Call, op, path string) error {
 	select {
 	case <-cl.Done:
-		cl.Done <- struct{}{} // for await
+		cl.Done <- struct{}{} // put the signal back for await
 		return nil
 	case <-ctx.Done():
 	}
@@ -168,7 +169,7 @@ func (c *core) withdrawUnnumbered(ctx context.Context, cl *machine.Call, op, pat
 // submitReached submits cl once a server is reachable, so that a call canceled before then is never
 // numbered and has no effect. It fails if the session ends while it waits.
 func (c *core) submitReached(ctx context.Context, cl *machine.Call, op, path string, p patience.Patience) error {
-	endless := p.Endless && p.Caller == nil // the write is to be applied even if its caller stops waiting
+	endless := p.Endless && p.Caller == nil // apply the write even if its caller stops waiting
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for !endless && c.status.state != Connected && c.session.Renewals() == cl.Renewals && c.accepts(op, path) == nil && ctx.Err() == nil {
@@ -253,7 +254,7 @@ func (c *core) submit(ctx context.Context, cl *machine.Call, op, path string) er
 	return c.begin(ctx, cl, op, path, now)
 }
 
-// begin is submit for a caller who holds mu.
+// begin is like submit, but the caller must hold mu.
 func (c *core) begin(ctx context.Context, cl *machine.Call, op, path string, now time.Time) error {
 	cl.Renewals = c.session.Renewals()
 	if err := c.accepts(op, path); err != nil && (cl.Kind != wire.CloseSession || c.status.state.Final()) {
@@ -274,12 +275,12 @@ func (c *core) begin(ctx context.Context, cl *machine.Call, op, path string, now
 	return nil
 }
 
-// needsSession returns the error of what a client of level [Stale] cannot do.
+// needsSession returns the error for an operation that a [Stale] client does not support.
 func needsSession(op, path string) error {
 	return &Error{Code: wire.CodeBadArguments, Op: op, Path: path, asked: path, Detail: "a Stale client has no session and is read-only"}
 }
 
-// accepts returns why nothing new can be begun; nil if it can. The caller holds mu.
+// accepts returns an error if the client is not accepting new calls. The caller must hold mu.
 func (c *core) accepts(op, path string) error {
 	switch {
 	case c.status.state == Expired:
@@ -294,13 +295,13 @@ func (c *core) accepts(op, path string) error {
 	return nil
 }
 
-// abandon stops waiting for cl. It returns nil if cl has ended after all.
+// abandon stops waiting for cl. It returns nil if cl has already completed.
 func (c *core) abandon(ctx context.Context, cl *machine.Call, op, path string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	err := c.waitError(ctx, cl, op, path)
 	if !c.session.Abandon(cl, time.Now()) {
-		<-cl.Done // it has been signalled
+		<-cl.Done // already signaled, so this does not block
 		return nil
 	}
 	if cl.Revocable && cl.Numbered() && c.conn != nil {

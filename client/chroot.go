@@ -10,7 +10,7 @@ import (
 // other than "/" (P-14).
 type chroot string
 
-// in returns the service's name of a path of the view.
+// in converts a view path to a service path.
 func (r chroot) in(path string) string {
 	if r == "" {
 		return path
@@ -60,7 +60,7 @@ func (r chroot) check(op *Op) (znode.Op, *znode.Error) {
 	if r == "" {
 		return op.op, op.op.Validate()
 	}
-	// What does not begin with "/" would become legal with the root in front.
+	// Reject relative paths first, because prepending the root would make them valid.
 	if !strings.HasPrefix(op.op.Path, "/") {
 		return op.op, znode.ValidatePath(op.op.Path)
 	}

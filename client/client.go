@@ -45,25 +45,25 @@ const (
 type Client struct {
 	*core
 	root chroot
-	acl  *access.List // of the nodes that this view creates, unless the call has one; a pointer keeps Client comparable
+	acl  *access.List // default ACL for new nodes; a pointer keeps Client comparable
 }
 
-// core is what all views of a client share.
+// core is the state shared by all views of a client.
 type core struct {
 	// immutable
 	cfg    Config
 	cancel context.CancelFunc
-	done   chan struct{} // closed when the goroutine that runs the session has ended
+	done   chan struct{} // closed when the run goroutine exits
 
 	closed   chan struct{} // closed when the first Close returns
-	closeErr error         // what it returns; set before
+	closeErr error         // result of the first Close; valid once closed is closed
 
-	dialer *conn.Dialer // owned by that goroutine
-	logins logins       // likewise
+	dialer *conn.Dialer // owned by the run goroutine
+	logins logins       // owned by the run goroutine
 
-	calls sync.Pool // of *machine.Call
+	calls sync.Pool // holds *machine.Call values
 
-	namespaceChosen atomic.Bool // by a first request, or by Client.Namespace
+	namespaceChosen atomic.Bool // set by the first request or by Client.Namespace
 
 	mu sync.Mutex
 	// guarded by mu
@@ -72,8 +72,8 @@ type core struct {
 	timer         *time.Timer // for the session's next tick
 	status        status
 	lease         lease
-	backlogs      backlogs      // but for its WaitGroup
-	registrations registrations // but for its WaitGroup
+	backlogs      backlogs      // its WaitGroup is not guarded by mu
+	registrations registrations // its WaitGroup is not guarded by mu
 }
 
 // Dial opens a session, or resumes [Config].Handover, and returns once a server confirms it. The
@@ -100,7 +100,7 @@ func dial(ctx context.Context, cfg Config, d *conn.Dialer) (*Client, error) {
 	c := &core{cfg: cfg, cancel: cancel, done: make(chan struct{}), closed: make(chan struct{}), dialer: d}
 	c.status.changed = make(chan struct{})
 	c.timer = time.AfterFunc(time.Hour, c.tick)
-	c.timer.Stop() // until the session asks for it
+	c.timer.Stop() // deliver starts it when the session needs a tick
 	c.session = machine.New(machine.Config{
 		Timeout: cfg.SessionTimeout, Name: cfg.Name, Renew: cfg.Renew, Stale: cfg.Level == Stale, Takeover: cfg.Handover.takeover(time.Now()),
 	}, time.Now())
@@ -118,7 +118,8 @@ func dial(ctx context.Context, cfg Config, d *conn.Dialer) (*Client, error) {
 			select {
 			case <-changed:
 			case <-report.C:
-				if _, limited := ctx.Deadline(); !limited { // with one, the error gives the reason in time
+				// With a deadline, the returned error reports the failures instead.
+				if _, limited := ctx.Deadline(); !limited {
 					slog.WarnContext(ctx, "coxswain: no server reached, still trying", "error", view.Err())
 				}
 				reportAfter *= 2
@@ -130,7 +131,7 @@ func dial(ctx context.Context, cfg Config, d *conn.Dialer) (*Client, error) {
 				err.State, err.Last = state, last
 				return nil, err
 			}
-		case Suspended: // it was open for a moment; the caller's first call waits for the next connection
+		case Suspended: // opened, then disconnected; the first call waits for a reconnect
 			return view, nil
 		default:
 			c.stop()
@@ -155,7 +156,7 @@ func (c *Client) Close(ctx context.Context) error {
 	first := !c.status.closing
 	c.status.closing = true
 	c.session.BeginClose(ErrClosed)
-	c.lease.stop(ErrClosed) // the service may have ended the session long before its answer comes
+	c.lease.stop(ErrClosed) // the session may be closed long before the response arrives
 	c.mu.Unlock()
 	if !first {
 		select {
@@ -173,11 +174,11 @@ func (c *Client) Close(ctx context.Context) error {
 
 func (c *Client) closeSession(ctx context.Context) error {
 	if c.cfg.Level == Stale {
-		return nil // it has none
+		return nil // a Stale client has no session
 	}
 	c.mu.Lock()
 	if c.status.state == Renewing {
-		c.end(ErrClosed) // at once: a session that opened now would stay open
+		c.end(ErrClosed) // stop now, or a session opened in the meantime would leak
 	}
 	c.mu.Unlock()
 	alive, cancel := c.WhileAlive(ctx)
@@ -189,7 +190,7 @@ func (c *Client) closeSession(ctx context.Context) error {
 	case err == nil, !gaveUp && errors.Is(err, ErrSessionExpired) && !errors.Is(err, ErrAuthFailed), !gaveUp && errors.Is(err, ErrClosed):
 		return nil
 	case gaveUp && ctx.Err() == nil:
-		wait.ctx = nil // that of the caller has not ended
+		wait.ctx = nil // the caller's context is not done
 		return fmt.Errorf("session not closed, because no server was reached; its ephemeral nodes are deleted when it times out, %v after "+
 			"its last contact with the servers: %w", c.Session().Timeout, err)
 	default:
@@ -197,13 +198,13 @@ func (c *Client) closeSession(ctx context.Context) error {
 	}
 }
 
-// end ends the client because of err. The caller holds mu.
+// end terminates the client with err. The caller must hold mu.
 func (c *core) end(err error) {
 	c.session.End(machine.Closed, err)
 	c.deliver()
 }
 
-// stop ends the client's goroutines, and what is still waiting, and waits for them.
+// stop terminates the client, fails its pending calls and waits for its goroutines to exit.
 func (c *core) stop() {
 	c.mu.Lock()
 	c.end(ErrClosed)

@@ -124,7 +124,7 @@ type Config struct {
 	secret *rereader[Secret]     // rereads PasswordFile or TokenFile; nil without them
 	roots  func() *x509.CertPool // rereads CAFile; nil without it
 
-	ownServers bool // the program has set Servers
+	ownServers bool // Servers was set explicitly rather than defaulted
 }
 
 // A Trace is a W3C trace context. The zero value means no trace.
@@ -138,7 +138,7 @@ type CallEnd struct {
 	Err      error // the call's error without the expected version; nil on success
 }
 
-// validate returns cfg with its defaults, or the first thing that is wrong with it.
+// validate returns cfg with defaults applied, or an error for the first invalid setting.
 func (cfg Config) validate() (Config, error) {
 	cfg.ownServers = len(cfg.Servers) > 0
 	if !cfg.ownServers {

@@ -46,13 +46,14 @@ func LoadTLS(ca, cert, key string) (*tls.Config, error) {
 	})
 	config.Certificates = []tls.Certificate{first}
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		switch certs := config.Certificates; { // the caller may have replaced them
+		switch certs := config.Certificates; { // the caller may have replaced the certificates
 		case len(certs) == 0:
 			return new(tls.Certificate), nil
 		case certs[0].Leaf != first.Leaf:
 			return &certs[0], nil
 		}
-		if time.Now().After(current.latest.Load().Leaf.NotAfter) { // only a successor is of any use
+		// The certificate has expired, so wait longer for its replacement.
+		if time.Now().After(current.latest.Load().Leaf.NotAfter) {
 			return new(current.within(rereadWaitMax)), nil
 		}
 		return new(current.value()), nil

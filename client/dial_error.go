@@ -53,7 +53,7 @@ func (e *DialError) Unwrap() []error {
 	return all
 }
 
-// reason returns the innermost useful part of a network error: its address is in the text already.
+// reason describes a network error without its address, which [DialError] already prints.
 func reason(err error) string {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Err != nil {
 		err = op.Err

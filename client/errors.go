@@ -45,8 +45,9 @@ var (
 	ErrSessionExpired          error = wire.CodeSessionExpired
 
 	// ErrAuthFailed terminates a client whose credentials are rejected, or missing when the cluster
-	// requires login. An expired certificate does so only once the session has expired too, and never
-	// with Config.Renew. Until then, the error of a call that stops waiting matches ErrAuthFailed.
+	// requires login. An expired certificate does so only once the session has expired too, and
+	// never with Config.Renew. Until then, the error of a call that stops waiting matches
+	// ErrAuthFailed.
 	ErrAuthFailed error = wire.CodeAuthFailed
 
 	// ErrKeyReused rejects a write whose idempotency key was used for a different request.
@@ -72,14 +73,14 @@ type Error struct {
 	Expected int64  // requested version, for BadVersion
 	Detail   string // optional description of the violated rule or limit and its remedy
 
-	asked   string // the path that was asked for
-	about   string // what is at fault when it is no path
+	asked   string // path in the request
+	about   string // subject of the error if it is not a path, such as a session
 	multi   bool
 	expects bool     // Expected is known
 	unknown bool     // the request was a write and may have been applied
 	closed  bool     // the session ended because its user closed the client
 	ended   bool     // the session ended, for the reason in Code
-	write   *WriteID // of an unknown write; a pointer, so that no verb prints its secret
+	write   *WriteID // set if unknown; a pointer, so that fmt never prints its secret
 }
 
 // Error returns a one-line message, such as "no node: /x" or "then: operation 1: not empty: /x".
@@ -113,7 +114,8 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// subject returns what the text is about: the path, or the call if it has none.
+// subject returns what the error message refers to: the path or, failing that, e.about or the
+// operation.
 func (e *Error) subject() string {
 	switch {
 	case (e.Code == wire.CodeSessionExpired || e.ended) && e.Path != "":
@@ -142,17 +144,17 @@ type WaitError struct {
 	State State // session state at the time
 	Last  error // latest connection error; nil while connected
 
-	ctx     error    // the context's error; the same as Cause unless that was given; nil: it has not ended
-	queued  bool     // a write that had its number: it will be sent, unless it is unknown
-	unknown bool     // a write that was sent, of a session that has ended
-	write   *WriteID // of a write that had its number; a pointer, as above
+	ctx     error    // the context's Err; nil if the caller's context is not done
+	queued  bool     // the write has a sequence number and will be sent, unless unknown is set
+	unknown bool     // the write was sent and its session has since ended
+	write   *WriteID // set if queued; a pointer, so that fmt never prints its secret
 }
 
-// gaveUp returns the error of a call that has stopped waiting because ctx has ended.
+// gaveUp returns the error for a call that stopped waiting because ctx is done.
 func gaveUp(ctx context.Context, op, path string) *WaitError {
 	e := &WaitError{Op: op, Path: path, Cause: context.Cause(ctx), ctx: ctx.Err()}
 	if e.Cause == ErrUnreached {
-		e.ctx = nil // the caller's has not ended
+		e.ctx = nil // the caller's context is not done
 	}
 	return e
 }
@@ -196,7 +198,8 @@ func (e *WaitError) Unwrap() []error {
 // temporary resource shortages, abandoned reads, and abandoned writes that were never assigned a
 // sequence number.
 func Retryable(err error) bool {
-	if e, ok := errors.AsType[*WaitError](err); ok { // first, because it may hold an Error that is not this call's
+	// Check for a WaitError first, because it may wrap another call's Error.
+	if e, ok := errors.AsType[*WaitError](err); ok {
 		return !e.queued
 	}
 	if e, ok := errors.AsType[*Error](err); ok {
@@ -207,7 +210,8 @@ func Retryable(err error) bool {
 
 // NotApplied reports whether the call that returned err had no effect and never will.
 func NotApplied(err error) bool {
-	if e, ok := errors.AsType[*WaitError](err); ok { // first, because it may hold an Error that is not this call's
+	// Check for a WaitError first, because it may wrap another call's Error.
+	if e, ok := errors.AsType[*WaitError](err); ok {
 		return !e.queued
 	}
 	if e, ok := errors.AsType[*Error](err); ok {
@@ -261,10 +265,12 @@ func (e *serviceError) of(op, path string, guard znode.Guard) *Error {
 	err.Path = nodepath.Printable(cmp.Or(err.Path, path))
 	err.Expected, err.expects = guard.Version()
 	err.unknown = e.code == wire.CodeForgotten
-	if e.code == wire.CodeMismatch && strings.HasPrefix(f.Detail, "its data, ") { // recorded texts never change
+	// Matching on the text is safe, because messages recorded by Apply never change.
+	if e.code == wire.CodeMismatch && strings.HasPrefix(f.Detail, "its data, ") {
 		err.Detail = "its data differs from the expected data; read it again"
 	}
-	if e.code == wire.CodeUnimplemented && strings.HasPrefix(f.Detail, "unknown kind") { // of wire.UnknownKind
+	// This prefix comes from wire.UnknownKind.
+	if e.code == wire.CodeUnimplemented && strings.HasPrefix(f.Detail, "unknown kind") {
 		err.Detail += "; raise the feature level of the cluster: coxswain members level"
 	}
 	return err

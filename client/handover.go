@@ -34,9 +34,9 @@ type Handover struct {
 	id       session.ID
 	secret   secret
 	timeout  time.Duration
-	attempt  session.Attempt // the newest attempt to attach
+	attempt  session.Attempt // latest attach attempt
 	lastZxid Zxid
-	lastSeq  session.Seq // the number of the newest write; all are answered
+	lastSeq  session.Seq // sequence number of the last write; no writes are outstanding
 }
 
 // handoverFieldBytes is the length of the fields of a Handover's token.
@@ -92,7 +92,8 @@ func (h *Handover) UnmarshalText(text []byte) error {
 	}
 	read := Handover{id: session.ID(next())}
 	timeoutMS := next()
-	read.timeout = time.Duration(min(timeoutMS, session.MaxTimeoutMS+1)) * time.Millisecond // a larger one would wrap around
+	// Clamp the timeout so that the conversion cannot overflow.
+	read.timeout = time.Duration(min(timeoutMS, session.MaxTimeoutMS+1)) * time.Millisecond
 	read.attempt, read.lastZxid, read.lastSeq = session.Attempt(next()), Zxid(next()), session.Seq(next())
 	read.secret = secretOf(wire.Password(b))
 	if read.id == 0 || read.timeout < time.Millisecond || read.timeout > session.MaxTimeoutMS*time.Millisecond {
@@ -102,7 +103,7 @@ func (h *Handover) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// anySeq stands for the number of the newest write in a token that does not know it.
+// anySeq is the lastSeq of a [Handover.Lasting] token, whose last sequence number is unknown.
 const anySeq = ^session.Seq(0)
 
 // Lasting returns a reusable token for a session that is not tied to one process. Any number of
@@ -185,7 +186,7 @@ func (c *Client) Export(ctx context.Context) (Handover, error) {
 	return h, nil
 }
 
-// setExporting notes whether the session is being handed over. The caller holds mu.
+// setExporting records whether the session is being handed over. The caller must hold mu.
 func (c *core) setExporting(yes bool) {
 	c.status.exporting = yes
 	c.session.SetExporting(yes)

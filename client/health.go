@@ -16,7 +16,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// errNoHealth is the error of a server that does not know the question.
+// errNoHealth means that the server does not support health requests.
 var errNoHealth = errors.New("the server is too old to report cluster health; upgrade it, or run coxswain members list on its machine")
 
 // Health returns the cluster's problems and each server's status. It needs one responsive server,
@@ -27,8 +27,8 @@ func Health(ctx context.Context, cfg Config) (*health.Cluster, error) {
 }
 
 // Watchers returns the clients that have watches, by server ID. It shows the same clients as
-// [Client.Sessions], and may be a second old. Servers that do not respond or are too old are missing,
-// and all of them are without a quorum. It fails like [Health].
+// [Client.Sessions], and the result may be a second old. Servers that do not respond or are too old
+// are omitted; without a quorum, all servers are omitted. It fails like [Health].
 func Watchers(ctx context.Context, cfg Config) (map[uint64]health.Watchers, error) {
 	report, err := askAnyServer[struct{ Watchers map[uint64]health.Watchers }](ctx, cfg, wire.CanListWatchers)
 	if err != nil {
@@ -100,7 +100,7 @@ func healthFrom[R any](ctx context.Context, c *core, server string, which wire.C
 	return a
 }
 
-// askHealth asks the server at the other end of a fresh connection.
+// askHealth requests a report over the new connection nc.
 func askHealth[R any](c *core, nc net.Conn, which wire.Capabilities) (*conn.Conn, *R, error) {
 	hello := &wire.Hello{Version: wire.ProtocolVersion, Capabilities: which, Name: c.cfg.Name, Health: true}
 	if err := c.logIn(hello, nc, c.secret()); err != nil {

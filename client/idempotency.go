@@ -73,7 +73,7 @@ func mayApply(err error) bool {
 	return ok && wait.queued || Unknown(err)
 }
 
-// addIdempotencyKey wraps a write in the key of ctx, if there is one.
+// addIdempotencyKey attaches ctx's idempotency key, if any, to the write cl.
 func addIdempotencyKey(ctx context.Context, cl *machine.Call) {
 	if !cl.Kind.TakesKey() {
 		return

@@ -15,7 +15,7 @@ const (
 	// for its peers.
 	healthPatience = 5 * time.Second
 
-	// healthNext is how long a server may be silent before another one is asked, too.
+	// healthNext is how long to wait for a health response before also querying the next server.
 	healthNext = 500 * time.Millisecond
 
 	// lateAnswerMax is how long a reply may take on a busy machine.
@@ -67,12 +67,13 @@ const (
 	// serverDefault is the address of a server on the same machine with default settings.
 	serverDefault = "127.0.0.1:7181"
 
-	// loginRejectionsMax allows for a changed secret, the previous one, and the changed one again,
-	// which may have become valid between the first two logins.
+	// loginRejectionsMax limits consecutive rejected logins. It allows trying a changed secret, the
+	// previous one, and the changed one again, which may have become valid between the first two
+	// logins.
 	loginRejectionsMax = 3
 
-	// rereadWait is how long a new connection waits for a credential file before it uses the previous
-	// contents. rereadWaitMax applies instead if those have expired or were rejected.
+	// rereadWait is how long a new connection waits for a credential file before it uses the
+	// previous contents. rereadWaitMax applies instead if those have expired or were rejected.
 	rereadWait, rereadWaitMax = 100 * time.Millisecond, 30 * time.Second
 
 	// expiryMargin is the time allowed for an election, and for committing a session's expiry.
@@ -84,7 +85,7 @@ const (
 	// serversVariable names the environment variable used when Config lists no servers.
 	serversVariable = "COXSWAIN_SERVERS"
 
-	// Environment variables that name the TLS files for those servers.
+	// Environment variables that name the TLS files for the servers in serversVariable.
 	caVariable, certVariable, keyVariable = "COX_CA", "COX_CERT", "COX_KEY"
 
 	// Environment variables that name the user, the password file and the token file.

@@ -36,12 +36,13 @@ func (c *Client) List(ctx context.Context, path string, opts ...ReadOption) iter
 	return c.list(ctx, wire.Request{Kind: wire.List, Path: path}, opts)
 }
 
-// Find is like [Client.List] for a selection of the subtree, at a cost that does not grow with the
-// number of persistent nodes. It suffices that a role grants read permission somewhere below path.
-// Entries have stats; that of an unreadable node is zero, as is that of a new cluster's root.
-// Package wire describes the result.
+// Find is like [Client.List] but returns only the selected nodes, at a cost that does not grow with
+// the number of persistent nodes. It requires only that a role grants read permission somewhere
+// below path. Entries include stats, which are zero for unreadable nodes and for a new cluster's
+// root. Package wire describes the result.
 //
-// Find also fails with [ErrTooMany], or with [ErrUnimplemented] if the server's release predates it.
+// Find also fails with [ErrTooMany], or with [ErrUnimplemented] if the server's release predates
+// it.
 func (c *Client) Find(ctx context.Context, path string, selection wire.Selection, opts ...ReadOption) iter.Seq2[Entry, error] {
 	return c.list(ctx, wire.Request{Kind: wire.Find, Path: path, Select: selection}, opts)
 }

@@ -21,7 +21,7 @@ import (
 // A Secret is a password or token that is redacted by fmt, slog and encoding/json, even when
 // nested. Secrets are comparable. The zero value is empty.
 type Secret struct {
-	// A pointer to a pointer, for the same reason as in secret.
+	// The double indirection hides the text from fmt; see the secret type.
 	handle unique.Handle[unique.Handle[string]]
 }
 
@@ -78,7 +78,7 @@ func (s Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, s.String(
 // LogValue redacts the secret for slog.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 
-// login checks who is to log in, and returns cfg with the user that a token names.
+// login validates the credentials. If User is empty, it is taken from the token.
 func (cfg Config) login() (Config, error) {
 	if cfg.Password.IsZero() && cfg.Token.IsZero() {
 		if cfg.User != "" && cfg.TLS == nil {
@@ -93,7 +93,7 @@ func (cfg Config) login() (Config, error) {
 	if cfg.User == "" && !cfg.Token.IsZero() {
 		var named bool
 		cfg.User, _, named = strings.Cut(cfg.Token.Reveal(), ":")
-		if !named { // a password must not be taken for a name, which is logged
+		if !named { // may be a password, which must not be logged as a user name
 			return Config{}, errors.New("the token names no user: is it a password? A token has the form USER:TEXT")
 		}
 	}
@@ -103,7 +103,8 @@ func (cfg Config) login() (Config, error) {
 	return cfg, nil
 }
 
-// loginFromEnvironment returns cfg with the user of the environment variables, unless it has one.
+// loginFromEnvironment returns cfg with credentials from the environment, unless cfg already
+// specifies any.
 func (cfg Config) loginFromEnvironment() (Config, error) {
 	if cfg.User != "" || !cfg.Password.IsZero() || !cfg.Token.IsZero() {
 		return cfg, nil
@@ -137,17 +138,18 @@ func (c *core) secret() Secret {
 	return c.cfg.Password
 }
 
-// logins chooses the secret of each login. During a password change, the client's file may be ahead
-// of the cluster.
+// logins chooses the secret for each login. During a password change, the client's file may be
+// updated before the cluster is.
 type logins struct {
 	sent, accepted, rejected Secret // the latest of each
 	rejections               int    // since the latest success
 
-	expiredSince time.Time // since when most servers have found the certificate expired
+	expiredSince time.Time // when a majority of servers began rejecting the expired certificate
 }
 
-// choose returns the configured secret, unless it was just rejected. A move always uses the
-// accepted one, which was valid until the client closed its connection.
+// choose returns the configured secret or, if that was just rejected, the last accepted one. A
+// client moving to another server always uses the accepted secret, which was valid until the client
+// closed its connection.
 func (l *logins) choose(configured Secret, moving bool) Secret {
 	l.sent = configured
 	if moving || configured == l.rejected {
@@ -179,22 +181,25 @@ func (c *core) logIn(hello *wire.Hello, nc net.Conn, secret Secret) error {
 	return nil
 }
 
-// loginFailed ends the client because a server has refused its user, as others would too, unless
-// there is another secret to try.
+// loginFailed handles a rejected login. Other servers would reject it too, so it terminates the
+// client unless there is another secret to try.
 func (c *core) loginFailed(err error) {
 	if c.cfg.secret != nil && c.logins.sent == c.logins.accepted {
-		c.cfg.secret.within(rereadWaitMax) // there is no fallback, but a slow file may hold a successor
+		// There is no older secret to fall back on, so wait longer for the file to supply a new
+		// one.
+		c.cfg.secret.within(rereadWaitMax)
 	}
 	if !c.logins.failed(c.secret()) {
 		c.endRejected(err)
 	}
 }
 
-// checkCertificate ends a client whose expired certificate has cost it its session, because a
-// renewal would not help it. Sessions do not expire without a quorum, so most servers must be up.
+// checkCertificate terminates the client once an expired certificate has kept it disconnected long
+// enough for its session to expire; a new certificate would no longer help. Sessions do not expire
+// without a quorum, so a majority of servers must have rejected the certificate.
 func (c *core) checkCertificate() {
 	if c.cfg.Renew || c.cfg.Level == Stale || c.cfg.Handover.takeover(time.Now()).Lasting {
-		return // it can continue after any renewal
+		return // these clients can continue however late the certificate is renewed
 	}
 	var rejection error
 	rejecting := map[string]bool{}

@@ -16,8 +16,8 @@ func (c *Client) MirrorBatch(ctx context.Context, path string, source wire.Clust
 	return c.changes(ctx, &wire.Request{Kind: wire.Changes, Path: path, Source: source, Since: from.Zxid, After: from.Next})
 }
 
-// MirrorStamps is like [Client.MirrorBatch], but lists a [znode.DeltaStamp] for each node, starting at
-// next. Only a batch whose Level is at least 13 is known to consist of stamps.
+// MirrorStamps is like [Client.MirrorBatch], but lists a [znode.DeltaStamp] for each node, starting
+// at next. Only a batch whose Level is at least 13 is known to consist of stamps.
 func (c *Client) MirrorStamps(ctx context.Context, path string, source wire.Cluster, next string) (wire.MirrorBatch, error) {
 	return c.changes(ctx, &wire.Request{Kind: wire.Changes, Path: path, Source: source, After: next, Stamps: true})
 }
@@ -52,8 +52,8 @@ func (c *Client) Mirror(ctx context.Context, command wire.MirrorCommand) error {
 }
 
 // Mirrors returns the records of the mirrored subtrees that overlap the subtree at path and whose
-// roots the client may read. Their paths are the cluster's, even in a view. A path other than the
-// cluster's root requires read permission.
+// roots the client may read. The returned paths are relative to the cluster's root, even in a view.
+// A path other than the cluster's root requires read permission.
 func (c *Client) Mirrors(ctx context.Context, path string, opts ...ReadOption) (all []wire.MirrorState, _ error) {
 	const name = "mirrors"
 	o := c.readOptions(opts)

@@ -13,10 +13,10 @@ import (
 // An Op is an operation for [Client.Multi] or [Client.Txn], which reject it if it is invalid.
 type Op struct {
 	op  znode.Op
-	err *znode.Error // its options do not go together
+	err *znode.Error // set if the options are incompatible
 
-	existed *bool // Existed
-	zxid    *Zxid // WithZxid
+	existed *bool // destination for the Existed option
+	zxid    *Zxid // destination for the WithZxid option
 }
 
 // CreateOp is the transaction form of [Client.Create].
@@ -49,16 +49,17 @@ func DrawOp(path string, bucket []byte, n int64, opts ...WriteOption) Op {
 	return guarded(znode.Op{Kind: znode.OpDraw, Path: path, Data: bucket, Delta: n}, opts)
 }
 
-// ReserveOp refills the token bucket of a recipes.RateLimiter and runs a request that the recipe has
-// encoded. [Result].Data contains the stored bucket. It fails with [ErrMismatch] if the node is not a
-// bucket or older clients use it, and with [ErrUnimplemented] below feature level 14.
+// ReserveOp refills the token bucket of a recipes.RateLimiter and runs a request that the recipe
+// has encoded. [Result].Data contains the stored bucket. It fails with [ErrMismatch] if the node is
+// not a bucket or older clients use it, and with [ErrUnimplemented] below feature level 14.
 func ReserveOp(path string, request []byte, opts ...WriteOption) Op {
 	return guarded(znode.Op{Kind: znode.OpReserve, Path: path, Data: request}, opts)
 }
 
-// WithCounters returns a copy of a create or set operation after which the node has at least the given
-// version, and gives its next sequential child at least the given number. It is for programs that copy
-// nodes. Clusters below feature level 12 ignore the counters, which shows in the result's stat.
+// WithCounters returns a copy of a create or set operation after which the node has at least the
+// given version, and gives its next sequential child at least the given number. It is for programs
+// that copy nodes. Clusters below feature level 12 ignore the counters, which shows in the result's
+// stat.
 func WithCounters(op Op, sequence, version int64) Op {
 	op.op.Counters = &znode.Counters{Sequence: sequence, Version: version}
 	return op
@@ -171,13 +172,13 @@ func (c *Client) checkOps(ops []Op) ([]znode.Op, *Error) {
 	return plain, nil
 }
 
-// tooManyOps is the error of a transaction of n operations.
+// tooManyOps returns the error for a transaction whose n operations exceed the limit.
 func tooManyOps(name string, n int) *Error {
 	return &Error{Code: wire.CodeTooMany, Op: name,
 		Detail: strconv.Itoa(n) + " operations, the limit is " + strconv.Itoa(wire.OpsMax) + "; split them"}
 }
 
-// result returns the result of one operation with the paths of the view.
+// result converts r to a [Result] with a view-relative path.
 func (c *Client) result(r *znode.Result) Result {
 	return Result{Path: c.root.out(r.Path), Stat: r.Stat, Existed: r.Existed, Data: r.Data, Count: r.Count}
 }
@@ -208,7 +209,7 @@ func storeExisted(ops []Op, results []Result) error {
 	return nil
 }
 
-// explainMulti is explain for the operation that failed.
+// explainMulti is like explain, but attributes the error to the operation in ops that failed.
 func explainMulti(err error, ops []Op) error {
 	refused, ok := err.(*serviceError)
 	if !ok {
@@ -216,7 +217,7 @@ func explainMulti(err error, ops []Op) error {
 	}
 	i := refused.failure.Index
 	if i >= len(ops) || refused.failure.Path == "" {
-		return refused.of("multi", "", znode.Guard{}) // about the transaction as a whole
+		return refused.of("multi", "", znode.Guard{}) // not specific to one operation
 	}
 	e := refused.of(ops[i].op.Kind.String(), ops[i].op.Path, ops[i].op.Guard)
 	e.multi = true

@@ -79,7 +79,8 @@ func (c *Client) MultiRead(ctx context.Context, reads []ReadOp, opts ...ReadOpti
 	return results, zxid, nil
 }
 
-// readResult decodes one part; the error is one of decoding.
+// readResult decodes the result of one read. It returns an error only if decoding fails; a failed
+// read is reported in r.Err.
 func (c *Client) readResult(read wire.Read, code Code, part []byte) (r ReadResult, err error) {
 	switch {
 	case code != wire.CodeOK:

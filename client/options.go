@@ -38,7 +38,7 @@ type readOption func(*readOptions)
 
 func (f readOption) forRead(o *readOptions) { f(o) }
 
-// zxidOption is WithZxid.
+// zxidOption implements [WithZxid].
 type zxidOption struct{ zxid *Zxid }
 
 func (z zxidOption) forCreate(o *createOptions) { o.zxid = z.zxid }
@@ -51,7 +51,7 @@ func (z zxidOption) forRead(o *readOptions)     { o.zxid = z.zxid }
 // stores the snapshot's.
 func WithZxid(z *Zxid) AnyOption { return zxidOption{z} }
 
-// createOptions is what the options of a create ask for.
+// createOptions holds the settings from a list of [CreateOption] values.
 type createOptions struct {
 	shape    createShape
 	flags    znode.CreateFlags
@@ -114,7 +114,7 @@ func Existed(existed *bool) CreateOption {
 	return createOption(func(o *createOptions) { o.existed = existed })
 }
 
-// modes are the valid combinations.
+// modes maps each valid combination of options to its create mode.
 var modes = map[createShape]znode.Mode{
 	0:                                znode.ModePersistent,
 	shapeEphemeral:                   znode.ModeEphemeral,
@@ -125,7 +125,7 @@ var modes = map[createShape]znode.Mode{
 	shapeTTL | shapeSequential:       znode.ModePersistentSequentialTTL,
 }
 
-// op returns the operation that the options ask for.
+// op builds the create operation that o describes.
 func (o *createOptions) op(path string, data []byte) Op {
 	op := Op{op: znode.Op{Kind: znode.OpCreate, Path: path, Data: data, Flags: o.flags, ACL: o.acl}, existed: o.existed, zxid: o.zxid}
 	mode, ok := modes[o.shape]
@@ -201,7 +201,7 @@ const (
 	Stale = wire.Stale
 )
 
-// readOptions holds what the options of a read have set.
+// readOptions holds the settings from a list of [ReadOption] values.
 type readOptions struct {
 	level    Level
 	atLeast  Zxid
@@ -213,12 +213,12 @@ type readOptions struct {
 	ready    bool
 
 	stale bool // the client has level Stale
-	mixed bool // and the call another one, or the other way round
+	mixed bool // either the client or the call has level Stale, but not both
 
 	watch    **Watch
 	zxid     *Zxid
 	upToDate *time.Time
-	paged    bool // upToDate has that of an earlier page
+	paged    bool // upToDate was already set by an earlier page
 }
 
 // AtLevel overrides [Config].Level for one read.
@@ -234,7 +234,7 @@ func AtLeast(z Zxid) ReadOption {
 	return readOption(func(o *readOptions) {
 		o.level, o.atLeast = wire.AtLeast, z
 		if z == 0 {
-			o.level = Session // everybody has come to 0
+			o.level = Session // every server has reached zxid 0
 		}
 	})
 }
@@ -256,8 +256,8 @@ func WithStats() ReadOption { return readOption(func(o *readOptions) { o.withSta
 func WithData() ReadOption { return readOption(func(o *readOptions) { o.withData = true }) }
 
 // PreferLeaves lets the server omit children that have children from Children, ChildrenPage and
-// ChildrenSeq results. It only saves bytes: the server may include any of them, as older ones do, so
-// check each child's stat. Other reads ignore it.
+// ChildrenSeq results. It only saves bytes: the server may include any of them, as older ones do,
+// so check each child's stat. Other reads ignore it.
 func PreferLeaves() ReadOption { return readOption(func(o *readOptions) { o.leaves = true }) }
 
 // PreferReadyItems makes ChildrenPage return the next items of a recipes.Queue, in the order of
@@ -278,7 +278,7 @@ func (c *Client) readOptions(opts []ReadOption) readOptions {
 	o.stale = c.cfg.Level == Stale
 	o.mixed = o.stale != (o.level == Stale)
 	if o.level == Stale {
-		o.level = Session // on a connection without one
+		o.level = Session // stale reads are sent as Session reads on a sessionless connection
 	}
 	return o
 }

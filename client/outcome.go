@@ -46,7 +46,7 @@ func WriteOf(err error) (WriteID, bool) {
 	return *write, true
 }
 
-// writeID returns the name of a write of this client; nil if there is none.
+// writeID returns the ID of w, or nil if w has no session.
 func writeID(w *machine.Write) *WriteID {
 	if w.Session == 0 {
 		return nil

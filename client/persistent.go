@@ -40,9 +40,10 @@ func WithNodeStat() WatchOption { return func(o *watchOptions) { o.bring |= wire
 // may read the node's parent. By default, and on older servers, such changes are omitted.
 func ReportHidden() WatchOption { return func(o *watchOptions) { o.bring |= wire.ReportHidden } }
 
-// WithBacklog lets the watch queue events up to the given size before they are replaced by an [EventGap],
-// however many they are. Use it if one transaction may change more than 4096 watched nodes; an event
-// takes about 200 bytes besides its path and data. The client's total of 64 MiB still applies.
+// WithBacklog lets the watch queue any number of events, up to the given total size, before they
+// are replaced by an [EventGap]. Use it if one transaction may change more than 4096 watched nodes;
+// an event takes about 200 bytes besides its path and data. The client's total of 64 MiB still
+// applies.
 func WithBacklog(bytes int) WatchOption { return func(o *watchOptions) { o.backlogBytes = bytes } }
 
 // Since starts the watch after transaction z, replaying past changes. Pass a read's zxid to receive
@@ -55,23 +56,27 @@ func Since(z Zxid) WatchOption { return func(o *watchOptions) { o.since, o.zxid 
 // Lost events are reported by an [EventGap].
 type PersistentWatch struct {
 	// immutable
-	client  *core
-	root    chroot
-	events  chan Event    // sent to under Client.mu while sender is nil, else by the sender; closed at the end
-	settled chan struct{} // closed when the service has set the watch for the first time, or it has ended
+	client *core
+	root   chroot
+	// Written by the sender if there is one, and otherwise under Client.mu. Closed when the watch
+	// stops.
+	events  chan Event
+	settled chan struct{} // closed when the service first confirms the watch, or the watch stops
 
 	// owned by the sender, if there is one
-	offered Event // the next one to send
+	offered Event // next event to send
 
 	// guarded by Client.mu
-	stream   machine.Stream // up to where events were received
-	err      error          // why it has ended; nil before
-	backlog  backlog        // what was received and has no room in events
+	stream   machine.Stream // tracks the position of the events received
+	err      error          // why the watch stopped; nil while it is active
+	backlog  backlog        // received events that did not fit in the channel
 	sender   *backlogSender // serves the backlog; nil if there is none
-	dropping bool           // the sender is to drop the backlog, and to close events
+	dropping bool           // the sender must discard the backlog and close the channel
 	marks    [eventsBuffer]Zxid
-	sent     uint64 // how many events were put into events; marks[i%eventsBuffer] is what was complete before the i-th
-	passed   Zxid   // the highest that Zxid has returned
+	// Number of events sent on the channel. marks[i%eventsBuffer] is the watch's position just
+	// before event i.
+	sent   uint64
+	passed Zxid // highest value that Zxid has returned
 }
 
 // AddWatch sets a persistent watch on path, which need not exist, and waits for confirmation. To
@@ -84,7 +89,9 @@ type PersistentWatch struct {
 // connection's limit, including one-shot watches), [ErrTooLarge] (path length) or
 // [ErrBadArguments].
 func (c *Client) AddWatch(ctx context.Context, path string, opts ...WatchOption) (*PersistentWatch, error) {
-	real, wrong := c.root.path(path) // one bad path would make a server reject all that are set again with it
+	// Validate locally: on reconnect, one invalid path would make the server reject all the watches
+	// that are restored with it.
+	real, wrong := c.root.path(path)
 	if wrong != nil {
 		return nil, invalid(addWatch, wrong)
 	}
@@ -123,12 +130,13 @@ func (c *Client) AddWatch(ctx context.Context, path string, opts ...WatchOption)
 	return w, nil
 }
 
-// addWatch is the name of the method in errors.
+// addWatch is the operation name used in errors.
 const addWatch = "add watch"
 
 // C returns the channel on which events are delivered. Receive promptly: beyond a backlog of 4096
-// events or 4 MiB (see [WithBacklog]), events are replaced by an [EventGap]. A backlog does not block other
-// watches or calls. The channel is closed when the watch stops, and [PersistentWatch.Err] reports why.
+// events or 4 MiB (see [WithBacklog]), events are replaced by an [EventGap]. A backlog does not
+// block other watches or calls. The channel is closed when the watch stops, and
+// [PersistentWatch.Err] reports why.
 //
 // An event reaches the channel or its backlog before any read on this client returns the change.
 func (w *PersistentWatch) C() <-chan Event { return w.events }
@@ -152,7 +160,8 @@ func (w *PersistentWatch) Err() error {
 func (w *PersistentWatch) Zxid() Zxid {
 	w.client.mu.Lock()
 	defer w.client.mu.Unlock()
-	for w.sender != nil && len(w.events) == 0 { // only the sender knows whether its event was taken
+	// Only the sender knows whether the offered event has been received.
+	for w.sender != nil && len(w.events) == 0 {
 		w.sender.signal()
 		w.sender.round.Wait()
 	}
@@ -182,7 +191,7 @@ func (w *PersistentWatch) Close() {
 	w.close()
 }
 
-// close ends the watch for its user; the caller holds mu.
+// close implements Close. The caller must hold mu.
 func (w *PersistentWatch) close() {
 	if w.err != nil {
 		if w.sender != nil && !w.dropping {
@@ -219,7 +228,7 @@ func (w *PersistentWatch) drop() {
 	w.sender.signal()
 }
 
-// addWatch gives a new watch to the session.
+// addWatch registers a new watch with the session.
 func (c *core) addWatch(ctx context.Context, w *PersistentWatch, path string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -233,7 +242,8 @@ func (c *core) addWatch(ctx context.Context, w *PersistentWatch, path string) er
 		return c.waitError(ctx, nil, addWatch, path)
 	}
 	once, persistent := c.session.Watched()
-	if limit := c.session.Limits().Watches; int64(once+persistent) >= limit { // the server counts both sorts
+	// The server's limit covers both one-shot and persistent watches.
+	if limit := c.session.Limits().Watches; int64(once+persistent) >= limit {
 		return &Error{Code: wire.CodeTooMany, Op: addWatch, Path: nodepath.Printable(path), asked: path,
 			Detail: fmt.Sprintf("the limit is %d watches, persistent and one-shot combined; close some", limit)}
 	}

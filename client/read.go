@@ -72,7 +72,7 @@ func (c *Client) Children(ctx context.Context, path string, opts ...ReadOption) 
 	wanted := o.watch
 	var w *Watch
 	if wanted != nil {
-		o.watch = &w // which is the caller's when all pages have been read
+		o.watch = &w // handed to the caller only after all pages have been read
 	}
 	var earlier []string
 	for {
@@ -154,10 +154,10 @@ func (c *Client) page(ctx context.Context, path, after string, limit int, o *rea
 	return p, c.decoded(cl, children, path, err)
 }
 
-// namesAheadMax limits the names that are allocated before their pages arrive.
+// namesAheadMax limits the capacity, in names, that is preallocated for later pages.
 const namesAheadMax = 1 << 20
 
-// childNames appends the next page to the names of the earlier ones.
+// childNames fetches the next page of child names and appends it to earlier.
 func (c *Client) childNames(ctx context.Context, path string, earlier []string, o *readOptions) (names []string, more bool, stat Stat, err error) {
 	var after string
 	if len(earlier) > 0 {
@@ -174,13 +174,13 @@ func (c *Client) childNames(ctx context.Context, path string, earlier []string, 
 	return names, more, stat, c.decoded(cl, children, path, err)
 }
 
-// children is the name of the methods in errors.
+// children is the operation name used in errors.
 const children = "children"
 
 // errEmptyPage reports a page from which a listing cannot continue.
 var errEmptyPage = errors.New("empty page, although more entries follow")
 
-// checkLimit rejects a negative limit of a page.
+// checkLimit rejects a negative page limit.
 func checkLimit(name, path string, limit int) error {
 	if limit < 0 {
 		return &Error{Code: wire.CodeBadArguments, Op: name, Path: path, Detail: "the page limit must not be negative"}
@@ -347,7 +347,7 @@ func (c *Client) ask(ctx context.Context, cl *machine.Call, name, path string, o
 	return nil
 }
 
-// wrong returns why the options do not fit a kind of read; empty if they do.
+// wrong returns why the options are invalid for this kind of read, or "" if they are valid.
 func (o *readOptions) wrong(kind wire.Kind) string {
 	watchable := kind == wire.Get || kind == wire.Exists || kind == wire.Children
 	lists := kind == wire.Children || kind == wire.List

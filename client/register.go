@@ -34,30 +34,30 @@ func (s RegistrationState) Final() bool { return s >= RegistrationLost }
 // ([Config].Renew). It is safe for concurrent use.
 type Registration struct {
 	client *Client
-	op     Op // the create; its data apart
+	op     Op // the create operation; each attempt takes its data from the data field
 
 	began    time.Time
-	retryFor time.Duration // for how long the first create is retried if it is throttled
+	retryFor time.Duration // how long to retry the first create if it is throttled
 
-	setting chan struct{} // held by the caller of Set, so that the newest data are written last
+	setting chan struct{} // serializes Set calls, so that the newest data is written last
 
 	failures retrylog.Streak // owned by the registrar
 
 	// guarded by Client.mu
-	path       string // of the node, in its view; the newest one if it is sequential
+	path       string // view-relative node path; the latest one if the node is sequential
 	data       []byte // for the next create; not changed in place
-	generation uint64 // of data; the first is 1
-	stored     uint64 // the generation that the node has
-	czxid      Zxid   // of the node of the present session; 0: there is none yet
-	created    bool   // there was a node
+	generation uint64 // incremented by each Set, starting at 1
+	stored     uint64 // generation of the data stored in the node
+	czxid      Zxid   // the node's czxid in the current session; 0 until it is created
+	created    bool   // the node has existed at least once
 	closing    bool   // the node is to be deleted
 	busy       bool   // the registrar has begun a step
 	step       registerStep
-	retryAt    time.Time // when a step that was refused is tried again; zero: at once
-	watch      *Watch    // ends when the node at the path is deleted; nil: not set
+	retryAt    time.Time // when to retry a rejected step; zero means immediately
+	watch      *Watch    // fires when the node at path is deleted; nil if no watch is set
 	state      RegistrationState
 	err        error
-	changed    chan struct{} // closed at the next change of the state
+	changed    chan struct{} // closed when state changes
 }
 
 // Register creates an ephemeral node and returns once it exists. With [Config].Renew, the client
@@ -81,7 +81,7 @@ func (c *Client) Register(ctx context.Context, path string, data []byte, opts ..
 		began: time.Now(), retryFor: patience.Of(ctx).RetryFor(c.cfg.RetryFor),
 	}
 	r.op.op.Data, r.op.op.ACL = r.data, c.protect(&r.op).op.ACL
-	r.op.op.Flags &^= znode.CreateIfAbsent // its answer does not say who owns the node
+	r.op.op.Flags &^= znode.CreateIfAbsent // an IfAbsent response would not say who owns the node
 	if _, err := c.root.check(&r.op); err != nil {
 		return nil, invalid(name, err)
 	}
@@ -105,7 +105,7 @@ func (c *Client) Register(ctx context.Context, path string, data []byte, opts ..
 		case <-ctx.Done():
 			c.mu.Lock()
 			err := gaveUp(ctx, name, path)
-			err.State, err.queued = c.status.state, true // the create may be on its way
+			err.State, err.queued = c.status.state, true // the create may be in flight
 			err.Last = r.err
 			if err.Last == nil {
 				_, err.Last = c.session.State()
@@ -117,7 +117,7 @@ func (c *Client) Register(ctx context.Context, path string, data []byte, opts ..
 	}
 }
 
-// startRegistration gives r to the registrar, and starts that if need be.
+// startRegistration adds r to the registrations and starts the registrar if necessary.
 func (c *core) startRegistration(r *Registration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -198,7 +198,8 @@ func (r *Registration) Set(ctx context.Context, data []byte) error {
 	}
 	fence := r.czxid
 	op := SetOp(r.path, slices.Clone(data), IfCzxid(fence))
-	if _, wrong := c.root.check(&op); wrong != nil { // data that no create accepts would keep the node from being created again
+	// Reject invalid data now, or it would prevent the node from being recreated.
+	if _, wrong := c.root.check(&op); wrong != nil {
 		c.mu.Unlock()
 		return invalid(name, wrong)
 	}
@@ -220,7 +221,8 @@ func (r *Registration) Set(ctx context.Context, data []byte) error {
 	case err == nil:
 		r.stored = max(r.stored, generation)
 		return nil
-	case r.czxid != fence && !r.state.Final(): // the session has ended meanwhile, and the node of the next one has the data
+	case r.czxid != fence && !r.state.Final():
+		// The session expired during the call. The node is recreated with the new data.
 		return nil
 	case NotApplied(err):
 		r.data = old
@@ -250,7 +252,7 @@ func (r *Registration) Close(ctx context.Context) error {
 			err.Last, err.queued = c.Err(), true
 			err.State, _ = c.State()
 			if ctx.Err() == nil {
-				err.ctx = nil // the context of the caller has not ended
+				err.ctx = nil // the caller's context is not done
 				if err.State == Renewing {
 					return nil // the node was deleted with its session
 				}

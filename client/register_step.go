@@ -17,7 +17,7 @@ type registerStep uint8
 const (
 	stepCreate  registerStep = iota // create the node
 	stepExamine                     // find out who owns the node, and watch for its deletion
-	stepUpdate                      // store data that are newer than the node's
+	stepUpdate                      // write the latest data to the node
 	stepRemove                      // delete the node
 	stepRest                        // wait until the watch fires
 )
@@ -25,15 +25,15 @@ const (
 // registerCall is one step in progress.
 type registerCall struct {
 	step       registerStep
-	generation uint64 // of the data that it stores
+	generation uint64 // generation of the data being written
 	watch      *Watch
 	cl         *machine.Call
 	name, path string
-	err        error // it was not even sent
-	renewals   int   // sessions before the one in which it was sent
+	err        error // set if the request could not be submitted
+	renewals   int   // session renewal count when the request was submitted
 }
 
-// begin sends the request of the next step of r.
+// begin sends the request for r's next step.
 func (r *Registration) begin() *registerCall {
 	c := r.client
 	c.mu.Lock()
@@ -54,7 +54,9 @@ func (r *Registration) begin() *registerCall {
 		s.cl = c.newCall(&wire.Request{Kind: wire.Kind(op.Kind), Ops: []znode.Op{c.root.inOp(op)}})
 	}
 	s.err = c.submit(context.Background(), s.cl, s.name, s.path)
-	s.renewals = s.cl.Renewals // perhaps one more than when r was read; cl is given back before this is compared
+	// The session may have been renewed since r was read. Copy the count, because cl is recycled
+	// before conclude compares it.
+	s.renewals = s.cl.Renewals
 	return s
 }
 
@@ -87,7 +89,7 @@ func (r *Registration) conclude(s *registerCall) {
 		}
 		err = c.decoded(s.cl, s.name, s.path, err)
 	}
-	if errors.Is(err, ErrNodeExists) { // it will wait for that node's deletion, not retry
+	if errors.Is(err, ErrNodeExists) { // not a retry: r waits for the existing node's deletion
 		r.failures = retrylog.Streak{}
 	} else {
 		r.failures.Note("register", s.path, err)
@@ -95,11 +97,12 @@ func (r *Registration) conclude(s *registerCall) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r.busy = false
-	if r.state.Final() || c.session.Renewals() != s.renewals { // it was reset for the next session meanwhile
+	// r was stopped, or reset for a new session, while the request was in flight.
+	if r.state.Final() || c.session.Renewals() != s.renewals {
 		if s.watch != nil {
 			s.watch.close()
 		}
-		if r.closing && !r.state.Final() { // the node, if there was one, was deleted with its session
+		if r.closing && !r.state.Final() { // any node was deleted with the old session
 			c.registrations.finish(r, RegistrationClosed, ErrClosed)
 		}
 		return
@@ -122,7 +125,8 @@ func (r *Registration) tried(err error, s *registerCall, path string, stat Stat)
 	case err == nil:
 		r.path, r.czxid, r.stored = path, stat.Czxid, s.generation
 		r.next(stepExamine)
-	case errors.Is(err, ErrNodeExists) && !r.op.op.Mode.Sequential(): // for a sequential one another path is taken
+	case errors.Is(err, ErrNodeExists) && !r.op.op.Mode.Sequential():
+		// A sequential create conflicts at a path other than r.path, so it is excluded.
 		r.next(stepExamine)
 	case errors.Is(err, ErrThrottled) && time.Since(r.began)+registerRetry <= r.retryFor:
 		r.refused(err)
@@ -151,14 +155,15 @@ func (r *Registration) examined(err error, s *registerCall, stat Stat) {
 		r.refused(err)
 	case stat.Owner != uint64(r.client.session.ID()):
 		if r.czxid != 0 {
-			r.client.registrations.finish(r, RegistrationLost, r.lost()) // deleted, and another one has its path
+			// The node was deleted, and another node now has the same path.
+			r.client.registrations.finish(r, RegistrationLost, r.lost())
 			return
 		}
 		r.next(stepRest)
 		r.set(RegistrationPending, (&serviceError{code: wire.CodeNodeExists}).of("register", r.path, znode.Guard{}))
 	default:
 		if r.czxid != stat.Czxid {
-			r.czxid, r.stored = stat.Czxid, 0 // adopted
+			r.czxid, r.stored = stat.Czxid, 0 // adopt a node that this session already owns
 		}
 		r.created = true
 		if r.stored < r.generation {
@@ -205,12 +210,12 @@ func (r *Registration) next(step registerStep) {
 		return
 	}
 	r.step = stepRemove
-	if r.czxid == 0 { // it has neither created nor adopted a node
+	if r.czxid == 0 { // r has neither created nor adopted a node
 		r.client.registrations.finish(r, RegistrationClosed, ErrClosed)
 	}
 }
 
-// refused makes r try the same again later. The caller holds mu.
+// refused records err and schedules a retry of the current step. The caller must hold mu.
 func (r *Registration) refused(err error) {
 	r.retryAt = time.Now().Add(registerRetry)
 	r.err = err

@@ -12,7 +12,7 @@ import (
 // replies. All fields except work are guarded by Client.mu.
 type registrations struct {
 	all     []*Registration
-	wake    chan struct{} // for the registrar: there may be something to do
+	wake    chan struct{} // signals the registrar that there may be work
 	running bool
 	work    sync.WaitGroup
 }
@@ -24,7 +24,8 @@ func (t *registrations) signal() {
 	}
 }
 
-// renew starts all again for the next session; err has ended the present one. The caller holds mu.
+// renew resets all registrations for the next session. err is why the current session ended. The
+// caller must hold mu.
 func (t *registrations) renew(err error) {
 	for _, r := range slices.Clone(t.all) {
 		r.czxid, r.watch = 0, nil
@@ -38,7 +39,7 @@ func (t *registrations) renew(err error) {
 	t.signal()
 }
 
-// end ends all because the client has ended with err. The caller holds mu.
+// end stops all registrations because the client terminated with err. The caller must hold mu.
 func (t *registrations) end(err error) {
 	for _, r := range slices.Clone(t.all) {
 		state := RegistrationClosed
@@ -49,7 +50,7 @@ func (t *registrations) end(err error) {
 	}
 }
 
-// finish ends one. The caller holds mu.
+// finish removes r and puts it in the given final state. The caller must hold mu.
 func (t *registrations) finish(r *Registration, state RegistrationState, err error) {
 	t.all = slices.DeleteFunc(t.all, func(other *Registration) bool { return other == r })
 	r.step = stepRest
@@ -58,12 +59,13 @@ func (t *registrations) finish(r *Registration, state RegistrationState, err err
 	t.signal()
 }
 
-// close makes the registrar delete the node of r and end r. The caller holds mu.
+// close makes the registrar delete r's node and then finish r. The caller must hold mu.
 func (t *registrations) close(r *Registration) {
 	if r.state.Final() || r.closing {
 		return
 	}
-	if r.step == stepCreate && r.retryAt.IsZero() && !r.busy { // there is no node, and none is on its way
+	// No node exists and no create is in flight.
+	if r.step == stepCreate && r.retryAt.IsZero() && !r.busy {
 		t.finish(r, RegistrationClosed, ErrClosed)
 		return
 	}
@@ -74,7 +76,7 @@ func (t *registrations) close(r *Registration) {
 	t.signal()
 }
 
-// registrar works for the registrations until there are none.
+// registrar drives the registrations until none remain.
 func (c *core) registrar() {
 	for {
 		c.mu.Lock()
@@ -84,7 +86,7 @@ func (c *core) registrar() {
 			return
 		}
 		due, pause := c.registrations.due(time.Now())
-		if c.status.state != Connected { // the next connection wakes it
+		if c.status.state != Connected { // the registrar is woken on reconnect
 			due, pause = nil, 0
 		}
 		for _, r := range due {
@@ -106,7 +108,7 @@ func (c *core) registrar() {
 	}
 }
 
-// wait returns when there is something in wake or, if the pause is not 0, when that has passed.
+// wait blocks until wake is signaled or pause has elapsed. A zero pause means no timeout.
 func wait(wake <-chan struct{}, pause time.Duration) {
 	var passed <-chan time.Time
 	if pause > 0 {

@@ -18,7 +18,7 @@ type rereader[T any] struct {
 
 	mu    sync.Mutex
 	done  chan struct{} // closed when the read in progress ends; nil if there is none
-	began time.Time     // of that read
+	began time.Time     // when the read in progress started
 }
 
 func newRereader[T any](first T, files []string, read func() (T, bool)) *rereader[T] {
@@ -36,7 +36,8 @@ func (r *rereader[T]) value() T {
 	return r.within(rereadWait)
 }
 
-// within starts a read unless one is in progress, and waits until that ends or has lasted for limit.
+// within starts a read unless one is in progress, waits until the read finishes or has run for
+// limit, and returns the latest usable contents.
 func (r *rereader[T]) within(limit time.Duration) T {
 	r.mu.Lock()
 	if r.done == nil {
@@ -65,7 +66,7 @@ func (r *rereader[T]) refresh() {
 	r.done = nil
 }
 
-// areRegular reports whether all files can be read again, unlike a pipe.
+// areRegular reports whether all files are regular files, which unlike pipes can be reread.
 func areRegular(files []string) bool {
 	for _, file := range files {
 		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {

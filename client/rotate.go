@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// The defaults of cox and the HTTP API for [Client.RotateToken].
+// Defaults that cox and the HTTP API pass to [Client.RotateToken].
 const (
 	TokenLifetimeDefault = 90 * 24 * time.Hour
 	TokenGraceDefault    = time.Hour
@@ -44,9 +44,10 @@ func (c *Client) RotateToken(ctx context.Context, name string, lifetime, grace t
 	return NewSecret(token), c.decoded(cl, op, "", wire.DecodeEmpty(cl.Result))
 }
 
-// RotatedLifetime returns how long the secret from [Client.RotateToken] would last: lifetime, or less
-// if the user cannot extend the token. Call it first, because a rotation without a grace period logs c
-// out. It returns zero if there is no such token, or the server's release is older than 0.8.0.
+// RotatedLifetime returns how long the secret from [Client.RotateToken] would last: lifetime, or
+// less if the user cannot extend the token. Call it first, because a rotation without a grace
+// period logs c out. It returns zero if there is no such token, or the server's release is older
+// than 0.8.0.
 func (c *Client) RotatedLifetime(ctx context.Context, name string, lifetime time.Duration) (time.Duration, error) {
 	info, err := c.access(ctx, "rotated lifetime", &wire.Request{Path: "/"})
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// errMoveRejected closes the connection to a better server that does not accept the session's
+// errMoveRejected aborts a move to a better server because that server rejected the session's
 // watches.
 var errMoveRejected = errors.New("the server rejected the session's watches")
 
@@ -30,7 +30,7 @@ func (c *core) run(ctx context.Context) {
 		switch {
 		case errors.Is(err, wire.CodeSessionExpired):
 			c.expire(err)
-			continue // the server works; with Config.Renew it opens another session
+			continue // the server is healthy; with Config.Renew, open a new session right away
 		case errors.Is(err, wire.CodeAuthFailed):
 			c.loginFailed(err)
 			continue
@@ -52,7 +52,8 @@ func (c *core) run(ctx context.Context) {
 			}
 		}
 		if err := c.elsewhere(); err != nil {
-			c.dialer.ForgetNames() // a renewed session must not open on an address that was reassigned
+			// A renewed session must not open on an address that was reassigned.
+			c.dialer.ForgetNames()
 			c.expire(err)
 			continue
 		}
@@ -82,7 +83,7 @@ func (c *core) lastingRejection() error {
 	return nil
 }
 
-// expire ends the session because of err, which is no server's fault.
+// expire expires the session with err, without counting it as a server failure.
 func (c *core) expire(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,7 +146,7 @@ func (c *core) attach(nc net.Conn, addr string) (link *conn.Conn, final bool, er
 	return link, false, nil
 }
 
-// serve moves frames between the session and its connection until that ends, and returns why.
+// serve transfers frames between the session and link until link closes, and returns the reason.
 func (c *core) serve(ctx context.Context, link *conn.Conn) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var background sync.WaitGroup
@@ -165,8 +166,8 @@ func (c *core) serve(ctx context.Context, link *conn.Conn) error {
 	return link.Err()
 }
 
-// seekAndRenew leaves link for a better server, or to present a renewed certificate. The two take
-// turns, because the dialer is not safe for concurrent use.
+// seekAndRenew gives up link when a better server or a renewed certificate is available. It pauses
+// the search for a server during a renewal, because the dialer is not safe for concurrent use.
 func (c *core) seekAndRenew(ctx context.Context, link *conn.Conn) {
 	for {
 		seeking, stop := context.WithCancel(ctx)
@@ -198,7 +199,7 @@ func (c *core) leave(can wire.Capabilities) {
 	c.deliver()
 }
 
-// endMove makes the session's state visible again; see [core.state].
+// endMove marks a move between servers as finished, so that [core.state] stops hiding Suspended.
 func (c *core) endMove() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -206,9 +207,9 @@ func (c *core) endMove() {
 	c.deliver()
 }
 
-// state returns the session's state as users see it. Programs take Suspended for an outage, so a
-// move shows only if neither the better server nor the previous one accepts the client. The caller
-// holds mu.
+// state returns the session's state as users see it. Programs treat Suspended as an outage, so a
+// client moving between servers reports Connected unless both the new server and the previous one
+// fail to accept it. The caller must hold mu.
 func (c *core) state() (State, error) {
 	state, err := c.session.State()
 	if c.status.moving && State(state) == Suspended {
@@ -230,12 +231,13 @@ func (c *core) received(link *conn.Conn, f *wire.ServerFrame, at time.Time) erro
 	err := c.session.Step(f, at)
 	c.deliver()
 	if errors.Is(err, machine.ErrLeaving) {
-		c.disconnect(link, err) // before the caller of the last call can send another
+		// Disconnect now, before the caller just woken sends another request.
+		c.disconnect(link, err)
 	}
 	return err
 }
 
-// output returns the frames that are to be sent on a connection; spare is for those after them.
+// output returns the frames to send on link. The session reuses spare as its next output buffer.
 func (c *core) output(link *conn.Conn, spare []byte) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -245,7 +247,7 @@ func (c *core) output(link *conn.Conn, spare []byte) []byte {
 	return c.session.TakeOutput(spare)
 }
 
-// tick lets the session do what is due.
+// tick runs the session's timers.
 func (c *core) tick() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -260,7 +262,7 @@ func (c *core) tick() {
 	}
 }
 
-// drop ends a connection because of err.
+// drop closes link with err.
 func (c *core) drop(link *conn.Conn, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -315,7 +317,7 @@ func (c *core) deliver() {
 		c.lease.stop(ErrSuspect)
 	}
 	if state == Renewing || state.Final() {
-		c.lease.stop(err) // before its state, watches and calls say so
+		c.lease.stop(err) // cancel the context before the state, watches and calls report err
 	}
 	for i := range r.Events {
 		e := &r.Events[i]
@@ -353,11 +355,11 @@ func (c *core) send(alone bool) {
 	}
 }
 
-// enter does what a new state of the session asks for. The caller holds mu.
+// enter performs the transition to a new session state. The caller must hold mu.
 func (c *core) enter(state State, err error) {
 	c.status.set(state)
 	c.lease.giveBackUntil = time.Time{}
-	if c.conn != nil && !c.session.Connected() { // the session has ended on it
+	if c.conn != nil && !c.session.Connected() { // the session ended while connected
 		c.conn.Close(err)
 		c.conn = nil
 	}

@@ -22,8 +22,8 @@ func (s State) String() string {
 // Final reports whether s is a terminal state: [Expired] or [Closed], but not [Renewing].
 func (s State) Final() bool { return s >= Expired }
 
-// status is the newest state that users have seen, and which final calls have begun. It is guarded
-// by Client.mu.
+// status holds the state last published to users, and whether the client is shutting down or moving
+// to another server. It is guarded by Client.mu.
 type status struct {
 	state     State
 	changed   chan struct{} // closed at the next change
@@ -105,12 +105,14 @@ func (c *Client) Session() SessionInfo {
 	return info
 }
 
-// validFor returns for how long from now on the session is certainly alive, which is negative when
-// that time has passed; false if it never was, or its user is closing it. The caller holds mu.
+// validFor returns how long after now the session is guaranteed to be alive; the duration is
+// negative if the guarantee has lapsed. It returns false if there never was a guarantee or the
+// client is closing. The caller must hold mu.
 func (c *core) validFor(now time.Time) (time.Duration, bool) {
 	left, ok := c.session.ValidFor(now)
-	c.deliver()                                   // it may have found that the machine was suspended
-	if c.status.closing || c.cfg.Level == Stale { // the service may have ended it already, with the answer still on its way
+	c.deliver() // ValidFor may have detected a system suspend
+	// A closing session may already be gone, with the response still in flight.
+	if c.status.closing || c.cfg.Level == Stale {
 		return 0, false
 	}
 	return left, ok

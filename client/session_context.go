@@ -15,11 +15,13 @@ var ErrSuspect = errors.New("the session can no longer be assumed to be alive")
 // lease holds the context that lives as long as the session is certainly alive. It is guarded by
 // Client.mu.
 type lease struct {
-	ctx   context.Context // nil: there is none, or it has ended
+	ctx   context.Context // nil if not created yet, or canceled
 	end   context.CancelCauseFunc
-	timer *time.Timer // of the newest ctx; nil: none was made yet
+	timer *time.Timer // checks whether to cancel ctx; nil until the first ctx is created
 
-	giveBackUntil time.Time // while the session is uncertain: until when [Client.WhileAlive] waits for a server; zero: it was not called
+	// When [Client.WhileAlive] stops waiting for a server while the session may have expired. Zero
+	// until WhileAlive needs it.
+	giveBackUntil time.Time
 }
 
 // SessionContext returns a context that is canceled before the service can expire the session and
@@ -56,8 +58,8 @@ func (c *Client) SessionContext() context.Context {
 	return ctx
 }
 
-// watchLease arms the timer for a session that is certainly alive for that long. The caller holds
-// mu.
+// watchLease schedules the next check of a session whose remaining validity is left. The caller
+// must hold mu.
 func (c *core) watchLease(left time.Duration) {
 	next := min(left, leaseCheckMax)
 	if c.lease.timer == nil {
@@ -72,11 +74,11 @@ func (c *core) checkLease() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if left, _ := c.validFor(time.Now()); c.lease.ctx != nil {
-		c.watchLease(left) // still certain, or validFor would have ended it
+		c.watchLease(left) // the session is still valid, or validFor would have canceled ctx
 	}
 }
 
-// stop ends the context because of cause.
+// stop cancels the context with the given cause.
 func (l *lease) stop(cause error) {
 	if l.ctx == nil {
 		return
@@ -114,13 +116,16 @@ func (c *Client) WhileAlive(ctx context.Context) (alive context.Context, cancel 
 	}
 }
 
-// toGiveBack returns for how long to wait for a server that releases something, at most
-// leaseCheckMax; waited: a caller has waited until now. The caller holds mu.
+// toGiveBack returns how much longer [Client.WhileAlive] should wait for a server, capped at
+// leaseCheckMax. If waited is true, the caller has already been waiting and no new grace period
+// starts. The caller must hold mu.
 func (c *core) toGiveBack(waited bool) time.Duration {
 	now, l := time.Now(), &c.lease
-	left, _ := c.session.ValidFor(now) // also while the client is being closed
+	left, _ := c.session.ValidFor(now) // unlike c.validFor, works while the client is closing
 	c.deliver()
-	if c.conn != nil { // a server is reached, or will soon be found silent: its answer may be late on a busy machine
+	// While connected, allow for a slow response on a busy machine. An unresponsive server will
+	// soon be disconnected.
+	if c.conn != nil {
 		left = max(left, lateAnswerMax)
 	}
 	if left > 0 {

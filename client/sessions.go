@@ -19,7 +19,7 @@ type SessionEntry struct {
 	Ephemerals int64         // number of ephemeral nodes owned
 	Writes     uint64        // number of writes made
 	User       string        // empty if anonymous, or on older servers
-	Namespace  string        // that the session is charged to, if any
+	Namespace  string        // namespace that the session is charged to, if any
 }
 
 // Sessions returns an iterator over the cluster's sessions in ID order, which is creation order.

@@ -15,10 +15,10 @@ import (
 // encoding of a version, a token kind, fixed-length fields, and a CRC-32C of all three. The
 // checksum detects truncation and typos, not forgery.
 
-// tokenVersion is the form of the tokens that this package writes, and the only one that it reads.
+// tokenVersion is the only token format version that this package reads and writes.
 const tokenVersion = 1
 
-// tokenKind distinguishes the tokens, so that one is not taken for another.
+// tokenKind identifies a token's type, so that one type cannot be parsed as another.
 type tokenKind byte
 
 const (
@@ -56,7 +56,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // ErrBadToken means that an encoded [Handover] or [WriteID] is malformed, truncated or corrupt.
 var ErrBadToken = errors.New("invalid token")
 
-// seal returns the text of a token with these fields.
+// seal encodes fields as a token of the given kind.
 func seal(kind tokenKind, fields []byte) []byte {
 	raw := append([]byte{tokenVersion, byte(kind)}, fields...)
 	raw = binary.BigEndian.AppendUint32(raw, crc32.Checksum(raw, castagnoli))

@@ -50,15 +50,15 @@ const (
 type Watch struct {
 	client *core
 	root   chroot
-	events chan Event      // closed when the watch has ended; room for the one event
-	wake   chan<- struct{} // is signalled when the watch has ended; nil: nobody waits for that
+	events chan Event      // buffers the single event; closed when the watch ends
+	wake   chan<- struct{} // if not nil, signaled when the watch ends
 
 	// guarded by Client.mu
-	watch *machine.Watch // a pointer, so that programs can go on comparing watches
+	watch *machine.Watch // a pointer keeps Watch comparable
 	err   error
 }
 
-// newWatch returns a watch of this view, which cl sets.
+// newWatch returns a watch relative to c's root and arranges for cl to set it.
 func (c *Client) newWatch(cl *machine.Call, key machine.WatchKey) *Watch {
 	w := &Watch{client: c.core, root: c.root, events: make(chan Event, 1), watch: &machine.Watch{Key: key}}
 	w.watch.User = w
@@ -85,7 +85,7 @@ func (w *Watch) Close() {
 	w.close()
 }
 
-// close is Close; the caller holds mu.
+// close implements Close. The caller must hold mu.
 func (w *Watch) close() {
 	if !w.watch.Ended() {
 		w.client.session.RemoveWatch(w.watch, ErrClosed, time.Now())
@@ -93,10 +93,11 @@ func (w *Watch) close() {
 	}
 }
 
-// finish delivers the event or the reason with which the watch has ended; the caller holds mu.
+// finish delivers the watch's event or error and closes its channel. The caller must hold mu.
 func (w *Watch) finish() {
 	if e := &w.watch.Event; e.Zxid != 0 {
-		w.events <- Event{Zxid: e.Zxid, Type: e.Type, Path: w.root.out(e.Path), First: e.First} // has room: this is its only event
+		// The send cannot block, because the channel is buffered and this is its only event.
+		w.events <- Event{Zxid: e.Zxid, Type: e.Type, Path: w.root.out(e.Path), First: e.First}
 	}
 	w.err = watchError(w.watch.Err, "watch", w.root.out(w.watch.Key.Path))
 	close(w.events)
@@ -108,7 +109,7 @@ func (w *Watch) finish() {
 	}
 }
 
-// watchError returns why a watch has ended, in the form that its user gets.
+// watchError converts the error that stopped a watch to its user-facing form.
 func watchError(err error, op, path string) error {
 	if rejected, ok := err.(*machine.WatchRejected); ok {
 		return &Error{Code: rejected.Code, Op: op, Path: nodepath.Printable(path), Detail: rejected.Detail, asked: path}
@@ -124,7 +125,7 @@ type TransactionWatch struct {
 	watch  *PersistentWatch
 
 	// owned by the caller of Next
-	taken []Event // from the watch, all of one transaction, and not returned yet
+	taken []Event // events of one transaction, received but not yet returned
 }
 
 // WatchTransactions is like [Client.AddWatch], with the same options and errors, but returns a
@@ -171,7 +172,7 @@ func (t *TransactionWatch) Next(ctx context.Context) ([]Event, error) {
 			case !open && t.watch.Zxid() >= zxid:
 				return t.give(), nil
 			case !open:
-				return nil, t.watch.Err() // the rest of the transaction did not come
+				return nil, t.watch.Err() // the rest of the transaction never arrived
 			case e.Type == EventGap && e.From < zxid: // the rest of the transaction is in the gap
 				t.taken = []Event{e}
 			case e.Type == EventGap, e.Zxid != zxid:
