@@ -8,16 +8,16 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
-// atomicNode is a node whose data are replaced as a whole, and only if they are what was expected.
+// An atomicNode is a node whose data is replaced as a whole, by compare-and-set.
 type atomicNode struct {
 	c    *client.Client
 	path string
 }
 
-// content is what a node holds after one transaction.
+// content is a snapshot of a node.
 type content struct {
 	data     []byte
-	mzxid    client.Zxid // the transaction that wrote the data, which identifies them; 0: there is no node
+	mzxid    client.Zxid // the transaction that wrote data; 0 if the node does not exist
 	czxid    client.Zxid // the transaction that created the node
 	mtimeMS  int64       // server timestamp of mzxid
 	children int64
@@ -27,7 +27,7 @@ func contentOf(data []byte, stat client.Stat) content {
 	return content{data: data, mzxid: stat.Mzxid, czxid: stat.Czxid, mtimeMS: stat.MtimeMS, children: stat.NumChildren}
 }
 
-// read returns the present content; options may allow an older one.
+// read returns the node's content. The read is linearizable unless opts select another level.
 func (x atomicNode) read(ctx context.Context, opts ...client.ReadOption) (content, error) {
 	n, err := x.c.Get(ctx, x.path, append([]client.ReadOption{linearizable}, opts...)...)
 	if errors.Is(err, client.ErrNoNode) {
@@ -48,8 +48,8 @@ func (x atomicNode) compareAndSet(ctx context.Context, old client.Zxid, data []b
 	return x.write(ctx, txn, data)
 }
 
-// afterConflict backs off after a compareAndSet that returned now, and returns the content for the
-// next attempt.
+// afterConflict backs off after a failed compareAndSet and returns the content for the next
+// attempt. now is the content that compareAndSet returned.
 func (x atomicNode) afterConflict(ctx context.Context, retry *backoff, now content) (content, error) {
 	slept, err := retry.wait(ctx)
 	if !slept {

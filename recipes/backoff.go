@@ -17,14 +17,14 @@ import (
 // that retry at once need n/2 attempts each. With a growing random delay they need about log n.
 // After the longest delay a writer starts over, or it would get ever fewer chances than newcomers.
 type backoff struct {
-	began  time.Time     // of the current attempt
-	window time.Duration // the next delay is below it; 0 before the first conflict
+	began  time.Time     // start of the current attempt
+	window time.Duration // upper bound of the next delay; 0 before the first conflict
 }
 
 func newBackoff() backoff { return backoff{began: time.Now()} }
 
-// wait follows a conflict, and reports whether it slept, which outdates what the attempt has read.
-// The first retry is immediate, because most conflicts involve two writers.
+// wait backs off after a conflict and reports whether it slept, in which case the caller should
+// reread the data. The first retry is immediate, because most conflicts involve two writers.
 func (b *backoff) wait(ctx context.Context) (slept bool, err error) {
 	attempt := time.Since(b.began)
 	slept = b.window > 0
@@ -39,14 +39,15 @@ func (b *backoff) wait(ctx context.Context) (slept bool, err error) {
 	return slept, nil
 }
 
-// retryThrottled repeats the step of a waiter whose turn has come while the service throttles it.
-// Failing would cost the waiter its place. If wait is false, step runs once.
+// retryThrottled retries step while the service throttles it. It is for a waiter that has reached
+// the head of its queue and would lose its position by failing. If wait is false, step runs once.
 func retryThrottled(ctx context.Context, op, path string, wait bool, step func() error) error {
 	return retryWhile(ctx, op, path, step, func(err error) bool { return wait && errors.Is(err, client.ErrThrottled) })
 }
 
-// retryFrozen repeats the first step of a blocking call while a switch-over, which may yet be undone,
-// rejects it. The caller has no node, and so does not delay the switch-over. If wait is false, step runs once.
+// retryFrozen retries the first step of a blocking call while the data is read-only for a
+// switch-over to another cluster, which may still be aborted. The caller has no node yet, so it
+// does not delay the switch-over. If wait is false, step runs once.
 func retryFrozen[T any](ctx context.Context, op, path string, wait bool, step func() (T, error)) (result T, err error) {
 	err = retryWhile(ctx, op, path, func() (err error) {
 		result, err = step()

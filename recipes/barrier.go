@@ -57,7 +57,7 @@ func (b *Barrier) Wait(ctx context.Context) error {
 func awaitAbsence(ctx context.Context, c *client.Client, path string, czxid client.Zxid) error {
 	first, level := origin{czxid: czxid}, linearizable
 	for {
-		if first.czxid != 0 { // the client has seen the node, so its absence is no outdated state
+		if first.czxid != 0 { // the client has seen the node, so a local read cannot predate it
 			level = local
 		}
 		var w *client.Watch

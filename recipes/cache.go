@@ -45,7 +45,7 @@ type Cache struct {
 	end     context.CancelFunc // stops the goroutine
 	running sync.WaitGroup
 	done    chan struct{} // closed when the cache has ended
-	look    chan struct{} // has a value if a caller of Wait needs a view of a later zxid, though nothing may have changed
+	look    chan struct{} // signaled by Wait to advance the view's zxid even if no node changed
 
 	view    latest[View]        // wakes its readers only if the nodes have changed
 	reached latest[client.Zxid] // the zxid of the view; set after the view
@@ -114,7 +114,8 @@ func (c *Cache) View() (View, <-chan struct{}) { return c.view.get() }
 // not reached z.
 func (c *Cache) Wait(ctx context.Context, z client.Zxid) error {
 	for asked := false; ; {
-		err := c.Err() // first: what the view reached before the end counts
+		// Read before the zxid, so that progress made before the cache stopped counts.
+		err := c.Err()
 		reached, moved := c.reached.get()
 		if reached >= z {
 			return nil
@@ -204,7 +205,7 @@ func (c *Cache) publish(view View, differs bool, changes []pendingChange, lost b
 	}
 }
 
-// ended ends the cache because of err.
+// ended marks the cache and its change streams as stopped with err.
 func (c *Cache) ended(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -212,7 +213,7 @@ func (c *Cache) ended(err error) {
 	for s := range c.streams {
 		s.end(c.err)
 	}
-	close(c.done) // before the readers of the view wake, so that they find it closed
+	close(c.done) // close first, so that the readers woken below see it closed
 	c.view.end()
 	c.reached.end()
 }

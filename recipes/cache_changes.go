@@ -64,13 +64,13 @@ func (c *pendingChange) change() Change {
 type Changes struct {
 	cache   *Cache
 	out     chan Change
-	wake    chan struct{} // has a value if there is something new
+	wake    chan struct{} // signaled when changes are queued or the stream ends
 	closing chan struct{} // closed by Close
 	running sync.WaitGroup
 
 	// guarded by Cache.mu
 	queue  []pendingChange
-	ended  bool // nothing more will come
+	ended  bool // no more changes will be queued
 	closed bool
 	err    error
 }

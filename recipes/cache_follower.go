@@ -21,21 +21,21 @@ type follower struct {
 	watch *client.PersistentWatch
 
 	tree    *nodeTree
-	newest  client.Zxid // the tree includes all transactions before it, and the events of it that have come
-	listed  client.Zxid // the newest list includes all transactions up to it
-	missing client.Zxid // events up to it are missing, so the next list must include it
+	newest  client.Zxid // latest transaction applied to tree, possibly only in part
+	listed  client.Zxid // zxid of the latest listing; events through it are skipped
+	missing client.Zxid // events through this zxid were lost; the next listing must cover it
 
-	// since the last published view
+	// Accumulated since the last published view.
 	events  int
-	differs bool // the nodes are not the same
+	differs bool // at least one node has changed
 	changes []pendingChange
-	lost    bool // there were more than are kept for readers
+	lost    bool // changes is incomplete because it reached changesWaitingMax
 }
 
-// errEventsMissing: events are missing, so the tree must be listed again.
+// errEventsMissing means that the watch reported a gap, so the tree must be listed again.
 var errEventsMissing = errors.New("events are missing")
 
-// run follows the tree until ctx or the watch ends, and returns why.
+// run keeps the tree up to date until ctx is done or the watch stops, and returns the reason.
 func (f *follower) run(ctx context.Context) error {
 	for {
 		err := f.follow(ctx)
@@ -67,7 +67,8 @@ func (f *follower) follow(ctx context.Context) error {
 		z := f.watch.Zxid()
 		if z < f.newest {
 			_, _, err := f.cache.client.Exists(ctx, f.cache.path, local)
-			if err != nil && !errors.Is(err, client.ErrSessionExpired) { // then the watch continues in the next session, or ends
+			// After a session expiry, the watch either resumes in the next session or stops.
+			if err != nil && !errors.Is(err, client.ErrSessionExpired) {
 				return err
 			}
 			continue
@@ -85,7 +86,8 @@ func (f *follower) follow(ctx context.Context) error {
 	}
 }
 
-// handle applies an event. During a long burst it publishes the complete transactions now and then.
+// handle applies an event. During a long burst, it publishes a view at the first transaction
+// boundary after every publishEvery events.
 func (f *follower) handle(e *client.Event, open bool) error {
 	switch {
 	case !open:
@@ -105,7 +107,7 @@ func (f *follower) handle(e *client.Event, open bool) error {
 	return f.checkSize(f.tree)
 }
 
-// apply changes the tree by an event.
+// apply updates the tree for one event.
 func (f *follower) apply(e *client.Event) {
 	if e.Type == client.EventDeleted {
 		old, was := f.tree.Delete(nodeAt{path: e.Path})
@@ -118,7 +120,7 @@ func (f *follower) apply(e *client.Event) {
 	now := nodeAt{path: e.Path, node: &client.Node{Data: e.Data, Stat: e.Stat}}
 	old, was := f.tree.Get(now)
 	if was {
-		now.path = old.path // one string for all versions
+		now.path = old.path // share the path string between versions of the node
 	}
 	f.tree.Set(now)
 	if was {
@@ -167,7 +169,7 @@ func (f *follower) publish(z client.Zxid) {
 	f.newest = max(f.newest, z)
 }
 
-// checkSize returns an error for a tree above the limit.
+// checkSize returns an error if tree exceeds the [WithMaxNodes] limit.
 func (f *follower) checkSize(tree *nodeTree) error {
 	if n := f.cache.maxNodes; tree.Len() > n {
 		return fmt.Errorf("%w: cache limit of %d nodes exceeded (WithMaxNodes)", client.ErrTooMany, n)

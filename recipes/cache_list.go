@@ -108,7 +108,9 @@ func (f *follower) list(ctx context.Context) error {
 func (f *follower) readPages(ctx context.Context, pages chan<- client.ListPage, failure chan<- error) {
 	c, path := f.cache.client, f.cache.path
 	fresh := linearizable
-	if f.missing > 0 && f.cache.view.now().tree != nil { // the first view includes every earlier write, even if the list is read several times
+	// The initial load stays linearizable even when retried, because the first view must include
+	// every earlier write.
+	if f.missing > 0 && f.cache.view.now().tree != nil {
 		fresh = client.AtLeast(f.missing)
 	}
 	var zxid client.Zxid
@@ -119,7 +121,7 @@ func (f *follower) readPages(ctx context.Context, pages chan<- client.ListPage, 
 			page, err = client.ListPage{Zxid: zxid}, nil
 		}
 		if err != nil {
-			failure <- err // has room
+			failure <- err // buffered, so this does not block
 			return
 		}
 		more = page.More
@@ -172,7 +174,7 @@ func (f *follower) replaceTree(tree *nodeTree, zxid client.Zxid) {
 		case now.node.Stat.Mzxid != old.node.Stat.Mzxid || now.node.Stat.Version != old.node.Stat.Version:
 			f.record(pendingChange{what: Updated, zxid: zxid, old: old, new: now})
 		case now.node != old.node:
-			f.differs = true // the counters of a parent
+			f.differs = true // only the stat changed, such as a parent's child count
 		}
 		return true
 	})

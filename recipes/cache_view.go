@@ -34,7 +34,7 @@ func (p nodeAt) entry() client.Entry {
 	return client.Entry{Path: p.path, Stat: p.node.Stat, Data: p.node.Data}
 }
 
-// nodeTree has nodes in the order of [nodepath.Compare]. Copies share what they have in common.
+// A nodeTree is a copy-on-write B-tree of nodes, ordered by [nodepath.Compare].
 type nodeTree = btree.BTreeG[nodeAt]
 
 func newNodeTree() *nodeTree {

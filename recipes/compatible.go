@@ -49,7 +49,8 @@ func (e *Election) CompatibleWith(library Library) *Election {
 	return &Election{c: e.c, path: e.path, library: library}
 }
 
-// findAlias sets the contender's alias if it is among paths, the session's ephemeral nodes.
+// findAlias looks for the contender's alias, the second node that [CompatibleWith] creates, in
+// paths and records it. paths lists the session's ephemeral nodes.
 func (me *contender) findAlias(paths []string) {
 	parsed, _ := layout.ParseContender(me.name)
 	for _, library := range layout.Libraries {

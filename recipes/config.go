@@ -50,10 +50,9 @@ var (
 // few thousand cause [client.ErrTooMany].
 //
 // Get costs two reads, the second served from the connected server's memory. Set adds a write and
-// repeats all three on conflict, after a growing random delay; it also reads the client's identity once.
-// A watch costs one event and two reads per change. The service
-// keeps the current value in memory twice and older values once. Values are limited to 1 MiB minus
-// a few hundred bytes.
+// repeats all three on conflict, after a growing random delay; it also reads the client's identity
+// once. A watch costs one event and two reads per change. The service keeps the current value in
+// memory twice and older values once. Values are limited to 1 MiB minus a few hundred bytes.
 //
 // A Config is stateless and safe for concurrent use. By comparison, Curator's SharedValue and
 // PersistentNode keep no history, while etcd and Consul may compact history at any time and do not
@@ -106,13 +105,13 @@ type Versioned[T any] struct {
 // A ConfigSetOption configures a write to a [Config].
 type ConfigSetOption func(*configChange)
 
-// configChange is what a Set writes with the value, and its condition.
+// configChange holds the settings from a list of [ConfigSetOption] values.
 type configChange struct {
 	comment string
 	user    string
 	guarded bool
 	current client.Zxid
-	commit  *CommitFunc // a pointer keeps the struct comparable, as released
+	commit  *CommitFunc // a pointer keeps the struct comparable, as in earlier releases
 }
 
 // CommitWith writes the change through commit. Pass [Hold.Commit] to change a config only while a
@@ -218,7 +217,8 @@ func (cf *Config[T]) At(ctx context.Context, version int64) (Versioned[T], error
 // History returns the retained versions, newest first, including a current value that was written
 // directly to the node. Unusable versions have Err set. A nonexistent path has an empty history.
 func (cf *Config[T]) History(ctx context.Context) ([]Versioned[T], error) {
-	direct, err := cf.direct(ctx) // first, because a concurrent Set moves it into the history
+	// Read a directly written value first, because a concurrent Set moves it into the history.
+	direct, err := cf.direct(ctx)
 	if err != nil {
 		return nil, failed("history", cf.path, err)
 	}
@@ -258,7 +258,9 @@ func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revi
 		return Versioned[T]{}, err
 	}
 	ch.user = who.User
-	for retry, level := newBackoff(), linearizable; ; level = local { // a conflict brings the session up to date
+	// Retries can read locally, because the server that reported the conflict has applied the
+	// conflicting write.
+	for retry, level := newBackoff(), linearizable; ; level = local {
 		r, err := readRevision(ctx, cf.c, cf.path, level)
 		if err != nil {
 			return Versioned[T]{}, err
@@ -287,7 +289,7 @@ func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revi
 	}
 }
 
-// versioned returns the present value.
+// versioned decodes the current value in r.
 func (cf *Config[T]) versioned(r revision) (Versioned[T], error) {
 	if r.version == 0 {
 		return Versioned[T]{}, fmt.Errorf("%w: the config has no value", ErrNoVersion)
@@ -296,7 +298,7 @@ func (cf *Config[T]) versioned(r revision) (Versioned[T], error) {
 	return Versioned[T]{Value: value, Version: r.version, Zxid: r.stat.Mzxid, Time: time.UnixMilli(r.stat.MtimeMS)}, err
 }
 
-// fromHistory returns a version of the history.
+// fromHistory decodes a history entry.
 func (cf *Config[T]) fromHistory(e keptVersion) Versioned[T] {
 	v := Versioned[T]{Version: e.number, Zxid: e.stat.Czxid, Time: time.UnixMilli(e.stat.CtimeMS)}
 	var r versionRecord
@@ -312,7 +314,7 @@ func (cf *Config[T]) fromHistory(e keptVersion) Versioned[T] {
 	return v
 }
 
-// encode returns the JSON of a value that is valid, also when it is read again.
+// encode returns value as JSON, after checking that the JSON decodes to a valid value.
 func (cf *Config[T]) encode(value T) ([]byte, error) {
 	data, err := marshal(value)
 	if err != nil {

@@ -24,13 +24,13 @@ type versionRecord struct {
 	User    string          `json:"user,omitempty"`
 	Comment string          `json:"comment,omitempty"`
 
-	// Only for a value that another program has written.
+	// Zxid and Time are set only for a value that was written directly to the config's node.
 	Zxid client.Zxid `json:"zxid,omitempty"`
 	Time int64       `json:"time,omitempty"` // in milliseconds since 1970
 }
 
 func (r versionRecord) session() client.SessionID {
-	id, _ := strconv.ParseUint(r.By, 0, 64) // 0 if it is no number
+	id, _ := strconv.ParseUint(r.By, 0, 64) // 0 if By is not a number
 	return client.SessionID(id)
 }
 
@@ -42,15 +42,15 @@ type keptVersion struct {
 	stat   client.Stat
 }
 
-// revision is the node of a config and its history at one point in time.
+// A revision is a snapshot of a config's node and the version numbers in its history.
 type revision struct {
-	zxid client.Zxid // of that point in time
+	zxid client.Zxid // when the snapshot was read
 	data []byte
-	stat client.Stat // zero: there is no node
+	stat client.Stat // zero if the node does not exist
 	kept []int64     // the versions in the history, ascending
 
-	version  int64 // the version of the data; 0: there are none
-	external bool  // another program has written the data, so they are not in the history
+	version  int64 // version number of data; 0 if data is empty
+	external bool  // data was written directly to the node, so it is not in the history
 }
 
 // readRevision returns the current revision at path.
@@ -87,7 +87,7 @@ func readRevision(ctx context.Context, c *client.Client, path string, options ..
 			}
 			version, err := c.Get(ctx, versionPath(path, newest), level)
 			if errors.Is(err, client.ErrNoNode) || err == nil && version.Stat.Mzxid > zxid {
-				continue // somebody has written since: read again
+				continue // the config changed between the two reads
 			} else if err != nil {
 				return revision{}, err
 			}
@@ -101,7 +101,7 @@ func readRevision(ctx context.Context, c *client.Client, path string, options ..
 	}
 }
 
-// holdsValue reports whether a version, given by its data, has the value.
+// holdsValue reports whether version, an encoded versionRecord, contains value.
 func holdsValue(version, value []byte) bool {
 	var r versionRecord
 	return json.Unmarshal(version, &r) == nil && bytes.Equal(r.Value, value)
@@ -118,7 +118,7 @@ func (r *revision) newest() int64 {
 // next returns the number of the next version.
 func (r *revision) next() int64 { return max(r.version, r.newest()) + 1 }
 
-// allowed returns an error if the condition of the change does not hold for r.
+// allowed returns an error if r does not satisfy the change's [IfCurrent] condition.
 func (ch configChange) allowed(r *revision) error {
 	present := r.stat.Mzxid
 	if r.version == 0 {
@@ -144,7 +144,8 @@ func (r *revision) replace(ctx context.Context, c *client.Client, path string, d
 	guards []client.Op) (_ client.Stat, overtaken bool, _ error) {
 	ops := []client.Op{client.CreateOp(path, data, client.Parents())}
 	if r.stat.Mzxid != 0 {
-		ops[0] = client.SetOp(path, data, client.IfMzxid(r.stat.Mzxid)) // no other value of this path has the same mzxid
+		// Unlike a version number, an mzxid identifies the value even if the node is recreated.
+		ops[0] = client.SetOp(path, data, client.IfMzxid(r.stat.Mzxid))
 	}
 	ops = append(ops, guards...)
 	kept := slices.Clone(r.kept)
@@ -212,7 +213,7 @@ func versionPath(path string, number int64) string {
 	return nodepath.Join(path, layout.VersionName(number))
 }
 
-// numbers returns the versions among the names of children, ascending.
+// numbers extracts the version numbers from a config's child names, in ascending order.
 func numbers(names []string) []int64 {
 	var found []int64
 	for _, name := range names {

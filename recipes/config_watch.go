@@ -14,19 +14,19 @@ import (
 type ConfigWatch[T any] struct {
 	config *Config[T]
 	events *client.PersistentWatch
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	follow sync.WaitGroup // waits for the goroutine
 
-	seen   client.Zxid // the newest read; owned by the goroutine
+	seen   client.Zxid // zxid of the latest read; owned by the run goroutine
 	latest latest[configStatus[T]]
-	done   chan struct{} // closed at the end
+	done   chan struct{} // closed when the watch stops
 }
 
-// configStatus is all that changes in a [ConfigWatch].
+// configStatus is the mutable state of a [ConfigWatch].
 type configStatus[T any] struct {
 	value Versioned[T]
-	err   error // why value is not the newest one
+	err   error // why value is out of date, or nil
 }
 
 // Watch loads the current value and returns a watch that outlives ctx. If the value is invalid, the
@@ -99,7 +99,7 @@ func (w *ConfigWatch[T]) run() {
 	last := w.latest.now()
 	last.err = failed("watch", w.config.path, err)
 	w.latest.amend(last)
-	close(w.done) // before the readers of the value wake, so that they find it closed
+	close(w.done) // close first, so that the readers woken below see it closed
 	w.latest.set(last)
 }
 

@@ -52,23 +52,25 @@ var ErrOverflow = errors.New("overflow")
 // increasing, use a [Sequencer], which avoids conflicts.
 type Counter struct {
 	node  atomicNode
-	turns string // path of the line
+	turns string // path of the wait queue
 
 	mu      sync.Mutex
-	waiting []*counterUpdate // for the next write
-	writing bool             // the goroutine that writes is running
+	waiting []*counterUpdate // updates to include in the next write
+	writing bool             // the writer goroutine is running
 
-	seen  content // owned by that goroutine: the newest known content,
-	known bool    // if it has read any
+	seen  content // latest known content; owned by the writer goroutine
+	known bool    // whether seen is valid; owned by the writer goroutine
 
-	compareUntil time.Time // the cluster could not increment a short time ago
+	// Use compare-and-set until this time, because the cluster recently rejected an increment as
+	// unimplemented.
+	compareUntil time.Time
 }
 
-// counterUpdate is a call that changes the number.
+// A counterUpdate is a pending Add or CompareAndSet call.
 type counterUpdate struct {
 	ctx    context.Context
 	change func(int64) (int64, error)
-	delta  int64 // if adds is set, change adds it
+	delta  int64 // amount that change adds; valid only if adds is set
 	adds   bool
 	result int64
 	err    error
@@ -118,7 +120,7 @@ func (n *Counter) CompareAndSet(ctx context.Context, old, other int64) (now int6
 	return now, err == nil, failed("set", n.node.path, err)
 }
 
-// errDiffers: the comparison of CompareAndSet has failed. It is never returned.
+// errDiffers signals internally that CompareAndSet's comparison failed. Callers never see it.
 var errDiffers = errors.New("differs")
 
 // Set overwrites the counter unconditionally. If ctx is done first, the write may still be applied.
@@ -167,7 +169,7 @@ func (n *Counter) abandon(u *counterUpdate) {
 	}
 }
 
-// writeWaiting writes the waiting updates, all in one write, until there are none.
+// writeWaiting writes the pending updates in batches, one write per batch, until none remain.
 func (n *Counter) writeWaiting() {
 	for {
 		n.mu.Lock()
@@ -193,7 +195,7 @@ func (n *Counter) writeWaiting() {
 // applyBatch applies a batch of updates in one write and sets their results. It rejects an update
 // only on the basis of a freshly read value.
 func (n *Counter) applyBatch(batch []*counterUpdate) error {
-	ctx := detach(batch[0].ctx) // a caller's context ends its wait, not the write for all
+	ctx := detach(batch[0].ctx) // one caller's cancellation must not abort the whole batch
 	if done, err := n.increment(ctx, batch); done || err != nil {
 		return err
 	}
@@ -221,17 +223,19 @@ func (n *Counter) applyBatch(batch []*counterUpdate) error {
 			case swapped:
 				n.seen, t.contender = now, nil
 				return nil
-			case t.contender != nil && (errors.Is(err, client.ErrNoNode) || errors.Is(err, client.ErrMismatch)): // somebody has deleted its place in line
+			case t.contender != nil && (errors.Is(err, client.ErrNoNode) || errors.Is(err, client.ErrMismatch)):
+				// This process's wait queue node was deleted externally.
 				t.contender = nil
 				continue
 			case err != nil:
 				return err
 			}
 			lost++
-			lineExists := now.mzxid == n.seen.mzxid // the number has not changed, so the write failed because others are in line
+			// If the counter is unchanged, the write failed because other processes are queued.
+			lineExists := now.mzxid == n.seen.mzxid
 			n.seen, fresh = now, true
 			switch {
-			case t.taken: // it is writing out of turn, or another process is
+			case t.taken: // already queued once, so this process or another is writing out of turn
 				n.seen, err = n.node.afterConflict(ctx, &retry, now)
 			case lineExists || lost == counterConflictsMax:
 				err = t.await(ctx, n.node.c, n.turns)
@@ -263,7 +267,7 @@ func applyUpdates(batch []*counterUpdate, number int64) (sum int64, changed bool
 	return number, changed
 }
 
-// addChecked adds two numbers.
+// addChecked returns a + b, or [ErrOverflow] if the sum does not fit in an int64.
 func addChecked(a, b int64) (int64, error) {
 	if b > 0 && a > math.MaxInt64-b || b < 0 && a < math.MinInt64-b {
 		return 0, fmt.Errorf("%w: %d + %d does not fit in 64 bits", ErrOverflow, a, b)
@@ -271,7 +275,7 @@ func addChecked(a, b int64) (int64, error) {
 	return a + b, nil
 }
 
-// parseNumber returns the number in the data of a node; 0 if there are no data.
+// parseNumber parses a node's data as a decimal integer. Empty data is 0.
 func parseNumber(data []byte) (int64, error) {
 	if len(data) == 0 {
 		return 0, nil

@@ -16,7 +16,8 @@ type counterParts [2]struct {
 	sum     int64
 }
 
-// add sorts an update in, and reports false if the part's sum does not fit.
+// add appends u to the part that matches its sign. It returns false if that part's sum would
+// overflow.
 func (p *counterParts) add(u *counterUpdate) bool {
 	part := &p[0]
 	if u.delta < 0 {

@@ -8,16 +8,16 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// counterTurn is a process's place in a counter's line. The line provides fairness and is not
-// needed for correctness.
+// A counterTurn is a process's position in a counter's wait queue. The queue provides fairness and
+// is not needed for correctness.
 type counterTurn struct {
-	taken     bool       // this write has joined the line
-	contender *contender // nil: it is not in the line, or no longer
+	taken     bool       // await has been called for this write
+	contender *contender // nil unless currently queued
 }
 
 // conditions returns extra conditions and operations for a write. A process that has not queued
-// must not overtake those that have, and a queued process leaves the line with its write. A process
-// that has waited too long writes with no extra condition.
+// must not overtake those that have, and a queued process leaves the queue with its write. A
+// process that has waited too long writes with no extra condition.
 func (t *counterTurn) conditions(line string) (others, then []client.Op) {
 	switch {
 	case t.contender != nil:
@@ -28,8 +28,8 @@ func (t *counterTurn) conditions(line string) (others, then []client.Op) {
 	return nil, nil
 }
 
-// await joins the line and waits up to [counterTurnMax] for its turn. It creates the line but not
-// the parent counter; if the counter is missing, the line must be empty.
+// await joins the wait queue and waits up to [counterTurnMax] to reach its head. It creates the
+// queue's node but not the parent counter; if the counter is missing, no process can be queued.
 func (t *counterTurn) await(ctx context.Context, c *client.Client, line string) error {
 	t.taken = true
 	results, err := c.Multi(ctx,
@@ -57,7 +57,7 @@ func (t *counterTurn) await(ctx context.Context, c *client.Client, line string) 
 	return nil
 }
 
-// leave leaves the line if no write has.
+// leave removes the process from the wait queue, unless a successful write already did.
 func (t *counterTurn) leave(ctx context.Context, c *client.Client) {
 	if t.contender != nil {
 		withdraw(ctx, c, []contender{*t.contender})

@@ -18,14 +18,14 @@ import (
 // detach returns a copy of ctx that is never canceled and is exempt from client.Config.RetryFor.
 func detach(ctx context.Context) context.Context { return patience.Endless(context.WithoutCancel(ctx)) }
 
-// droppable returns a context for a write that releases nothing. If its caller gives up during an
-// outage, it is not sent afterwards.
+// droppable returns a context for a write that is discarded, rather than sent on reconnect, if its
+// caller gives up during an outage. Do not use it for writes that release a resource.
 func droppable(ctx context.Context) context.Context { return patience.Droppable(ctx) }
 
 type graceKey struct{}
 
-// withSharedGrace returns a context for a call that may have to withdraw several nodes in turn.
-// Together they wait for one [withdrawGrace], which starts with the first.
+// withSharedGrace returns a context for a call that may have to withdraw several nodes in turn. The
+// withdrawals share a single [withdrawGrace] period, which starts with the first of them.
 func withSharedGrace(ctx context.Context) context.Context {
 	return context.WithValue(ctx, graceKey{}, sync.OnceValue(time.Now))
 }
@@ -38,8 +38,9 @@ func graceLeft(ctx context.Context) time.Duration {
 	return withdrawGrace
 }
 
-// acquireOrUndo runs acquire, which makes one write, and returns its result. If ctx is done first, it
-// drops the write if it is unsent, and otherwise undoes it, waiting up to [withdrawGrace] for that.
+// acquireOrUndo runs acquire, which makes one write, and returns its result. If ctx is done first,
+// it drops the write if it is unsent, and otherwise undoes it, waiting up to [withdrawGrace] for
+// that.
 func acquireOrUndo[T any](
 	ctx context.Context, acquire func(context.Context) (T, error), undo func(context.Context, T) error,
 ) (T, error) {
@@ -51,16 +52,20 @@ func acquireOrUndo[T any](
 	if ctx.Err() != nil {
 		return none, contextError(ctx)
 	}
-	results, undone := make(chan result), make(chan struct{}) // results has no buffer: what was sent was received
+	// The results channel is unbuffered, so a completed send means that the caller owns the result.
+	results, undone := make(chan result), make(chan struct{})
 	go func() {
 		defer close(undone)
 		var r result
-		r.value, r.err = acquire(patience.Committed(ctx)) // a write that RetryFor ends has no effect
+		// A write that times out under RetryFor has no effect, so it needs no undo.
+		r.value, r.err = acquire(patience.Committed(ctx))
 		select {
 		case results <- r:
 		case <-ctx.Done():
 			if r.err == nil {
-				_ = undo(detach(ctx), r.value) // fails only if the session ends, which deletes the node as well, or the client closes
+				// This fails only if the client closes, or if the session ends, which also deletes
+				// the node.
+				_ = undo(detach(ctx), r.value)
 			}
 		}
 	}()
@@ -76,9 +81,9 @@ func acquireOrUndo[T any](
 	}
 }
 
-// createOrUndo applies ops, of which the one at index creates a node of c's session, and deletes
-// that node if ctx is done first. If commit is not nil it makes the write instead, and its owner is
-// responsible for the node.
+// createOrUndo applies ops, where ops[index] creates an ephemeral node, and deletes that node if
+// ctx is done first. If commit is not nil, the write goes through commit instead, and the code that
+// supplied commit is responsible for cleanup.
 func createOrUndo(ctx context.Context, c *client.Client, commit CommitFunc, ops []client.Op, index int) ([]client.Result, error) {
 	if commit != nil {
 		return commit(ctx, ops...)
@@ -115,14 +120,15 @@ func runWithGrace(ctx context.Context, f func(context.Context) error) {
 func contextForRelease(ctx context.Context, end context.CancelCauseFunc) (context.Context, context.CancelFunc) {
 	alive := ctx.Err() == nil
 	end(ErrReleased)
-	if alive && errors.Is(context.Cause(ctx), ErrReleased) { // the caller may have canceled it meanwhile
+	// Check the cause, because the caller may have canceled ctx concurrently.
+	if alive && errors.Is(context.Cause(ctx), ErrReleased) {
 		return context.WithTimeout(detach(ctx), withdrawGrace)
 	}
 	return ctx, func() {}
 }
 
-// A releaser lets the Release calls of one resource share an attempt, so that calls that give up
-// during an outage leave one goroutine and one write between them.
+// A releaser lets all Release calls for a resource share one attempt, so that calls abandoned
+// during an outage leave behind only one goroutine and one pending write in total.
 type releaser struct {
 	mu      sync.Mutex
 	attempt *releaseAttempt // running or successful; nil otherwise
@@ -162,9 +168,9 @@ func (r *releaser) finish() {
 	r.attempt = a
 }
 
-// releaseWhileAlive has r run f, which releases the resource at path. If ctx is done or the session
-// becomes suspect first, it returns an error saying that the release is pending; later describes
-// when it will happen.
+// releaseWhileAlive uses r to run f, which releases the resource at path. If ctx is done or the
+// session may have expired first, it returns an error saying that the release is pending. The
+// argument later is the part of that message that says when the release will happen.
 func releaseWhileAlive(ctx context.Context, c *client.Client, path, later string, r *releaser, f func(context.Context) error) error {
 	a := r.start(ctx, f)
 	alive, cancel := c.WhileAlive(ctx)

@@ -56,7 +56,7 @@ func NewDoubleBarrier(c *client.Client, path string, n int) *DoubleBarrier {
 // [Attendance.Leave] when done, or [Attendance.Release] to leave without waiting.
 type Attendance struct {
 	*Hold
-	in string // path of the generation
+	in string // path of the active generation's "in" node
 }
 
 // Enter blocks until n members, including the caller, have entered. If ctx is done first, the error
@@ -103,7 +103,7 @@ func (b *DoubleBarrier) queue(ctx context.Context) (barrierMember, error) {
 
 type barrierMember struct {
 	contender
-	early bool // among the first n-1, which never need to list the others
+	early bool // one of the first n-1 arrivals, which never need to list the other members
 }
 
 // withdraw deletes the member's node, which may have been moved inside but is never moved back.
@@ -118,10 +118,10 @@ func (b *DoubleBarrier) withdraw(ctx context.Context, me barrierMember) error {
 	return err
 }
 
-// wait returns when the member is inside.
+// wait blocks until the member has been moved into the active generation.
 func (b *DoubleBarrier) wait(ctx context.Context, me barrierMember) (*Hold, error) {
 	for {
-		// The watch is set first: any later change of what is read below wakes the member.
+		// Set the watch before reading, so that no later change is missed.
 		var own *client.Watch
 		_, waiting, err := b.c.Exists(ctx, me.path, local, client.WithWatch(&own))
 		if err != nil {
@@ -154,7 +154,8 @@ func (b *DoubleBarrier) advance(ctx context.Context, name string, own *client.Wa
 		return err
 	}
 	names = waitingMembers(names)
-	if slices.Index(names, name) < b.n-1 { // or -1 if it is deleted, which its watch reports
+	// The index is -1 if the member's node was deleted, in which case its watch fires.
+	if slices.Index(names, name) < b.n-1 {
 		return b.await(ctx, own, nil)
 	}
 	var in *client.Watch
@@ -165,7 +166,8 @@ func (b *DoubleBarrier) advance(ctx context.Context, name string, own *client.Wa
 	defer in.Close()
 	if occupied {
 		if previous.NumChildren == 0 {
-			// After a restore or promotion the service takes minutes to delete it, so try sooner.
+			// After a restore or a standby's promotion, the service takes minutes to delete an
+			// empty container, so delete it here.
 			_ = b.c.Delete(ctx, b.in(""), client.IfCzxid(previous.Czxid))
 		}
 		return b.await(ctx, own, in)
@@ -176,7 +178,7 @@ func (b *DoubleBarrier) advance(ctx context.Context, name string, own *client.Wa
 	}
 	_, err = b.c.Multi(ctx, ops...)
 	if errors.Is(err, client.ErrNoNode) || errors.Is(err, client.ErrNodeExists) {
-		return nil // a member has left, or another one was faster
+		return nil // a member withdrew, or another member started the generation first
 	}
 	return err
 }
@@ -211,7 +213,8 @@ func (b *DoubleBarrier) await(ctx context.Context, own, in *client.Watch) error 
 	return nil
 }
 
-// inside returns the hold of a member whose node is no longer in line.
+// inside returns the hold for a member whose node has left the wait queue. It fails if the node was
+// deleted rather than moved into the active generation.
 func (b *DoubleBarrier) inside(ctx context.Context, me contender) (*Hold, error) {
 	stat, there, err := b.c.Exists(ctx, b.in(me.name), local)
 	if err != nil {
@@ -224,7 +227,8 @@ func (b *DoubleBarrier) inside(ctx context.Context, me contender) (*Hold, error)
 	return confirmHold(ctx, b.c, "enter", b.path, []contender{me})
 }
 
-// in returns the path of the generation that is inside, or of one of its members.
+// in returns the path of the named member of the active generation, or of the generation itself if
+// name is empty.
 func (b *DoubleBarrier) in(name string) string {
 	path := nodepath.Join(b.path, "in")
 	if name != "" {
@@ -248,12 +252,13 @@ func (m *Attendance) Leave(ctx context.Context) error {
 func (m *Attendance) Release(ctx context.Context) error {
 	_, err := m.release(ctx)
 	if errors.Is(err, client.ErrSessionExpired) {
-		return nil // which has released it
+		return nil // the expiry has already released the hold
 	}
 	return failed("release", m.path, err)
 }
 
-// release gives up the place. over reports that no other member was inside, ending the generation.
+// release deletes the member's node. over reports whether the generation has ended because no other
+// member remains.
 func (m *Attendance) release(ctx context.Context) (over bool, err error) {
 	ctx, cancel := m.cancelHold(ctx)
 	defer cancel()

@@ -81,7 +81,7 @@ func (e *Election) Resume(ctx context.Context, node string) (*Leadership, error)
 	return l, failedWaiting(e.c, "campaign", e.path, err)
 }
 
-// await waits until a candidate leads.
+// await blocks until the candidate is elected.
 func (e *Election) await(ctx context.Context, me contender, alone bool) (*Leadership, error) {
 	if !alone {
 		if err := me.wait(ctx, e.c, waitForPrevious); err != nil {
@@ -145,7 +145,7 @@ func (l *Leadership) ResignWhenFollowed(ctx context.Context) error {
 	return l.Release(ctx)
 }
 
-// followed waits for another candidate.
+// followed blocks until another candidate is queued behind the leader.
 func (l *Leadership) followed(ctx context.Context) error {
 	both, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -155,7 +155,9 @@ func (l *Leadership) followed(ctx context.Context) error {
 		names, _, err := l.c.Children(both, l.node.line, local, client.WithWatch(&w))
 		if err != nil {
 			if errors.Is(err, client.ErrNoNode) {
-				<-both.Done() // somebody has deleted the election with the leader's node, which ends the leadership
+				// The election was deleted along with the leader's node, so the hold is about to be
+				// canceled.
+				<-both.Done()
 			}
 			if both.Err() != nil {
 				return l.unfollowed(ctx)
@@ -179,7 +181,8 @@ func (l *Leadership) followed(ctx context.Context) error {
 	}
 }
 
-// unfollowed returns why followed stops waiting.
+// unfollowed returns the error for an interrupted [Leadership.followed]: why the leadership ended,
+// or else ctx's error.
 func (l *Leadership) unfollowed(ctx context.Context) error {
 	if l.ctx.Err() != nil {
 		return context.Cause(l.ctx)

@@ -42,11 +42,11 @@ func ObserveAfter(last Term) ObserveOption {
 type Observation struct {
 	c       *client.Client
 	tracker termTracker
-	asOf    client.Zxid // the transaction whose state the tracker has
+	asOf    client.Zxid // last transaction that tracker reflects
 	changes *client.TransactionWatch
 	terms   chan Term
 
-	ctx     context.Context // of what the goroutine asks
+	ctx     context.Context // for the run goroutine's requests
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
@@ -80,16 +80,16 @@ func (e *Election) Observe(ctx context.Context, options ...ObserveOption) (*Obse
 	return o, nil
 }
 
-// start loads the line as of the beginning of the observation.
+// start loads the candidates as of the observation's starting point.
 func (o *Observation) start(ctx context.Context, last *Term) (err error) {
 	if last != nil && last.At == 0 {
-		o.tracker.leader(0) // nobody led in an empty tree
+		o.tracker.leader(0) // there is no leader at zxid 0; mark that as already reported
 		return nil
 	}
 	if last != nil {
 		if _, err = o.tracker.load(ctx, o.c, client.AsOf(last.At), client.AtLeast(last.At)); err == nil {
 			o.asOf = last.At
-			o.tracker.leader(last.At) // reported by the other observation
+			o.tracker.leader(last.At) // the earlier observation already reported this term
 			return nil
 		} else if !errors.Is(err, client.ErrCompacted) {
 			return err
@@ -100,8 +100,8 @@ func (o *Observation) start(ctx context.Context, last *Term) (err error) {
 	return err
 }
 
-// reload reads the current line, retrying if the session is renewed or the history is compacted
-// during the listing.
+// reload reads the current candidates, retrying if the session is renewed or the history is
+// compacted during the listing.
 func (o *Observation) reload(ctx context.Context, fresh client.ReadOption) (client.Zxid, error) {
 	var failures retrylog.Streak
 	for pause := relistPause; ; pause = min(2*pause, relistPauseMax) {
@@ -129,7 +129,7 @@ func (o *Observation) run() {
 	close(o.terms)
 }
 
-// follow reports terms, and returns why it stops.
+// follow delivers terms until an error occurs, and returns that error.
 func (o *Observation) follow() error {
 	for {
 		if term, news := o.tracker.leader(o.asOf); news {
@@ -145,7 +145,7 @@ func (o *Observation) follow() error {
 		}
 		at := events[0].Zxid
 		switch {
-		case at <= o.asOf: // included in the list
+		case at <= o.asOf: // already reflected in the last listing
 		case events[0].Type == client.EventGap:
 			o.tracker.missed = true
 			if o.asOf, err = o.reload(o.ctx, client.AtLeast(at)); err != nil {

@@ -29,14 +29,14 @@ type Term struct {
 // termTracker derives an election's leader from its nodes and their events, without contacting the
 // service.
 //
-// The leader is the candidate with the lowest czxid, which is normally also the first in line.
-// Sequence numbers restart if the election node is deleted, but zxids never do.
+// The leader is the candidate with the lowest czxid, which normally also has the lowest sequence
+// number. Sequence numbers restart if the election node is deleted, but zxids never do.
 type termTracker struct {
 	path string
-	line []candidate // in the order of the terms
+	line []candidate // sorted by term
 
-	last   *Term // the last one that leader has returned as new; nil before
-	missed bool  // the line was read anew, and how it got there is not known
+	last   *Term // latest term reported; nil until the first
+	missed bool  // the candidates were reloaded after a gap, so terms may have been skipped
 }
 
 type candidate struct {
@@ -50,7 +50,7 @@ func (c candidate) compare(other candidate) int {
 	return cmp.Or(cmp.Compare(c.stat.Czxid, other.stat.Czxid), compareContenders(c.path, other.path))
 }
 
-// load reads the line from the service and returns the transaction that it shows.
+// load reads all candidates from the service and returns the zxid of that snapshot.
 func (s *termTracker) load(ctx context.Context, c *client.Client, options ...client.ReadOption) (client.Zxid, error) {
 	var at client.Zxid
 	s.line = nil
@@ -66,9 +66,9 @@ func (s *termTracker) load(ctx context.Context, c *client.Client, options ...cli
 	return at, nil
 }
 
-// loadFirst is like load, but reads only the first candidate of a long line.
+// loadFirst is like load, but reads only the first candidate if there are many.
 func (s *termTracker) loadFirst(ctx context.Context, c *client.Client) (client.Zxid, error) {
-	for c.Level() != client.Stale { // whose reads may go back in time
+	for c.Level() != client.Stale { // this takes several reads, and Stale reads are not monotonic
 		var listed, at client.Zxid
 		parent, _, err := c.Exists(ctx, s.path, linearizable, client.WithZxid(&listed))
 		if err != nil || parent.NumChildren <= linePage {
@@ -82,7 +82,7 @@ func (s *termTracker) loadFirst(ctx context.Context, c *client.Client) (client.Z
 		first, err := c.Get(ctx, path, local, client.WithZxid(&at))
 		if errors.Is(err, client.ErrNoNode) {
 			continue
-		} else if err != nil || first.Stat.Czxid > listed { // the line may have been recreated
+		} else if err != nil || first.Stat.Czxid > listed { // the election may have been recreated
 			break
 		}
 		s.line = []candidate{{path, first.Data, first.Stat}}
@@ -91,7 +91,8 @@ func (s *termTracker) loadFirst(ctx context.Context, c *client.Client) (client.Z
 	return s.load(ctx, c, freshest(c))
 }
 
-// apply applies an event of a recursive watch with nodes.
+// apply updates the candidates for an event from a watch set with [client.Recursive] and
+// [client.WithNode].
 func (s *termTracker) apply(e *client.Event) {
 	switch e.Type {
 	case client.EventCreated, client.EventDataChanged:

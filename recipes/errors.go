@@ -88,7 +88,7 @@ func readAgain(ctx context.Context, c *client.Client, err error) bool {
 	return ctx.Err() == nil && !state.Final() && (errors.Is(err, client.ErrSessionExpired) || errors.Is(err, client.ErrCompacted))
 }
 
-// contextError returns why a context has ended: its error and its cause.
+// contextError returns an error that combines ctx's error and its cause.
 func contextError(ctx context.Context) error {
 	err, cause := ctx.Err(), context.Cause(ctx)
 	if cause == err {
@@ -97,7 +97,7 @@ func contextError(ctx context.Context) error {
 	return &endedContext{err, cause}
 }
 
-// endedContext is the error of a context that ended with a cause of its own.
+// endedContext is the error for a context whose cause differs from its Err.
 type endedContext struct{ err, cause error }
 
 func (e *endedContext) Error() string { return e.err.Error() + ": " + e.cause.Error() }
@@ -129,7 +129,8 @@ func looksLikeAnswer(cause error) bool {
 	return ours || refusal || code || wait
 }
 
-// withoutContextCause hides such a cause in the error of a client's call.
+// withoutContextCause hides the cause of a [client.WaitError] from errors.Is if it could be
+// mistaken for the call's result; see looksLikeAnswer.
 func withoutContextCause(err error) error {
 	if w, ok := err.(*client.WaitError); ok && looksLikeAnswer(w.Cause) {
 		return &interruptedError{w}

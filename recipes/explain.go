@@ -123,7 +123,8 @@ func explain(ctx context.Context, c *client.Client, path string) (Explanation, e
 	if stat.Kind == client.KindEphemeral {
 		return explainEphemeral(ctx, c, path, stat, absent.Zxid)
 	}
-	near := func(name string) bool { // the children, and the grandchildren that a semaphore has
+	// Select the children, plus the nodes in a semaphore's subtrees.
+	near := func(name string) bool {
 		parent, _, deep := strings.Cut(name, "/")
 		return !deep || slices.Contains([]string{queueName, permitsName, layout.CuratorQueueName, layout.CuratorLeasesName}, parent)
 	}
@@ -145,7 +146,8 @@ func explain(ctx context.Context, c *client.Client, path string) (Explanation, e
 	return all[0], addSessions(ctx, c, all[:1])
 }
 
-// explainEphemeral explains an ephemeral node. If it is in a line, that includes for whom it waits.
+// explainEphemeral explains an ephemeral node, including which node it waits for if it is in a wait
+// queue.
 func explainEphemeral(ctx context.Context, c *client.Client, path string, stat client.Stat, zxid client.Zxid) (Explanation, error) {
 	e := Explanation{Path: path, Purpose: PurposeEphemeral, Stat: stat, Zxid: zxid}
 	e.Claims = []Claim{{Path: path, Stat: stat, Holds: true}}
@@ -204,7 +206,7 @@ func listNodes(
 	return kept, missing, zxid, err
 }
 
-// addSessions adds the sessions of all claims.
+// addSessions fills in the owner's session details for every claim.
 func addSessions(ctx context.Context, c *client.Client, all []Explanation) error {
 	claims := map[client.SessionID][]*Claim{}
 	last := client.SessionID(0)
@@ -239,8 +241,8 @@ func addSessions(ctx context.Context, c *client.Client, all []Explanation) error
 	return markLeased(ctx, c, all)
 }
 
-// markLeased corrects the claims of etcd keys whose owner is a lease. Clients may choose lease IDs,
-// so one can equal a session's.
+// markLeased marks the claims that are owned by an etcd lease rather than a session. Clients may
+// choose lease IDs, so a lease ID can equal a session ID.
 func markLeased(ctx context.Context, c *client.Client, all []Explanation) (err error) {
 	exists := map[string]bool{}
 	for _, e := range all {
@@ -266,7 +268,8 @@ func markLeased(ctx context.Context, c *client.Client, all []Explanation) (err e
 	return nil
 }
 
-// markHidden corrects the claims of unlisted sessions if the caller cannot list all sessions.
+// markHidden marks the claims of unlisted sessions as Hidden rather than Ended if the caller lacks
+// permission to list all sessions.
 func markHidden(ctx context.Context, c *client.Client, unlisted map[client.SessionID][]*Claim) error {
 	if len(unlisted) == 0 {
 		return nil

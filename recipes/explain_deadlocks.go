@@ -63,12 +63,12 @@ func (e Explanation) blockedBy(c Claim, holders []Claim) string {
 	return ""
 }
 
-// waitGraph is the graph of sessions that wait for sessions, during a depth-first search.
+// A waitGraph holds the wait-for graph of sessions and the state of a depth-first search over it.
 type waitGraph struct {
 	owner   map[string]claimant
 	out     map[claimant][]Claim
-	path    map[claimant]int // the position of a session in the current path, from 1; -1: finished
-	claims  []Claim          // the current path
+	path    map[claimant]int // 1-based position on the current search path; -1 once fully visited
+	claims  []Claim          // edges of the current search path
 	circles [][]Claim
 }
 
@@ -92,7 +92,7 @@ func (g *waitGraph) visit(id claimant) {
 	g.path[id] = -1
 }
 
-// fromOldest rotates a circle so that the oldest claim comes first.
+// fromOldest rotates a cycle so that the oldest claim comes first.
 func fromOldest(circle []Claim) []Claim {
 	first := 0
 	for i := range circle {

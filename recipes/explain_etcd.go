@@ -10,8 +10,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// explainEtcdLocks explains the etcd locks and elections in a tree, and returns its other nodes.
-// Their contenders are siblings of all other keys, so one unreadable key leaves all holders unknown.
+// explainEtcdLocks explains the etcd locks and elections in tree, and returns the remaining nodes.
+// All etcd keys are siblings, so any unreadable key could be a contender and leaves all holders
+// unknown.
 func explainEtcdLocks(tree []client.Entry, missing missingChildren, zxid client.Zxid) (locks []Explanation, rest []client.Entry) {
 	var keys []client.Entry
 	paths := map[string]bool{}
@@ -31,8 +32,9 @@ func explainEtcdLocks(tree []client.Entry, missing missingChildren, zxid client.
 
 func etcdLockOf(n client.Entry) string { return keyspace.LockOf(n.Path, int64(n.Stat.Owner)) }
 
-// explainEtcdLock explains one lock, given the sorted contenders of all. A contender waits for the
-// latest earlier key with the lock's prefix, so the lock "a" also waits for the lock "a/b".
+// explainEtcdLock explains the lock at path. keys holds the contenders of all etcd locks, sorted by
+// path. A contender waits for the latest earlier key with the lock's prefix, so the lock "a" also
+// waits for the lock "a/b".
 func explainEtcdLock(path string, keys []client.Entry, zxid client.Zxid) Explanation {
 	var line []client.Entry
 	i, _ := slices.BinarySearchFunc(keys, path, func(n client.Entry, path string) int { return nodepath.Compare(n.Path, path) })
@@ -49,7 +51,8 @@ func explainEtcdLock(path string, keys []client.Entry, zxid client.Zxid) Explana
 		}
 		ahead = n.Path
 	}
-	if first := e.Claims[0]; first.Holds && len(first.Data) > 0 { // only candidates have a value
+	// Only election candidates store a value.
+	if first := e.Claims[0]; first.Holds && len(first.Data) > 0 {
 		e.Purpose = PurposeElection
 	}
 	return e

@@ -15,10 +15,11 @@ import (
 type foreignSemaphore struct {
 	leases, queue    string // parents of the holders and of the waiters
 	holders, waiters []client.Entry
-	permits          int // Curator does not store it
+	permits          int // 0 for Curator, which does not store the limit
 }
 
-// foreignSemaphoreAt returns the semaphore at n, or the zero value. below has a key for every node.
+// foreignSemaphoreAt returns the semaphore at n, or the zero value. below maps each node's path to
+// its children, and includes childless nodes.
 func foreignSemaphoreAt(n client.Entry, below map[string][]client.Entry) (s foreignSemaphore) {
 	s.leases, s.queue = nodepath.Join(n.Path, layout.CuratorLeasesName), nodepath.Join(n.Path, layout.CuratorQueueName)
 	s.holders = ephemeralNamed(below[s.leases], layout.IsCuratorLease)
@@ -50,9 +51,10 @@ func (s foreignSemaphore) claims() []Claim {
 	return claims
 }
 
-// addKazooQueues appends the queues of kazoo semaphores that tree needs but lacks. The root's queue
-// is outside the subtree. Find omits an empty queue, which is all that distinguishes a semaphore
-// from a group if its node existed before kazoo could store the limit.
+// addKazooQueues reads the wait queues of kazoo semaphores that are missing from tree and appends
+// them. A queue is a sibling of its semaphore, so the root's queue lies outside the subtree. Find
+// also omits empty queues. If the semaphore's node already existed, so that kazoo stored no limit
+// in it, only the queue distinguishes it from a group.
 func addKazooQueues(
 	ctx context.Context, c *client.Client, tree []client.Entry, missing missingChildren, zxid client.Zxid,
 ) ([]client.Entry, error) {
@@ -83,8 +85,8 @@ func addKazooQueues(
 	return tree, nil
 }
 
-// addWriteLocks adds ZooKeeper's WriteLock contenders to the claims of line. They wait for the
-// contenders in line, which ignore them.
+// addWriteLocks adds claims for writers, the contenders of ZooKeeper's WriteLock recipe. They wait
+// for the other contenders, given by line, but those do not wait for them.
 func addWriteLocks(claims []Claim, line, writers []client.Entry) []Claim {
 	if len(writers) == 0 {
 		return claims

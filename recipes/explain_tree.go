@@ -15,11 +15,11 @@ import (
 func explainTree(tree []client.Entry, missing missingChildren, zxid client.Zxid) []Explanation {
 	below := map[string][]client.Entry{}
 	for _, e := range tree[1:] {
-		below[e.Path] = nil // its children follow
+		below[e.Path] = nil // parents precede their children, so this discards nothing
 		below[nodepath.Parent(e.Path)] = append(below[nodepath.Parent(e.Path)], e)
 	}
 	var all []Explanation
-	parts := map[string]bool{} // of semaphores and locks
+	parts := map[string]bool{} // internal nodes of semaphores and locks, which are skipped
 	for _, n := range tree {
 		if n.Stat.Kind == client.KindEphemeral || parts[n.Path] {
 			continue
@@ -74,8 +74,8 @@ func explainTree(tree []client.Entry, missing missingChildren, zxid client.Zxid)
 // timeLeft returns the time until a TTL node expires, unless it is set again.
 func timeLeft(s client.Stat) time.Duration { return time.Until(time.UnixMilli(s.MtimeMS + s.TTLMS)) }
 
-// lockClaims returns the claims in a line. A reader waits for the nearest writer ahead of it, and
-// any other contender for its predecessor. The first waits for the lock-delay, if any.
+// lockClaims returns the claims in a wait queue. A reader waits for the nearest writer ahead of it,
+// and any other contender for its predecessor. The first waits for the lock-delay, if any.
 func lockClaims(line []client.Entry, delay string) []Claim {
 	var claims []Claim
 	exclusive := "" // the nearest writer ahead
@@ -117,7 +117,7 @@ func semaphoreClaims(permits, queue []client.Entry, taken string) []Claim {
 	return claims
 }
 
-// lineNodes returns the nodes named by one of the prefixes and a sequence number, in line order.
+// lineNodes returns the nodes whose name is one of prefixes plus a sequence number, in queue order.
 func lineNodes(nodes []client.Entry, prefixes ...string) (line []client.Entry) {
 	for _, n := range nodes {
 		name := nodepath.Name(n.Path)

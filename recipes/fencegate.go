@@ -55,7 +55,7 @@ func (e *FencedError) Error() string {
 // Unwrap returns [ErrFenced].
 func (e *FencedError) Unwrap() error { return ErrFenced }
 
-// marks are the highest tokens that a resource has seen.
+// marks holds the highest exclusive and shared tokens admitted for a resource.
 type marks struct {
 	Alone  client.Zxid `json:"alone"`
 	Shared client.Zxid `json:"shared,omitempty"`
@@ -63,7 +63,7 @@ type marks struct {
 
 func (m marks) highest() client.Zxid { return max(m.Alone, m.Shared) }
 
-// admit returns the marks after a token, or the refusal.
+// admit returns m updated with token, or a [FencedError] if the token is stale.
 func (m marks) admit(resource string, token client.Zxid, shared bool) (marks, error) {
 	bound := m.highest()
 	if shared {

@@ -29,17 +29,17 @@ import (
 // A MemoryGate is safe for concurrent use. It makes no requests and starts no goroutines.
 type MemoryGate struct {
 	mu    sync.Mutex
-	floor client.Zxid // what an unknown resource has seen, as a token that is not shared
+	floor client.Zxid // highest exclusive token assumed for resources that are not in known
 	known map[string]*gateResource
-	uses  uint64 // completed ones, of all resources
+	uses  uint64 // counts completed uses of any resource; the clock for LRU eviction
 }
 
-// guarded is one resource.
+// A gateResource is a [MemoryGate]'s state for one resource.
 type gateResource struct {
-	turn  chan struct{} // has a value while a caller checks or acts
-	marks marks         // owned by the caller that has the turn, or guarded by the gate's mutex if there are no users
-	users int           // who have the turn or wait for it; guarded by the gate's mutex
-	used  uint64        // the value of MemoryGate.uses at the last use of this resource; guarded by the gate's mutex
+	turn  chan struct{} // semaphore held while a caller checks a token or acts
+	marks marks         // guarded by turn, or by MemoryGate.mu if users is 0
+	users int           // callers holding or waiting for turn; guarded by MemoryGate.mu
+	used  uint64        // MemoryGate.uses at the last use; guarded by MemoryGate.mu
 }
 
 // NewMemoryGate returns a gate that rejects tokens below begin; 0 sets no minimum.

@@ -91,10 +91,10 @@ func (g *ZnodeGate) read(ctx context.Context, path string) (marks, client.WriteO
 	return m, client.IfMzxid(n.Stat.Mzxid), err
 }
 
-// escapeName makes a node name of any text, escaped as in URLs.
+// escapeName URL-escapes text for use as a node name.
 func escapeName(text string) string { return url.PathEscape(text) }
 
-// unescapeName is the reverse of [escapeName]. It returns other names as they are.
+// unescapeName reverses [escapeName]. A name with invalid escapes is returned unchanged.
 func unescapeName(name string) string {
 	if text, err := url.PathUnescape(name); err == nil {
 		return text

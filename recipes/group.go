@@ -33,7 +33,7 @@ type Group struct {
 	path string
 }
 
-// memberPrefix begins the names that the service assigns.
+// memberPrefix is the prefix of service-assigned member names.
 const memberPrefix = "member-"
 
 // NewGroup returns the group at path, which need not exist. It does not contact the service.

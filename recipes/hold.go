@@ -24,20 +24,21 @@ import (
 // A Hold is safe for concurrent use. It runs one goroutine per node until released.
 type Hold struct {
 	c      *client.Client
-	op     string // what errors call it: "lock"
-	path   string // of the recipe
+	op     string // operation name for errors, such as "lock"
+	path   string // the recipe's path
 	nodes  []node
-	marked []contender // nodes, if a LockDelay has marked them as held; nil otherwise
+	marked []contender // the same nodes, if they have LockDelay markers to delete; else nil
 
-	ctx      context.Context // ended, with the values of the one that the hold was acquired with
+	ctx      context.Context // wraps h.ended, adding the acquiring context's values
 	ended    context.Context
 	cancel   context.CancelCauseFunc
 	watchers sync.WaitGroup  // the goroutines that watch the nodes
-	watches  []*client.Watch // what they leave to a Release, for each node; nil: none
+	watches  []*client.Watch // per node, the watch that Release must close, or nil
 
 	releaser releaser
 
-	finalCommit sync.Mutex // held during commitAndEnd, which deletes the node: that is no loss
+	// Held during commitAndEnd, so that its deletion of the node is not reported as a loss.
+	finalCommit sync.Mutex
 }
 
 // newHold returns a hold on nodes that the service has just confirmed. Its context carries the
@@ -62,7 +63,7 @@ func newHold(ctx context.Context, c *client.Client, op, path string, nodes []nod
 	return h, nil
 }
 
-// withValues is a context with the values of another one.
+// withValues is a context that also carries the values of a second context.
 type withValues struct {
 	context.Context
 	values context.Context
@@ -108,7 +109,7 @@ func (h *Hold) setWatch(n node) *client.Watch {
 	stat, there, err := h.c.Exists(patience.Endless(h.ctx), n.path, local, client.WithWatch(&w))
 	switch {
 	case err != nil:
-		h.cancel(err) // usually the end of the session, which ends the context as well
+		h.cancel(err) // usually the session has ended, which also cancels the context
 		return nil
 	case there && stat.Czxid == n.czxid:
 		return w
@@ -232,7 +233,7 @@ func (h *Hold) Release(ctx context.Context) error {
 	return failedWaiting(h.c, "release", h.path, h.release(ctx))
 }
 
-// cancelHold ends the hold's context and returns the one for releasing the hold.
+// cancelHold cancels the hold's context and returns the context to use for the release.
 func (h *Hold) cancelHold(ctx context.Context) (context.Context, context.CancelFunc) {
 	return contextForRelease(ctx, h.cancel)
 }

@@ -46,7 +46,7 @@ func (l *latest[T]) set(value T) {
 	}
 }
 
-// amend replaces the value without waking the readers, who need not know the difference.
+// amend replaces the value without waking readers.
 func (l *latest[T]) amend(value T) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -52,8 +52,8 @@ func (e *HeldError) Error() string { return fmt.Sprintf("%v: %q", ErrHeld, e.Hol
 // Is reports whether target is [ErrHeld].
 func (e *HeldError) Is(target error) bool { return target == ErrHeld }
 
-// NewLease returns the lease at path, whose missing parents are created as persistent nodes. It does
-// not contact the service.
+// NewLease returns the lease at path, whose missing parents are created as persistent nodes. It
+// does not contact the service.
 func NewLease(c *client.Client, path string) *Lease { return &Lease{c, path} }
 
 // TryAcquire acquires the lease for d, at millisecond resolution, and publishes holder (at most
@@ -92,7 +92,7 @@ func (l *Lease) tryAcquire(ctx context.Context, holder []byte, d time.Duration) 
 		if err == nil {
 			return nil, &HeldError{n.Data, n.Stat.Czxid}
 		}
-		if !errors.Is(err, client.ErrNoNode) { // it has just become free: try again
+		if !errors.Is(err, client.ErrNoNode) { // if the lease has just been freed, retry
 			return nil, err
 		}
 	}
@@ -127,7 +127,7 @@ func (l *Lease) resume(ctx context.Context, fence client.Zxid) (*LeaseHold, erro
 	return h, nil
 }
 
-// renew restarts the time of the lease at the service.
+// renew restarts the TTL of the lease's node.
 func (l *Lease) renew(ctx context.Context, holder []byte, fence client.Zxid) error {
 	_, err := l.c.Set(droppable(ctx), l.path, holder, client.IfCzxid(fence))
 	if errors.Is(err, client.ErrNoNode) || errors.Is(err, client.ErrMismatch) {
@@ -136,7 +136,7 @@ func (l *Lease) renew(ctx context.Context, holder []byte, fence client.Zxid) err
 	return err
 }
 
-// deleteNode deletes the node if it is still that of fence.
+// deleteNode deletes the lease's node if its czxid still equals fence.
 func (l *Lease) deleteNode(ctx context.Context, fence client.Zxid) error {
 	err := l.c.Delete(ctx, l.path, client.IfCzxid(fence))
 	if errors.Is(err, client.ErrNoNode) || errors.Is(err, client.ErrMismatch) {

@@ -24,7 +24,7 @@ type LeaseHold struct {
 	releaser releaser
 
 	mu    sync.Mutex
-	until time.Time // this process is sure of the lease until then
+	until time.Time // the lease is guaranteed until this time
 	timer *time.Timer
 }
 
@@ -134,7 +134,7 @@ func (h *LeaseHold) renewed(began time.Time) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.left() <= 0 {
-		h.cancel(ErrLapsed) // the timer is late: it must not find a lease that has been extended
+		h.cancel(ErrLapsed) // the timer has not fired yet, but a lapsed lease must not be revived
 	}
 	if h.ctx.Err() != nil {
 		return context.Cause(h.ctx)

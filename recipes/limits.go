@@ -11,12 +11,13 @@ const (
 	// exportRetryPause is the delay between delete attempts while the client is being exported.
 	exportRetryPause = 50 * time.Millisecond
 
-	// linePage is the number of names that one read of a wait queue returns. Pages grow up to
-	// linePageMax while the names are foreign.
+	// linePage is the number of names that one read of a wait queue returns. The page size grows up
+	// to linePageMax while the names come from other libraries.
 	linePage    = 32
 	linePageMax = 1 << 12
 
-	// wakeMin is the fewest waiters that are woken by a write. A departure from the line wakes one.
+	// wakeMin is the minimum number of waiters worth waking with an extra write. Leaving the wait
+	// queue already wakes one.
 	wakeMin = 2
 
 	// backoffFactor is how much each conflict lengthens the delay before a retry, up to backoffMax.
@@ -51,7 +52,7 @@ const (
 
 // Config
 const (
-	// historyDefault is the default of [WithHistory]: some weeks of changes by people.
+	// historyDefault is the default for [WithHistory]. It covers a few weeks of manual changes.
 	historyDefault = 50
 
 	// historyMax is the upper limit for [WithHistory]. Every config read lists the version names,
@@ -80,13 +81,14 @@ const (
 
 // Queue
 const (
-	// queuePageMin is the least size of a consumer's second page, which is needed only if the server
-	// lists claimed items. Pages grow to queuePageMax.
+	// queuePageMin is the minimum size of the second page of items that a consumer reads, which is
+	// needed only if the server lists claimed items. Pages grow to queuePageMax.
 	queuePageMin = 16
 	queuePageMax = 1 << 12
 
-	// queueTicketAttempts is how often a consumer looks for its ticket's item before it claims the
-	// first free one instead. With backoff that takes a few dozen round trips.
+	// queueTicketAttempts is how many times a consumer tries for the item assigned to its ticket
+	// before it claims the first free item instead. With backoff that takes a few dozen round
+	// trips.
 	queueTicketAttempts = 4
 
 	// queuePollInterval bounds how long an item waits if the first idle consumer has died. Each
@@ -101,7 +103,8 @@ const (
 	// workerPause keeps a worker from spinning if it cannot take a job, or cannot delay one.
 	workerPause = time.Second
 
-	// suspectPause is how long a job that may have crashed its worker keeps it from taking others.
+	// suspectPause is the longest a worker stops taking jobs while it runs a job that may have
+	// crashed an earlier worker.
 	suspectPause = 10 * time.Second
 )
 
@@ -131,15 +134,17 @@ const (
 	// rememberMax is the longest a [Once] can retain a result: the maximum node TTL, 34 years.
 	rememberMax = (1<<40 - 1) * time.Millisecond
 
-	// storeRetryPause is the delay between attempts to store a result that a limit has refused. After
-	// storeWaitMax, which outlasts a burst, the caller gets the refusal.
+	// storeRetryPause is the delay between attempts to store a result that was rejected by a quota,
+	// a full cluster or throttling. After storeWaitMax, which outlasts a burst, the caller gets the
+	// error.
 	storeRetryPause = time.Second
 	storeWaitMax    = 10 * time.Second
 )
 
 // Explain
 const (
-	// explainMax is how many nodes an explanation reads: more than can usefully wait for anything.
+	// explainMax limits the nodes listed for an explanation. It exceeds any practical number of
+	// waiters.
 	explainMax = 10_000
 
 	// limitBytes is the maximum size of a semaphore node's data, the permit count in decimal.
@@ -152,14 +157,14 @@ const (
 	// before the service does. Package session uses the same margin and explains it.
 	leaseMarginDivisor = 8
 
-	// leaseLookEvery is how late the end of a lease is noticed after the machine was suspended.
+	// leaseLookEvery bounds how late a lease's expiry is noticed after a system suspend.
 	leaseLookEvery = time.Second
 )
 
 // Counter, Sequencer, RateLimiter
 const (
-	// counterConflictsMax is the number of conflicts after which a process joins a [Counter]'s
-	// line. A chance collision resolves sooner, and the line costs each process a write and a
+	// counterConflictsMax is the number of conflicts after which a process joins a [Counter]'s wait
+	// queue. A chance collision resolves sooner, and queuing costs each process a write and a
 	// wakeup.
 	counterConflictsMax = 3
 
@@ -167,9 +172,9 @@ const (
 	// checking whether the cluster's feature level has been raised.
 	compareFor = time.Minute
 
-	// counterTurnMax is how long a process waits in a [Counter]'s line before assuming that its
-	// predecessor is stuck and writing out of turn. With 16 in line a turn takes a sixteenth of
-	// this, even on a slow disk.
+	// counterTurnMax is how long a process waits in a [Counter]'s queue before assuming that its
+	// predecessor is stuck and writing out of turn. It allows for 16 queued processes, even on a
+	// slow disk.
 	counterTurnMax = time.Second
 
 	// rangesMax limits the numbers a [Sequencer] allocates in ranges. Single numbers come from a
@@ -177,8 +182,9 @@ const (
 	// int64.
 	rangesMax = 1 << 62
 
-	// rangeIncrMax is the largest range that is reserved by an increment, which cannot check
-	// rangesMax. Concurrent ones exceed it by too little to overflow.
+	// rangeIncrMax is the largest range reserved with a server-side increment, which cannot enforce
+	// rangesMax. At this size, concurrent increments cannot overshoot rangesMax far enough to
+	// overflow.
 	rangeIncrMax = 1 << 32
 
 	// bucketMargin allows for clock drift: a [RateLimiter] does not credit 1/100 of elapsed time. A
@@ -189,27 +195,30 @@ const (
 	// subtracted from idle time measured by server timestamps.
 	bucketSkew = 100 * time.Millisecond
 
-	// bucketIdleMin is how long a process must not have looked at a bucket before it spends a write
-	// on measuring the idle time. Frequent callers measure time locally.
+	// bucketIdleMin is the minimum time since a process last read a bucket before it spends a write
+	// on measuring the bucket's idle time. Frequent callers measure time locally.
 	bucketIdleMin = time.Second
 
-	// tokenTurnMax is how long the first waiter of a [RateLimiter] may leave its tokens before the
-	// others pass it. Those near it read the line at least that often, and at most every tokenLinePause.
+	// tokenTurnMax is how long a [RateLimiter]'s first waiter may leave available tokens untaken
+	// before other waiters skip it. Waiters near the head reread the queue at intervals between
+	// tokenLinePause and tokenTurnMax.
 	tokenTurnMax   = time.Second
 	tokenLinePause = 5 * time.Millisecond
 
-	// tokenLinePage is the number of waiters whose needs are read. The others count as one token each.
+	// tokenLinePage is the number of waiters whose token counts are read. The rest are assumed to
+	// need one token each.
 	tokenLinePage = 4
 
-	// olderClientMemory is how long after its last write an older client is assumed to use a bucket.
+	// olderClientMemory is how long after its last write an older client is assumed to use a
+	// bucket.
 	olderClientMemory = 5 * time.Minute
 
-	// tokenPatience is how many times longer a process goes without tokens than its turn in the line
-	// would leave them unused, before it joins the line.
+	// tokenPatience delays joining a [RateLimiter]'s wait queue. A process first waits this
+	// multiple of the refill time that serving it from the queue would waste.
 	tokenPatience = 10
 
-	// drawsMax is how often [RateLimiter.Allow] draws in vain before it gives up. The first draw
-	// may rest on an old reading.
+	// drawsMax is the number of failed [client.DrawOp] writes after which [RateLimiter.Allow] gives
+	// up. The first may be based on a stale read.
 	drawsMax = 2
 
 	// bucketPauseMax is the longest a waiting process goes without rereading the bucket. Other

@@ -11,7 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// A line is a node whose ephemeral sequential children form a FIFO wait queue:
+// A line is this package's name for a FIFO wait queue, formed by a node's ephemeral sequential
+// children:
 //
 //	/locks/a                     a container, deleted after the last contender leaves
 //	/locks/a/lock-0000000007     first: holds the lock
@@ -21,20 +22,21 @@ import (
 // Deleting a contender's node, explicitly or with its session, wakes only its successor. Each
 // recipe defines the meaning of the nodes' data.
 
-// contender is a child of a line: this process waits there, or holds what the line is for.
+// A contender is this process's node in a wait queue. It either waits for the resource or holds it.
 type contender struct {
 	node
-	line string // path of the line
-	name string // of the node in it
+	line string // path of the wait queue
+	name string // the node's name within the queue
 }
 
-// newContender returns the contender that a create in a line has made.
+// newContender returns the contender for a node created in the wait queue at path line.
 func newContender(line string, created client.Result) contender {
 	n := node{path: created.Path, czxid: created.Stat.Czxid, owner: client.SessionID(created.Stat.Owner)}
 	return contender{node: n, line: line, name: nodepath.Name(created.Path)}
 }
 
-// findContender returns this session's contender at path in line, or [ErrLost] if there is none.
+// findContender returns this session's contender at path in the given wait queue, or [ErrLost] if
+// there is none.
 func findContender(ctx context.Context, c *client.Client, line, path string, library Library) (contender, error) {
 	stat, there, err := c.Exists(ctx, path, linearizable)
 	if err != nil {
@@ -55,16 +57,16 @@ func findContender(ctx context.Context, c *client.Client, line, path string, lib
 	return me, me.checkVisibleTo(library)
 }
 
-// lineEntry is the result of joining lines.
+// A lineEntry is the result of joining one or more wait queues.
 type lineEntry struct {
-	contenders []contender // one in each line
-	alone      bool        // no line has another contender
-	ahead      int         // the other children of the last line
+	contenders []contender // one per queue
+	alone      bool        // no queue has another contender
+	ahead      int         // number of other nodes in the last queue
 }
 
-// joinLines adds a contender to each line in one transaction, so processes that join the same lines
-// are ordered identically in each and cannot deadlock. Missing lines are created as containers. If
-// ctx is done first, the contenders are removed.
+// joinLines adds a contender to each wait queue in one transaction, so processes that join the same
+// queues are ordered identically in each and cannot deadlock. Missing queues are created as
+// containers. If ctx is done first, the contenders are removed.
 func joinLines(ctx context.Context, c *client.Client, lines []string, prefix string, data []byte, library Library) (lineEntry, error) {
 	return acquireOrUndo(ctx, func(ctx context.Context) (lineEntry, error) {
 		return createContenders(ctx, c.Multi, lines, prefix, data, library)
@@ -73,7 +75,8 @@ func joinLines(ctx context.Context, c *client.Client, lines []string, prefix str
 	})
 }
 
-// createContenders creates a contender in each line, with an alias if library needs one.
+// createContenders creates a contender in each wait queue, plus an alias node if library needs one
+// (see [CompatibleWith]).
 func createContenders(ctx context.Context, commit CommitFunc, lines []string, prefix string, data []byte, library Library) (lineEntry, error) {
 	prefixes := []string{prefix}
 	if library != "" {
@@ -126,7 +129,7 @@ type waitRule func(ahead lineSample) (name string, err error)
 
 func waitForPrevious(ahead lineSample) (string, error) { return ahead.last(), nil }
 
-// failIfOccupied is the rule of callers that do not wait.
+// failIfOccupied is the [waitRule] for non-blocking calls. It fails if any contender is ahead.
 func failIfOccupied(ahead lineSample) (string, error) {
 	if len(ahead.names) > 0 {
 		return "", heldError(ahead.length)
@@ -152,7 +155,8 @@ func (me contender) peek(ctx context.Context, c *client.Client, rule waitRule) (
 	return name, cmp.Or(err, ruled)
 }
 
-// localWatching returns the options of a local read, which sets *w only if the caller will wait.
+// localWatching returns the options for a local read. If wait is true, the read also sets a watch
+// and stores it in *w.
 func localWatching(w **client.Watch, wait bool) []client.ReadOption {
 	if wait {
 		return []client.ReadOption{local, client.WithWatch(w)}
@@ -160,8 +164,9 @@ func localWatching(w **client.Watch, wait bool) []client.ReadOption {
 	return []client.ReadOption{local}
 }
 
-// find returns the name that rule picks. If rule would wait for guess, find returns guess without
-// checking that it exists. The previous sequence number usually does, which avoids reading the line.
+// find returns the name of the contender that rule picks. If rule would wait for guess, find
+// returns guess without checking that it exists. The node with the previous sequence number usually
+// exists, so guessing it avoids listing the queue.
 func (me contender) find(ctx context.Context, c *client.Client, rule waitRule, guess string) (string, error) {
 	if guess != "" {
 		if name, err := rule(lineSample{names: []string{guess}}); err == nil && name == guess {
@@ -178,7 +183,7 @@ func (me contender) find(ctx context.Context, c *client.Client, rule waitRule, g
 	return rule(ahead)
 }
 
-// confirmHold returns a hold for contenders that have reached the front of their lines. If the
+// confirmHold returns a hold for contenders that have reached the head of their queues. If the
 // client was disconnected while waiting, its session may have expired, so it first confirms with
 // the service that the nodes still exist.
 func confirmHold(ctx context.Context, c *client.Client, op, path string, contenders []contender) (*Hold, error) {

@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/layout"
 )
 
-// Name prefixes of native contenders.
+// Name prefixes of native contenders, which are those created by this package.
 const (
 	lockPrefix      = layout.LockPrefix
 	readPrefix      = layout.ReadPrefix
@@ -20,7 +20,8 @@ const (
 	turnPrefix      = layout.TurnPrefix
 )
 
-// contenderNames filters names in place to native and foreign contenders, in queue order.
+// contenderNames filters names in place to the contenders of this package and of ZooKeeper
+// libraries, and sorts them in queue order.
 func contenderNames(names []string) []string {
 	names = slices.DeleteFunc(names, func(name string) bool { return !isContender(name) })
 	slices.SortStableFunc(names, compareContenders)
@@ -70,5 +71,5 @@ func compareSequences(a, b string) int {
 	return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }
 
-// heldError is the error of callers that do not wait.
+// heldError returns the error for a non-blocking call that found n contenders queued.
 func heldError(n int) error { return fmt.Errorf("%w: %d in line", ErrHeld, n) }

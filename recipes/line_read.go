@@ -12,12 +12,12 @@ import (
 	"github.com/coxswain-io/coxswain/internal/layout"
 )
 
-// A lineSample is the part of a line that decides whom to wait for. For each kind of name, such as
-// "lock-" or "read-", it contains at least the first contender and the last one before a position.
-// Its size does not grow with the number of native contenders.
+// A lineSample is the subset of a wait queue needed to choose which contender to wait for. For each
+// name prefix, such as "lock-" or "read-", it contains at least the first contender and the last
+// one before a given position. Its size does not grow with the number of native contenders.
 type lineSample struct {
 	names   []string // in queue order
-	length  int      // of the line; includes other children if partial is set
+	length  int      // queue length; if partial is set, it counts all children
 	partial bool
 }
 
@@ -29,8 +29,9 @@ func (s lineSample) last() string {
 	return s.names[len(s.names)-1]
 }
 
-// sampleLine reads the contenders ahead of the one named before, or all if before is empty. It
-// takes several reads if the line is long, so it may include contenders that have left since.
+// sampleLine samples the contenders ahead of the one whose name is before, or the whole queue if
+// before is empty. A long queue takes several reads, so the result may include contenders that have
+// since left.
 func sampleLine(ctx context.Context, c *client.Client, line, before string, level client.ReadOption) (s lineSample, err error) {
 	_, own := layout.SplitSequence(before)
 	for after, limit := "", linePage; ; level = local {
@@ -51,7 +52,8 @@ func sampleLine(ctx context.Context, c *client.Client, line, before string, leve
 		if own != "" {
 			end, _ = strconv.ParseInt(own, 10, 64)
 		}
-		// Foreign contenders have unique prefixes, and longer numbers do not sort bytewise.
+		// Skipping ahead requires names that sort by sequence number. Other libraries' contenders
+		// have unique prefixes, and numbers beyond ten digits do not sort bytewise.
 		if len(digits) != layout.SequenceDigits || end >= 1e10 || !strings.HasPrefix(page.Children[len(page.Children)/2].Name, prefix) {
 			limit = min(4*limit, linePageMax)
 			continue
@@ -67,7 +69,7 @@ func sampleLine(ctx context.Context, c *client.Client, line, before string, leve
 				s.names = append(s.names, sequentialName(prefix, last))
 			}
 		}
-		after = prefix + ":" // follows all digits
+		after = prefix + ":" // ":" sorts after all digits, so this skips the rest of the prefix
 	}
 	s.names = contenderNames(s.names)
 	if own != "" {
@@ -79,8 +81,9 @@ func sampleLine(ctx context.Context, c *client.Client, line, before string, leve
 	return s, nil
 }
 
-// lastInRange returns the highest sequence number in (known, end) that a child with the prefix has,
-// or known. It looks just before end, where a busy line has one, and then bisects.
+// lastInRange returns the highest sequence number in (known, end) among the children with the given
+// prefix, or known if there is none. It first looks just before end, which usually succeeds in a
+// busy queue, and then bisects.
 func lastInRange(ctx context.Context, c *client.Client, line, prefix string, known, end int64) (int64, error) {
 	for from := max(known, end-linePage); known+1 < end; from = known + (end-known-1)/2 {
 		page, err := c.ChildrenPage(ctx, line, sequentialName(prefix, from), linePage, local)

@@ -7,12 +7,13 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// A waiter waits on behalf of a contender. It also watches the contender's own node, to notice if
-// that is deleted. The caller must call close or take over that watch.
+// A waiter waits on behalf of a contender. It also watches the contender's own node to detect its
+// deletion. The caller must call close or take over that watch.
 type waiter struct {
-	c   *client.Client
-	me  contender
-	own *client.Watch // on the contender's node; nil before watchOwn and after its event is received
+	c  *client.Client
+	me contender
+	// Watch on the contender's node; nil before watchOwn and after its event is received.
+	own *client.Watch
 }
 
 func (w *waiter) close() { closeWatch(w.own) }
@@ -22,12 +23,12 @@ func (w *waiter) close() { closeWatch(w.own) }
 type awaitFunc func(ctx context.Context, path string) (passed bool, err error)
 
 // wait calls await for each contender that rule picks, until there is none or await reports passed.
-// On success, w.own has not fired since then. Otherwise wait returns the rule's error, [ErrLost] if
+// On success, w.own is set and has not fired. Otherwise wait returns the rule's error, [ErrLost] if
 // the contender's node is deleted, or an error if the session or ctx ends. It does not remove the
 // contender.
 func (w *waiter) wait(ctx context.Context, rule waitRule, await awaitFunc) error {
 	guess := previousName(w.me.name)
-	if w.me.alias != "" { // the predecessor probably has one too
+	if w.me.alias != "" { // the predecessor probably has an alias too, so skip one more number
 		guess = previousName(guess)
 	}
 	for {
@@ -72,7 +73,7 @@ func (w *waiter) watchOwn(ctx context.Context) error {
 	return err
 }
 
-// awaitNode is the usual [awaitFunc]. first reports that the contender is now first in line.
+// awaitNode is the usual [awaitFunc]. first reports that the contender now heads the queue.
 func (w *waiter) awaitNode(ctx context.Context, path string) (first bool, err error) {
 	var other *client.Watch
 	_, there, err := w.c.Exists(ctx, path, local, client.WithWatch(&other))
@@ -94,7 +95,9 @@ func (w *waiter) awaitEither(ctx context.Context, other *client.Watch) (first bo
 		if !fired {
 			return false, other.Err()
 		}
-		return e.First == w.me.czxid, nil // its own deletion in the same transaction may be the next event
+		// Compare czxids, because the same transaction may also have deleted this contender, whose
+		// event would arrive next.
+		return e.First == w.me.czxid, nil
 	case _, fired := <-w.own.C():
 		if !fired {
 			return false, w.own.Err()

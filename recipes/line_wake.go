@@ -9,9 +9,10 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// wake starts rewriting the nodes of waiters that can proceed beside the caller. Each watches its
-// own node, and would otherwise wait for its predecessor, at a commit per waiter. That is also what
-// happens if the write fails. The caller must call stop after its own write.
+// wake wakes the waiters that can proceed concurrently with the caller, by rewriting their nodes in
+// the background; each waiter watches its own node. Without this write, or if it fails, each waits
+// for its predecessor, which takes one commit per waiter. The caller must call stop after its own
+// write.
 func wake(ctx context.Context, c *client.Client, line string, waiters []client.Child) (stop func()) {
 	if len(waiters) < wakeMin {
 		return func() {}

@@ -60,8 +60,8 @@ func NewMultiLock(c *client.Client, paths []string, options ...LockOption) *Lock
 }
 
 // Acquire blocks until the lock is acquired. If ctx is done first, it leaves the queue and returns
-// an error wrapping ctx's error and cause. If no server is reachable, a request that was not sent is
-// dropped; otherwise Acquire returns half a second later and leaves the queue on reconnect.
+// an error wrapping ctx's error and cause. If no server is reachable, a request that was not sent
+// is dropped; otherwise Acquire returns half a second later and leaves the queue on reconnect.
 //
 // Acquire can also fail with [ErrLost] if its node is deleted, an error from
 // [client.Client.Create], or [client.ErrSessionExpired], after which it may be retried in a new
@@ -77,14 +77,16 @@ func (l *Lock) TryAcquire(ctx context.Context) (*Hold, error) {
 	if err := l.checkFree(ctx); err != nil {
 		return nil, failed("lock", l.name(), err)
 	}
-	h, err := l.acquire(ctx, failIfOccupied, false) // somebody may have joined since
+	// Another contender may have joined since the check.
+	h, err := l.acquire(ctx, failIfOccupied, false)
 	return h, failedWaiting(l.c, "lock", l.name(), err)
 }
 
 // Resume adopts a lock from a session transferred by [client.Client.Export]. node is the previous
 // owner's [Hold.Path], and the fencing token is preserved. If that owner was still waiting, Resume
 // blocks like [Lock.Acquire]. On failure the node remains in place unless it was lost, and Resume
-// may be retried. A shared node stays shared; adopt a reader's with [FindTicket] and [Ticket.Await].
+// may be retried. A shared node stays shared; adopt a reader's with [FindTicket] and
+// [Ticket.Await].
 //
 // It returns [ErrLost] if the session has no such node in the queue, [client.ErrBadArguments] for a
 // multi-lock, and otherwise fails like Acquire.
@@ -121,7 +123,7 @@ func (l *Lock) acquire(ctx context.Context, rule waitRule, wait bool) (*Hold, er
 	return h, err
 }
 
-// awaitGrant waits until the contenders are first in their lines and returns the hold. It does not
+// awaitGrant waits until the contenders are first in their queues and returns the hold. It does not
 // remove the contenders on failure.
 func (l *Lock) awaitGrant(ctx context.Context, entered lineEntry, rule waitRule, wait bool) (*Hold, error) {
 	err := l.waitInLines(ctx, entered, rule)
@@ -144,7 +146,7 @@ func (l *Lock) awaitGrant(ctx context.Context, entered lineEntry, rule waitRule,
 	return h, nil
 }
 
-// waitInLines waits in each line in turn and stores the watches set on the contenders' nodes.
+// waitInLines waits in each queue in turn and stores the watches set on the contenders' nodes.
 func (l *Lock) waitInLines(ctx context.Context, entered lineEntry, rule waitRule) error {
 	if entered.alone {
 		return nil
@@ -160,7 +162,8 @@ func (l *Lock) waitInLines(ctx context.Context, entered lineEntry, rule waitRule
 	if len(entered.contenders) == 1 {
 		return nil
 	}
-	// While this waited in one line, nothing watched the contenders in the others.
+	// Recheck all nodes: while waiting in one queue, a deletion in another would have gone
+	// unnoticed.
 	reads := make([]client.ReadOp, len(entered.contenders))
 	for i, me := range entered.contenders {
 		reads[i] = client.ExistsOf(me.path)
@@ -180,7 +183,7 @@ func (l *Lock) waitInLines(ctx context.Context, entered lineEntry, rule waitRule
 	return nil
 }
 
-// leaveLines deletes the contenders, and the marks that they may have made.
+// leaveLines deletes the contenders and any [LockDelay] markers that they created.
 func (l *Lock) leaveLines(ctx context.Context, contenders []contender) error {
 	if l.settings.delay == 0 {
 		return withdrawNodes(ctx, l.c, nodesOf(contenders))
@@ -188,7 +191,7 @@ func (l *Lock) leaveLines(ctx context.Context, contenders []contender) error {
 	return retryDuringExport(ctx, l.c, func(ctx context.Context) error { return deleteMarked(ctx, l.c, contenders) })
 }
 
-// checkFree fails if another process is in one of the lines. It does not join them.
+// checkFree fails if any of the lock's queues has a contender. It does not join them.
 func (l *Lock) checkFree(ctx context.Context) error {
 	for _, path := range l.paths {
 		line, err := sampleLine(ctx, l.c, path, "", linearizable)
@@ -202,7 +205,7 @@ func (l *Lock) checkFree(ctx context.Context) error {
 	return nil
 }
 
-// name returns how errors name the lock.
+// name returns the lock's first path, which identifies it in errors.
 func (l *Lock) name() string {
 	if len(l.paths) == 0 {
 		return "of no path"

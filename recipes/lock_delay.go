@@ -34,11 +34,11 @@ func LockDelay(d time.Duration) LockOption {
 	return func(s *lockSettings) { s.delay = min(max(d, 0), rememberMax) }
 }
 
-// mark returns the data of a holder's mark.
+// mark returns the data for n's marker node: its fencing token in decimal.
 func (n node) mark() []byte { return strconv.AppendUint(nil, uint64(n.czxid), 10) }
 
-// passLockDelay waits out any delay on the contenders' lines, then marks the locks as held. A
-// reader sets no mark, because losing a reader causes no delay. If wait is false it returns
+// passLockDelay waits out any delay on the contenders' locks, then creates their marker nodes. A
+// reader creates no marker, because losing a reader causes no delay. If wait is false it returns
 // [ErrHeld] instead of waiting.
 func (l *Lock) passLockDelay(ctx context.Context, contenders []contender, wait, reader bool) error {
 	return retryThrottled(ctx, "lock", l.name(), wait, func() error { return l.delayAndMark(ctx, contenders, wait, reader) })
@@ -48,7 +48,7 @@ func (l *Lock) delayAndMark(ctx context.Context, contenders []contender, wait, r
 	for {
 		for _, me := range contenders {
 			if mine, err := l.awaitDelay(ctx, me, wait); mine || err != nil {
-				return err // if the first mark is this contender's, so are the others
+				return err // markers are created together, so owning one means owning all
 			}
 		}
 		var ops []client.Op
@@ -71,8 +71,8 @@ func (l *Lock) delayAndMark(ctx context.Context, contenders []contender, wait, r
 	}
 }
 
-// awaitDelay waits out a line's delay, starting it if the previous holder was lost. mine reports
-// that the mark belongs to this contender, which already held the lock in the process that handed
+// awaitDelay waits out a lock's delay, starting it if the previous holder was lost. mine reports
+// that the marker belongs to this contender, which already held the lock in the process that handed
 // over the session.
 func (l *Lock) awaitDelay(ctx context.Context, me contender, wait bool) (mine bool, err error) {
 	mark, delay := nodepath.Join(me.line, markName), nodepath.Join(me.line, delayName)
@@ -92,7 +92,7 @@ func (l *Lock) awaitDelay(ctx context.Context, me contender, wait bool) (mine bo
 			} else if err != nil && !isConflict(err) {
 				return false, err
 			}
-			continue // the mark is deleted, by this transaction or another one
+			continue // the marker was deleted, by this transaction or another
 		}
 		_, running, err := l.c.Exists(ctx, delay, local)
 		switch {
@@ -109,8 +109,8 @@ func (l *Lock) awaitDelay(ctx context.Context, me contender, wait bool) (mine bo
 
 var errDelayed = fmt.Errorf("%w: the previous holder's lock-delay has not elapsed", ErrHeld)
 
-// deleteMarked deletes contenders and their marks. A session's writes are applied in order, so this
-// also removes a mark whose write was still in flight when the contender gave up.
+// deleteMarked deletes contenders and their marker nodes. A session's writes are applied in order,
+// so this also removes a marker whose write was still in flight when the contender gave up.
 func deleteMarked(ctx context.Context, c *client.Client, contenders []contender) error {
 	var first error
 	for _, me := range contenders {

@@ -67,12 +67,12 @@ func NewOnce(c *client.Client, path string, remember time.Duration) *Once {
 // the step, and Do fails once the step returns. After a later cancellation the result may still be
 // stored for the next call.
 //
-// At a full quota or cluster, Do fails before it runs the step, provided that an earlier result is
-// retained. A step that has started can store its result in a quarter of the limit's headroom, which
-// is at least 16 KiB. If the result is refused nevertheless, Do keeps the lock, retries and logs.
-// It returns the refusal after ten seconds or when ctx is done, and continues in the background for
-// the retention time or until the lock is lost. If the process exits first, the step runs again.
-// The data of the step's operations must therefore not be modified.
+// If a quota or the cluster is full, Do fails before running the step, provided that an earlier
+// result is retained. A step that has started can store its result in a quarter of the limit's
+// headroom, which is at least 16 KiB. If the result is still rejected, Do keeps the lock, retries
+// and logs. It returns the error after ten seconds or when ctx is done, and keeps retrying in the
+// background for the retention time or until the lock is lost, so the data of the step's operations
+// must not be modified. If the process exits first, the step runs again.
 //
 // Errors from step are returned but not retained. If the lock or session is lost during the step,
 // Do writes nothing and returns [ErrLost] or [client.ErrSessionExpired]. An out-of-range retention
@@ -103,7 +103,7 @@ func (o *Once) run(ctx context.Context, path string, lock *Lock, step Step) (res
 			_ = h.Release(ctx)
 		}
 	}()
-	result, there, err := o.remembered(ctx, path) // written by the last holder of the lock
+	result, there, err := o.remembered(ctx, path) // the previous holder may have stored a result
 	if there || err != nil {
 		return result, false, err
 	}
@@ -112,7 +112,8 @@ func (o *Once) run(ctx context.Context, path string, lock *Lock, step Step) (res
 	defer context.AfterFunc(ctx, func() { cancel(contextError(ctx)) })()
 	result, ops, err := step(alive, h)
 	if errors.Is(err, context.Canceled) && ctx.Err() == context.DeadlineExceeded && !errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("%w: %w", ctx.Err(), err) // the step's context has no deadline, and was cancelled by that of ctx
+		// The step's context has no deadline, so the step saw ctx's timeout as a cancellation.
+		err = fmt.Errorf("%w: %w", ctx.Err(), err)
 	}
 	if err != nil {
 		return nil, false, err
@@ -135,18 +136,19 @@ func (o *Once) run(ctx context.Context, path string, lock *Lock, step Step) (res
 	return result, true, nil
 }
 
-// isOnceResult reports whether the TTL node at path is the result of a key.
+// isOnceResult reports whether the TTL node at path stores a [Once] result.
 func isOnceResult(path string) bool {
 	return strings.HasPrefix(nodepath.Name(path), layout.OnceKeyPrefix) && nodepath.Name(nodepath.Parent(path)) == layout.OnceResultsName
 }
 
 func atLimit(err error) bool { return isFull(err) || errors.Is(err, client.ErrThrottled) }
 
-// storeAndRelease retries a commit that a limit has refused. Releasing the lock first would let the
-// next caller repeat the step. Once the result would have expired, that is permitted.
+// storeAndRelease retries a commit that was rejected by a limit, then releases the lock. Releasing
+// first would let the next caller repeat the step. It gives up after the retention time, when the
+// result would have expired anyway.
 func (o *Once) storeAndRelease(h *Hold, path string, ops []client.Op) (err error) {
 	defer func() {
-		if err != nil { // Do may have returned
+		if err != nil { // log the error, because Do may already have returned
 			slog.Warn("coxswain: a finished step was not recorded and may run again", "path", path, "error", err)
 		}
 		_ = h.Release(h.Context())
@@ -164,7 +166,7 @@ func (o *Once) storeAndRelease(h *Hold, path string, ops []client.Op) (err error
 	}
 }
 
-// remembered returns the result of a key, and whether there is one.
+// remembered returns the result stored at path and reports whether there is one.
 func (o *Once) remembered(ctx context.Context, path string) ([]byte, bool, error) {
 	n, err := o.c.Get(ctx, path, linearizable)
 	if errors.Is(err, client.ErrNoNode) {

@@ -2,17 +2,19 @@ package recipes
 
 import "github.com/coxswain-io/coxswain/client"
 
-// transactionsPerMSMax is more than a cluster can apply in a millisecond.
+// transactionsPerMSMax is an upper bound on the transactions a cluster applies per millisecond.
 const transactionsPerMSMax = 10_000
 
-// An origin lets a waiter tell a node from a later one at the same path. Unlike a fence, it outlasts
-// a promotion, which moves the czxid far ahead but keeps the creation time (H-3).
+// An origin distinguishes a node from a later one at the same path. Unlike a fencing token, it
+// survives a standby's promotion, which moves the czxid far ahead but keeps the creation time
+// (H-3).
 type origin struct {
 	czxid   client.Zxid // zero until a node is seen
 	ctimeMS int64
 }
 
-// matches reports whether now is the origin of the first node that o has seen.
+// matches reports whether now identifies the same node as o, and if so updates o. An origin with a
+// zero czxid matches any node.
 func (o *origin) matches(now origin) bool {
 	renumbered := now.ctimeMS == o.ctimeMS && now.czxid > o.czxid+transactionsPerMSMax
 	if o.czxid != 0 && o.czxid != now.czxid && !renumbered {

@@ -76,7 +76,7 @@ func (p *Partitioner) Join(ctx context.Context, member string) (*Partitions, err
 
 func (p *Partitioner) membersPath() string { return nodepath.Join(p.path, "members") }
 
-// assigned returns the partitions of a member; none if it is not among the members.
+// assigned returns the partitions assigned to member, or none if it is not in members.
 func assigned(partitions, members []string, member string) map[string]bool {
 	own := map[string]bool{}
 	if !slices.Contains(members, member) {

@@ -19,24 +19,24 @@ import (
 type Partitions struct {
 	of           *Partitioner
 	member       string
-	watch        *client.PersistentWatch // on the members
+	watch        *client.PersistentWatch // watches the member nodes
 	registration *client.Registration
 
 	out         chan *Partition
 	events      chan assignmentEvent
 	closing     chan struct{} // closed by Close: all partitions must be released
 	close       sync.Once
-	overdue     chan struct{} // closed when they were not released in time, and are released without their users
+	overdue     chan struct{} // closed when Close times out, to release the partitions forcibly
 	seize       sync.Once
-	done        chan struct{} // closed when nothing is assigned any more
-	err         error         // why; set before done is closed
+	done        chan struct{} // closed when the member stops taking partitions
+	err         error         // why the member stopped; set before done is closed
 	stopped     chan struct{} // closed when all goroutines have ended
 	stop        context.CancelFunc
 	assignments sync.WaitGroup
 
-	// Owned by the goroutine that assigns.
+	// Owned by the run goroutine.
 	members map[string]bool
-	listed  client.Zxid // members reflects all changes up to it
+	listed  client.Zxid // zxid of the latest member listing; earlier events are skipped
 	held    map[string]*assignment
 	ready   []*Partition // owned partitions that the user has not received yet
 
@@ -54,7 +54,7 @@ type assignment struct {
 type assignmentEvent struct {
 	*assignment
 	own *Partition
-	err error // why it has failed
+	err error // set if acquiring the lock failed
 }
 
 // A Partition is owned by this member until its Context is canceled, which may happen before it is
@@ -128,7 +128,7 @@ func (p *Partitions) Close(ctx context.Context) error {
 	return failed("leave", p.of.path, err)
 }
 
-// releaseOverdue releases what the users have not released before ctx ended.
+// releaseOverdue forcibly releases the partitions that are still held when ctx is done.
 func (p *Partitions) releaseOverdue(ctx context.Context) error {
 	select {
 	case <-p.stopped:
@@ -150,14 +150,14 @@ func (p *Partitions) run(ctx context.Context) {
 	defer p.assignments.Wait()
 	p.err = failed("assign", p.of.path, p.assign(ctx))
 	p.watch.Close()
-	p.stop() // who is in line
+	p.stop() // cancel pending lock acquisitions
 	for _, t := range p.held {
 		t.revoke()
 	}
 	for _, own := range p.ready {
 		own.dropUnseen()
 	}
-	close(p.done) // before C, so that its reader finds the reason
+	close(p.done) // close before C, so that Err is set when the reader sees C closed
 	close(p.out)
 }
 
@@ -170,7 +170,7 @@ func (p *Partitions) assign(ctx context.Context) error {
 		}
 		var retry <-chan time.Time
 		switch {
-		case state != client.RegistrationUp: // another process may be the member of this name
+		case state != client.RegistrationUp: // another process may now own the member name
 			p.reconcile(ctx, nil)
 		case err == nil:
 			p.reconcile(ctx, wanted)
@@ -215,7 +215,7 @@ func (p *Partitions) assign(ctx context.Context) error {
 			p.ready = p.ready[1:]
 		case e := <-p.events:
 			p.handle(e)
-			if e.err != nil { // usually the end of the session, which also changes the members
+			if e.err != nil { // usually a session expiry, which also changes the membership
 				err = e.err
 			}
 		}
@@ -233,7 +233,7 @@ func (p *Partitions) readAssigned(ctx context.Context) (map[string]bool, error) 
 			p.readFailures.Note("assign", p.of.membersPath(), err)
 			return nil, err
 		}
-		listed = cmp.Or(listed, at) // of the first page
+		listed = cmp.Or(listed, at) // keep the first page's zxid
 	}
 	p.readFailures = retrylog.Streak{}
 	p.members, p.listed = members, listed
@@ -280,7 +280,7 @@ func (p *Partitions) reconcile(ctx context.Context, wanted map[string]bool) {
 	}
 }
 
-// dropReady releases partitions that the user has not received.
+// dropReady releases the undelivered partitions for which useless returns true.
 func (p *Partitions) dropReady(useless func(*Partition) bool) {
 	p.ready = slices.DeleteFunc(p.ready, func(own *Partition) bool {
 		if useless(own) {
@@ -291,7 +291,7 @@ func (p *Partitions) dropReady(useless func(*Partition) bool) {
 	})
 }
 
-// handle applies an event of an assignment.
+// handle records that an assignment has acquired its partition or has ended.
 func (p *Partitions) handle(e assignmentEvent) {
 	if e.own != nil || e.err != nil {
 		p.lockFailures.Note("assign", p.of.path, e.err)
@@ -304,7 +304,8 @@ func (p *Partitions) handle(e assignmentEvent) {
 	p.ready = append(p.ready, e.own)
 }
 
-// own waits for the lock of a partition, owns it, and releases it.
+// own acquires a partition's lock, passes the partition to the run goroutine, and releases the lock
+// when the user is done.
 func (p *Partitions) own(line context.Context, t *assignment) {
 	defer t.cancel()
 	hold, err := NewLock(p.of.c, nodepath.Join(p.of.path, "locks/p-"+escapeName(t.name))).Acquire(line)
@@ -339,7 +340,7 @@ func (p *Partitions) awaitRelease(own *Partition) {
 	}
 }
 
-// report sends an event to the goroutine that assigns. It returns false if that has ended.
+// report sends e to the run goroutine. It returns false if the member has stopped.
 func (p *Partitions) report(e assignmentEvent) bool {
 	select {
 	case p.events <- e:

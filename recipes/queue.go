@@ -25,8 +25,8 @@ import (
 //	/jobs/consumers/take-0000000003   a waiting consumer
 //	/jobs/tickets/ticket-0000000004   a consumer that is claiming an item, under contention only
 //
-// Only the first waiting consumer watches the items, and wakes as many others as there are items
-// for. They also poll once a second, so a dead consumer does not stall the queue.
+// Only the first waiting consumer watches the items, and it wakes one other consumer per additional
+// item. The others also poll once a second, so a dead consumer does not stall the queue.
 //
 // An item added by Put or [Queue.PutOp] remains until acknowledged. No other consumer receives it
 // until the context of its [Delivery] is canceled. If the consumer crashes or releases the item, it
@@ -42,8 +42,8 @@ import (
 // Do not create children under an item; they mark it as taken.
 //
 // Put, Take and Ack cost one write each. Consumers that take at the same time spend a second write
-// on a ticket, which assigns consecutive items to them. If such a consumer crashes, its item may wait
-// until its session expires, as if it had been claimed. Take reads about 70 bytes for each
+// on a ticket, which assigns consecutive items to them. If such a consumer crashes, its item may
+// wait until its session expires, as if it had been claimed. Take reads about 70 bytes for each
 // consumer that takes at the same instant. Every server keeps all items in memory, so a queue suits
 // thousands of items, not millions.
 //
@@ -58,8 +58,8 @@ type Queue struct {
 	path   string
 	commit *CommitFunc // writes the claims of [Queue.TakeFor]; a pointer keeps Queue comparable
 
-	// keepsClaim makes a canceled Take return an item that it was already claiming. Releasing the item
-	// would cost it an attempt.
+	// keepsClaim makes a canceled Take return an item that it was already claiming. Releasing the
+	// item would use up one of its delivery attempts.
 	keepsClaim bool
 }
 
@@ -88,7 +88,8 @@ func Priority(p int) PutOption { return func(priority *int) { *priority = p } }
 func (q *Queue) PutOp(data []byte, options ...PutOption) client.Op {
 	priority, err := q.priority(options)
 	if err != nil {
-		return client.CreateOp("", nil) // an invalid path, which the client refuses; Put has a better error
+		// The client rejects this invalid path. Put returns a more specific error.
+		return client.CreateOp("", nil)
 	}
 	return q.putOps("", 0, data, priority, nil)[0]
 }
@@ -120,7 +121,7 @@ func (q *Queue) Len(ctx context.Context) (int64, error) {
 
 // TryTake claims an item without waiting. It returns [ErrEmpty] if none is available.
 func (q *Queue) TryTake(ctx context.Context) (*Delivery, error) {
-	if err := q.c.Sync(ctx); err != nil { // so that it sees every earlier Put
+	if err := q.c.Sync(ctx); err != nil { // make every earlier Put visible to local reads
 		return nil, failed("take", q.path, err)
 	}
 	d, err := q.take(withSharedGrace(ctx))
@@ -138,7 +139,7 @@ func (q *Queue) Take(ctx context.Context) (*Delivery, error) {
 	return q.next(ctx, true)
 }
 
-// next claims an item. If none is ready, it waits for one or returns nil.
+// next claims an item. If none is ready, it blocks if wait is true and returns nil otherwise.
 func (q *Queue) next(ctx context.Context, wait bool) (*Delivery, error) {
 	d, err := retryFrozen(ctx, "take", q.path, q.commit == nil, func() (*Delivery, error) {
 		ctx := withSharedGrace(ctx)
@@ -150,21 +151,21 @@ func (q *Queue) next(ctx context.Context, wait bool) (*Delivery, error) {
 	return d, failedWaiting(q.c, "take", q.path, err)
 }
 
-// await joins the line of consumers and takes an item when it is the first there.
+// await joins the consumers' wait queue and blocks until it claims an item.
 func (q *Queue) await(ctx context.Context) (*Delivery, error) {
 	entered, err := joinLines(ctx, q.c, []string{nodepath.Join(q.path, consumersName)}, takePrefix, nil, "")
 	if err != nil {
 		return nil, err
 	}
-	defer withdraw(ctx, q.c, entered.contenders) // the next consumer waits for the next item
+	defer withdraw(ctx, q.c, entered.contenders) // lets the next consumer watch for items
 	me := entered.contenders[0]
 	if !entered.alone {
 		if d, err := q.awaitTurn(ctx, me); d != nil || err != nil {
 			return d, err
 		}
 	}
-	// Set the watch before reading so that no item is missed. It also covers the consumer line, and
-	// so detects deletion of this consumer's node.
+	// Set the watch before reading so that no item is missed. It also covers the consumers' wait
+	// queue, and so detects deletion of this consumer's node.
 	changes, err := q.c.AddWatch(ctx, q.path, client.Recursive(), client.ReportHidden())
 	if err != nil {
 		return nil, err
@@ -198,8 +199,9 @@ func (q *Queue) await(ctx context.Context) (*Delivery, error) {
 	}
 }
 
-// consumersWithItems returns the consumers behind me, the first one, for which there are items too.
-// It ignores errors, which the caller's own attempt will report.
+// consumersWithItems returns the consumers to wake: those queued behind me, the first consumer, up
+// to the number of additional free items. It ignores errors, which the caller's own attempt will
+// report.
 func (q *Queue) consumersWithItems(ctx context.Context, me contender) []client.Child {
 	line, _, _ := q.c.Exists(ctx, me.line, local)
 	if line.NumChildren <= wakeMin {
@@ -255,9 +257,9 @@ func (q *Queue) awaitTurn(ctx context.Context, me contender) (*Delivery, error) 
 // concerns reports whether there may be an item to take after an event.
 func (q *Queue) concerns(e client.Event) bool {
 	switch e.Type {
-	case client.EventCreated: // an item; not a claim, nor a consumer
+	case client.EventCreated: // only a new item counts, not a claim or a consumer
 		return nodepath.Parent(e.Path) == q.items()
-	case client.EventDeleted: // a claim or a delay
+	case client.EventDeleted: // deleting a claim or a delay node frees its item
 		return nodepath.Parent(nodepath.Parent(e.Path)) == q.items()
 	}
 	return e.Type == client.EventGap
@@ -274,7 +276,7 @@ type Delivery struct {
 	data    []byte
 	attempt int64
 
-	triedToEnd   atomic.Bool // by Ack, Retry or Move, whatever the outcome
+	triedToEnd   atomic.Bool // Ack, Retry or Move was called, successfully or not
 	endedByWrite atomic.Bool
 }
 

@@ -11,13 +11,15 @@ import (
 )
 
 // Cancel removes a waiting or delayed item, even if it has been retried. id is the path that
-// [Queue.Put] returned, or its last component. Cancel fails with [ErrHeld] if a consumer has claimed
-// the item, and with [client.ErrNoNode] if the queue has no such item that meets the guards.
+// [Queue.Put] returned, or its last component. Cancel fails with [ErrHeld] if a consumer has
+// claimed the item, and with [client.ErrNoNode] if the queue has no such item that meets the
+// guards.
 func (q *Queue) Cancel(ctx context.Context, id string, guards ...client.WriteOption) error {
 	return q.CancelThrough(ctx, q.c.Multi, id, guards...)
 }
 
-// CancelThrough is like [Queue.Cancel], but writes through commit, which it may call more than once.
+// CancelThrough is like [Queue.Cancel], but writes through commit, which it may call more than
+// once.
 func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string, guards ...client.WriteOption) error {
 	path, err := q.itemPath("cancel", strings.TrimPrefix(id, q.items()+"/"))
 	if err != nil {
@@ -41,7 +43,7 @@ func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string,
 		if errors.Is(err, client.ErrNodeExists) {
 			err = fmt.Errorf("%w: a consumer has claimed the item %s", ErrHeld, nodepath.Name(id))
 		}
-		if !isConflict(err) { // otherwise it may just have been retried
+		if !isConflict(err) { // on a conflict, look again: Retry may have renamed the item
 			return failed("cancel", q.path, err)
 		}
 	}

@@ -13,16 +13,18 @@ import (
 	"github.com/coxswain-io/coxswain/internal/patience"
 )
 
-// Consumers that all claim the first free item succeed one per round trip. After a collision they
-// therefore draw tickets, and the one with k tickets ahead claims the free item that has k ahead. A
-// claim deletes its ticket, so the others' assignments stay the same and all proceed in parallel.
-// Tickets only avoid collisions; the claim node alone decides who owns an item.
+// If all consumers claim the first free item, only one succeeds per round trip. After a collision
+// each consumer therefore creates a ticket, an ephemeral sequential node, and the owner of the kth
+// ticket claims the kth free item. A claim deletes its ticket, so the other assignments stay the
+// same and all consumers proceed in parallel. Tickets only avoid collisions; the claim node alone
+// decides who owns an item.
 const (
 	ticketsName  = "tickets"
 	ticketPrefix = layout.TicketPrefix
 )
 
-// take claims the first item that is neither claimed nor about to be, or returns nil if there is none.
+// take claims the first item that is neither claimed nor assigned to another consumer's ticket. It
+// returns nil if there is none.
 func (q *Queue) take(ctx context.Context) (*Delivery, error) {
 	free, _, err := q.free(ctx, 1)
 	if len(free) == 0 {
@@ -59,7 +61,7 @@ func (q *Queue) take(ctx context.Context) (*Delivery, error) {
 	return d, err
 }
 
-// takeWithoutTicket serves a consumer whose permissions cover only the items.
+// takeWithoutTicket is like take for a consumer that lacks permission to create tickets.
 func (q *Queue) takeWithoutTicket(ctx context.Context) (*Delivery, error) {
 	for retry := newBackoff(); ; {
 		free, _, err := q.free(ctx, 1)
@@ -75,8 +77,8 @@ func (q *Queue) takeWithoutTicket(ctx context.Context) (*Delivery, error) {
 	}
 }
 
-// free returns the next n ready items, or all if there are fewer, and the transaction that it read.
-// Older servers list by name, and may include claimed and delayed items.
+// free returns up to n ready items in order, and the zxid of the read. Older servers list by name
+// and may include claimed and delayed items, which are filtered out here.
 func (q *Queue) free(ctx context.Context, n int) (free []node, at client.Zxid, _ error) {
 	for after, limit := "", n; ; limit = max(4*limit, queuePageMin) {
 		page, err := q.c.ChildrenPage(ctx, q.items(), after, min(limit, queuePageMax),
@@ -105,8 +107,8 @@ func (q *Queue) free(ctx context.Context, n int) (free []node, at client.Zxid, _
 	}
 }
 
-// takeWithTicket claims the item of a ticket that was drawn behind ahead others. It returns nil,
-// and leaves the ticket, if all items are claimed.
+// takeWithTicket claims the item assigned to ticket. ahead is the number of earlier tickets when it
+// was created. If all items are claimed, it returns nil without deleting the ticket.
 func (q *Queue) takeWithTicket(ctx context.Context, ticket contender, ahead int) (*Delivery, error) {
 	for retry, attempts := newBackoff(), 1; ; attempts++ {
 		var free []node
@@ -129,8 +131,8 @@ func (q *Queue) takeWithTicket(ctx context.Context, ticket contender, ahead int)
 	}
 }
 
-// assignment returns the unclaimed items up to that of ticket, and how many tickets are ahead of it
-// now, which is at most the given number.
+// assignment returns the unclaimed items through the one assigned to ticket, and the current number
+// of earlier tickets, capped at ahead.
 func (q *Queue) assignment(ctx context.Context, ticket contender, ahead int) ([]node, int, error) {
 	// A claim between the two reads shifts the result. They are sent together, so that is rare.
 	for attempts := 1; ; attempts++ {
@@ -157,7 +159,7 @@ func (q *Queue) assignment(ctx context.Context, ticket contender, ahead int) ([]
 	}
 }
 
-// claim makes this consumer the owner of an item, in one transaction with also.
+// claim creates the item's claim node. The operations in also are applied in the same transaction.
 func (q *Queue) claim(ctx context.Context, item node, also ...client.Op) (*Delivery, error) {
 	ops := append(also, item.checkOp(),
 		client.CreateOp(nodepath.Join(item.path, claimName), nil, client.Ephemeral()), client.GetOp(item.path))

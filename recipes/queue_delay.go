@@ -22,8 +22,9 @@ import (
 // A delayed item has a TTL node as its child. Consumers of every release skip an item that has a
 // child and wake when the child is deleted, so only the service's clock decides when it is due.
 //
-// Deliveries are counted from the changes to an item's children, which a delay would distort. So a
-// delayed item is always a new node, with exactly one delay, and its name has the earlier count:
+// The delivery count is derived from the number of changes to an item's children, which delay nodes
+// would distort. A delayed item is therefore always a new node with exactly one delay, and its name
+// records the earlier deliveries:
 //
 //	500-0000000000-delayed-06180339887498948482  added with a delay; the number makes it unique
 //	500-0000000007-retry-0000000003              500-0000000007, returned after its third delivery
@@ -36,13 +37,15 @@ const (
 // DelayMax is the longest delay of a queue item, about 34 years.
 const DelayMax = (1<<40 - 1) * time.Millisecond
 
-// PutAfter is like [Queue.Put], but no consumer receives the item before delay has passed. The delay
-// ends as a [client.TTL] does, never early. The item then goes behind the waiting items of its
-// priority. A negative delay means none, and one above [DelayMax] fails with [client.ErrBadArguments].
+// PutAfter is like [Queue.Put], but no consumer receives the item before delay has passed. The
+// delay ends as a [client.TTL] does, never early. The item then goes behind the waiting items of
+// its priority. A negative delay means none, and one above [DelayMax] fails with
+// [client.ErrBadArguments].
 func (q *Queue) PutAfter(ctx context.Context, delay time.Duration, data []byte, options ...PutOption) (string, error) {
 	var key string
 	if id, keyed := writekey.Of(ctx); keyed && delay > 0 {
-		key = fmt.Sprintf("%q %d %x", id.Key, id.Sequence, sha256.Sum256(data)) // other users may have the same key
+		// Include the data, because other users may use the same idempotency key.
+		key = fmt.Sprintf("%q %d %x", id.Key, id.Sequence, sha256.Sum256(data))
 	}
 	ops, err := q.PutAfterOps(key, delay, data, options...)
 	if err != nil {
@@ -55,8 +58,8 @@ func (q *Queue) PutAfter(ctx context.Context, delay time.Duration, data []byte, 
 	return results[0].Path, nil
 }
 
-// PutAfterOps returns the operations of [Queue.PutAfter] for the caller's transaction. The result of
-// the first has the item's path.
+// PutAfterOps returns the operations of [Queue.PutAfter] for the caller's transaction. The result
+// of the first has the item's path.
 //
 // The item's name is derived from key, or random if key is empty. Pass a key that is unique to the
 // item if the transaction must be the same each time, as under [client.WithIdempotencyKey].
@@ -71,7 +74,8 @@ func (q *Queue) PutAfterOps(key string, delay time.Duration, data []byte, option
 	return q.putOps(key, delay, data, priority, nil), nil
 }
 
-// putOps is PutAfterOps for valid arguments. A nil acl gives the item the client's default.
+// putOps is like PutAfterOps but does not validate its arguments. A nil acl selects the client's
+// default ACL.
 func (q *Queue) putOps(key string, delay time.Duration, data []byte, priority int, acl access.List) []client.Op {
 	if delay <= 0 {
 		prefix := nodepath.Join(q.items(), fmt.Sprintf("%03d-", priority))
@@ -90,7 +94,8 @@ func (q *Queue) putOps(key string, delay time.Duration, data []byte, priority in
 // changes, but it keeps its [Delivery.ID], its ACL and its count of deliveries.
 //
 // Retry ends the delivery and fails as [Delivery.Ack] does. If the item's ACL has digest entries
-// that the caller may not read, the item keeps its path and place, and the delay counts as a delivery.
+// that the caller may not read, the item keeps its path and place, and the delay counts as a
+// delivery.
 func (d *Delivery) Retry(ctx context.Context, delay time.Duration) error {
 	d.triedToEnd.Store(true)
 	ops, err := d.queue.RetryOps(ctx, d.Path(), delay)
@@ -102,7 +107,8 @@ func (d *Delivery) Retry(ctx context.Context, delay time.Duration) error {
 }
 
 // RetryOps returns the operations of [Delivery.Retry] for the item with the given [Item.Claim].
-// Their transaction must first check that claim's czxid. It fails with [ErrLost] if the item is gone.
+// Their transaction must first check that claim's czxid. It fails with [ErrLost] if the item is
+// gone.
 func (q *Queue) RetryOps(ctx context.Context, claim string, delay time.Duration) ([]client.Op, error) {
 	if err := errors.Join(q.checkClaim("retry", claim), q.checkDelay("retry", delay)); err != nil {
 		return nil, err
@@ -141,7 +147,8 @@ func (q *Queue) itemACL(ctx context.Context, path string) (access.List, error) {
 	return append(access.List{}, acl...), err
 }
 
-// hidesHashes reports whether the server has withheld part of acl, which therefore cannot be copied.
+// hidesHashes reports whether the server has withheld part of acl, which therefore cannot be
+// copied.
 func hidesHashes(acl access.List) bool {
 	hasDigest := slices.ContainsFunc(acl, func(e access.Entry) bool { return e.ID.Scheme == access.Digest })
 	return hasDigest && slices.Equal(acl, acl.WithoutHashes())
@@ -164,8 +171,8 @@ func delayOp(item string, delay time.Duration, acl access.List) client.Op {
 	return client.CreateOp(nodepath.Join(item, notDueName), nil, client.TTL(roundedUp), client.WithACL(acl))
 }
 
-// splitRetry returns the path under which an item was added, and its deliveries before its latest
-// delay.
+// splitRetry splits an item's path into its original path, which is its ID, and the number of
+// deliveries before its latest delayed retry.
 func splitRetry(path string) (id string, deliveries int64) {
 	digits := sequence(path)
 	id, retried := strings.CutSuffix(path, retryInfix+digits)
@@ -176,12 +183,12 @@ func splitRetry(path string) (id string, deliveries int64) {
 	return id, deliveries
 }
 
-// attemptOf counts the claims of a claimed item.
+// attemptOf returns how many times a currently claimed item has been claimed.
 func attemptOf(path string, item client.Stat) int64 {
-	children := (item.Cversion + 1) / 2 // that were ever created
+	children := (item.Cversion + 1) / 2 // number of children ever created
 	id, earlier := splitRetry(path)
 	if id != path || strings.Contains(nodepath.Name(path), delayedInfix) {
-		// One was the delay, unless the item was exported after it became due.
+		// One child was the delay node, unless the item was exported after it became due.
 		children = max(children-1, 1)
 	}
 	return earlier + children

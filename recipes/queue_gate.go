@@ -6,33 +6,35 @@ import (
 	"time"
 )
 
-// A job that crashes its process interrupts the jobs beside it. They all return together, so they
-// would crash together until none had an attempt left. A worker therefore takes no other job while it
-// runs a suspect, which is a job that was interrupted before, for at most suspectPause.
+// A job that crashes its process also interrupts the other jobs running there. They are all
+// redelivered together, so they would keep crashing until all had used up their attempts. To
+// prevent that, a previously interrupted job is treated as a suspect: while it runs, the worker
+// takes no other job, for at most suspectPause.
 //
-// Every claim costs an attempt, so a worker never holds a job back, and avoids claiming suspects
-// together. It has one take in flight at first, and one more after each ordinary job. A suspect or
-// an empty queue resets that window to one, and only a take in a window of one waits for a job.
+// Every claim uses up an attempt, so a worker never keeps a claimed job waiting, and avoids
+// claiming several suspects at once. It limits concurrent Take calls to a window that starts at one
+// and grows by one with each ordinary job. A suspect or an empty queue resets the window to one. A
+// Take blocks on an empty queue only while the window is one.
 
-// isSuspect reports whether a job may have crashed its worker. An ordinary kill also interrupts jobs,
-// so the first interruption counts only if the job has at most two attempts left.
+// isSuspect reports whether a job may have crashed its worker. An ordinary kill also interrupts
+// jobs, so the first interruption counts only if the job has at most two attempts left.
 func isSuspect(job *Delivery, maxAttempts int64) bool {
 	_, beforeRetry := splitRetry(job.item.path)
 	interruptions := job.attempt - 1 - beforeRetry
 	return interruptions >= 2 || interruptions == 1 && job.attempt >= maxAttempts-1
 }
 
-// A jobGate decides when a worker's slots may take jobs.
+// A jobGate decides when a worker's goroutines may take jobs.
 type jobGate struct {
 	concurrency int
 	maxAttempts int64
 
 	mu       sync.Mutex
-	window   int                       // how many takes may be in flight
-	takes    int                       // in flight
+	window   int                       // limit on concurrent Take calls
+	takes    int                       // Take calls in flight
 	running  map[*Delivery]bool        // includes the suspects
-	suspects map[*Delivery]*time.Timer // until they end or their pause does
-	changed  chan struct{}             // closed when a take may have become possible; nil without waiters
+	suspects map[*Delivery]*time.Timer // running suspects whose suspectPause has not elapsed
+	changed  chan struct{}             // closed to wake callers of enter; nil if none is waiting
 }
 
 func newJobGate(o WorkerOptions) *jobGate {
@@ -42,8 +44,8 @@ func newJobGate(o WorkerOptions) *jobGate {
 	}
 }
 
-// enter waits until a slot may take a job, and reports whether that take may wait for one. Unless it
-// fails, the slot must pass the result of its take to admit.
+// enter blocks until the caller may take a job, and reports whether the caller may block on an
+// empty queue. If enter succeeds, the caller must call admit afterward.
 func (g *jobGate) enter(ctx context.Context) (mayWait bool, _ error) {
 	for ctx.Err() == nil {
 		g.mu.Lock()
@@ -65,8 +67,9 @@ func (g *jobGate) enter(ctx context.Context) (mayWait bool, _ error) {
 	return false, ctx.Err()
 }
 
-// admit ends a take, whose job is nil if it got none, and reports whether to run the job. A second
-// suspect must be released instead, unless it would not get another attempt.
+// admit records the result of a Take, which is nil if no job was claimed, and reports whether to
+// run the job. While one suspect runs, a second must be released instead, unless this is its last
+// attempt.
 func (g *jobGate) admit(job *Delivery) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

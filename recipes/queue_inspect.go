@@ -13,7 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// This file interprets the queue layout for operators' tools, which must not depend on it.
+// This file interprets the queue's node layout, so that operator tools need not depend on it.
 
 // An ItemState tells whether consumers can take a queue item.
 type ItemState string
@@ -22,21 +22,21 @@ const (
 	ItemReady   ItemState = "ready"   // consumers can take it
 	ItemClaimed ItemState = "claimed" // a consumer is processing it
 	ItemDelayed ItemState = "delayed" // it is not due yet
-	ItemBlocked ItemState = "blocked" // it has a child node that is unreadable or not the queue's own
+	ItemBlocked ItemState = "blocked" // it has an unreadable or unrecognized child node
 )
 
 // An ItemInfo describes an item in a queue.
 type ItemInfo struct {
 	Name     string      // identifies the item to [Queue.DueOps] and [Queue.Cancel]
-	Path     string      // of the node that holds the data
-	Stat     client.Stat // of that node
+	Path     string      // node that holds the item's data
+	Stat     client.Stat // metadata of the node at Path
 	State    ItemState
 	Priority int
 	Attempts int64 // deliveries so far, including a current one
 
 	Due     time.Time        // when a delayed item becomes ready, approximately
 	Claimed time.Time        // when a claimed item was taken
-	Session client.SessionID // that took it
+	Session client.SessionID // session that claimed the item
 }
 
 // ID returns the path that [Queue.Put] returned for the item.
@@ -66,7 +66,7 @@ func (q *Queue) Items(ctx context.Context) iter.Seq2[ItemInfo, error] {
 				item.addChild(n)
 			case items:
 				unlisted--
-				if sequence(n.Path) == "" { // consumers ignore it
+				if sequence(n.Path) == "" { // not an item; consumers ignore it too
 					continue
 				}
 				if item.Path != "" && !yield(item, nil) {
@@ -135,12 +135,12 @@ func (q *Queue) itemPath(op, name string) (string, error) {
 
 const (
 	queueSearchMax  = 20_000 // nodes, not counting items
-	queueSearchPage = 100    // small, because the items on a page are wasted
+	queueSearchPage = 100    // small, because any items on a page are fetched only to be skipped
 )
 
 // FindQueues returns the paths of the queues at or below root that have items or waiting consumers.
-// complete is false if nodes were unreadable, or if the search stopped after 20,000 nodes other than
-// items. It fails like [client.Client.List], except that root need not exist.
+// complete is false if nodes were unreadable, or if the search stopped after 20,000 nodes other
+// than items. It fails like [client.Client.List], except that root need not exist.
 func FindQueues(ctx context.Context, c *client.Client, root string) (paths []string, complete bool, err error) {
 	found, missing := map[string]bool{}, missingChildren{}
 	var asOf client.Zxid

@@ -9,8 +9,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// An Item is a queue item that a session has claimed. It is to a [Delivery] what a [Ticket] is to a
-// [Hold]: it has no goroutine and does not notice a loss. Deleting Claim requeues it.
+// An Item is a queue item that a session has claimed. Unlike a [Delivery], and like a [Ticket], it
+// runs no goroutine and does not detect the loss of its claim. Deleting Claim requeues it.
 type Item struct {
 	Path    string      // see [Delivery.ItemPath]
 	Claim   string      // the path of the ephemeral node

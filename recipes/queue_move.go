@@ -38,8 +38,8 @@ func (d *Delivery) Move(ctx context.Context, to string) (string, error) {
 	return movedID(results), nil
 }
 
-// Move is like [Delivery.Move] for a waiting or delayed item, which keeps the rest of its delay as
-// this machine's clock measures it. It takes an ID, and fails, as [Queue.Cancel] does.
+// Move is like [Delivery.Move] for a waiting or delayed item. The item keeps its remaining delay,
+// as measured by the local clock. See [Queue.Cancel] for the format of id and the errors.
 func (q *Queue) Move(ctx context.Context, id, to string) (string, error) {
 	path, err := q.itemPath("move", strings.TrimPrefix(id, q.items()+"/"))
 	if err == nil {
@@ -100,8 +100,8 @@ func (q *Queue) moveUnclaimed(ctx context.Context, path, to string) (string, err
 	return "", errItemChanged
 }
 
-// moveOps returns an operation that deletes the item at path, which must have no children by then,
-// and those that add its copy to another queue.
+// moveOps returns the operations that delete the item at path and add a copy to another queue. The
+// item must have no children when they are applied.
 func (q *Queue) moveOps(ctx context.Context, path, to string, delay time.Duration) ([]client.Op, error) {
 	item, err := q.c.Get(ctx, path, linearizable)
 	if err != nil {
@@ -116,7 +116,7 @@ func (q *Queue) moveOps(ctx context.Context, path, to string, delay time.Duratio
 	}
 	target := NewQueue(q.c, to)
 	ops := []client.Op{client.DeleteOp(path, client.IfMzxid(item.Stat.Mzxid))}
-	if len(acl) > 0 { // a new queue must not get the ACL of its first item
+	if len(acl) > 0 { // create the queue separately, so that it does not inherit the item's ACL
 		ops = append(ops, client.CreateOp(target.items(), nil, client.Container(), client.ContainerParents(), client.IfAbsent()))
 	}
 	return append(ops, target.putOps("", delay, item.Data, priorityOf(path), acl)...), nil
@@ -127,7 +127,7 @@ func movedID(results []client.Result) string {
 	return strings.TrimSuffix(results[len(results)-1].Path, "/"+notDueName)
 }
 
-// checkTarget checks the path of a queue that is to receive items of q.
+// checkTarget returns an error unless to is a valid destination queue for q's items.
 func (q *Queue) checkTarget(op, to string) error {
 	if _, err := q.c.Chroot(to); err != nil || to == q.path || nodepath.Within(to, q.items()) {
 		detail := fmt.Sprintf("%q is not the path of another queue", to)
@@ -136,7 +136,8 @@ func (q *Queue) checkTarget(op, to string) error {
 	return nil
 }
 
-// priorityOf returns the priority of the item at path, or the default if another program has named it.
+// priorityOf returns the priority of the item at path, or the default if its name does not follow
+// this package's format.
 func priorityOf(path string) int {
 	if !layout.IsItem(path) {
 		return priorityDefault

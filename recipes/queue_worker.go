@@ -27,16 +27,18 @@ type WorkerOptions struct {
 	MaxAttempts int
 	FailedQueue string
 
-	// RetryDelay is the delay after a job's first attempt, by default a second. It doubles with each
-	// further attempt up to MaxRetryDelay, by default ten minutes or RetryDelay if that is longer.
+	// RetryDelay is the delay after a job's first attempt, by default a second. It doubles with
+	// each further attempt up to MaxRetryDelay, by default ten minutes or RetryDelay if that is
+	// longer.
 	RetryDelay    time.Duration
 	MaxRetryDelay time.Duration
 
-	// StopTimeout is how long running jobs may take after the worker was stopped. The default is 25 s.
+	// StopTimeout is how long running jobs may take after the worker was stopped. The default is 25
+	// s.
 	StopTimeout time.Duration
 }
 
-// withDefaults completes and checks the options of a worker on q.
+// withDefaults applies defaults to o and validates it for a worker on q.
 func (o WorkerOptions) withDefaults(q *Queue) (WorkerOptions, error) {
 	limited := o.MaxAttempts != 0
 	o.Concurrency = cmp.Or(o.Concurrency, 1)
@@ -70,18 +72,19 @@ func (o WorkerOptions) delayAfter(attempt int64) time.Duration {
 // Consume calls handle for each job until ctx is done. If handle returns nil without having called
 // [Delivery.Ack], [Delivery.Retry] or [Delivery.Move], Consume acknowledges the job.
 //
-// If handle returns an error or panics, or if such a call has failed, the job is logged to
+// If handle returns an error or panics, or if one of those calls failed, the job is logged to
 // [slog.Default] and retried after a delay. After its last attempt it moves to the failed queue
-// instead. Deliveries that a crash has interrupted count as attempts. While a job that may have caused
-// the crash runs, no other is taken, for at most ten seconds.
+// instead. Deliveries interrupted by a crash count as attempts. While running a job that may have
+// caused a crash, Consume takes no other job, for at most ten seconds.
 //
-// The handler's context has the values of ctx. It is canceled if the job is lost, and then the job is
-// not acknowledged.
+// The handler's context has the values of ctx. It is canceled if the job is lost, and then the job
+// is not acknowledged.
 //
-// Once ctx is done, Consume takes no more jobs, and returns nil when the running ones have ended.
-// After StopTimeout it cancels their contexts, releases them and returns without waiting for their
-// handlers. It stops in the same way and returns the error if it cannot take jobs, as when it lacks
-// permission or the client has ended. It outlasts outages, and with [client.Config.Renew] its session.
+// Once ctx is done, Consume takes no more jobs, and returns nil when the running ones have
+// finished. After StopTimeout it cancels their contexts, releases them and returns without waiting
+// for their handlers. If it cannot take jobs, for example because it lacks permission or the client
+// has terminated, it stops in the same way and returns the error. It survives outages and, with
+// [client.Config.Renew], session expiry.
 func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Delivery) error, options WorkerOptions) error {
 	options, err := options.withDefaults(q)
 	if err != nil {
@@ -128,8 +131,8 @@ func releaseUnfinished(ctx context.Context, jobs []*Delivery) {
 	releases.Wait()
 }
 
-// A worker is one call of [Queue.Consume]. internal/test/clients/testdata/handlers.json has its rule
-// as a table.
+// A worker holds the state of one [Queue.Consume] call. The table in
+// internal/test/clients/testdata/handlers.json specifies how it treats each handler outcome.
 type worker struct {
 	WorkerOptions
 	queue  *Queue
@@ -137,7 +140,8 @@ type worker struct {
 	gate   *jobGate
 }
 
-// runSlot handles one job at a time until taking is done. Canceling running interrupts the job.
+// runSlot handles one job at a time until the taking context is done. Canceling the running context
+// interrupts the current job.
 func (w *worker) runSlot(taking, running context.Context) error {
 	var failures retrylog.Streak
 	for taking.Err() == nil {
@@ -150,12 +154,12 @@ func (w *worker) runSlot(taking, running context.Context) error {
 		if state, _ := w.queue.c.State(); state.Final() || !lost && !client.Retryable(err) {
 			return err
 		}
-		_ = sleep.For(taking, workerPause) // the loop checks taking
+		_ = sleep.For(taking, workerPause) // the loop condition handles cancellation
 	}
 	return nil
 }
 
-// handleNext takes a job and handles it. It returns only the error of the take.
+// handleNext takes a job and handles it. It returns an error only if taking the job fails.
 func (w *worker) handleNext(taking, running context.Context) error {
 	mayWait, err := w.gate.enter(taking)
 	if err != nil {
@@ -177,7 +181,7 @@ func (w *worker) handleNext(taking, running context.Context) error {
 	}
 	defer w.gate.leave(job)
 
-	// Unlike the hold's context, the handler's outlasts its own Ack.
+	// Unlike the hold's context, the handler's context is not canceled when the handler calls Ack.
 	ctx, cancel := context.WithCancelCause(running)
 	defer cancel(nil)
 	defer context.AfterFunc(job.Context(), func() {

@@ -12,8 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/tokenbucket"
 )
 
-// legacyLimiter is the algorithm of 0.8.0, in which clients refill the bucket. A [RateLimiter] runs it
-// below feature level 14, and while an older client uses the bucket. It must behave like those
+// legacyLimiter is the algorithm of 0.8.0, in which clients refill the bucket. A [RateLimiter] runs
+// it below feature level 14, and while an older client uses the bucket. It must behave like those
 // clients, so do not tune it. docs/older-releases.md lists its weaknesses.
 //
 // Each process credits locally measured time, minus 1% for clock drift, and subtracts the tokens
@@ -25,23 +25,26 @@ type legacyLimiter struct {
 
 	bucket bucket
 	seen   content // the content that bucket.state comes from
-	known  bool    // seen is the newest content, as far as is known
+	known  bool    // seen is believed to be current
 
-	others       tokenLine
-	overtaken    bool          // another process has taken tokens since this one did
-	latency      time.Duration // of its latest attempt to take tokens
-	compareUntil time.Time     // the cluster could not draw a short time ago
-	reported     client.Zxid   // the mzxid for which observe last returned errClusterRefills
+	others    tokenLine
+	overtaken bool          // another process took tokens after this one last did
+	latency   time.Duration // duration of the latest write to take tokens
+	// Use compare-and-set until this time, because the cluster recently rejected [client.DrawOp] as
+	// unimplemented.
+	compareUntil time.Time
+	reported     client.Zxid // the mzxid for which observe last returned errClusterRefills
 }
 
-// errClusterRefills means that other processes reserve from the bucket. It is returned only once
-// per version of the node, because the bucket may be a copy from a cluster with a higher level.
+// errClusterRefills means that other processes use [client.ReserveOp] on the bucket. It is returned
+// only once per version of the node, because the bucket may have been copied from a cluster with a
+// higher feature level.
 var errClusterRefills = errors.New("the cluster refills the bucket")
 
 // takeTokens takes tokens for all satisfiable requests in one write and returns how long the first
 // remaining request must wait. It rejects a request only on the basis of freshly read state.
 func (l *legacyLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
-	ctx := detach(batch[0].ctx) // a caller's context ends its wait, not the write for all
+	ctx := detach(batch[0].ctx) // one caller's cancellation must not abort the whole batch
 	// A new or infrequent caller cannot tell how long ago others took their tokens.
 	mayProbe, taken := time.Since(l.bucket.at) > bucketIdleMin, l.bucket.state.Taken
 	isNew := l.bucket.at.IsZero()
@@ -49,10 +52,10 @@ func (l *legacyLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error)
 	var (
 		retry  = newBackoff()
 		looked bool // the bucket was read for this batch
-		fresh  bool // and that reading is not older than the requests
-		lost   int  // draws that came too late
+		fresh  bool // the state read is at least as recent as the requests
+		lost   int  // DrawOp writes that lost a race for tokens
 	)
-	if l.seen.children > 0 { // the line has probably changed
+	if l.seen.children > 0 { // the wait queue has probably changed
 		l.known = false
 	}
 	for {
@@ -64,7 +67,7 @@ func (l *legacyLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error)
 		}
 		l.bucket.refill(time.Now())
 		if infrequent && l.bucket.level >= float64(l.bucket.state.Burst) {
-			l.others.ahead = 0 // one call cannot find out whether the waiters are dead
+			l.others.ahead = 0 // ignore the waiters; a single call cannot tell if they are dead
 		}
 		total, pause := l.bucket.allot(batch, l.others.reserved(), lost >= drawsMax)
 		rejects := slices.ContainsFunc(batch, func(r *tokenRequest) bool { return r.err != nil })
@@ -75,7 +78,8 @@ func (l *legacyLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error)
 		case total == 0 && rejects && !fresh:
 			fresh = true
 			err = l.node.c.Sync(ctx)
-		case total == 0 && !looked: // others may have credited more time
+		case total == 0 && !looked:
+			// Reread, since other processes may have refilled the bucket further.
 		case total == 0 && mayProbe && l.bucket.level < float64(l.bucket.state.Burst) && (isNew || l.bucket.state.Taken != taken):
 			mayProbe = false
 			err = l.probe(ctx)
@@ -109,7 +113,7 @@ func (l *legacyLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error)
 	}
 }
 
-// look reads the bucket and its line from the connected server.
+// look reads the bucket and its wait queue from the connected server.
 func (l *legacyLimiter) look(ctx context.Context) error {
 	now, err := l.node.read(ctx, local)
 	if err == nil {
@@ -122,8 +126,8 @@ func (l *legacyLimiter) look(ctx context.Context) error {
 	return l.others.read(ctx, l.node, &l.bucket)
 }
 
-// canDraw reports whether the service can draw from the bucket. It cannot before DrawsMS, or if
-// the node is missing or was edited by hand, until a conditional write has repaired it.
+// canDraw reports whether tokens can be taken with [client.DrawOp]. That is not possible before
+// DrawsMS. If the node is missing or was edited by hand, a conditional write must repair it first.
 func (l *legacyLimiter) canDraw() bool {
 	state, err := decodeBucket(l.seen.data)
 	agreed := err == nil && state.DrawsMS != 0 && state.DrawsMS <= l.seen.mtimeMS
@@ -131,7 +135,8 @@ func (l *legacyLimiter) canDraw() bool {
 	return agreed && inRange && bytes.Equal(state.encode(), l.seen.data) && !time.Now().Before(l.compareUntil)
 }
 
-// take takes n tokens and leaves the line. Unless it draws, any other write makes it conflict.
+// take takes n tokens and leaves the wait queue. If draws is true it uses [client.DrawOp];
+// otherwise it uses compare-and-set, which conflicts with any concurrent write.
 func (l *legacyLimiter) take(ctx context.Context, n int, draws bool) error {
 	path, next := l.node.path, l.bucket.afterTaking(n).encode()
 	write := client.SetOp(path, next, client.IfMzxid(l.seen.mzxid))
@@ -143,7 +148,8 @@ func (l *legacyLimiter) take(ctx context.Context, n int, draws bool) error {
 	ops := append(l.others.leaveOps(), write)
 	began := time.Now()
 	results, err := l.node.c.Multi(droppable(ctx), ops...)
-	l.latency = min(time.Since(began), tokenTurnMax) // an outage says nothing about the next write
+	// Cap the sample, because an outage does not predict the next write's latency.
+	l.latency = min(time.Since(began), tokenTurnMax)
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Index < len(ops)-1 && l.others.forget(err) {
 		return l.take(ctx, n, draws)
 	}
@@ -163,16 +169,17 @@ func (l *legacyLimiter) take(ctx context.Context, n int, draws bool) error {
 	return nil
 }
 
-// hasWaitedEnough reports whether r justifies a place in the line. A turn takes about two writes,
-// during which a small bucket overflows, so a slow process must not get one for every token.
+// hasWaitedEnough reports whether r has waited long enough to join the wait queue. Serving a queued
+// process takes about two writes, during which a small bucket overflows and wastes tokens, so a
+// slow process must not queue for every token.
 func (l *legacyLimiter) hasWaitedEnough(r *tokenRequest) bool {
 	unused := 2*l.latency.Seconds() - float64(l.bucket.state.Burst-r.n)/l.bucket.state.Rate
 	return time.Since(r.began).Seconds() >= tokenPatience*unused
 }
 
-// spread returns a random addition to the pause of a process that has lost tokens outside the line.
-// Without it every waiter would write for every token. It adds at most half of the wait so far,
-// and leaves half of the time to a deadline.
+// spread returns jitter to add to the pause of an unqueued process that lost a race for tokens.
+// Without it, every waiter would write for every token. The jitter is at most half of the time
+// waited so far, and does not extend the pause beyond half of the time to any deadline.
 func spread(batch []*tokenRequest, pause time.Duration) time.Duration {
 	var waited time.Duration
 	most := bucketPauseMax
@@ -201,7 +208,7 @@ func (l *legacyLimiter) probe(ctx context.Context) error {
 	return l.observe(now)
 }
 
-// observe updates the bucket by the content of the node. A bucket that does not exist yet is full.
+// observe updates the bucket from the node's content. A bucket that does not exist yet is full.
 func (l *legacyLimiter) observe(now content) error {
 	if b, _ := tokenbucket.Parse(now.data); b.Reserves() && now.mzxid != l.reported {
 		l.reported = now.mzxid
@@ -225,10 +232,10 @@ func (l *legacyLimiter) observe(now content) error {
 
 // allot grants tokens to requests in order, and returns the total granted and the delay for the
 // first waiting request. It rejects requests that cannot be served in time. No request overtakes a
-// waiting one, and reserved tokens are left for other processes. If scarce is set, only requests that
-// may wait are served.
+// waiting one, and reserved tokens are left for other processes. If scarce is set, only requests
+// that may wait are served.
 func (b *bucket) allot(batch []*tokenRequest, reserved int, scarce bool) (total int, pause time.Duration) {
-	asked := 0 // by the requests that are served and those that wait
+	asked := 0 // tokens needed by the granted and waiting requests so far
 	for _, r := range batch {
 		r.decided, r.err = true, nil
 		wait := b.timeUntil(reserved + asked + r.n)
@@ -264,8 +271,10 @@ func (l *legacyLimiter) storeLimit(ctx context.Context, next bucketState) error 
 			next.Tokens = float64(next.Burst)
 		case conflicts > 0 && old.Rate == next.Rate && old.Burst == next.Burst:
 			return nil
-		case broken != nil || conflicts >= counterConflictsMax: // constant draws leave no gap
-			next.Tokens, next.Limit = 0, int(rand.Int32N(1<<30)) // no process has a level for that limit
+		case broken != nil || conflicts >= counterConflictsMax:
+			// Overwrite unconditionally, since continuous draws could starve a compare-and-set.
+			// A random Limit makes every process discard its estimate of the bucket's level.
+			next.Tokens, next.Limit = 0, int(rand.Int32N(1<<30))
 			_, err = l.node.set(ctx, next.encode())
 			return err
 		default:

@@ -7,19 +7,20 @@ import (
 	"time"
 )
 
-// bucketState is the data of a token bucket's node. The order of its fields is a stored format,
-// because Apply cuts the JSON as text: what precedes Tokens must match, and Taken must follow it.
+// bucketState is the data of a token bucket's node. The field order is part of the stored format,
+// because the server's Apply splits the JSON as text: the text before Tokens must match the stored
+// bucket's, and Taken must follow Tokens.
 type bucketState struct {
 	Rate  float64 `json:"rate"`  // tokens added per second
-	Burst int     `json:"burst"` // the most that the bucket holds
+	Burst int     `json:"burst"` // bucket capacity
 	Limit int     `json:"limit"` // counts the changes of rate and burst
 
-	// DrawsMS is the server time from which processes draw instead of comparing and setting. Older
-	// clients cannot draw, and would lose every conflict with a draw. They drop this field, so each of
-	// their writes postpones it.
+	// DrawsMS is the server time at which processes switch from compare-and-set to [client.DrawOp].
+	// Older clients do not support DrawOp and would lose every race against it. They drop this
+	// field, so each of their writes postpones the switch.
 	DrawsMS int64 `json:"draws_ms,omitempty"`
 
-	Tokens float64 `json:"tokens"` // certainly there directly after the last taking
+	Tokens float64 `json:"tokens"` // lower bound on the tokens left after the last take
 	Taken  int64   `json:"taken"`  // all tokens ever taken
 
 	// ClockMS is the highest server timestamp seen on the node, so no interval is credited twice
@@ -58,8 +59,8 @@ func (s bucketState) credited(mtimeMS int64) bucketState {
 //
 // A process thus never assumes more tokens than a centralized bucket would hold.
 type bucket struct {
-	state bucketState // the newest known
-	level float64     // tokens certainly there at time at, if state is still the newest
+	state bucketState // latest known state
+	level float64     // lower bound on the tokens at time at, assuming that state is current
 	at    time.Time
 }
 
@@ -75,7 +76,7 @@ func (b *bucket) observe(s bucketState, same bool, now time.Time) {
 	b.state, b.level, b.at = s, level, now
 }
 
-// refill adds the tokens for the time until now.
+// refill adds the tokens earned between b.at and now.
 func (b *bucket) refill(now time.Time) {
 	if passed := now.Sub(b.at); passed > 0 {
 		b.level = min(float64(b.state.Burst), b.level+passed.Seconds()*b.state.fillRate())
@@ -83,7 +84,7 @@ func (b *bucket) refill(now time.Time) {
 	}
 }
 
-// fillRate returns the tokens per second of this process's clock.
+// fillRate returns the refill rate in tokens per second, less the margin for clock drift.
 func (s bucketState) fillRate() float64 { return s.Rate * (1 - 1.0/bucketMargin) }
 
 // afterTaking returns the state after taking n tokens.
@@ -105,7 +106,7 @@ func (b *bucket) timeUntil(n int) time.Duration {
 	return time.Duration(min(math.Ceil(seconds*float64(time.Second)), math.MaxInt64/2))
 }
 
-// validate returns what is wrong with a state.
+// validate returns an error if the rate, burst or token count is out of range.
 func (s bucketState) validate() error {
 	if !(s.Rate > 0) || math.IsInf(s.Rate, 0) || s.Burst < 1 || !(s.Tokens >= 0) {
 		return fmt.Errorf("invalid limit: rate %g, burst %d, tokens %g; the rate must be above 0 and the burst at least 1", s.Rate, s.Burst, s.Tokens)

@@ -13,23 +13,23 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// tokenLine is a process's view of those that wait for a bucket's tokens. Each has an ephemeral
-// child of the bucket with the number that it needs, and the others leave that many. The line
-// provides only fairness; the limit does not depend on it.
+// A tokenLine is one process's view of a bucket's wait queue. Each waiter creates an ephemeral
+// child of the bucket containing the number of tokens it needs, and other processes leave that many
+// in the bucket. The queue provides only fairness; the rate limit does not depend on it.
 type tokenLine struct {
 	place    *contender // this process's node, or nil
-	ahead    int        // the tokens that processes ahead of it need
-	unseen   int        // the tokens that others took during its latest write
+	ahead    int        // tokens needed by the waiters ahead of this process
+	unseen   int        // tokens that others took during this process's latest write
 	previous string     // the name of the waiter directly ahead, if known
 
-	first       string    // the waiter at the front
-	moves       bool      // the previous read saw another one there
-	turnBegan   time.Time // since when there have been enough tokens for it; zero until then
+	first       string    // name of the waiter at the head of the queue
+	moves       bool      // the head changed between the last two reads
+	turnBegan   time.Time // when enough tokens became available for the head; zero until then
 	stalled     int64     // waiters with lower sequence numbers are ignored
-	rejoinAfter time.Time // until then the process has no place, and ignores the line
+	rejoinAfter time.Time // the process neither joins nor reads the queue before this time
 }
 
-// read updates ahead, for a bucket that is in the state b.
+// read reads the wait queue and updates t.ahead. b is the bucket's current state.
 func (t *tokenLine) read(ctx context.Context, x atomicNode, b *bucket) error {
 	t.ahead, t.previous = 0, ""
 	if time.Now().Before(t.rejoinAfter) {
@@ -64,13 +64,15 @@ func (t *tokenLine) read(ctx context.Context, x atomicNode, b *bucket) error {
 		t.ahead += int(unlisted) // an estimate
 		t.previous = ""
 	}
-	if t.isStalled(first, hasTurn) { // it may be dead, and so may any number behind it
+	// The first waiter may be dead, as may any behind it, so ignore all waiters ahead.
+	if t.isStalled(first, hasTurn) {
 		t.stalled, t.ahead = own, 0
 	}
 	return nil
 }
 
-// isStalled notes the first waiter, and reports whether it has left its tokens for too long.
+// isStalled records the first waiter and reports whether its tokens have been available for
+// tokenTurnMax without being taken.
 func (t *tokenLine) isStalled(first string, hasTurn bool) bool {
 	if first != t.first || !hasTurn {
 		t.turnBegan = time.Time{}
@@ -92,20 +94,22 @@ func turnNumber(name string) int64 {
 	return n
 }
 
-// adjust returns when to read the line again, if the tokens are expected after pause. That is early,
-// because a taking that is seen late forfeits the time since.
+// adjust returns the delay before rereading the wait queue, given that tokens are expected after
+// pause. It rereads early, because a process that is late to see another take tokens loses the
+// refill for the time in between.
 func (t *tokenLine) adjust(pause time.Duration) time.Duration {
 	switch {
 	case pause == 0 || t.ahead == 0:
 		return pause
-	case t.previous == "" && t.moves: // far back
+	case t.previous == "" && t.moves: // far from the head of a queue that is advancing
 		return max(pause-pause/8, tokenLinePause)
 	}
 	return min(max(pause/2, tokenLinePause), tokenTurnMax)
 }
 
-// watchPrevious watches the waiter ahead, if there is one and a watch is available. A process
-// credits time only from when it has seen a taking, so it must see that one promptly.
+// watchPrevious watches the preceding waiter, if there is one and a watch can be set. A process
+// counts refill time only from when it sees that tokens were taken, so it must learn promptly when
+// its predecessor takes them.
 func (t *tokenLine) watchPrevious(x atomicNode) (w *client.Watch, gone bool) {
 	if t.place == nil || t.ahead == 0 || t.previous == "" {
 		return nil, false
@@ -116,8 +120,8 @@ func (t *tokenLine) watchPrevious(x atomicNode) (w *client.Watch, gone bool) {
 	return w, err == nil && !there
 }
 
-// reserved returns the tokens to leave for others. A process that passes the line must also allow
-// for those that are passing it at the same time.
+// reserved returns the number of tokens to leave for other processes. A process that bypasses the
+// wait queue must also allow for others that bypass it concurrently.
 func (t *tokenLine) reserved() int {
 	if t.place == nil && t.ahead > 0 {
 		return t.ahead + t.unseen
@@ -125,10 +129,11 @@ func (t *tokenLine) reserved() int {
 	return t.ahead
 }
 
-// mayJoin reports whether the process has no place, and could get one.
+// mayJoin reports whether the process is not queued and may try to join the wait queue.
 func (t *tokenLine) mayJoin() bool { return t.place == nil && !time.Now().Before(t.rejoinAfter) }
 
-// join takes a place for n tokens. Permissions or a quota may prevent that, which fails no call.
+// join queues the process for n tokens. If that fails, for example because of permissions or a
+// quota, the process continues without queuing.
 func (t *tokenLine) join(ctx context.Context, x atomicNode, n int) {
 	path, stat, err := x.c.Create(ctx, nodepath.Join(x.path, turnPrefix), []byte(strconv.Itoa(n)), client.Ephemeral(), client.Sequential())
 	if err != nil {
@@ -138,7 +143,7 @@ func (t *tokenLine) join(ctx context.Context, x atomicNode, n int) {
 	t.place = new(newContender(x.path, client.Result{Path: path, Stat: stat}))
 }
 
-// leaveOps returns the operations that give up the place, if there is one.
+// leaveOps returns the operations that delete this process's wait queue node, if any.
 func (t *tokenLine) leaveOps() []client.Op {
 	if t.place == nil {
 		return nil
@@ -146,8 +151,8 @@ func (t *tokenLine) leaveOps() []client.Op {
 	return t.place.deleteOps()
 }
 
-// forget drops the place, and reports true, if err from deleting it means that it is gone or that
-// the process may not delete it.
+// forget handles an error from deleting this process's wait queue node. If the node is gone or the
+// process may not delete it, forget clears t.place and returns true.
 func (t *tokenLine) forget(err error) bool {
 	if errors.Is(err, client.ErrNoAuth) {
 		t.rejoinAfter = time.Now().Add(math.MaxInt64)
@@ -158,7 +163,7 @@ func (t *tokenLine) forget(err error) bool {
 	return true
 }
 
-// leave gives up the place, which must exist.
+// leave deletes this process's wait queue node. t.place must not be nil.
 func (t *tokenLine) leave(c *client.Client) {
 	withdraw(context.Background(), c, []contender{*t.place})
 	t.place = nil

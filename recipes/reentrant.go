@@ -69,20 +69,20 @@ func (l *ReentrantLock) acquire(ctx context.Context, first func(context.Context)
 	return newReentrantHold(ctx, e), nil
 }
 
-// entriesKey is the context key of the entries that the context belongs to.
+// entriesKey is the context key for a lock's *entries.
 type entriesKey struct{ lock *ReentrantLock }
 
-// entries counts the entries of one hold.
+// entries counts the nested acquisitions that share one hold.
 type entries struct {
 	lock *ReentrantLock
 	hold *Hold // set before any other goroutine can see it
 
 	mu    sync.Mutex
-	count int // 0: the lock is released
+	count int // 0 once the lock is released
 }
 
-// enterAgain adds an entry unless all entries have been released. It fails if the lock is lost or
-// ctx is done.
+// enterAgain adds a nested acquisition, unless all earlier ones have been released. It fails if the
+// lock is lost or ctx is done.
 func (e *entries) enterAgain(ctx context.Context) (entered bool, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -99,7 +99,7 @@ func (e *entries) enterAgain(ctx context.Context) (entered bool, err error) {
 	return true, nil
 }
 
-// leave removes an entry and reports whether it was the last one.
+// leave removes one acquisition and reports whether it was the last.
 func (e *entries) leave() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -116,7 +116,7 @@ type ReentrantHold struct {
 
 	mu       sync.Mutex
 	released bool
-	last     bool // it was the last entry, so its release releases the lock
+	last     bool // h was the last outstanding acquisition, so releasing it frees the lock
 }
 
 func newReentrantHold(ctx context.Context, e *entries) *ReentrantHold {
@@ -187,7 +187,7 @@ func (h *ReentrantHold) Release(ctx context.Context) error {
 	return h.of.hold.Release(ctx)
 }
 
-// left reports whether this entry was released, even if its context had already ended for another
+// left reports whether h was released, even if its context had already been canceled for another
 // reason.
 func (h *ReentrantHold) left() bool {
 	h.mu.Lock()
@@ -195,7 +195,8 @@ func (h *ReentrantHold) left() bool {
 	return h.released
 }
 
-// leave ends the entry, once. It reports, each time, whether this entry was the last one.
+// leave marks h as released and reports whether it was the last outstanding acquisition. Repeated
+// calls return the same result.
 func (h *ReentrantHold) leave() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -53,7 +53,7 @@ type Registry struct {
 	path string
 
 	mu  sync.Mutex
-	own map[string]*client.Registration // by path; nil: being registered
+	own map[string]*client.Registration // by path; nil while registration is in progress
 }
 
 // NewRegistry returns the registry at path, which need not exist. It does not contact the service.
@@ -134,7 +134,7 @@ func (r *Registry) Lookup(ctx context.Context, name string) ([]ServiceInstance, 
 // [Registry.Lookup].
 func (r *Registry) LookupAll(ctx context.Context) ([]ServiceInstance, error) {
 	var found []ServiceInstance
-	var service string // the path of the one whose nodes are being read
+	var service string // path of the service whose nodes are being collected
 	var nodes []client.Entry
 	flush := func() {
 		found = append(found, instancesOf(service, slices.Values(nodes))...)
@@ -182,7 +182,8 @@ func instancesOf(path string, nodes iter.Seq[client.Entry]) []ServiceInstance {
 		}
 		found = append(found, i)
 	}
-	slices.SortStableFunc(found, func(a, b ServiceInstance) int { // the nodes are in the order of their names
+	// The nodes arrive sorted by name, and the stable sort preserves that order.
+	slices.SortStableFunc(found, func(a, b ServiceInstance) int {
 		switch {
 		case a.Health == b.Health:
 			return 0
@@ -203,7 +204,7 @@ func (r *Registry) servicePath(op, name string) (string, error) {
 	return nodepath.Join(r.path, name), nil
 }
 
-// withDefaults returns s with its defaults, or what is wrong with it.
+// withDefaults validates s and returns a copy with defaults applied.
 func (s Service) withDefaults(path string) (Service, error) {
 	s.ID = cmp.Or(s.ID, s.Address)
 	if err := cmp.Or(checkAddress(path, s.Address), checkInstanceID(path, s.ID)); err != nil {

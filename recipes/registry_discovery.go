@@ -24,13 +24,13 @@ var ErrNoInstance = errors.New("no passing instance")
 type Discovery struct {
 	path  string
 	cache *Cache
-	turn  atomic.Uint64 // of [RoundRobin]
+	turn  atomic.Uint64 // position for [RoundRobin]
 
 	mu   sync.Mutex
-	live *instances // of the newest view that was looked at
+	live *instances // cached for the most recently used view
 }
 
-// instances are the instances in one view. They never change.
+// instances is an immutable list of the service instances in one view.
 type instances struct {
 	of      *nodeTree
 	all     []ServiceInstance // healthy ones first

@@ -30,19 +30,19 @@ var ErrUnhealthy = errors.New("critical for too long")
 type Instance struct {
 	settings registerSettings
 	node     *client.Registration
-	wake     chan struct{} // has a value if there may be something to do
+	wake     chan struct{} // signaled when the health may have changed
 	ended    chan struct{} // closed when the goroutine has ended
 	cancel   context.CancelFunc
 
-	writing   chan struct{} // has a value during a write, which replaces the whole record
+	writing   chan struct{} // serializes writes, each of which replaces the whole record
 	published assessment    // guarded by writing
 
 	mu      sync.Mutex
 	service Service
-	passed  time.Time // the last sign of life
-	since   time.Time // when it became critical; zero while it passes
+	passed  time.Time // time of the last heartbeat
+	since   time.Time // when the instance became critical; zero while it is passing
 	note    string
-	err     error // ErrUnhealthy
+	err     error // wraps ErrUnhealthy once DeregisterAfter has elapsed
 }
 
 type registerSettings struct {
@@ -135,7 +135,8 @@ func (i *Instance) Service() Service {
 
 // Update replaces the instance's tags and metadata in one write, for the current and future
 // sessions. The instance stays discoverable and keeps its health; Update is not a heartbeat. It
-// fails with [client.ErrTooLarge] or like [client.Registration.Set]. A rejected update is discarded.
+// fails with [client.ErrTooLarge] or like [client.Registration.Set]. A rejected update is
+// discarded.
 func (i *Instance) Update(ctx context.Context, tags []string, metadata map[string]string) error {
 	path, s := i.node.Path(), i.Service()
 	s.Tags, s.Metadata = slices.Clone(tags), maps.Clone(metadata)
@@ -215,7 +216,7 @@ func truncate(text string, n int) string {
 	return strings.Clone(text[:n])
 }
 
-// assessment is the health of an instance as it judges it itself.
+// An assessment is an instance's locally determined health.
 type assessment struct {
 	health Health
 	note   string
@@ -261,7 +262,7 @@ func (i *Instance) run(ctx context.Context, written assessment) {
 	for {
 		o, left, over := i.nextAction(time.Now())
 		if over {
-			_ = i.node.Close(ctx) // the service deletes it with the session at the latest
+			_ = i.node.Close(ctx) // if this fails, the node is deleted when the session ends
 			return
 		}
 		if o != written {
@@ -273,9 +274,9 @@ func (i *Instance) run(ctx context.Context, written assessment) {
 			switch {
 			case err == nil:
 				written = o
-				continue // it may have taken a while
+				continue // reassess, since the write may have taken a while
 			case left == 0 || left > rereadPause:
-				left = rereadPause // the service refuses for a while; the next attempt writes the newest health
+				left = rereadPause // retry the rejected write soon, with the latest health
 			}
 		}
 		state, changed := i.node.State()
@@ -321,7 +322,8 @@ func (i *Instance) publish(ctx context.Context, change func(*Service, *assessmen
 		return err
 	}
 	err = i.node.Set(ctx, data)
-	if !client.NotApplied(err) { // the registration keeps the data
+	// The registration retains the new data unless the write is known to have had no effect.
+	if !client.NotApplied(err) {
 		i.mu.Lock()
 		i.service, i.published = s, o
 		i.mu.Unlock()

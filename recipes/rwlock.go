@@ -80,7 +80,7 @@ func (l *RWLock) TryRead(ctx context.Context) (*Hold, error) {
 	if err := l.writing(ctx); err != nil {
 		return nil, failed("lock", l.lock.name(), err)
 	}
-	h, err := l.read(ctx, false) // somebody may have joined since
+	h, err := l.read(ctx, false) // a writer may have joined since the check
 	return h, failedWaiting(l.lock.c, "lock", l.lock.name(), err)
 }
 
@@ -110,7 +110,7 @@ func (l *RWLock) read(ctx context.Context, wait bool) (*Hold, error) {
 	return h, nil
 }
 
-// writing fails if a reader would have to wait. It does not join the line.
+// writing fails if a reader would have to wait. It does not join the queue.
 func (l *RWLock) writing(ctx context.Context) error {
 	line, err := sampleLine(ctx, l.lock.c, l.lock.name(), "", linearizable)
 	if err != nil {
@@ -122,7 +122,7 @@ func (l *RWLock) writing(ctx context.Context) error {
 	}
 	n, err := l.lock.c.Get(ctx, nodepath.Join(l.lock.name(), writer), linearizable)
 	switch {
-	case errors.Is(err, client.ErrNoNode): // it has just left; read looks at the others
+	case errors.Is(err, client.ErrNoNode): // the writer just left; l.read checks for earlier ones
 		return nil
 	case err == nil && !shared(n.Data, n.Stat):
 		return errWriting
@@ -172,7 +172,7 @@ func (w *waiter) awaitShared(ctx context.Context, path string, wait bool) (bool,
 	return w.awaitEither(ctx, writer)
 }
 
-// shared reports whether a writer has become a reader, by the data of its node.
+// shared reports whether a writer's node shows that it has downgraded to a reader.
 func shared(data []byte, stat client.Stat) bool {
 	return stat.Version > 0 && bytes.HasPrefix(data, []byte(sharedMark))
 }
@@ -191,10 +191,10 @@ type WriteHold struct {
 // label cannot grow by seven bytes. If ctx is done first, it returns ctx's cause with the outcome
 // unknown, and may be retried.
 func (h *WriteHold) Downgrade(ctx context.Context) error {
-	// The node stays: the fence of a new one would be higher than those of waiting writers.
+	// Keep the node, because a new one would have a higher fencing token than the waiting writers.
 	share := client.SetOp(h.Path(), append([]byte(sharedMark), h.label...))
 	var err error
-	if len(h.marked) > 0 { // the loss of a reader causes no delay
+	if len(h.marked) > 0 { // delete the LockDelay marker, since losing a reader causes no delay
 		unmark := client.DeleteOp(nodepath.Join(h.marked[0].line, markName), client.IfData(h.nodes[0].mark()))
 		if _, err = h.Commit(ctx, share, unmark); err == nil || !isConflict(err) {
 			return failed("downgrade", h.path, err)

@@ -12,7 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// The parts of a semaphore.
+// Node names in a semaphore's subtree.
 const (
 	queueName    = layout.WaitersName
 	permitsName  = layout.PermitsName
@@ -29,9 +29,9 @@ const (
 //	/pool/permits/permit-0000000003  holder; data is its permit count
 //	/pool/permits/permit-0000000005
 //
-// Requests that fit together proceed in parallel. Each leaves the queue and takes its permits in one
-// transaction, which fails if the limit has changed. A release wakes only the first waiter, which
-// wakes those behind it that now fit.
+// Requests that fit together proceed in parallel. Each leaves the queue and takes its permits in
+// one transaction, which fails if the limit has changed. A release wakes only the first waiter,
+// which wakes those behind it that now fit.
 //
 // The first user stores the limit in the service. A process configured with a different limit gets
 // a [PermitsError]. [Semaphore.SetPermits] can change the limit at any time.
@@ -51,7 +51,7 @@ const (
 type Semaphore struct {
 	c       *client.Client
 	path    string
-	permits atomic.Int64 // as configured; 0: as stored by the service
+	permits atomic.Int64 // configured limit; 0 to use the stored limit
 }
 
 // A PermitsError reports that the stored permit limit differs from the configured limit.
@@ -93,7 +93,7 @@ func (s *Semaphore) TryAcquire(ctx context.Context, n int) (*Hold, error) {
 	if err := s.checkAvailable(ctx, n); err != nil {
 		return nil, failed("semaphore", s.path, err)
 	}
-	h, err := s.acquire(ctx, n, false) // somebody may have joined the queue since
+	h, err := s.acquire(ctx, n, false) // another request may have been queued since the check
 	return h, failedWaiting(s.c, "semaphore", s.path, err)
 }
 
@@ -187,7 +187,7 @@ func (s *Semaphore) reconcilePermits(ctx context.Context, asked int) error {
 	}
 	switch set := permitsOf(n.Data); {
 	case err != nil || asked == 0 || set == asked:
-		return nil // it has just been deleted or set: try again
+		return nil // the node was just deleted or set, so retry
 	case len(n.Data) > 0:
 		return &PermitsError{Asked: asked, Set: set}
 	}
@@ -198,7 +198,7 @@ func (s *Semaphore) reconcilePermits(ctx context.Context, asked int) error {
 	return err
 }
 
-// checkAvailable fails if n permits would have to be waited for. It does not join the queue.
+// checkAvailable fails if n permits are not immediately available. It does not join the queue.
 func (s *Semaphore) checkAvailable(ctx context.Context, n int) error {
 	node, err := s.c.Get(ctx, s.path, linearizable)
 	if errors.Is(err, client.ErrNoNode) {
@@ -235,12 +235,12 @@ func permitsOf(data []byte) int {
 	return n
 }
 
-// tooManyError is the error of a request for more permits than there are in total.
+// tooManyError returns the error for a request that exceeds the semaphore's limit.
 func tooManyError(n, permits int) error {
 	return fmt.Errorf("%w: %d permits requested, but the total is %d", client.ErrTooMany, n, permits)
 }
 
-// inUseError is the error of callers that do not wait.
+// inUseError returns the error for a non-blocking call that found too few free permits.
 func inUseError(out, permits int) error {
 	return fmt.Errorf("%w: %d of %d permits are in use", ErrHeld, out, permits)
 }

@@ -11,18 +11,19 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// A request may be granted once it fits beside the holders and all requests ahead of it. Of any
-// simultaneous holders, the one that queued last has then counted all the others, so the limit holds
-// in whatever order their grants are applied. Earlier releases follow a stricter form of this rule:
-// they also wait until the request is first.
+// A request fits, and may be granted, once the limit covers its permits plus those of the holders
+// and of all requests ahead of it. In any set of simultaneous holders, the one that queued last has
+// then counted all the others, so the limit holds in whatever order the grants are applied. Earlier
+// releases follow a stricter form of this rule: they also wait until the request is first.
 
-// A fit is the front of a semaphore's queue.
+// A fit describes the requests at the head of a semaphore's queue that can be granted now.
 type fit struct {
-	requests []client.Child // those that can all be granted, in order
+	requests []client.Child // requests that can be granted together, in queue order
 	spare    int            // permits that a new request could get at once
 }
 
-// readFit reads the requests that fit into limit, which the caller must have read before.
+// readFit returns the queued requests that can be granted within limit. The caller must read the
+// limit first.
 func readFit(ctx context.Context, c *client.Client, semaphore string, limit int) (fit, error) {
 	holders, _, err := c.Exists(ctx, nodepath.Join(semaphore, permitsName), local)
 	most := limit - int(holders.NumChildren)
@@ -37,7 +38,8 @@ func readFit(ctx context.Context, c *client.Client, semaphore string, limit int)
 	} else if err != nil {
 		return fit{}, err
 	}
-	// A later grant is that of a listed request, or of one behind them that has counted them.
+	// Ignore permits granted after the queue was listed. Each belongs either to a listed request,
+	// which is counted below, or to a later request that has already counted the listed ones.
 	out, err := permitsInUse(ctx, c, semaphore, at, local)
 	if err != nil {
 		return fit{}, err
@@ -45,7 +47,7 @@ func readFit(ctx context.Context, c *client.Client, semaphore string, limit int)
 	spare := limit - out
 	for i, request := range queue.Children {
 		n := permitsOf(request.Data)
-		// Longer numbers do not sort bytewise.
+		// Sequence numbers beyond ten digits do not sort bytewise.
 		ordered := strings.HasPrefix(request.Name, waitPrefix) && len(request.Name) == len(waitPrefix)+layout.SequenceDigits
 		if !ordered || isUnreadable(request) || n > spare {
 			return fit{requests: queue.Children[:i]}, nil
@@ -58,7 +60,7 @@ func readFit(ctx context.Context, c *client.Client, semaphore string, limit int)
 	return fit{queue.Children, spare}, nil
 }
 
-// from returns the fitting requests from me on, or nil if me does not fit.
+// from returns the suffix of f.requests that starts at me, or nil if me is not among them.
 func (f fit) from(me contender) []client.Child {
 	for i, request := range f.requests {
 		if request.Name == me.name && request.Stat.Czxid == me.czxid {

@@ -13,17 +13,17 @@ import (
 type permitRequest struct {
 	contender
 	alone      bool   // the queue had no other contender
-	waited     bool   // it did not fit at first
-	semaphore  string // its path
-	n          int    // permits that it waits for
-	configured int    // how many permits the user says that there are; 0: as stored
+	waited     bool   // the request could not be granted immediately
+	semaphore  string // the semaphore's path
+	n          int    // number of permits requested
+	configured int    // configured limit; 0 to use the stored limit
 	limit      limit
-	commit     CommitFunc // for the grant; see [createOrUndo]
+	commit     CommitFunc // writes the grant; see [createOrUndo]
 }
 
-// limit is the number of permits of a semaphore, as stored.
+// limit is a semaphore's stored permit limit.
 type limit struct {
-	permits int         // 0: the data of the node are no number
+	permits int         // 0 if the node's data is not a number
 	mzxid   client.Zxid // the transaction that stored it
 }
 
@@ -85,20 +85,22 @@ func (r *permitRequest) awaitFit(ctx context.Context, c *client.Client, wait boo
 		var spare int
 		spare, err = r.awaitAsFirst(ctx, c, wait)
 		if spare >= wakeMin && r.waited {
-			// The limit must not be reread: the grant checks the one that the permits were counted against.
+			// Do not reread the limit: the grant must be conditional on the same limit that the
+			// permits were counted against.
 			var front fit
 			front, err = readFit(ctx, c, r.semaphore, r.limit.permits)
 			fitting = front.from(r.contender)
 		}
 	}
-	// If this request never slept, neither do those behind it. If it was woken, so were they.
+	// If this request never blocked, the grantable requests behind it do not block either. If
+	// another request woke it (Version > 0), the same write woke them too.
 	if len(fitting) == 0 || !r.waited || fitting[0].Stat.Version > 0 {
 		return nil, err
 	}
 	return fitting[1:], err
 }
 
-// readFitting returns the request and those behind it that fit, or nil if it does not fit itself.
+// readFitting returns r and the requests behind it that can be granted now, or nil if r cannot.
 func (r *permitRequest) readFitting(ctx context.Context, c *client.Client) ([]client.Child, error) {
 	if r.waited { // the limit may have been raised
 		if err := r.readLimit(ctx, c, local); err != nil {
@@ -109,8 +111,9 @@ func (r *permitRequest) readFitting(ctx context.Context, c *client.Client) ([]cl
 	return front.from(r.contender), err
 }
 
-// awaitAsFirst waits for the permits of the first request, and returns how many more are free. The
-// server has applied its predecessors' departures, and so shows all permits granted to them.
+// awaitAsFirst waits until enough permits are free for r, which must head the queue, and returns
+// how many will be left over. Local reads suffice: the server has applied the removal of r's
+// predecessors, and therefore also their grants.
 func (r *permitRequest) awaitAsFirst(ctx context.Context, c *client.Client, wait bool) (spare int, _ error) {
 	w := waiter{c: c, me: r.contender}
 	var changed *client.Watch
@@ -170,7 +173,7 @@ func (r *permitRequest) awaitPermitChange(ctx context.Context, w *waiter, releas
 	return nil
 }
 
-// readLimit reads the number of permits again, and fails if there will never be enough.
+// readLimit rereads the permit limit, and fails if the request exceeds it.
 func (r *permitRequest) readLimit(ctx context.Context, c *client.Client, options ...client.ReadOption) error {
 	n, err := c.Get(ctx, r.semaphore, options...)
 	if errors.Is(err, client.ErrNoNode) {
@@ -182,7 +185,7 @@ func (r *permitRequest) readLimit(ctx context.Context, c *client.Client, options
 	return r.checkPossible()
 }
 
-// errPermitsChanged: the number of permits has changed since it was read for a grant.
+// errPermitsChanged means that a grant failed because the limit changed after it was read.
 var errPermitsChanged = errors.New("the number of permits has changed")
 
 // grant replaces the request's node by one that holds the permits.

@@ -18,8 +18,8 @@ import (
 //
 //   - No number is issued twice, despite crashes and connection failures.
 //   - Each number exceeds all numbers issued before it was requested.
-//   - Gaps occur only when a caller gives up or crashes before receiving its response, and at a restore
-//     or promotion, which skips the numbers that lost writes may have issued.
+//   - Gaps occur only when a caller gives up or crashes before receiving its response, and at a
+//     restore or promotion, which skips the numbers that lost writes may have issued.
 //
 // The starting value is fixed. Deleting the nodes restarts the sequence, and writing to them
 // directly shifts it.
@@ -32,7 +32,7 @@ import (
 // write's zxid is unique and increasing at no extra cost.
 type Sequencer struct {
 	ranges atomicNode
-	next   string // path of the node whose sets are counted
+	next   string // path of the node whose version counts the numbers issued singly
 }
 
 // NewSequencer returns the sequencer at path, which need not exist. It does not contact the
@@ -84,7 +84,7 @@ func (s *Sequencer) reserve(ctx context.Context, n int64) (int64, error) {
 			}
 			canIncr = false
 		}
-		// No node has a zxid of 0, so if there is none yet, the Else branch creates it.
+		// If the node is missing, mzxid is 0, which never matches, so the Else branch creates it.
 		var r client.TxnResult
 		r, err = s.ranges.c.Txn(ctx, client.If(client.CheckOp(s.ranges.path, client.IfMzxid(now.mzxid)), client.CheckOp(s.next)).
 			Then(client.SetOp(s.ranges.path, formatNumber(given+n)), client.GetOp(s.next)).
@@ -100,7 +100,7 @@ func (s *Sequencer) reserve(ctx context.Context, n int64) (int64, error) {
 	return 0, err
 }
 
-// make creates both nodes if they do not exist.
+// make returns an operation that creates the sequencer's two nodes if they do not exist.
 func (s *Sequencer) make() client.Op {
 	return client.CreateOp(s.next, nil, client.Parents(), client.IfAbsent())
 }

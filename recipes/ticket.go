@@ -16,7 +16,7 @@ import (
 // CommitFuncs. Methods that accept one let the caller add guards to their write.
 type CommitFunc func(ctx context.Context, ops ...client.Op) ([]client.Result, error)
 
-// Ticket is a session's node in a lock, election or semaphore, whether it holds or waits.
+// A Ticket is a session's node in a lock, election or semaphore, as either a holder or a waiter.
 //
 // Tickets are for sessions that outlive a process, such as HTTP sessions and cox session files.
 // Unlike a [Hold], a Ticket has no goroutine and does not notice a loss, and a failed call leaves
@@ -27,13 +27,13 @@ type Ticket struct {
 
 	c     *client.Client
 	me    contender
-	alone bool // nothing was ahead when it joined
+	alone bool // the queue was empty when the ticket joined
 }
 
 // Path returns the path of the ticket's node.
 func (t Ticket) Path() string { return t.me.path }
 
-// Fence returns the fencing token that the ticket has once it holds. See [Hold.Fence].
+// Fence returns the ticket's fencing token, which is valid once it is granted. See [Hold.Fence].
 func (t Ticket) Fence() client.Zxid { return t.me.czxid }
 
 // Via returns a copy of t that sends its requests through c, so that waiting does not renew the
@@ -50,7 +50,8 @@ func Tickets(ctx context.Context, c *client.Client, path string) ([]Ticket, erro
 	return tickets, failed("list", path, err)
 }
 
-// ownNodes returns the session's tickets at path, and its aliases whose contender was deleted.
+// ownNodes returns the session's tickets at path, and any alias nodes (see [CompatibleWith]) whose
+// contender was deleted.
 func ownNodes(ctx context.Context, c *client.Client, path string) (tickets []Ticket, orphans []string, err error) {
 	paths, err := c.Ephemerals(ctx, path, linearizable)
 	if err != nil {
@@ -78,7 +79,8 @@ func ownNodes(ctx context.Context, c *client.Client, path string) (tickets []Tic
 	return tickets, orphans, nil
 }
 
-// ticketNamed returns a ticket of the kind that a node's path within its recipe denotes.
+// ticketNamed infers a ticket's kind from name, the node's path relative to its recipe. It returns
+// false if name does not denote a ticket.
 func ticketNamed(c *client.Client, name string) (t Ticket, ok bool) {
 	t.c = c
 	switch prefix, sequence := layout.SplitSequence(name); {
@@ -139,7 +141,8 @@ func (l *Lock) enter(ctx context.Context, purpose Purpose, prefix string, queue 
 			continue
 		}
 		n, err := l.c.Get(ctx, t.me.path, local)
-		if err != nil && !errors.Is(err, client.ErrNoNode) { // the next call on t reports that loss
+		// If the node is gone, the next call on t reports it.
+		if err != nil && !errors.Is(err, client.ErrNoNode) {
 			return Ticket{}, err
 		}
 		if downgraded := purpose == PurposeLock && shared(n.Data, n.Stat); !downgraded {
@@ -156,7 +159,8 @@ func (l *Lock) enter(ctx context.Context, purpose Purpose, prefix string, queue 
 	return l.join(ctx, prefix, commit)
 }
 
-// checkLastReadable fails if a new ticket could neither watch its predecessor nor withdraw.
+// checkLastReadable fails if the last contender in the queue is unreadable. A ticket queued behind
+// it could neither watch it nor withdraw.
 func (l *Lock) checkLastReadable(ctx context.Context) error {
 	line, err := sampleLine(ctx, l.c, l.name(), "", local)
 	if last := line.last(); err == nil && last != "" {
@@ -208,9 +212,9 @@ func (t Ticket) Wait(ctx context.Context) error {
 	}
 }
 
-// Withdraw removes an exclusive ticket from the queue unless it holds, and reports whether it
-// holds. The delete is conditional, so even if it is applied late it never releases a granted lock.
-// After an error other than [ErrLost], the ticket may still be queued.
+// Withdraw removes an exclusive ticket from the queue unless it has been granted, and reports
+// whether it was granted. The delete is conditional, so even if it is applied late it never
+// releases a granted lock. After an error other than [ErrLost], the ticket may still be queued.
 func (t Ticket) Withdraw(ctx context.Context) (held bool, err error) {
 	for {
 		ahead, err := t.predecessor(ctx)
@@ -225,9 +229,8 @@ func (t Ticket) Withdraw(ctx context.Context) (held bool, err error) {
 	}
 }
 
-// Release deletes the ticket's nodes through commit, including the mark of a [LockDelay]. It
-// creates nothing, so it works in a full cluster. It fails with [ErrLost] if the node no longer
-// exists.
+// Release deletes the ticket's nodes through commit, including any [LockDelay] marker. It creates
+// nothing, so it works in a full cluster. It fails with [ErrLost] if the node no longer exists.
 func (t Ticket) Release(ctx context.Context, commit CommitFunc) error {
 	ops := t.me.deleteOps()
 	if t.Purpose == PurposeLock {

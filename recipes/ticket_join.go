@@ -74,10 +74,10 @@ func FindTicket(ctx context.Context, c *client.Client, path, node string, fence 
 	return t, failed("find", path, err)
 }
 
-// Await blocks until t is granted, and returns the ticket that holds. That is t itself, except in a
-// semaphore, where commit exchanges it for another. If wait is false, Await fails with [ErrHeld]
-// instead of blocking. It fails with [ErrLost] if the node no longer exists. After any other error
-// the ticket keeps its place.
+// Await blocks until t is granted, and returns the granted ticket. That is t itself, except in a
+// semaphore, where the queue node is replaced by a permit node through commit. If wait is false,
+// Await fails with [ErrHeld] instead of blocking. It fails with [ErrLost] if the node no longer
+// exists. After any other error the ticket stays queued.
 func (t Ticket) Await(ctx context.Context, wait bool, commit CommitFunc) (Ticket, error) {
 	granted, err := t.await(ctx, wait, commit)
 	// After Via, the client does not own the node, and so reports its deletion as an expiry.
@@ -89,7 +89,8 @@ func (t Ticket) Await(ctx context.Context, wait bool, commit CommitFunc) (Ticket
 
 func (t Ticket) await(ctx context.Context, wait bool, commit CommitFunc) (_ Ticket, err error) {
 	isPermit := t.Purpose == PurposeSemaphore && nodepath.Name(t.me.line) == permitsName
-	if !wait && !t.alone { // a refusal must not rest on a release that this server has not applied
+	// Catch up first, so that ErrHeld is not returned for a holder that has already released.
+	if !wait && !t.alone {
 		if err := t.c.Sync(ctx); err != nil {
 			return t, err
 		}
@@ -98,7 +99,8 @@ func (t Ticket) await(ctx context.Context, wait bool, commit CommitFunc) (_ Tick
 	case t.Purpose == PurposeSemaphore && !isPermit:
 		return t.awaitPermits(ctx, wait, commit)
 	case t.alone || isPermit:
-		return t, t.check(ctx, local) // the join may have been a replay
+		// The join's result may have been replayed, so check that the node still exists.
+		return t, t.check(ctx, local)
 	case t.Shared && !wait:
 		w := waiter{c: t.c, me: t.me} // sets no watch, so it needs no close
 		for passed := false; !passed && err == nil; {

@@ -136,7 +136,8 @@ func (t *TwoPhase) Vote(ctx context.Context, id, participant string, yes bool) e
 	path := t.transaction(id)
 	for {
 		err := t.vote(ctx, path, participant, yes)
-		if !errors.Is(err, client.ErrMismatch) { // a decision, or another vote for this participant, came first
+		// Retry if a decision, or another vote for this participant, was written first.
+		if !errors.Is(err, client.ErrMismatch) {
 			return failed("vote", path, err)
 		}
 	}
@@ -231,7 +232,8 @@ func (t *TwoPhase) awaitDecision(
 			err = step(ctx, p, changed)
 		}
 		closeWatch(changed.watch)
-		if readAgain(ctx, t.c, err) { // also for a write whose reply was lost with the session
+		// This also retries a write whose response was lost when the session expired.
+		if readAgain(ctx, t.c, err) {
 			continue
 		}
 		if err != nil || p.Decision != Undecided {
@@ -260,7 +262,8 @@ func (t *TwoPhase) decide(ctx context.Context, p transactionRecord, changed wake
 		}
 		unknown = missing
 		if len(missing) > 0 {
-			// On average half of the others precede a random one, in whatever order they vote.
+			// Wait for a random participant. Whatever the voting order, on average half of the
+			// others will have voted by then.
 			text, err := t.awaitVote(ctx, missing[rand.N(len(missing))], changed)
 			if err != nil || text == "" {
 				return err
@@ -270,13 +273,15 @@ func (t *TwoPhase) decide(ctx context.Context, p transactionRecord, changed wake
 	return ignoreConflict(t.writeDecision(ctx, p, Committed, checks...))
 }
 
-// readVotes returns those of paths that have no vote, or reports that one is not yes.
+// readVotes returns the paths whose vote is still missing. refused reports that some vote is not
+// yes.
 func (t *TwoPhase) readVotes(ctx context.Context, paths []string) (missing []string, refused bool, err error) {
 	reads := make([]client.ReadOp, len(paths))
 	for i, path := range paths {
 		reads[i] = client.GetOf(path)
 	}
-	votes, _, err := t.c.MultiRead(ctx, reads, local) // it follows a linearizable read
+	// A local read suffices after the caller's linearizable read.
+	votes, _, err := t.c.MultiRead(ctx, reads, local)
 	for i, v := range votes {
 		switch {
 		case v.Err != nil && !errors.Is(v.Err, client.ErrNoNode):
@@ -290,7 +295,8 @@ func (t *TwoPhase) readVotes(ctx context.Context, paths []string) (missing []str
 	return missing, false, err
 }
 
-// awaitVote returns the vote of a participant; "" if the transaction has changed first.
+// awaitVote waits for a participant's vote and returns it. It returns "" if the transaction may
+// have changed first.
 func (t *TwoPhase) awaitVote(ctx context.Context, path string, changed wakeup) (string, error) {
 	for {
 		n, voted, err := t.getAndWatch(ctx, path)
@@ -302,7 +308,9 @@ func (t *TwoPhase) awaitVote(ctx context.Context, path string, changed wakeup) (
 			return string(n.Data), nil
 		}
 		select {
-		case <-voted.events: // nil if the vote is deleted: that participant is done, so the transaction has changed
+		case <-voted.events:
+			// This channel is nil if the vote was deleted. That participant is then done, so the
+			// transaction has changed and a case below fires.
 			continue
 		case <-voted.poll:
 			continue
@@ -319,14 +327,15 @@ func (t *TwoPhase) awaitVote(ctx context.Context, path string, changed wakeup) (
 	}
 }
 
-// A wakeup says when to read a node again: at an event, or else when it is time to poll.
+// A wakeup signals when to reread a node: on a watch event or, without a watch, on a poll timer.
 type wakeup struct {
 	watch  *client.Watch
 	events <-chan client.Event
 	poll   <-chan time.Time
 }
 
-// getAndWatch reads a node. A transaction that has begun must end even if no watch can be set.
+// getAndWatch reads and watches a node. At the watch limit it falls back to polling, so that a
+// transaction in progress can still finish.
 func (t *TwoPhase) getAndWatch(ctx context.Context, path string) (client.Node, wakeup, error) {
 	var w wakeup
 	n, err := t.c.Get(ctx, path, linearizable, client.WithWatch(&w.watch))
@@ -400,7 +409,7 @@ func (t *TwoPhase) removeParticipant(ctx context.Context, p transactionRecord, p
 	others := slices.DeleteFunc(names, func(name string) bool {
 		return !strings.HasPrefix(name, votePrefix) || name == votePrefix+escapeName(participant)
 	})
-	if len(others) == 0 { // it stays the last one: votes are only created by Begin
+	if len(others) == 0 { // no other vote can appear, because only Begin creates them
 		_, err := t.c.DeleteTree(ctx, p.path, client.IfCzxid(p.czxid))
 		return true, err
 	}

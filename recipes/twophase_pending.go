@@ -24,7 +24,7 @@ type PendingTransaction struct {
 func (t *TwoPhase) Pending(ctx context.Context, participant string) ([]PendingTransaction, error) {
 	var found []PendingTransaction
 	var next PendingTransaction
-	var broken error // of next
+	var broken error // error from decoding next
 	own := votePrefix + escapeName(participant)
 	for e, err := range readTree(ctx, t.c, t.path, 2, linearizable) {
 		if errors.Is(err, client.ErrNoNode) {

@@ -121,7 +121,7 @@ func (v *Value[T]) encode(value T) ([]byte, error) {
 	return data, nil
 }
 
-// decode returns the value and the version of what was read.
+// decode converts the result of a read to a value and its version.
 func (v *Value[T]) decode(now content, err error) (T, client.Zxid, error) {
 	var value, none T
 	if err != nil {

@@ -20,7 +20,7 @@ type ValueWatch[T any] struct {
 	latest latest[valueStatus[T]]
 }
 
-// valueStatus is all that changes in a [ValueWatch].
+// valueStatus is the mutable state of a [ValueWatch].
 type valueStatus[T any] struct {
 	state ValueState[T]
 	err   error // why the watch has ended
@@ -83,7 +83,7 @@ func (w *ValueWatch[T]) follow(ctx context.Context) {
 	w.latest.end()
 }
 
-// read reads the value and publishes it if it is another version.
+// read reads the value and publishes it if its version has changed.
 func (w *ValueWatch[T]) read(ctx context.Context, level client.ReadOption) error {
 	node, err := w.value.node.read(ctx, level)
 	if err != nil {
