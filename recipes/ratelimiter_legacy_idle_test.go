@@ -21,7 +21,8 @@ func TestBucketCreditsIdleTimeSafely(t *testing.T) {
 			}
 			if s := state.credited(mtime); s.Tokens >= 1 {
 				write((&bucket{state: s, level: s.Tokens}).afterTaking(1))
-				if ideal--; ideal < 0 {
+				ideal--
+				if ideal < 0 {
 					t.Fatalf("seed %d: the limit is exceeded at %d ms", seed, now)
 				}
 			}
