@@ -114,7 +114,7 @@ func (r *Reaper) isNative(n *znode.Node) bool {
 func (r *round) isDue(l *lane, n *znode.Node) bool {
 	e, delayMS := n.Expiry(), r.Timing.GraceMS
 	switch {
-	case r.isQueue(n) && r.st.Level() < state.LevelRecipes:
+	case r.isQueue(n) && (r.st.Level() < state.LevelRecipes || isConfigured(r.st.Tree(), n)):
 		return false
 	case r.isQueue(n) && r.isNative(n):
 		delayMS = queueGraceMS

@@ -6,9 +6,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// queueGraceMS is how long an emptied queue stays. A program that deletes its queue after the last
-// item, as it must below feature level 14, would otherwise get NoNode now and then. It is below
-// sweepEveryMS, so that a steady stream of finished queues takes no more quota than other containers.
+// queueGraceMS is how long an emptied queue stays, so that a program can still read it right after
+// the last item, as it can below feature level 14. It is below sweepEveryMS, so that a steady stream
+// of finished queues takes no more quota than other containers.
 const queueGraceMS = 800
 
 // isQueue reports whether n is a container that has held a queue's items. The caller holds r.mu.
@@ -17,6 +17,17 @@ const queueGraceMS = 800
 // otherwise. After a restart, an empty lock named "items" can pass for a queue until its next use.
 func (r *Reaper) isQueue(n *znode.Node) bool {
 	return layout.MayHoldItems(n.Path()) && n.Created() > 0 && r.notQueues[n.Path()] != n.Stat().Czxid
+}
+
+// isConfigured reports whether reaping a queue's items would lose data, or an ACL that the next put
+// would not recreate.
+func isConfigured(tree *znode.Tree, items *znode.Node) bool {
+	for _, n := range []*znode.Node{items, tree.Get(nodepath.Parent(items.Path()))} {
+		if n.Kind() == znode.Container && (len(n.Data()) > 0 || n.Stat().Aversion > 0) {
+			return true
+		}
+	}
+	return false
 }
 
 // childDeleted records whether the parent of a deleted node only shares its name with a queue's.

@@ -342,6 +342,21 @@ func TestEmptiedQueueGoesAfterGrace(t *testing.T) {
 	}
 }
 
+func TestConfiguredQueueStays(t *testing.T) {
+	readOnly := access.List{{Perms: access.Read, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
+	for _, path := range []string{"/replies/0", "/replies/0/items"} {
+		for _, kind := range []znode.OpKind{znode.OpSet, znode.OpSetACL} {
+			l := newLeader(t, state.LevelRecipes)
+			l.finishQueues(2)
+			l.write(0, znode.Op{Kind: kind, Path: path, Data: []byte("settings"), ACL: readOnly})
+			l.run(3000)
+			if left := l.st.Tree().Len(); left != 3 || l.st.Tree().Get(path) == nil {
+				t.Errorf("%v %s: %d nodes remain, want that queue and its parent", kind, path, left)
+			}
+		}
+	}
+}
+
 func TestKeptQueuesGoAfterRaise(t *testing.T) {
 	const queues = 4 * scanMax
 	l := newLeader(t, state.LevelRecipes-1)
