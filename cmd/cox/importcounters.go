@@ -46,6 +46,9 @@ func (p *importParent) sequenceOf(path string) (sequence int64, ok bool) {
 		sequence, err := strconv.ParseInt(m[1], 10, 64)
 		return sequence, err == nil
 	}
+	if layout.IsItem(path) {
+		return 0, false // a longer number comes from the cluster, not from the parent
+	}
 	sequence, ok = znode.SequenceOf(path)
 	if m := paddedName.FindStringSubmatch(path); m != nil {
 		p.inSequence = m[1] == p.prefix && (p.inSequence || sequence == p.number+1)
