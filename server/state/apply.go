@@ -363,7 +363,8 @@ func (s *State) reap(e znode.Expiry, timed bool) {
 		s.effects = append(s.effects, Effect{Kind: Watched, Detail: e.Path})
 		return
 	}
-	if s.imported.underWay() || s.Reprieved(s.tree.Get(e.Path)) {
+	n := s.tree.Get(e.Path)
+	if s.imported.underWay() || s.Reprieved(n) {
 		return
 	}
 	txn := s.txn(0)
@@ -372,6 +373,7 @@ func (s *State) reap(e znode.Expiry, timed bool) {
 	}
 	var ok bool
 	if s.changes, ok = s.tree.Reap(txn, e, s.changes); ok {
+		s.recordReaped(n)
 		s.commit(txn, s.changes)
 	}
 }

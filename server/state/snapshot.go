@@ -50,6 +50,7 @@ type Snapshot struct {
 	inherited  []*keyRecord
 	etcd       etcdState
 	deletions  []deletions.Entry
+	reaped     reapedQueues
 	heads      heads
 	election   election
 	overdrafts []znode.Overdraft
@@ -62,7 +63,7 @@ func (s *State) Snapshot() *Snapshot {
 	n := &Snapshot{tree: s.tree.Snapshot(), zxid: s.zxid, mark: s.mark, digest: s.Digest(), level: s.level, cluster: s.cluster}
 	n.clock, n.servers, n.sessions, n.tombstones = s.sessions.Snapshot()
 	n.extraSlack = s.sessions.Slack() - session.MaxStepMS
-	n.refills = s.refillsUntil
+	n.refills, n.reaped = s.refillsUntil, s.reapedQueues.clone()
 	n.callers, n.imported, n.observers = maps.Clone(s.callers.known), s.imported, s.observers
 	n.keys, n.refounding = s.keys.all(), s.refounding
 	n.overdrafts, n.itemTick = s.tree.Overdrafts(), s.tree.ItemTick()
@@ -125,6 +126,7 @@ const (
 	sectionOverdraft  = 23 // [23, path, limit, amount]: see [znode.Overdraft]
 	sectionItemTick   = 24 // [24, tick]: see [znode.Tree.ItemTick]
 	sectionRefills    = 25 // [25, clock]: when all token buckets are full
+	sectionReaped     = 26 // [26, generation, hash]: see reapedQueues
 )
 
 // WriteTo writes the snapshot to w in the format described in chunk.go. It holds shared only while
@@ -221,6 +223,7 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 		out.end(e.AppendTo(out.begin(1+deletions.Fields, sectionDeletion)))
 	}
 	n.heads.write(out)
+	n.reaped.write(out)
 	if n.election != (election{}) {
 		out.end(n.election.appendTo(out.begin(electionFields, sectionElection)))
 	}
@@ -453,6 +456,9 @@ func (l *restorer) value(d *wire.Decoder) error {
 		l.state.heads.decode(d)
 	case section == sectionElection && l.state.level >= LevelHeads:
 		want, l.state.election = electionFields, election{d.Uint(), d.Int()}
+	case section == sectionReaped && l.state.level >= LevelRecipes:
+		want = reapedFields
+		l.state.reapedQueues.decode(d)
 	case section == sectionRefills && l.state.level >= levelRefills:
 		want, l.state.refillsUntil = 2, session.Clock(d.Int())
 	case section == sectionSlack && l.state.level >= levelSlack:

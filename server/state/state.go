@@ -34,6 +34,7 @@ type State struct {
 	heads     heads
 	election  election
 
+	reapedQueues reapedQueues
 	refillsUntil session.Clock // see trackRefills
 
 	refounding bool // between Refound and the first entry
@@ -141,6 +142,9 @@ func (s *State) Digest() uint64 {
 		b = s.etcd.appendTo(b)
 	}
 	if digest := s.deletions.Digest(); digest != 0 {
+		b = wire.AppendUint(b, digest)
+	}
+	if digest := s.reapedQueues.digest; digest != 0 {
 		b = wire.AppendUint(b, digest)
 	}
 	if s.refillsUntil != 0 {

@@ -179,6 +179,9 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	replaced := s.aclTargets(ops)
 	var failed *znode.Error
 	s.results, s.changes, failed = s.tree.Apply(txn, ops, s.results[:0], s.changes)
+	if failed != nil && failed.Code == znode.CodeNoNode {
+		failed = s.deleteReaped(txn, ops, failed)
+	}
 	if failed != nil && failed.Code == znode.CodeNoSpace {
 		failed.Path = onlyPath(&s.request)
 	} else if failed != nil && failed.Code == znode.CodeThrottled && !wire.IsReadOnly(failed.Detail) {

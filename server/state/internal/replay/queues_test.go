@@ -5,7 +5,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// queues numbers items, and nodes that only resemble them, with clocks that jump.
+// queues numbers items, and nodes that only resemble them, with clocks that jump. It then deletes
+// queues that were reaped.
 func queues(r *run) {
 	r.newCluster(state.LevelFirst)
 	r.apply("raise", func(b *state.Batch) { b.Raise(state.LevelFirst, r.level, state.ClusterID{0: 1, 8: 2, 15: 3}) })
@@ -21,6 +22,16 @@ func queues(r *run) {
 		}
 		if r.oneIn(40) {
 			r.restart()
+		}
+	}
+	for range 40 {
+		r.guest.do(withFlags(createAs(znode.ModePersistent, "/done/items/job", ""), znode.CreateContainers), remove("/done/items/job"))
+		r.reap("/done/items")
+		r.reap("/done")
+		r.restart()
+		for range 3 {
+			ops := []znode.Op{pick(r, remove("/done/items"), removeTree("/done")), pick(r, remove("/done"), check("/"), remove("/absent"))}
+			mostly(r, r.guest, r.guest.overZooKeeper()).do(ops[:pick(r, 1, 2)]...)
 		}
 	}
 }

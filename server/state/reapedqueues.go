@@ -1,0 +1,114 @@
+package state
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+const (
+	// reapedPathsMax is the size of one generation of reapedQueues. A queue has two paths, so the
+	// latest 16,384 queues are remembered, in about 1 MB. It is part of feature level 14.
+	reapedPathsMax = 1 << 15
+
+	reapedFields = 3 // in a snapshot, including the section
+)
+
+// reapedQueues remembers the paths of recently reaped queues. Below feature level 14 a program must
+// delete its finished queue, so that delete still succeeds, once, if the reaper was faster (M-8).
+type reapedQueues struct {
+	generations [2]map[uint64]bool // hashes of paths; the older is dropped when the newer is full
+	digest      uint64             // the sum of all hashes
+}
+
+func (q *reapedQueues) insert(generation uint8, hash uint64) {
+	if q.generations[generation] == nil {
+		q.generations[generation] = map[uint64]bool{}
+	}
+	q.generations[generation][hash] = true
+	q.digest += hash
+}
+
+func (q *reapedQueues) add(path string) {
+	q.remove(path)
+	if len(q.generations[0]) >= reapedPathsMax {
+		for hash := range q.generations[1] {
+			q.digest -= hash
+		}
+		q.generations = [2]map[uint64]bool{nil, q.generations[0]}
+	}
+	q.insert(0, xxhash.Sum64String(path))
+}
+
+func (q *reapedQueues) contains(path string) bool {
+	hash := xxhash.Sum64String(path)
+	return q.generations[0][hash] || q.generations[1][hash]
+}
+
+func (q *reapedQueues) remove(path string) {
+	if q.contains(path) {
+		hash := xxhash.Sum64String(path)
+		delete(q.generations[0], hash)
+		delete(q.generations[1], hash)
+		q.digest -= hash
+	}
+}
+
+func (q *reapedQueues) clone() reapedQueues {
+	return reapedQueues{[2]map[uint64]bool{maps.Clone(q.generations[0]), maps.Clone(q.generations[1])}, q.digest}
+}
+
+func (q *reapedQueues) write(out *chunkWriter) {
+	for generation, hashes := range q.generations {
+		for _, hash := range slices.Sorted(maps.Keys(hashes)) {
+			b := wire.AppendUint(out.begin(reapedFields, sectionReaped), uint64(generation))
+			out.end(wire.AppendUint(b, hash))
+		}
+	}
+}
+
+func (q *reapedQueues) decode(d *wire.Decoder) {
+	generation, hash := d.Uint8(), d.Uint()
+	if int(generation) >= len(q.generations) {
+		d.Fail("invalid generation of reaped queues")
+		return
+	}
+	q.insert(generation, hash)
+}
+
+// recordReaped remembers n, which has just been reaped, if it may have held a queue's items.
+func (s *State) recordReaped(n *znode.Node) {
+	if s.level >= LevelRecipes && n.Kind() == znode.Container && n.Created() > 0 && layout.MayHoldItems(n.Path()) {
+		s.reapedQueues.add(n.Path())
+		s.reapedQueues.add(nodepath.Parent(n.Path()))
+	}
+}
+
+// deleteReaped is called when ops have failed with CodeNoNode. If they are all unguarded deletes, it
+// applies them again without those of reaped queues. It returns the error that remains.
+func (s *State) deleteReaped(txn znode.Txn, ops []znode.Op, failed *znode.Error) *znode.Error {
+	if txn.ZooKeeper || !s.reapedQueues.contains(failed.Path) {
+		return failed
+	}
+	rest := slices.Clone(ops)
+	for i, op := range ops {
+		if op.Kind != znode.OpDelete && op.Kind != znode.OpDeleteTree || op.Guard != (znode.Guard{}) {
+			return failed
+		}
+		if s.tree.Get(op.Path) == nil && s.reapedQueues.contains(op.Path) {
+			rest[i].Kind = znode.OpRead // which accepts an absent node, and keeps the results in place
+		}
+	}
+	s.results, s.changes, failed = s.tree.Apply(txn, rest, s.results[:0], s.changes)
+	for i := range s.results {
+		s.results[i].Kind = ops[i].Kind
+		s.reapedQueues.remove(ops[i].Path)
+	}
+	return failed
+}

@@ -1,0 +1,57 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+func TestDeleteOfReapedQueueSucceedsOnce(t *testing.T) {
+	remove := func(path string) znode.Op { return znode.Op{Kind: znode.OpDelete, Path: path} }
+	for name, test := range map[string]struct {
+		level Level
+		ops   []znode.Op
+		want  wire.Code
+	}{
+		"items":         {LevelRecipes, []znode.Op{remove("/q/items")}, wire.CodeOK},
+		"both nodes":    {LevelRecipes, []znode.Op{remove("/q/items"), remove("/q")}, wire.CodeOK},
+		"tree":          {LevelRecipes, []znode.Op{{Kind: znode.OpDeleteTree, Path: "/q"}}, wire.CodeOK},
+		"another queue": {LevelRecipes, []znode.Op{remove("/q/items"), remove("/other/items")}, wire.CodeNoNode},
+		"guarded":       {LevelRecipes, []znode.Op{{Kind: znode.OpDelete, Path: "/q", Guard: znode.IfVersion(0)}}, wire.CodeNoNode},
+		"with a create": {LevelRecipes, []znode.Op{remove("/q"), {Kind: znode.OpCreate, Path: "/done"}}, wire.CodeNoNode},
+		"lower level":   {LevelRecipes - 1, []znode.Op{remove("/q/items")}, wire.CodeNoNode},
+	} {
+		p := &producer{replica: newReplica(t)}
+		p.found(test.level, ClusterID{1})
+		p.commit(remove("/q/items/500-" + p.commit(putItem("/q/items/500-"))[0]))
+		for _, path := range []string{"/q/items", "/q"} {
+			p.do(func(b *Batch) { b.Reap(p.s.Tree().Get(path).Expiry()) })
+		}
+		p.restore(snapshotOf(t, p.s))
+		for _, want := range []wire.Code{test.want, wire.CodeNoNode} {
+			p.commit(test.ops...)
+			if got := wire.OutcomeCode(p.s.outcome); got != want || p.s.Tree().Len() != 0 {
+				t.Errorf("%s: got %v with %d nodes, want %v", name, got, p.s.Tree().Len(), want)
+			}
+		}
+	}
+}
+
+func TestReapedQueuesAreBounded(t *testing.T) {
+	const paths = 2*reapedPathsMax + 1
+	var q reapedQueues
+	for i := range paths {
+		q.add(fmt.Sprint(i))
+	}
+	for i := range paths {
+		if q.contains(fmt.Sprint(i)) != (i >= reapedPathsMax) {
+			t.Fatalf("path %d is wrongly kept or dropped", i)
+		}
+		q.remove(fmt.Sprint(i))
+	}
+	if q.digest != 0 {
+		t.Errorf("the digest of no paths is %x", q.digest)
+	}
+}
