@@ -140,6 +140,7 @@ func TestTeamMemberSeesProblemsAndRollsBack(t *testing.T) {
 	p.click("Sessions")
 	p.until(`/refunds\s+pay-app/.test(document.body.innerText) && !document.body.innerText.includes("root")`)
 	p.click("Nodes")
+	p.until(`document.querySelector("[role=treeitem]")`) // the previous page has a search field too
 	p.fill("input[type=search]", "receipt")
 	p.shows("/archive/deep/receipts")
 	p.fits("nodes")
