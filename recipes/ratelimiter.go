@@ -25,10 +25,10 @@ import (
 // have refilled, so one that hangs or dies wastes only its own. There are two differences from
 // x/time/rate:
 //
-//   - The tokens of a canceled call go to the next call on the same RateLimiter.
+//   - The tokens of a canceled call go to the next call, in this process or another.
 //   - A Wait for several tokens lets them accumulate before it reserves them, so that other
-//     processes' small calls succeed meanwhile. If those use most of the rate, that delays it by up to
-//     two seconds or its tokens' refill time, and by at most a quarter of the time to its deadline.
+//     processes' small calls succeed meanwhile. If those use most of the rate, that delays it by about
+//     two seconds, or by a quarter of the time to its deadline if that is less.
 //
 // Client wall clocks do not matter. A server whose clock is wrong can add about one second's tokens.
 // The bucket does not refill while the cluster is down.

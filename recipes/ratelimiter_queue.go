@@ -81,7 +81,7 @@ func (l *RateLimiter) serve() {
 		default:
 		}
 		batch := slices.Clone(l.line)
-		if len(batch) == 0 && l.legacy.others.place == nil && !l.reserver.held.refundable() {
+		if len(batch) == 0 && l.legacy.others.place == nil && l.reserver.held.tokens == 0 {
 			close(l.served)
 			l.served = nil
 			l.mu.Unlock()
@@ -119,7 +119,7 @@ func (l *RateLimiter) serveBatch(batch []*tokenRequest) {
 	}
 	l.line = slices.DeleteFunc(l.line, func(r *tokenRequest) bool { return r.decided })
 	l.short = pause > 0 && len(l.wake) == 0
-	l.holding = l.reserver.held.refundable()
+	l.holding = l.reserver.held.tokens > 0
 	l.mu.Unlock()
 	if pause > 0 {
 		l.sleep(pause)

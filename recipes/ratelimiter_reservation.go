@@ -12,6 +12,7 @@ import (
 type reservation struct {
 	tokens int
 	rate   float64
+	burst  int64
 	sent   time.Time // when the request was sent
 
 	// The cluster handled the request at an unknown time during its round trip, so the last token
@@ -19,25 +20,22 @@ type reservation struct {
 	earliest, due time.Time
 
 	czxid client.Zxid // identifies the bucket
-	taken int64       // the bucket's Taken after the reservation
-	kept  bool        // a refund has restored nothing
+	end   int64       // the number after that of the last token
 }
-
-func (v *reservation) refundable() bool { return v.tokens > 0 && !v.kept }
 
 // timeUntil returns the time until the first n tokens are due.
 func (v *reservation) timeUntil(n int) time.Duration {
 	return time.Until(v.due) - refillTime(float64(v.tokens-n), v.rate)
 }
 
-// usableBy returns how many of the tokens remain if r is served next. A token that was due before r
-// began cannot be saved for it, because that would add to the burst.
+// usableBy returns how many of the tokens remain if r is served next. Those that would have
+// overflowed the bucket before r began are lost.
 func (v *reservation) usableBy(r *tokenRequest) int {
 	if !r.began.After(v.sent) {
 		return v.tokens
 	}
 	behind := math.Floor(v.earliest.Sub(r.began).Seconds() * v.rate)
-	return int(max(0, min(float64(v.tokens), float64(r.n)+behind)))
+	return int(max(0, min(float64(v.tokens), float64(v.burst)+behind)))
 }
 
 // deliver gives the tokens that are due to the requests in order, whichever they were reserved for.
@@ -51,9 +49,6 @@ func (v *reservation) deliver(batch []*tokenRequest) time.Duration {
 			continue
 		}
 		usable := v.usableBy(r)
-		if !v.kept && usable < max(v.tokens, r.n) {
-			break // a refund may waste less
-		}
 		if usable < r.n {
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 const rereadTimeout = time.Second
 
 // A reserver takes tokens from a bucket that the cluster refills. It holds one reservation at a
-// time, so callers that keep canceling cannot run up debt.
+// time, so that processes take turns.
 type reserver struct {
 	node       atomicNode
 	new        bucketState
@@ -56,8 +56,7 @@ func (v *reserver) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 		return v.reserve(ctx, batch, pendingOf(batch))
 	}
 	viable, hopeless := v.triage(batch, v.view.highestLevel())
-	writesNow := len(viable) > 0 && v.view.pauseBefore(viable[0]) <= 0
-	if len(hopeless) > 0 && !writesNow || len(viable) > 0 && !viable[0].waits && v.scarce {
+	if v.readsFirst(viable, hopeless) {
 		if err := v.read(ctx); err != nil || !v.view.isRecent() {
 			return 0, err
 		}
@@ -69,6 +68,17 @@ func (v *reserver) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 		}
 	}
 	return v.reserve(ctx, batch, viable)
+}
+
+// readsFirst reports whether the bucket must be read before acting on the result of triage.
+func (v *reserver) readsFirst(viable, hopeless []*tokenRequest) bool {
+	if len(viable) == 0 {
+		return len(hopeless) > 0
+	}
+	if pause := v.view.pauseBefore(viable[0]); pause > 0 {
+		return len(hopeless) > 0 || pause > v.view.latency // it may be deferring in vain
+	}
+	return !viable[0].waits && v.scarce // a likely denial is not worth a write
 }
 
 func pendingOf(batch []*tokenRequest) []*tokenRequest {
@@ -85,19 +95,12 @@ func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (t
 		}
 	}
 	pause := v.held.deliver(batch)
-	if pause == 0 && !v.held.kept {
+	if pause == 0 {
 		v.refund()
 		return 0, nil
 	}
-	if pause == 0 { // a later call may still use the tokens
-		pause = time.Until(v.held.due)
-	}
-	if pause <= 0 {
-		v.held = reservation{}
-		return 0, nil
-	}
 	waiting := pendingOf(batch)
-	if viable := v.reject(waiting, v.view.highestLevel()); len(viable) == 0 || len(viable) < len(waiting) {
+	if viable := v.reject(waiting, v.view.highestLevel()); len(viable) < len(waiting) {
 		return 0, nil // the next delivery may be another one
 	}
 	return pause, nil
@@ -106,9 +109,10 @@ func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (t
 // triage separates the requests that the reservation and a bucket at level could serve in time from
 // the others, whose err it sets.
 func (v *reserver) triage(batch []*tokenRequest, level float64) (viable, hopeless []*tokenRequest) {
-	ahead := 0
+	b, ahead := v.view.Bucket, 0
+	b.Level = level
 	for _, r := range pendingOf(batch) {
-		wait := refillTime(float64(ahead+r.n-v.held.tokens)-level, v.view.Rate)
+		wait := refillTime(b.Missing(int64(r.n))+float64(ahead-v.held.tokens), b.Rate)
 		if ahead+r.n <= v.held.tokens {
 			wait = v.held.timeUntil(ahead + r.n)
 		}
@@ -153,7 +157,7 @@ func (v *reserver) reserve(ctx context.Context, batch, viable []*tokenRequest) (
 		return 0, client.ErrMismatch
 	}
 	v.scarce = int(result.Count) < len(viable)
-	v.held = reservation{sent: v.view.sent, czxid: result.Stat.Czxid, taken: v.view.Taken}
+	v.held = reservation{sent: v.view.sent, czxid: result.Stat.Czxid, end: v.view.End()}
 	v.schedule()
 	for _, r := range batch {
 		r.reserved = false
@@ -177,22 +181,17 @@ func (v *reserver) sendCalls(ctx context.Context, requests []*tokenRequest, firs
 
 // schedule computes from the view when the reservation is due.
 func (v *reserver) schedule() {
-	later := v.view.Taken - v.held.taken
-	wait := max(refillTime(-v.view.Level-float64(later), v.view.Rate), 0)
-	v.held.rate = v.view.Rate
+	wait := refillTime(v.view.MissingBefore(v.held.end), v.view.Rate)
+	v.held.rate, v.held.burst = v.view.Rate, v.view.Burst
 	v.held.earliest = v.view.refilled().Add(wait)
 	v.held.due = v.held.earliest.Add(v.view.latency)
 }
 
-// refund offers the rest of the reservation back to the bucket, unless it has done so before.
+// refund returns the rest of the reservation to the bucket. If that fails, the tokens go unused.
 func (v *reserver) refund() {
-	if !v.held.refundable() {
-		return
-	}
-	request := tokenbucket.Refund(int64(v.held.tokens), v.held.taken)
-	result, err := v.write(detach(context.Background()), client.ReserveOp(v.node.path, request, client.IfCzxid(v.held.czxid)))
-	v.held.kept = true
-	if err != nil || result.Count > 0 { // after an error, the tokens may have been restored
+	if v.held.tokens > 0 {
+		request := tokenbucket.Refund(tokenbucket.Span{From: v.held.end - int64(v.held.tokens), To: v.held.end})
+		_, _ = v.write(detach(context.Background()), client.ReserveOp(v.node.path, request, client.IfCzxid(v.held.czxid)))
 		v.held = reservation{}
 	}
 }

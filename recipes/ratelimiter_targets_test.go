@@ -67,13 +67,17 @@ func (r *limiterRig) work(processes, n int) {
 	}
 }
 
-// overload starts three processes that together ask for ten times the rate, and give up after 2 s.
-func (r *limiterRig) overload(sizeMax int, withDeadline bool) {
+// overload asks for ten times the rate, in calls that give up after 2 s. Three clients spread them
+// over the given number of limiters each.
+func (r *limiterRig) overload(limiters, sizeMax int, withDeadline bool) {
 	for i := range uint64(3) {
-		l, random := r.process(), rand.New(rand.NewPCG(i, 0))
+		all, random := []*recipes.RateLimiter{r.process()}, rand.New(rand.NewPCG(i, 0))
+		for len(all) < limiters {
+			all = append(all, recipes.NewRateLimiter(r.clients[i], rigPath, r.rate, r.burst))
+		}
 		r.workers.Go(func() {
 			for r.ctx.Err() == nil {
-				n := 1 + random.IntN(sizeMax)
+				l, n := all[random.IntN(limiters)], 1+random.IntN(sizeMax)
 				time.Sleep(time.Duration(random.ExpFloat64() * 0.3 * float64(n) / r.rate * float64(time.Second)))
 				timeout := time.Hour
 				if withDeadline {
@@ -197,24 +201,41 @@ var limiterTargets = map[string]func(r *limiterRig){
 	},
 	"callers cancel": func(r *limiterRig) {
 		r.limit(20, 5)
-		r.overload(1, false)
+		r.overload(1, 1, false)
 		r.delivers(0.9, sleeping(10*r.second))
 	},
 	"callers of all sizes cancel": func(r *limiterRig) {
 		r.limit(20, 5)
-		r.overload(5, false)
+		r.overload(1, 5, false)
 		r.delivers(0.9, sleeping(10*r.second))
+	},
+	"callers with their own limiters cancel": func(r *limiterRig) {
+		r.limit(5, 5)
+		r.overload(1000, 1, false)
+		r.delivers(0.9, sleeping(10*r.second))
+	},
+	"a batch worker with deadlines and Allow": func(r *limiterRig) {
+		r.limit(100, 100)
+		l := r.process()
+		r.workers.Go(func() {
+			for r.ctx.Err() == nil {
+				ctx, cancel := context.WithTimeout(r.ctx, r.second)
+				r.wait(ctx, l, 50)
+				cancel()
+			}
+		})
+		r.servesFront(0.85, r.allow)
 	},
 	"callers have deadlines": func(r *limiterRig) {
 		r.limit(20, 5)
-		r.overload(1, true)
+		r.overload(1, 1, true)
 		r.delivers(0.9, sleeping(10*r.second))
 	},
 }
 
 var limiterConditions = map[string]func(r *limiterRig){
 	"healthy": func(r *limiterRig) { r.cluster = startAtLevel(r.T, 1, state.LevelNewest) },
-	"leader kill": func(r *limiterRig) {
+	"after a leader kill": func(r *limiterRig) {
 		r.cluster = startAtLevel(r.T, 3, state.LevelNewest)
 		r.disturb = func() {
 			r.cluster.Kill(r.cluster.Leader())

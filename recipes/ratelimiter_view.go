@@ -64,10 +64,13 @@ func (b *bucketView) deferral(r *tokenRequest) time.Duration {
 	if !r.waits || r.n == 1 {
 		return 0
 	}
-	deferral := min(refillTime(deferRefills*float64(r.n), b.Rate), deferMax)
-	deferral = max(deferral, 2*refillTime(min(b.highestLevel(), float64(r.n)), b.Rate))
+	accumulated := refillTime(max(0, min(b.highestLevel(), float64(r.n))), b.Rate)
+	deferral := max(min(refillTime(deferRefills*float64(r.n), b.Rate), deferMax), 2*accumulated)
 	if deadline, limited := r.ctx.Deadline(); limited {
-		return min(deferral, deadline.Sub(r.began)/4)
+		// Time in which tokens have accumulated does not delay the call.
+		timeout := deadline.Sub(r.began)
+		spare := timeout - refillTime(float64(r.n), b.Rate)
+		return min(deferral, accumulated+min(timeout/4, spare/2))
 	}
 	return deferral
 }

@@ -2,6 +2,7 @@ package tokenbucket
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -9,7 +10,7 @@ import (
 )
 
 // bytesMax is more than a bucket with the longest numbers needs.
-const bytesMax = 2 << 10
+const bytesMax = 4 << 10
 
 // A Bucket is the data of a rate limiter's node. It is stored as JSON that older clients can read,
 // so a negative level appears as "debt" beside "tokens":0.
@@ -24,9 +25,11 @@ type Bucket struct {
 	Idle    bool    // a client has found that nothing was taken between WallMS and the node's mtime
 
 	// Older clients drop these fields.
-	Cluster    int64 // the [Time].Cluster of the latest refill, or 0 if clients refill the bucket
-	RefilledMS int64 // the latest refill, on that cluster's clock
-	Yielding   bool  // an older client is waiting for the debt to be paid
+	Cluster    int64  // the [Time].Cluster of the latest refill, or 0 if clients refill the bucket
+	RefilledMS int64  // the latest refill, on that cluster's clock
+	Yielding   bool   // an older client is waiting for the debt to be paid
+	Free       []Span // canceled tokens that later reservations follow, in ascending order
+	Reused     int64  // the end of the tokens that the latest request took from Free, or 0
 }
 
 // Parse decodes a bucket and reports whether it is valid. It does not use encoding/json, because
@@ -39,6 +42,7 @@ func Parse(data []byte) (Bucket, bool) {
 	text, closed := strings.CutSuffix(text, "}")
 	var b Bucket
 	var tokens, debt float64
+	var free string
 	for field := range strings.SplitSeq(text, ",") {
 		name, value, _ := strings.Cut(field, ":")
 		value = trim(value)
@@ -60,6 +64,10 @@ func Parse(data []byte) (Bucket, bool) {
 			debt, err = strconv.ParseFloat(value, 64)
 		case `"yielding"`:
 			b.Yielding, err = strconv.ParseBool(value)
+		case `"free"`:
+			free = value
+		case `"reused"`:
+			b.Reused, err = strconv.ParseInt(value, 10, 64)
 		case `"tokens"`:
 			tokens, err = strconv.ParseFloat(value, 64)
 		case `"taken"`:
@@ -79,6 +87,9 @@ func Parse(data []byte) (Bucket, bool) {
 		return Bucket{}, false
 	}
 	b.Level = min(tokens, float64(b.Burst)) - debt
+	if free != "" {
+		b.Free = parseSpans(free, b.Taken)
+	}
 	return b, true
 }
 
@@ -98,6 +109,12 @@ func (b Bucket) Encode() []byte {
 	if b.Level < 0 {
 		data = fmt.Appendf(data, `,"debt":%s`, decimal(-b.Level))
 	}
+	if len(b.Free) > 0 {
+		data = fmt.Appendf(data, `,"free":%s`, formatSpans(b.Free))
+	}
+	if b.Reused != 0 {
+		data = fmt.Appendf(data, `,"reused":%d`, b.Reused)
+	}
 	if b.Yielding {
 		data = append(data, `,"yielding":true`...)
 	}
@@ -105,6 +122,9 @@ func (b Bucket) Encode() []byte {
 }
 
 func decimal(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
+
+// End returns the number after the last token that the latest request reserved.
+func (b Bucket) End() int64 { return cmp.Or(b.Reused, b.Taken) }
 
 // Reserves reports whether b accepted reservations when it was stored.
 func (b Bucket) Reserves() bool { return b.Cluster != 0 && !b.Yielding }

@@ -5,6 +5,14 @@
 // the refill has paid its part, as in golang.org/x/time/rate. Callers are thus served in log order,
 // and one that hangs delays nobody.
 //
+// # Cancellation
+//
+// Tokens are numbered in the order in which they refill, so those below Taken + Level are due. The
+// limit holds because each number is used once, when it is due but at most a burst old.
+//
+// A canceled reservation frees its numbers, and a new one gets the earliest that fit. Without that,
+// callers that keep giving up would leave ever more debt, and nobody would be served.
+//
 // # Time
 //
 // The cluster clock is reliable, but moves in steps of half a second. The timestamps of log entries

@@ -69,10 +69,7 @@ func TestBucketMatchesXTimeRate(t *testing.T) {
 			if !want {
 				r.CancelAt(now)
 			} else if b.Level < 0 && random.IntN(4) == 0 {
-				later := random.IntN(burst + 1)
-				w.apply(Reserve(Call{int64(later), foreverMS}))
-				reference.ReserveN(now, later)
-				b, _ = w.apply(Refund(int64(n), b.Taken))
+				b, _ = w.apply(Refund(Span{b.End() - int64(n), b.End()}))
 				r.CancelAt(now)
 			}
 			if want != (granted == 1) || math.Abs(b.Level-reference.TokensAt(now)) > 1e-4 {
@@ -84,8 +81,8 @@ func TestBucketMatchesXTimeRate(t *testing.T) {
 
 // use is a reservation, whose caller acts at atMS.
 type use struct {
-	atMS          float64
-	tokens, taken int64
+	atMS        float64
+	tokens, end int64
 }
 
 // excessMS returns how far uses go beyond a perfect bucket, in time of refill.
@@ -126,14 +123,13 @@ func TestBucketKeepsLimit(t *testing.T) {
 					w.nowMS += hourMS * 10 // the sleepers have finished
 				}
 				if i := len(uses) - 1 - random.IntN(4); i >= 0 && random.IntN(3) == 0 {
-					if _, restored := w.apply(Refund(uses[i].tokens, uses[i].taken)); restored > 0 {
-						uses = slices.Delete(uses, i, i+1)
-					}
+					w.apply(Refund(Span{uses[i].end - uses[i].tokens, uses[i].end}))
+					uses = slices.Delete(uses, i, i+1)
 					continue
 				}
 				n := 1 + random.Int64N(1+random.Int64N(burst))
 				if b, granted := w.apply(Reserve(Call{n, random.Int64N(3) * 2000})); granted == 1 {
-					uses = append(uses, use{float64(w.nowMS) + b.waitMS(0), n, b.Taken})
+					uses = append(uses, use{float64(w.nowMS) + b.waitMS(b.End()), n, b.End()})
 				}
 			}
 			if excess := excessMS(uses, limit, burst); excess > test.toleranceMS {
@@ -156,7 +152,7 @@ func TestBucketDeliversRateWithWrongClock(t *testing.T) {
 				i := slices.Index(nextMS, slices.Min(nextMS))
 				w.nowMS, w.skewMS = nextMS[i], skewsMS[i]
 				b, _ := w.apply(Reserve(Call{1, foreverMS}))
-				nextMS[i] += int64(math.Ceil(b.waitMS(0))) + 2
+				nextMS[i] += int64(math.Ceil(b.waitMS(b.End()))) + 2
 				uses = append(uses, use{atMS: float64(nextMS[i]), tokens: 1})
 			}
 			share, excess := float64(int64(len(uses))-burst)/limit/seconds, excessMS(uses, limit, burst)
@@ -165,6 +161,23 @@ func TestBucketDeliversRateWithWrongClock(t *testing.T) {
 				t.Fail()
 			}
 		}
+	}
+}
+
+func TestBucketReusesCanceledTokens(t *testing.T) {
+	const callers = 2 * freeMax
+	w := newWorld(t, 1, 1)
+	w.apply(Reserve(slices.Repeat([]Call{{1, foreverMS}}, callers)...))
+	w.apply(Refund(Span{2, 3}))
+	b, granted := w.apply(Reserve(Call{1, 2000}, Call{1, foreverMS}))
+	if granted != 1 || b.End() != 3 {
+		t.Errorf("granted %d: %s", granted, w.data)
+	}
+	for _, i := range rand.New(rand.NewPCG(1, 0)).Perm(callers) {
+		b, _ = w.apply(Refund(Span{int64(i), int64(i + 1)}))
+	}
+	if b.Level != 1 || len(b.Free) > 0 {
+		t.Errorf("after all callers have canceled: %s", w.data)
 	}
 }
 

@@ -60,11 +60,11 @@ func (b Bucket) LevelAfter(seconds float64) float64 {
 }
 
 // FullMS returns the cluster time at which b is full, unless more is reserved.
-func (b Bucket) FullMS() int64 { return b.RefilledMS + int64(b.waitMS(b.Burst)) + 1 }
+func (b Bucket) FullMS() int64 { return b.RefilledMS + int64(b.waitMS(b.Taken+b.Burst)) + 1 }
 
-// waitMS returns how long it takes until n tokens are available.
-func (b Bucket) waitMS(n int64) float64 {
-	return min(max(float64(n)-b.Level, 0)/b.Rate*1000, foreverMS)
+// waitMS returns how long it takes until the tokens before end are due.
+func (b Bucket) waitMS(end int64) float64 {
+	return min(max(b.MissingBefore(end), 0)/b.Rate*1000, foreverMS)
 }
 
 func abs(x int64) int64 { return max(x, -x) }

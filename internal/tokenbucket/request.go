@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 )
 
 const (
@@ -13,6 +14,9 @@ const (
 
 	// yieldMS is how long clients refill a bucket after [Yield].
 	yieldMS = 5 * 60 * 1000
+
+	// takenMax is where token numbers start over. In practice only an edit by hand reaches it.
+	takenMax = 1 << 62
 
 	// roundingMS, a nanosecond, keeps a rounding error from denying a token that is due.
 	roundingMS = 1e-6
@@ -27,7 +31,7 @@ var (
 // A request is a series of unsigned varints: one of these actions, followed by its arguments.
 const (
 	actionReserve  = 1 // tokens and patience, for each call
-	actionRefund   = 2 // tokens, taken
+	actionRefund   = 2 // from, to
 	actionSetLimit = 3 // the IEEE 754 bits of the rate, burst
 	actionYield    = 4
 )
@@ -36,7 +40,7 @@ const (
 type Call struct{ Tokens, PatienceMS int64 }
 
 // Reserve returns a request that reserves tokens for calls in order, up to the first one that
-// exceeds the burst or its patience. Its count is the number of calls granted.
+// exceeds the burst, its patience or the free span. Its count is the number of calls granted.
 func Reserve(calls ...Call) []byte {
 	request := []byte{actionReserve}
 	for _, c := range calls {
@@ -45,10 +49,8 @@ func Reserve(calls ...Call) []byte {
 	return request
 }
 
-// Refund returns a request that cancels the last tokens of a reservation, after which the bucket's
-// Taken had the given value. Its count is the number of tokens restored. If that is zero, the
-// reservation remains valid.
-func Refund(tokens, taken int64) []byte { return appendPair([]byte{actionRefund}, tokens, taken) }
+// Refund returns a request that cancels reserved tokens.
+func Refund(s Span) []byte { return appendPair([]byte{actionRefund}, s.From, s.To) }
 
 // SetLimit returns a request that changes the limit. The level stays, up to the new burst.
 func SetLimit(rate float64, burst int64) []byte {
@@ -89,19 +91,19 @@ func Apply(data []byte, mtimeMS int64, request []byte, now Time) (b Bucket, coun
 		return Bucket{}, 0, ErrClientsRefill
 	}
 	b.Yielding = b.Yielding && yielded
+	b.Reused = 0
+	if b.Taken < 0 || b.Taken > takenMax {
+		b.Taken, b.Free = 0, nil
+	}
 	b.refill(now, mtimeMS)
+	b.dropExpired()
 
 	action, args := decodeRequest(request)
 	switch {
 	case action == actionReserve && len(args)%2 == 0:
-		for len(args) > 0 && b.grants(Call{args[0], args[1]}) {
-			b.Level -= float64(args[0])
-			b.Taken += args[0]
-			count++
-			args = args[2:]
-		}
+		count = b.reserve(args)
 	case action == actionRefund && len(args) == 2:
-		count = b.refund(args[0], args[1])
+		b.refund(Span{args[0], args[1]})
 	case action == actionSetLimit && len(args) == 2:
 		err = b.setLimit(math.Float64frombits(uint64(args[0])), args[1])
 	case action == actionYield && len(args) == 0:
@@ -109,26 +111,32 @@ func Apply(data []byte, mtimeMS int64, request []byte, now Time) (b Bucket, coun
 	default:
 		err = ErrBadRequest
 	}
+	b.dropExpired()
 	return b, count, err
 }
 
-func (b *Bucket) grants(c Call) bool {
-	return !b.Yielding && c.Tokens > 0 && c.Tokens <= b.Burst && b.waitMS(c.Tokens) <= float64(c.PatienceMS)+roundingMS
-}
-
-// refund restores tokens, less those that were reserved afterwards: their callers still sleep until
-// their original times, and must not share those with new callers.
-func (b *Bucket) refund(tokens, taken int64) int64 {
-	later := b.Taken - taken
-	if later < 0 || later >= tokens {
+// reserve grants consecutive tokens to calls, which are pairs of tokens and patience.
+func (b *Bucket) reserve(calls []int64) (granted int64) {
+	if b.Yielding || len(calls) == 0 {
 		return 0
 	}
-	// If the refund is late, the tokens may have overflowed before the later ones were reserved.
-	b.Level = max(b.Level, min(b.Level+float64(tokens-later), float64(b.Burst-later)))
-	if later == 0 {
-		b.Taken -= tokens // the previous reservation is the last one again
+	end, index := b.place(calls[0])
+	for call := range slices.Chunk(calls, 2) {
+		n, patienceMS := call[0], float64(call[1])
+		fits := n > 0 && n <= b.Burst && n <= math.MaxInt64-end && (index < 0 || end+n <= b.Free[index].To)
+		if !fits || b.waitMS(end+n) > patienceMS+roundingMS {
+			break
+		}
+		end += n
+		granted++
 	}
-	return tokens - later
+	if index >= 0 {
+		b.Free[index].From, b.Reused = end, end
+	} else {
+		b.Level -= float64(end - b.Taken)
+		b.Taken = end
+	}
+	return granted
 }
 
 func (b *Bucket) setLimit(rate float64, burst int64) error {
@@ -145,6 +153,6 @@ func (b *Bucket) yield(now Time) {
 	b.DrawsMS = now.WallMS
 	b.Yielding = b.Level < 0
 	if !b.Yielding {
-		b.Cluster, b.RefilledMS = 0, 0
+		b.Cluster, b.RefilledMS, b.Free = 0, 0, nil
 	}
 }

@@ -44,8 +44,10 @@ func buckets(r *run) {
 		case 4:
 			r.restart()
 		default:
+			end := stored.Taken - pick[int64](r, -1, 0, 1, 2, 4)
+			refund := tokenbucket.Refund(tokenbucket.Span{From: end - pick[int64](r, 1, 2), To: end})
 			request := mostly(r, tokenbucket.Reserve(call(), call()), nil, tokenbucket.SetLimit(pick(r, 0, 0.7, 21), 4),
-				tokenbucket.Refund(2, stored.Taken-pick[int64](r, -1, 0, 1, 2)))
+				refund, refund, refund)
 			r.guest.send(wire.Request{Kind: wire.Multi, Ops: []znode.Op{{Kind: znode.OpReserve, Path: path, Data: request}}})
 		}
 	}
