@@ -65,8 +65,8 @@ func (c *conn) filterEvent(n *watch.Notification) bool {
 		if !c.protocol.traits().redactsEvents {
 			return false
 		}
-		redacted := visible.Redact(caller, tree, n)
-		if !redacted {
+		deliverable := visible.Redact(caller, tree, n)
+		if !deliverable {
 			if n.Event.Watch == 0 {
 				c.withheld = append(c.withheld, n.Event)
 			}
