@@ -151,7 +151,8 @@ mirror-kills: ## check the mirror model, then kill mirrors and both leaders unde
 
 fuzz: ## run every fuzz target for SECONDS=60
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
-		echo "== $$p $$f"; $(GO) test $$p -run '^$$' -fuzz "^$$f$$" -fuzztime $(SECONDS)s || exit 1; done; done
+		echo "== $$p $$f"; $(GO) test $$p -run '^$$' -fuzz "^$$f$$" -fuzztime $(SECONDS)s || failed="$$failed $$f"; done; done; \
+		[ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
 
 zookeeper-suites: build ## run ZooKeeper clients' own suites, AGAINST=coxswain or zookeeper; SUITES=kazoo selects
 	@cd bench/peers && $(GO) test -c -o ../../bin/go-zookeeper.test github.com/go-zookeeper/zk && $(GO) build -o ../../bin/coxsuites ./suites
