@@ -39,8 +39,8 @@ type Status struct {
 	ZooKeeperConnections int    `json:"zookeeper_connections"`
 	ZooKeeperRequests    uint64 `json:"zookeeper_requests"`
 	ZooKeeperReplies     uint64 `json:"zookeeper_replies"`
-	// Usage of the other limits. Per-address and per-user values are maxima and exclude loopback
-	// addresses.
+	// Usage of the other limits. Per-address and per-user values are maxima, and the former
+	// exclude loopback addresses.
 	RequestsInFlight      int64 `json:"requests_in_flight"`
 	BytesInFlight         int64 `json:"bytes_in_flight"`
 	ConnectionsPerAddress int   `json:"connections_per_address"`
