@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// reapedPathsMax is the size of one generation of reapedQueues. A queue has two paths, so the
-	// latest 16,384 queues are remembered, in about 1 MB. It is part of feature level 14.
+	// reapedPathsMax is the size of one generation of reapedQueues. A queue has two paths of its
+	// own, so about 16,000 queues are remembered, in about 1 MB. It is part of feature level 14.
 	reapedPathsMax = 1 << 15
 
 	reapedFields = 3 // in a snapshot, including the section
@@ -82,11 +82,15 @@ func (q *reapedQueues) decode(d *wire.Decoder) {
 	q.insert(generation, hash)
 }
 
-// recordReaped remembers n, which has just been reaped, if it may have held a queue's items.
+// recordReaped remembers n, which has just been reaped, if it may have held a queue's items. It also
+// remembers the containers above it, which may go for the same reason.
 func (s *State) recordReaped(n *znode.Node) {
-	if s.level >= LevelRecipes && n.Kind() == znode.Container && n.Created() > 0 && layout.MayHoldItems(n.Path()) {
+	if s.level < LevelRecipes || n.Created() == 0 || !layout.MayHoldItems(n.Path()) {
+		return
+	}
+	for n.Kind() == znode.Container {
 		s.reapedQueues.add(n.Path())
-		s.reapedQueues.add(nodepath.Parent(n.Path()))
+		n = s.tree.Get(nodepath.Parent(n.Path()))
 	}
 }
 

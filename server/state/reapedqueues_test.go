@@ -39,6 +39,17 @@ func TestDeleteOfReapedQueueSucceedsOnce(t *testing.T) {
 	}
 }
 
+func TestReapedQueueIncludesOnlyContainersAboveIt(t *testing.T) {
+	p := &producer{replica: newReplica(t)}
+	p.found(LevelRecipes, ClusterID{1})
+	number := p.commit(znode.Op{Kind: znode.OpCreate, Path: "/app"}, putItem("/app/7/q/items/500-"))[0]
+	p.commit(znode.Op{Kind: znode.OpDelete, Path: "/app/7/q/items/500-" + number})
+	p.do(func(b *Batch) { b.Reap(p.s.Tree().Get("/app/7/q/items").Expiry()) })
+	if q := &p.s.reapedQueues; !q.contains("/app/7") || q.contains("/app") {
+		t.Error("want the container /app/7, but not the persistent node /app")
+	}
+}
+
 func TestReapedQueuesAreBounded(t *testing.T) {
 	const paths = 2*reapedPathsMax + 1
 	var q reapedQueues
