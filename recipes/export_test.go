@@ -42,3 +42,8 @@ func TakeAsOlderClient(ctx context.Context, l *RateLimiter, n int) error {
 		}
 	}
 }
+
+// SetLimitAsOlderClient stores l's limit like a client of 0.8.0.
+func SetLimitAsOlderClient(ctx context.Context, l *RateLimiter) error {
+	return l.legacy.storeLimit(ctx, l.new)
+}

@@ -17,6 +17,10 @@ import (
 // child of the bucket containing the number of tokens it needs, and other processes leave that many
 // in the bucket. The queue provides only fairness; the rate limit does not depend on it.
 type tokenLine struct {
+	// marks gives this process's node version 1, so that the cluster does not take it for an older
+	// client's. Only feature level 14 allows that.
+	marks bool
+
 	place    *contender // this process's node, or nil
 	ahead    int        // tokens needed by the waiters ahead of this process
 	unseen   int        // tokens that others took during this process's latest write
@@ -135,12 +139,16 @@ func (t *tokenLine) mayJoin() bool { return t.place == nil && !time.Now().Before
 // join queues the process for n tokens. If that fails, for example because of permissions or a
 // quota, the process continues without queuing.
 func (t *tokenLine) join(ctx context.Context, x atomicNode, n int) {
-	path, stat, err := x.c.Create(ctx, nodepath.Join(x.path, turnPrefix), []byte(strconv.Itoa(n)), client.Ephemeral(), client.Sequential())
+	create := client.CreateOp(nodepath.Join(x.path, turnPrefix), []byte(strconv.Itoa(n)), client.Ephemeral(), client.Sequential())
+	if t.marks {
+		create = client.WithCounters(create, 0, 1)
+	}
+	results, err := x.c.Multi(ctx, create)
 	if err != nil {
 		t.rejoinAfter = time.Now().Add(bucketPauseMax)
 		return
 	}
-	t.place = new(newContender(x.path, client.Result{Path: path, Stat: stat}))
+	t.place = new(newContender(x.path, results[0]))
 }
 
 // leaveOps returns the operations that delete this process's wait queue node, if any.

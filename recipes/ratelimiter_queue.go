@@ -141,6 +141,7 @@ func (l *RateLimiter) takeByReserving(batch []*tokenRequest) (time.Duration, err
 	}
 	l.reserver.forget()
 	l.legacyUntil = time.Now().Add(compareFor)
+	l.legacy.others.marks = errors.Is(err, client.ErrMismatch)
 	if errors.Is(err, client.ErrUnimplemented) {
 		notes.setLowLevelUntil(l.legacyUntil)
 	}

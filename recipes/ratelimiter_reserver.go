@@ -153,7 +153,7 @@ func (v *reserver) reserve(ctx context.Context, batch, viable []*tokenRequest) (
 	if err != nil || len(viable) == 0 {
 		return 0, err
 	}
-	if v.view.Yielding {
+	if !v.view.Reserves() {
 		return 0, client.ErrMismatch
 	}
 	v.scarce = int(result.Count) < len(viable)

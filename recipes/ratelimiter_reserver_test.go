@@ -172,6 +172,40 @@ func TestRateLimiterKeepsLimitBesideOlderClients(t *testing.T) {
 	})
 }
 
+// Beside small reservations, an older client never sees enough tokens to attempt a write.
+func TestRateLimiterYieldsToOlderWaiter(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		older := recipes.NewRateLimiter(d.dial(), "/r", 20, 10)
+		take := func(ctx context.Context) error { return recipes.TakeAsOlderClient(ctx, older, 5) }
+		d.compete(4, func(c *client.Client) workStep {
+			must(t, take(within(t))) // it stays a frequent caller, which does not probe
+			return waitingForTokens(20, 10, 1)(c)
+		}, func() {
+			time.Sleep(300 * time.Millisecond)
+			for range 10 {
+				d.takes(0, 4*time.Second, take)
+			}
+		})
+	})
+}
+
+func TestRateLimiterKeepsDebtWhenOlderClientSetsLimit(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		const limit, seconds = 20, 12
+		c := d.dial()
+		counts := d.compete(10, waitingForTokens(limit, limit, limit), func() {
+			end := time.After(seconds * time.Second)
+			time.Sleep(4 * time.Second)
+			must(t, recipes.SetLimitAsOlderClient(within(t), recipes.NewRateLimiter(c, "/r", 19.9, limit)))
+			<-end
+		})
+		n, err := c.Get(within(t), "/r")
+		if b, _ := tokenbucket.Parse(n.Data); sumOf(counts) > 1+seconds || b.Rate != 19.9 {
+			t.Errorf("%d batches in %d s from %s: %v", sumOf(counts), seconds, n.Data, err)
+		}
+	})
+}
+
 func TestRateLimiterSwitchesAlgorithms(t *testing.T) {
 	atLimiterLevels(t, func(t *testing.T, level state.Level) {
 		d := &distant{Cluster: startAtLevel(t, 1, level), t: t}
@@ -182,9 +216,8 @@ func TestRateLimiterSwitchesAlgorithms(t *testing.T) {
 				must(t, d.Server(0).RaiseLevel(within(t), uint64(state.LevelNewest)))
 			} else {
 				must(t, recipes.TakeAsOlderClient(within(t), recipes.NewRateLimiter(c, "/r", 1, 3), 1))
-				time.Sleep(5 * time.Minute)
 			}
-			time.Sleep(70 * time.Second)
+			time.Sleep(7 * time.Minute) // a waiter that has not learned the level yet counts as an older one
 			if stat, _, err := c.Exists(within(t), "/r"); !clusterRefills(t, c) || stat.NumChildren > 0 {
 				t.Errorf("the legacy algorithm still runs, with %d waiters: %v", stat.NumChildren, err)
 			}

@@ -189,10 +189,15 @@ var limiterTargets = map[string]func(r *limiterRig){
 		r.servesFront(0.85, r.allow)
 	},
 	"two batch workers and Allow": func(r *limiterRig) {
-		r.second = time.Second // two workers leave gaps only if both batches refill within 2 s
+		least := 0.75
+		if r.second > time.Second {
+			// Two workers leave gaps only if both batches refill within 2 s. At such a rate, slow commits
+			// often tell them too late whose turn it is.
+			r.second, least = time.Second, 0.4
+		}
 		r.limit(100, 100)
 		r.work(2, 50)
-		r.servesFront(0.75, r.allow)
+		r.servesFront(least, r.allow)
 	},
 	"one batch worker and Wait": func(r *limiterRig) {
 		r.limit(100, 100)

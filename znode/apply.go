@@ -183,7 +183,7 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 		return result, t.unlink(&txn, changes, n.at), nil
 	case OpSet:
 		next := n.withData(txn, op)
-		if err := cmp.Or(mayRaise(txn.Caller, op, n), next.raiseCounters(op)); err != nil {
+		if err := cmp.Or(mayRaise(txn.Caller, op, n), next.raiseCounters(&txn, op)); err != nil {
 			return Result{}, nil, err
 		}
 		if err := t.bind(next, op.Lease); err != nil {

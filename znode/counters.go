@@ -29,14 +29,14 @@ func SequenceOf(path string) (sequence int64, ok bool) {
 }
 
 // raiseCounters applies op.Counters to n, which must not be in the tree yet.
-func (n *Node) raiseCounters(op *Op) *Error {
+func (n *Node) raiseCounters(txn *Txn, op *Op) *Error {
 	c := op.Counters
 	switch {
 	case c == nil:
 		return nil
 	case min(c.Sequence, c.Version) < 0 || max(c.Sequence, c.Version) > raisedCounterMax:
 		return &Error{Code: CodeBadArguments, Path: op.Path, Detail: "a counter is out of range"}
-	case n.Kind() == Ephemeral:
+	case n.Kind() == Ephemeral && !(txn.MarksWaiters && isWaiter(n) && *c == Counters{Version: 1}):
 		return &Error{Code: CodeBadArguments, Path: op.Path, Detail: "the counters of an ephemeral node cannot be raised"}
 	}
 	n.version = max(n.version, c.Version)

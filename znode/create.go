@@ -63,7 +63,7 @@ func (t *Tree) create(txn Txn, op *Op, changes []Change) (Result, []Change, *Err
 			" ephemeral nodes, the limit; spread them over several sessions")
 	}
 	n := newNode(txn, path, op, list)
-	if err := n.raiseCounters(op); err != nil {
+	if err := n.raiseCounters(&txn, op); err != nil {
 		return Result{}, nil, err
 	}
 	if err := t.bind(n, op.Lease); err != nil {

@@ -1,12 +1,19 @@
 package znode
 
-import "github.com/coxswain-io/coxswain/internal/tokenbucket"
+import (
+	"strings"
+
+	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/tokenbucket"
+)
 
 // reserve applies an OpReserve to n. It stores the refilled bucket even if no tokens are granted.
 func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Change, *Error) {
 	slackMS := int64(txn.SlackMS)
 	now := tokenbucket.Time{Cluster: int64(txn.Cluster) + 1, ClockMS: txn.ClockMS - slackMS, SlackMS: slackMS, WallMS: txn.TimeMS}
-	refilled, count, err := tokenbucket.Apply(n.Data(), n.mtimeMS, op.Data, now)
+	stored := tokenbucket.Node{Data: n.Data(), MtimeMS: n.mtimeMS, OlderWaiter: t.hasOlderWaiter(n)}
+	refilled, count, err := tokenbucket.Apply(stored, op.Data, now)
 	if err != nil {
 		code := CodeBadArguments
 		if err == tokenbucket.ErrClientsRefill {
@@ -18,4 +25,25 @@ func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Ch
 	t.do(step{old: n, new: next})
 	return Result{Path: op.Path, Kind: OpReserve, Stat: next.Stat(), Existed: true, Data: next.Data(), Count: count},
 		append(changes, Change{Type: DataChanged, Path: n.at.path, Old: n, New: next}), nil
+}
+
+// waitersScanMax is how many of a bucket's children a reservation inspects. Current clients leave
+// the queue once they can reserve, so an older one further back is found soon. It is part of feature
+// level 14.
+const waitersScanMax = 64
+
+// hasOlderWaiter reports whether a client that cannot reserve is queued below the bucket n. Clients
+// that can reserve create their queue nodes with version 1.
+func (t *Tree) hasOlderWaiter(n *Node) (found bool) {
+	scanned := 0
+	t.Children(n.Path(), "", func(_ string, child *Node) bool {
+		found = isWaiter(child) && child.version == 0
+		scanned++
+		return !found && scanned < waitersScanMax
+	})
+	return found
+}
+
+func isWaiter(n *Node) bool {
+	return n.Kind() == Ephemeral && strings.HasPrefix(nodepath.Name(n.Path()), layout.TurnPrefix)
 }

@@ -76,6 +76,9 @@ type Txn struct {
 	// its claim is released (feature level 13).
 	KeepsPlaces bool
 
+	// MarksWaiters lets a rate limiter's queue node start at version 1, as feature level 14 does.
+	MarksWaiters bool
+
 	// Items numbers queue items independently of their parents, as feature level 14 does.
 	Items ItemNumbering
 

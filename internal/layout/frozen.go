@@ -8,7 +8,7 @@ import (
 
 // This file is frozen. Apply depends on everything in it, so a change would make servers refuse their
 // own logs. Add nothing either: the tree must learn no further recipe. Package znode also knows
-// the names of etcd's leases and lock keys, and the JSON of a rate limiter.
+// the names of etcd's leases and lock keys, and the JSON and [TurnPrefix] of a rate limiter.
 
 // SequenceDigits is the minimum width of a sequence number (rule M-4). Longer numbers do not sort in
 // name order.

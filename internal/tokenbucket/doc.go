@@ -34,6 +34,9 @@
 //	yielding                                            clients refill from now on
 //	clients            fails with ErrClientsRefill      succeeds
 //
-// Five minutes after the latest Yield, a reservation takes the bucket over again. If an older client
-// is still there, that costs it one conflict.
+// An older client that never sees enough tokens does not write, but queues below the bucket. A
+// reservation yields to that too.
+//
+// Five minutes after the latest Yield, a reservation takes the bucket over again, unless an older
+// client is queued. One that is still active makes it yield again.
 package tokenbucket

@@ -20,7 +20,7 @@ func FuzzApply(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, data, request []byte, wallMS int64) {
-		b, _, err := Apply(data, 0, request, Time{Cluster: 1, ClockMS: 9000, SlackMS: 1000, WallMS: wallMS})
+		b, _, err := Apply(Node{Data: data, OlderWaiter: wallMS%2 == 1}, request, Time{Cluster: 1, ClockMS: 9000, SlackMS: 1000, WallMS: wallMS})
 		if err != nil {
 			return
 		}

@@ -32,7 +32,7 @@ func newWorld(t *testing.T, rate float64, burst int64) *world {
 
 func (w *world) try(request []byte) (Bucket, int64, error) {
 	now := Time{Cluster: w.cluster, ClockMS: w.clockMS + w.nowMS/500*500, SlackMS: 1000, WallMS: startMS + w.nowMS + w.skewMS}
-	b, count, err := Apply(w.data, w.mtimeMS, request, now)
+	b, count, err := Apply(Node{Data: w.data, MtimeMS: w.mtimeMS}, request, now)
 	if err == nil {
 		w.data, w.mtimeMS = b.Encode(), now.WallMS
 	}

@@ -81,12 +81,19 @@ func decodeRequest(request []byte) (action byte, args []int64) {
 	return request[0], args
 }
 
-// Apply refills the bucket in data, whose node has the timestamp mtimeMS, and runs request on it.
-// It returns the bucket to store, and the request's count.
-func Apply(data []byte, mtimeMS int64, request []byte, now Time) (b Bucket, count int64, err error) {
-	b, valid := Parse(data)
+// A Node is what [Apply] needs to know of a bucket's node.
+type Node struct {
+	Data        []byte
+	MtimeMS     int64
+	OlderWaiter bool // an older client is queued below it
+}
+
+// Apply refills the bucket in n and runs request on it. It returns the bucket to store, and the
+// request's count.
+func Apply(n Node, request []byte, now Time) (b Bucket, count int64, err error) {
+	b, valid := Parse(n.Data)
 	// Clients before 0.7.0 drop DrawsMS, so its absence dates their latest write.
-	yielded := now.WallMS-cmp.Or(b.DrawsMS, mtimeMS) < yieldMS
+	yielded := n.OlderWaiter || now.WallMS-cmp.Or(b.DrawsMS, n.MtimeMS) < yieldMS
 	if !valid || b.Cluster == 0 && yielded {
 		return Bucket{}, 0, ErrClientsRefill
 	}
@@ -95,11 +102,13 @@ func Apply(data []byte, mtimeMS int64, request []byte, now Time) (b Bucket, coun
 	if b.Taken < 0 || b.Taken > takenMax {
 		b.Taken, b.Free = 0, nil
 	}
-	b.refill(now, mtimeMS)
+	b.refill(now, n.MtimeMS)
 	b.dropExpired()
 
 	action, args := decodeRequest(request)
 	switch {
+	case action == actionReserve && n.OlderWaiter:
+		b.yield(now)
 	case action == actionReserve && len(args)%2 == 0:
 		count = b.reserve(args)
 	case action == actionRefund && len(args) == 2:

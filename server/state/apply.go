@@ -223,7 +223,7 @@ func (s *State) txn(owner session.ID) znode.Txn {
 		Caller: s.caller(owner), Strict: s.level >= LevelStrict, Metadata: s.level >= LevelAccounts,
 		Breaks: s.level >= LevelBreaks, LongPaths: s.level >= LevelLongPaths, SkipsVersions: s.level >= LevelSkips,
 		SparesReleases: s.level >= LevelSwitch, SharesParents: s.level >= LevelBulkDeletes,
-		KeepsPlaces: s.level >= levelQueuePlaces, Items: s.itemNumbering(),
+		KeepsPlaces: s.level >= levelQueuePlaces, Items: s.itemNumbering(), MarksWaiters: s.level >= levelRefills,
 	}
 }
 

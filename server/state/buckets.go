@@ -18,15 +18,33 @@ func (s *State) trackRefills() {
 	}
 }
 
-// yieldToOlderClient runs [tokenbucket.Yield] if req is an older client's write to a bucket that the
-// cluster refills. That is a transaction of its own, under the client's permissions, and makes the
-// comparison in req fail.
+// yieldToOlderClient prepares for req if it is an older client's write to a bucket that the cluster
+// refills. Such a client cannot see debt, and must not erase it.
+//
+// A write that compares the bucket is preceded by [tokenbucket.Yield], and so fails. That is a
+// transaction of its own, under the client's permissions. After three such failures, SetLimit stores
+// an empty bucket without comparing, which then changes only the limit.
 func (s *State) yieldToOlderClient(id session.ID, req *wire.Request, limit resultLimit) *znode.Error {
-	if s.level < levelRefills || !s.isOlderBucketWrite(req) {
+	if s.level < levelRefills || req.Kind.Single() || len(req.Ops) == 0 || req.Idempotency.Key != "" {
 		return nil
 	}
 	last := len(req.Ops) - 1
-	failed := s.operate(id, []znode.Op{{Kind: znode.OpReserve, Path: req.Ops[last].Path, Data: tokenbucket.Yield()}}, limit)
+	set, check := &req.Ops[last], &req.Ops[last]
+	if len(req.If) > 0 {
+		check = &req.If[0]
+	}
+	stored, proposed, drops := s.dropsClusterFields(set)
+	if !drops || check.Path != set.Path {
+		return nil
+	}
+	if _, compares := check.Guard.Mzxid(); !compares {
+		if stored.Yielding && proposed.Level == 0 {
+			stored.Rate, stored.Burst = proposed.Rate, proposed.Burst
+			set.Data = stored.Encode()
+		}
+		return nil
+	}
+	failed := s.operate(id, []znode.Op{{Kind: znode.OpReserve, Path: set.Path, Data: tokenbucket.Yield()}}, limit)
 	if failed != nil {
 		failed.Index = len(req.If) + last
 	}
@@ -34,27 +52,15 @@ func (s *State) yieldToOlderClient(id session.ID, req *wire.Request, limit resul
 	return failed
 }
 
-// isOlderBucketWrite reports whether req has the form that released rate limiters use: a
-// transaction that compares a bucket's mzxid, and ends by storing it without the cluster's fields.
-func (s *State) isOlderBucketWrite(req *wire.Request) bool {
-	if req.Kind.Single() || len(req.Ops) == 0 || req.Idempotency.Key != "" {
-		return false
+// dropsClusterFields reports whether op replaces a bucket that the cluster refills by one that
+// clients refill.
+func (s *State) dropsClusterFields(op *znode.Op) (stored, proposed tokenbucket.Bucket, drops bool) {
+	proposed, valid := tokenbucket.Parse(op.Data)
+	if op.Kind != znode.OpSet || !valid || proposed.Cluster != 0 {
+		return stored, proposed, false
 	}
-	set := &req.Ops[len(req.Ops)-1]
-	check := set
-	if len(req.If) > 0 {
-		check = &req.If[0]
+	if n := s.tree.Get(op.Path); n != nil {
+		stored, _ = tokenbucket.Parse(n.Data())
 	}
-	if _, compares := check.Guard.Mzxid(); !compares || set.Kind != znode.OpSet || check.Path != set.Path {
-		return false
-	}
-	if proposed, valid := tokenbucket.Parse(set.Data); !valid || proposed.Cluster != 0 {
-		return false
-	}
-	n := s.tree.Get(set.Path)
-	if n == nil {
-		return false
-	}
-	stored, _ := tokenbucket.Parse(n.Data())
-	return stored.Cluster != 0
+	return stored, proposed, stored.Cluster != 0
 }

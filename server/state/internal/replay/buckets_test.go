@@ -43,6 +43,13 @@ func buckets(r *run) {
 				`{"rate":1,"burst":9,"draws_ms":1,"clock_ms":5,"idle":true}`, `{"rate":7,"burst":4,"cluster":9,"debt":2}`)))
 		case 4:
 			r.restart()
+		case 5, 6:
+			waiter := createAs(znode.ModeEphemeral, path+mostly(r, "/turn-1", "/other"), "1")
+			waiter.Counters = pick(r, nil, nil, &znode.Counters{Version: 1}, &znode.Counters{Version: 2})
+			r.guest.do(waiter)
+			r.guest.do(check(path), znode.Op{Kind: znode.OpReserve, Path: path, Data: tokenbucket.Reserve(call())})
+			r.guest.do(remove(waiter.Path))
+			r.guest.do(check(path), set(path, `{"rate":2,"burst":3,"draws_ms":1,"tokens":0}`))
 		default:
 			end := stored.Taken - pick[int64](r, -1, 0, 1, 2, 4)
 			refund := tokenbucket.Refund(tokenbucket.Span{From: end - pick[int64](r, 1, 2), To: end})
