@@ -26,7 +26,8 @@ type attacher struct {
 // propose proposes the Open or Attach for c's Hello. It returns false if too many are pending.
 func (a *attacher) propose(c *conn) bool {
 	return a.proposer.AddHandshake(func(b *batch) {
-		// Attaching requires a live lease, which a server without sessions does not renew.
+		// Attaching requires a live server lease. A server without sessions does not renew its
+		// lease, so propose a renewal first if one is due.
 		number, due := a.lease.BeatFirst(a.now())
 		if due {
 			b.Commands.Beat(number, a.resources.blocksWrites())
@@ -50,8 +51,9 @@ func (a *attacher) propose(c *conn) bool {
 }
 
 // nextAttempt returns a unique attempt number for a client that supplies none. Without a quorum a
-// client tries many servers, and its last attempt must win, so the numbers follow the wall clock.
-// [conn.retryAttach] makes up for clock skew.
+// client tries many servers, and its last attempt must get the highest number. The numbers
+// therefore follow the wall clock, which is comparable across servers. If clock skew makes a number
+// too low, [conn.retryAttach] tries again with a higher one.
 func (a *attacher) nextAttempt(st *store, id session.ID) session.Attempt {
 	known, _ := st.Sessions().Get(id)
 	for {

@@ -37,7 +37,8 @@ func (a *auditor) close() error {
 	return a.file.Close()
 }
 
-// setError records whether the log is writable. Clients are rejected while a required log is not.
+// setError records whether the audit log is writable; err is nil if it is. With --audit-required,
+// clients are rejected while the audit log cannot be written.
 func (a *auditor) setError(err error) {
 	a.failing.Store(err != nil)
 	p := health.Problem{
@@ -75,7 +76,7 @@ func (a *auditor) loginFailed(id session.ID, from net.Addr, user string, code wi
 		return
 	}
 	who := &audit.Client{Session: id, Address: from.String()}
-	if access.CheckName(user) == nil { // anything else may be a mistyped secret
+	if access.CheckName(user) == nil { // an invalid name may be a mistyped secret
 		who.User = user
 	}
 	a.file.Login(who, code)

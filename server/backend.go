@@ -46,14 +46,15 @@ type reporter interface {
 	watchers(context.Context) clusterWatchers
 }
 
-// largeWriteGrace is the lease's grace period while a large write is replicated. Together, the
-// lease and this period cover the 6.7 s that a ZooKeeper client with a 10 s session waits for a
-// response.
+// largeWriteGrace is the minimum result of [backend.leaseGrace] while a large write is being
+// replicated. Together, the lease duration and this grace period cover the 6.7 s that a ZooKeeper
+// client with a 10 s session waits for a response.
 const largeWriteGrace = 4 * time.Second
 
-// leaseGrace is how long clients stay connected, unserved, after the lease has lapsed. It is zero
-// while commits are fast. When they are slow, reattaching would take longer than the late renewal,
-// and a large write delays all servers alike.
+// leaseGrace is how long clients stay connected, unserved, after the server's lease has lapsed. It
+// is zero while commits are fast. When commits are slow, a client would need longer to reattach
+// elsewhere than to wait for the late lease renewal. Moving does not help during a large write
+// either, because that write delays all servers alike.
 func (b *backend) leaseGrace() time.Duration {
 	grace := 2 * b.raft.slowness()
 	if !b.gate.Busy() {

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// promptEventsMax is how many events one Apply delivers before it postpones the rest. They take
-	// about a millisecond.
+	// promptEventsMax is how many events one Apply delivers before it postpones the rest.
+	// Delivering that many takes about a millisecond.
 	promptEventsMax = 2048
 
 	// turnEvents is the maximum number of postponed events delivered to a connection in one turn.
@@ -27,8 +27,9 @@ const (
 	// events.
 	backlogShare = 16
 
-	// The backlog may take as much memory as a namespace's output, which is three quarters of the
-	// free memory, but at most backlogBytesMax. That is about 400,000 events without data.
+	// The backlog may take as much memory as one namespace may use for unsent output, which is
+	// three quarters of the free memory. backlogBytesMax caps that amount, and holds about 400,000
+	// events without data.
 	backlogBytesMax = 128 << 20
 
 	// spillBytesMax limits the bytes that one Apply copies into connections' outboxes to shrink the

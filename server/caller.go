@@ -42,7 +42,7 @@ type caller struct {
 
 	// Owned by the goroutine that logs in.
 	admitted          bool
-	credentialOmitted bool // the replicated identity does not say which token logged in
+	credentialOmitted bool // the token's Credential was left out of the identity; see logIn
 
 	mu sync.Mutex
 	id session.ID // zero without a session
@@ -135,7 +135,7 @@ func (c *caller) refreshMembership() {
 	}
 }
 
-// shed is like throttle, and audits a rejection.
+// shed is like throttle, but also records any rejection in the audit log.
 func (c *caller) shed(req *wire.Request, size int) string {
 	reason := c.throttle(req, size)
 	if reason != "" {
@@ -174,8 +174,9 @@ func (c *caller) throttle(req *wire.Request, size int) string {
 	}
 	switch effect := tenant.EffectOf(req, size, c.lookup); {
 	case effect == tenant.Relieves && (size <= tenant.ReleaseBytesMax || rate == 0 || m.Account.Probe(measure.Now(), rate)):
-		// Large writes of this kind are rate limited above, because one that fails a precondition
-		// could otherwise be repeated without limit.
+		// Writes that free resources are exempt. The case condition still rate limits the large
+		// ones, because a write that fails a precondition frees nothing and could otherwise be
+		// repeated without limit.
 		return ""
 	case overload != "":
 		c.refused("requests", overload)

@@ -12,9 +12,9 @@ import (
 
 // When an observer is out of space, Apply still lets its clients use the cluster's headroom, a
 // small reserve beyond the capacity. Any write through a voter with free space resets that reserve,
-// so it does not protect the observer. The observer therefore counts the bytes that its own clients
-// add, and rejects their writes before proposing them. These constants make its limit equal to the
-// cluster's headroom.
+// so the reserve does not bound how much the observer's clients can add. The observer therefore
+// counts the bytes that its own clients add, and rejects their writes before proposing them. These
+// constants make the observer's limit on those bytes equal to the cluster's headroom.
 const (
 	observerHeadroomDivisor  = 32
 	observerHeadroomBytesMin = 4 << 20
@@ -22,9 +22,10 @@ const (
 
 const observerFullDetail = "this observer is out of memory or disk space; delete nodes, or connect to another server"
 
-// fitsObserver reports whether a write may be proposed, which it always may unless this server is
-// an observer that is out of space. The second half of the headroom is reserved for locks, so
-// classify is called only once the first half is used. req describes the write in the audit log.
+// fitsObserver reports whether a write may be proposed. It returns false only on an observer that
+// is out of space. Any write may use the first half of the headroom, and the second half is
+// reserved for locks. classify reports whether the write adds data and whether it is part of a
+// lock; it is called only once the first half is used. req describes the write in the audit log.
 func (c *caller) fitsObserver(req *wire.Request, classify func() (grows, locks bool)) bool {
 	used := c.replica.headroom.used.Load()
 	limit := max(c.replica.published.footprint.Load()/observerHeadroomDivisor, observerHeadroomBytesMin)
@@ -51,7 +52,8 @@ func (c *caller) writeFitsObserver(req *wire.Request, size int) bool {
 	})
 }
 
-// mayGrow reports whether op would add a node or enlarge a value. Users and quotas are exempt.
+// mayGrow reports whether op would add a node or enlarge a value. It returns false for the reserved
+// paths that store users and quotas.
 func (c *caller) mayGrow(op znode.Op) bool {
 	if access.Reserved(op.Path) {
 		return false

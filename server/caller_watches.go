@@ -11,8 +11,8 @@ type watchClass struct {
 	priority budget.Priority
 	exempt   bool // --max-watches and the namespace's watch limit do not apply
 
-	// held returns the client's watch count. If held is nil, the added watches neither raise
-	// caller.admittedWatches nor may exceed a limit by using headroom.
+	// held returns the client's watch count. If held is nil, the added watches do not raise
+	// caller.admittedWatches, and headroom must be nil too.
 	held func(*watch.Table[*conn]) int
 	// headroom, if not nil, is called when a limit is reached. It returns how many extra watches
 	// the client may hold, and whether this watch qualifies. See conn_watchheadroom.go.
@@ -25,7 +25,8 @@ var (
 	restoredWatch = watchClass{priority: budget.Restore, exempt: true}
 )
 
-// addWatches calls f with the watch table locked, and reports a rejection.
+// addWatches calls f with the watch table locked, to add watches under the limits of class. If f
+// fails at a limit, addWatches records the rejection and returns the error.
 func (c *caller) addWatches(class watchClass, f func(watch.Adder[*conn]) error) (err error) {
 	c.watches.with(func(t *watch.Table[*conn]) {
 		terms := watch.Terms{

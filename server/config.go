@@ -40,8 +40,8 @@ type Config struct {
 	// HTTPAddr is the IP address and port of an HTTP gateway in this process, if any. The server
 	// does not listen on it, but includes it in [Status].OpenToAll.
 	HTTPAddr string
-	// EtcdAddr opens a port for etcd clients on this address, which the serve command attaches to
-	// [Server.Etcd]. ClientTLS applies.
+	// EtcdAddr opens a port for etcd clients on this address, and the serve command serves that
+	// port through [Server.Etcd]. ClientTLS applies.
 	EtcdAddr string
 	// AdvertiseEtcdAddr is the host and port that etcd's member list gives for this server (default
 	// EtcdAddr, with RaftAddr's host in place of a wildcard).
@@ -63,8 +63,8 @@ type Config struct {
 	// Members maps the ids of the initial servers to their Raft addresses (default: this server
 	// alone). It must be identical on all of them, and is used only on the first start.
 	Members map[uint64]string
-	// OutdatedMembers is used only by [Restore]. It is an alternative to Members that the restored
-	// server also accepts at startup.
+	// OutdatedMembers is used only by [Restore]. It is a second member list: the restored server
+	// starts if it is configured with either this list or Members.
 	OutdatedMembers map[uint64]string
 	// Join makes the first start wait for [Server.AddMember] instead of creating a cluster.
 	Join bool
@@ -73,8 +73,8 @@ type Config struct {
 	NewestLevel bool
 	// TLS secures the Raft port. It is required unless RaftAddr is loopback or InsecureRaft is set.
 	TLS consensus.TLSFiles
-	// RaftPlaintext also accepts peers without TLS, for a rolling migration. While it is set,
-	// anyone who can reach RaftAddr can change all data.
+	// RaftPlaintext also accepts peers without TLS, for a rolling migration to TLS. While
+	// RaftPlaintext is set, anyone who can reach RaftAddr can change all data.
 	RaftPlaintext bool
 	// InsecureRaft allows a non-loopback Raft port without TLS. Anyone who can reach it can change
 	// all data.
@@ -123,9 +123,9 @@ type Config struct {
 	// DiskWatermark is the free disk space, in bytes, below which the cluster rejects writes that
 	// add data (default 512 MiB).
 	DiskWatermark uint64
-	// MemoryLimit is the process memory limit in bytes (default unlimited). At two thirds of it the
-	// cluster rejects writes that add data. The caller is responsible for
-	// [runtime/debug.SetMemoryLimit].
+	// MemoryLimit is the process memory limit in bytes (default unlimited). When memory use reaches
+	// two thirds of the limit, the cluster rejects writes that add data. The caller is responsible
+	// for [runtime/debug.SetMemoryLimit].
 	MemoryLimit uint64
 	// HistorySize and HistoryAge limit the changes that are kept for resumed watches and for reads
 	// at an earlier zxid (default 64 MiB and 10 minutes). At most an eighth of MemoryLimit is used.
@@ -148,8 +148,8 @@ type Config struct {
 	SnapshotEntries uint64
 	// Tick is the unit of Raft timeouts (default 20 ms).
 	Tick time.Duration
-	// ElectionTimeout is the minimum election timeout (default and at least: 10 ticks). The timeout
-	// in force grows with the measured round-trip and fsync times.
+	// ElectionTimeout is the minimum election timeout (default 10 ticks, which is also the lowest
+	// value). The effective timeout grows with the measured round-trip and fsync times.
 	ElectionTimeout time.Duration
 	// NoOffers keeps this server, as the leader, from letting distant followers commit early.
 	NoOffers bool
@@ -317,9 +317,9 @@ func (c *Config) ofLog() consensus.Config {
 }
 
 // raftQueueBytes returns the memory for log entries that are not yet applied, or 0 for the default.
-// That is an eighth of the memory limit at startup, between 18 and 256 MiB. A copied subtree counts
-// at its full size. In addition, the log index takes 80 bytes per entry until the entry's 64 MiB
-// log file is deleted.
+// The amount is an eighth of the memory limit at startup, clamped to between 18 and 256 MiB. An
+// entry that copies a subtree counts as the full size of that subtree. In addition, the log index
+// takes 80 bytes per entry until the entry's 64 MiB log file is deleted.
 func (c *Config) raftQueueBytes() uint64 {
 	if c.MemoryLimit == 0 {
 		return 0

@@ -23,20 +23,22 @@ const (
 	// do so is fatal.
 	diskWatermarkDefault = 512 << 20
 
-	// slowLogDefault is longer than an election, which would otherwise flood the log.
+	// slowLogDefault is longer than a leader election takes. With a lower threshold, every request
+	// that waited for an election would be reported as slow, flooding the server log.
 	slowLogDefault = time.Second
 
 	// descriptorsReserved is the number of file descriptors withheld from clients: just over 256
-	// for Raft, about 20 for the log and snapshots, 32 for the admin port, and the spare ones of
-	// package connlimit.
+	// for Raft, about 20 for the log and snapshots, 32 for the admin port, and
+	// [connlimit.SpareDescriptors] for connections that arrive over a limit.
 	descriptorsReserved = 384
 
 	// connectionsMin is the least number of descriptors that must be left for clients.
 	connectionsMin = 64
 )
 
-// limits holds the fields of [Config] that can change at run time. They are checked before anything
-// is proposed; packages znode, session and state define the limits that Apply enforces.
+// limits holds the fields of [Config] that can change at run time. Each server checks these limits
+// locally, before it proposes anything; packages znode, session and state define the limits that
+// Apply enforces.
 type limits struct {
 	ConnectionsMax, ConnectionsPerAddressMax, ConnectionsPerUserMax int
 	SessionsPerUserMax, WatchesMax, WatchesPerConnectionMax         int
@@ -81,8 +83,8 @@ func (c *Config) validateLimits() error {
 	return nil
 }
 
-// boundConnections lowers ConnectionsMax to fit the open file limit, because running out of
-// descriptors is fatal to the log. It returns a message if it lowered a configured value.
+// boundConnections lowers ConnectionsMax to fit the open file limit, because the process must exit
+// if the Raft log cannot open a file. It returns a message if it lowered a configured value.
 func (c *Config) boundConnections() (message string, err error) {
 	limit, err := c.openFiles()
 	if err != nil {

@@ -51,8 +51,8 @@ type ZooKeeperConfig struct {
 	// JAASFile enables SASL with the users or keytab in JAASSection (default "Server"). A client
 	// whose SASL name is that of a cluster user is also logged in as that user.
 	JAASFile, JAASSection string
-	// KerberosRules are auth_to_local rules (default "DEFAULT"). The host and realm can be removed
-	// from principals that match a rule.
+	// KerberosRules are auth_to_local rules (default "DEFAULT"). KerberosRemoveHost and
+	// KerberosRemoveRealm strip the host and the realm from principals that match a rule.
 	KerberosRules                           string
 	KerberosRemoveHost, KerberosRemoveRealm bool
 	// RequiredSchemes, if set, lists authentication schemes. A client that sends a request without
@@ -156,7 +156,7 @@ func (c *Config) zooKeeperPlaintext() bool {
 }
 
 // zooKeeperAuthenticates reports whether a ZooKeeper port serves only clients with verified
-// credentials. Anyone can obtain a digest or ip identity.
+// credentials. Digest and ip identities do not count as verified, because anyone can obtain one.
 func (c *Config) zooKeeperAuthenticates(plaintext bool) bool {
 	z, auth := &c.ZooKeeper, c.ClientAuth()
 	if z.TLS.Cert != "" {

@@ -16,8 +16,8 @@ import (
 )
 
 // conn is a client connection, which carries at most one session. The reader goroutine decodes
-// requests and serves or queues them. Responses and events collect in out, from which the reader or
-// the writer goroutine sends: see [sender].
+// requests and serves or queues them. Responses and events collect in the outbox, conn.out. Either
+// the reader or the writer goroutine sends them: see [sender].
 type conn struct {
 	caller
 	socket   net.Conn
@@ -80,13 +80,15 @@ type conn struct {
 	needsResume     bool                 // see [conn.resume]
 	reserved        bool                 // the first queued read holds or awaits reserved memory
 	established     bool                 // the handshake succeeded
-	// sawAllWrites is set if every applied write got a response, and no write from this connection
-	// can be applied after the session is reattached.
+	// sawAllWrites is set while two conditions hold: each of this connection's applied writes got a
+	// response, and none of its other writes can be applied once the session is reattached. See
+	// [conn.sessionMoved].
 	sawAllWrites bool
 	unrestored   error // see [connWatches.restore]
 
 	// restoresByReading is set while a ZooKeeper client may be restoring its watches by repeating
-	// its reads. It is cleared by a setWatches request, which the kazoo library never sends.
+	// its reads. The kazoo library restores watches that way. Other clients send a setWatches
+	// request, which clears the flag.
 	restoresByReading bool
 
 	inWatches bool // see conn_panic.go
@@ -171,10 +173,12 @@ func (c *conn) readLoop() {
 // writer.
 func (c *conn) closeLocked() { c.closeAfter(nil) }
 
-// closeAfter drops the queue and any held writes, and lets the writer close the socket after the
-// responses so far and the given last frames. The caller holds c.mu and wakes the writer.
+// closeAfter drops the request queue and any held writes. The writer then sends the responses
+// already in the outbox, followed by the frames in last, and closes the socket. The caller holds
+// c.mu and wakes the writer.
 func (c *conn) closeAfter(last []byte) {
-	// Lift the socket's send limit, unless the client is being closed for reading too slowly.
+	// Lift the limit on the socket's unsent bytes, so that the kernel can take the remaining
+	// output. Keep the limit if the client is being disconnected for reading too slowly.
 	if !c.out.Closed() && c.unsent() <= outMaxBytes {
 		budget.LiftLimit(beneathTLS(c.socket))
 	}
@@ -230,7 +234,7 @@ func (c *conn) respondAndClose(response []byte) {
 
 // sessionMoved closes c because its session was reattached. Clients that share a session take
 // SessionMoved as proof that unacknowledged writes will never apply, so they get that code only if
-// it is certain. The caller wakes the writer.
+// c.sawAllWrites guarantees this. Otherwise they get LateAttempt. The caller wakes the writer.
 func (c *conn) sessionMoved(detail string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

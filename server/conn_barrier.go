@@ -6,8 +6,9 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// barrierState tracks the read barriers of one connection, in queue positions. Barriers overlap,
-// so that callers who share the connection do not wait for each other's round trips.
+// barrierState tracks the read barriers of one connection. Its fields identify reads by their queue
+// position. Several barriers can be in flight at once, so that client threads that share the
+// connection do not wait for each other's round trips.
 type barrierState struct {
 	wanted    uint64   // the last read that needs a barrier
 	requested uint64   // the last read for which a barrier was requested
@@ -43,8 +44,9 @@ func (c *conn) requestBarrier() bool {
 	return needed || resumable
 }
 
-// BarrierDone implements consensus.Waiter by serving the reads that the barrier covers. The last
-// waiter also sends its responses, which saves waking the writer.
+// BarrierDone implements consensus.Waiter by serving the reads that the barrier covers. If last is
+// set, no other connection is waiting for this callback, so it also sends the responses itself,
+// which saves waking the writer.
 func (c *conn) BarrierDone(last bool, err error) {
 	if err != nil {
 		return // the server is shutting down

@@ -12,8 +12,9 @@ import (
 
 // Memory charged to the budget for a connection, in bytes.
 const (
-	// connectionBytes covers the read buffer, two stacks, and the first watches, requests and
-	// responses: see [budget.Quantum].
+	// connectionBytes covers the read buffer and two goroutine stacks. It also covers the first few
+	// watches, requests and responses, whose own charges are rounded down to a multiple of
+	// [budget.Quantum].
 	connectionBytes = 32 << 10
 
 	// handshakeBytes is the memory of a connection that has sent no Hello.
@@ -26,10 +27,11 @@ const (
 
 )
 
-// priority returns c's memory budget priority, based on its Hello. The program name is not
-// authenticated, which is acceptable because it gives access to only a small part of the reserve.
+// priority returns c's memory budget priority, based on its Hello. The cox command is recognized by
+// the program name in the Hello and gets a higher priority. Any client can claim that name, which
+// is acceptable because the priority gives access to only a small part of the budget's reserve.
 func (c *conn) priority() budget.Priority {
-	// The session ID of a stale Hello is never verified.
+	// Ignore the session ID in a Hello for sessionless stale reads, because it is never verified.
 	resumes := c.hello.SessionID != 0 && c.hello.Version != wire.StaleVersion
 	previous := c.conns.bound(c.hello.SessionID)
 	requested := budget.Priority(c.minPriority.Load())
@@ -37,7 +39,7 @@ func (c *conn) priority() budget.Priority {
 		requested = budget.Repair
 	}
 	switch {
-	// c frees the memory of the connection that it replaces.
+	// c replaces the session's previous connection, whose memory is then freed.
 	case resumes && previous != nil && previous != c:
 		return budget.Always
 	case c.returningHolder:
@@ -89,8 +91,9 @@ func (c *conn) releaseResponse() {
 	}
 }
 
-// reserveFrame waits until there is memory for the next frame, which the queue would only count
-// once it has been read. It returns false if c is closing.
+// reserveFrame waits until there is memory for the next frame, if it is large, and reserves that
+// memory. Otherwise the frame would be charged to the budget only after it was read and queued. It
+// returns false if c is closing.
 func (c *conn) reserveFrame() bool {
 	if c.limits.Load().MemoryLimit == 0 || c.local {
 		return true

@@ -23,8 +23,8 @@ func (c *conn) sendEvent(n watch.Notification) bool {
 	return true
 }
 
-// sendVisible sends as much of an event as the client may see. No postponed event may precede it.
-// The caller holds the state lock and c.mu.
+// sendVisible sends as much of an event as the client may see. The caller must ensure that c has no
+// earlier event still in the backlog. The caller holds the state lock and c.mu.
 func (c *conn) sendVisible(n watch.Notification) {
 	c.countFired(&n)
 	allowed := c.filterEvent(&n)
@@ -57,9 +57,9 @@ func (c *conn) countFired(n *watch.Notification) {
 	}
 }
 
-// filterEvent reports whether the client may see n, redacting it if necessary. If not, the caller
-// must call rearmWithheld once the watch table is unlocked. The caller holds the state lock and
-// c.mu.
+// filterEvent reports whether the client may see n, redacting it if necessary. If it returns false,
+// the caller must call rearmWithheld once the watch table is unlocked. The caller holds the state
+// lock and c.mu.
 func (c *conn) filterEvent(n *watch.Notification) bool {
 	if caller, tree := c.access(), c.replica.locked().Tree(); !visible.Event(caller, tree, n) {
 		if !c.protocol.traits().redactsEvents {

@@ -80,7 +80,7 @@ func (c *conn) handshake() bool {
 	c.beginAudit(c.principal.Who())
 	_ = c.socket.SetReadDeadline(time.Time{}) // the session timeout takes over
 	c.frames.SetLimit(wire.FrameMax)
-	return !c.done.Load() // a concurrent close may have set the deadline just cleared
+	return !c.done.Load() // we may have cleared a deadline set by a concurrent close
 }
 
 // checkExcess decides whether to keep a connection that was provisionally accepted over a
@@ -147,7 +147,8 @@ func (c *conn) welcomeStale() bool {
 }
 
 // catchUp waits for a read barrier and reports whether the state includes the client's last zxid.
-// If not, c closes before anything is proposed, so the session stays attached where it is.
+// If it does not, catchUp closes c. Nothing has been proposed yet, so the session stays attached to
+// its previous server.
 func (c *conn) catchUp() bool {
 	if !c.freshness.awaitCurrent() {
 		c.disconnect(wire.CodeNoQuorum, c.freshness.noQuorum())
@@ -171,8 +172,10 @@ func (c *conn) finishHandshake(e *state.Effect) {
 		// This server must expire the session even if the client has disconnected.
 		heard := c.helloAt
 		if !traits.tracksExpiry || c.serverAssignsAttempt {
-			// Time without a lease does not count against such a client, and another server
-			// may have renewed a shared session while this attachment was in flight.
+			// Start the session timeout now rather than at the Hello. This client does not compute
+			// its own deadline, so time in which the server had no lease must not count against it.
+			// Or it shares its session, which another server may have renewed while this attach was
+			// in flight.
 			heard = st.appliedAt
 		}
 		c.lease.Attached(e.Session, e.Attempt, e.TimeoutMS, heard)
@@ -205,7 +208,7 @@ func (c *conn) finishHandshake(e *state.Effect) {
 		return
 	}
 	c.id, c.attempt, c.replacedAttempt, c.established = e.Session, e.Attempt, e.Previous, true
-	c.sawAllWrites = c.replica.hasAccess() // at lower levels, writes do not carry their attempt
+	c.sawAllWrites = c.replica.hasAccess() // below LevelAccess, writes carry no attempt number
 	var password wire.Password             // sent only for a new session
 	if c.hello.SessionID == 0 {
 		password = c.hello.Password

@@ -20,7 +20,7 @@ const (
 func (w *proposal) large() bool { return len(w.body) > bulk.SmallBytesMax }
 
 // omitNeedlessPayload reduces a large write to its header if its outcome no longer depends on the
-// rest. The header still goes through the log, to consume or acknowledge sequence numbers.
+// payload. The header still goes through the log, to consume or acknowledge sequence numbers.
 //
 //	The write                            The log records            The client gets
 //	has a recorded idempotency key       that outcome's error code  that outcome
@@ -49,9 +49,10 @@ func (c *conn) omitNeedlessPayload(w *proposal) {
 	w.body, w.cost = wire.WithoutBody(w.body), 0
 }
 
-// repeatCode returns the code that the session records instead of the reply stored under an
-// idempotency key. The code must be accurate without that reply, because a client that reconnects
-// may get only the code, from an older server or a session tombstone.
+// repeatCode returns the code to record for a write that repeats an idempotency key. reply is the
+// reply stored under that key. The session records only the code, which must describe the outcome
+// accurately on its own, because a client that reconnects may get only the code, from an older
+// server or a session tombstone.
 func repeatCode(reply []byte) wire.Code {
 	if code := wire.OutcomeCode(reply); code != wire.CodeOK {
 		return code
@@ -59,9 +60,9 @@ func repeatCode(reply []byte) wire.Code {
 	return wire.CodeAlreadyApplied
 }
 
-// hold queues w until the large-write gate has admitted it and all earlier writes, so that the
-// reader can keep serving heartbeats. It returns false if w can be proposed at once. The caller
-// holds c.mu.
+// hold queues w until the large-write gate has admitted w and all earlier writes of c. A separate
+// goroutine does the waiting, so that the reader can keep serving heartbeats. It returns false if w
+// can be proposed at once. The caller holds c.mu.
 func (c *conn) hold(w *proposal) (held bool) {
 	if len(c.held) == 0 {
 		if !w.large() {

@@ -57,7 +57,8 @@ func (c *conn) checkUserLimits(user string, opensSession bool, priority budget.P
 		c.replica.read(func(st *store) { n = st.SessionsOf(user) })
 		allowed := limit
 		if c.hello.SessionID != 0 && priority >= budget.Resume {
-			// A ZooKeeper session is not counted between reconnecting and logging in again.
+			// A ZooKeeper session does not count toward its user between reconnecting and logging
+			// in again, so new sessions may have taken its place. Let it exceed the limit.
 			allowed *= 2
 		}
 		if n >= allowed {
@@ -88,7 +89,8 @@ func (c *conn) reportRevoked() {
 	}
 }
 
-// lacksLogin reports whether the client is locked out. The caller holds the state lock.
+// lacksLogin reports whether the cluster requires a login that the client does not have. The caller
+// holds the state lock.
 func (c *conn) lacksLogin() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,8 +10,9 @@ import (
 
 // Client input must not crash the process, even if it triggers a bug. A panic therefore closes only
 // the connection if it occurs in code that modifies no shared state: reading and decoding, serving
-// a read (also during Apply), and sending by the writer. flush is excluded because it may hold the
-// right to send, for which the writer would wait forever.
+// a read (also during Apply), and sending by the writer. A panic in flush is not recovered: flush
+// may hold the exclusive right to send (see [conn.beginSend]), and the writer would then wait
+// forever for that right.
 //
 // Any other panic is fatal. It may have left a lock held or shared state half modified, and
 // recovering in Apply would make this replica diverge.

@@ -34,10 +34,10 @@ type protocol interface {
 	appendPong(out []byte, xid wire.Xid, delivered znode.Zxid) []byte
 	appendRejection(out []byte, xid wire.Xid, r *rejection, form responseForm, delivered znode.Zxid) []byte
 
-	// For these the caller also holds the state lock.
+	// These methods also encode frames. The caller holds the state lock as well as conn.mu.
 
 	appendWriteResult(out []byte, p *pending, e *state.Effect) []byte
-	// appendReadResult is called again with the same request until it is complete.
+	// appendReadResult is called again with the same request until the response is complete.
 	appendReadResult(out []byte, req *wire.Request, form responseForm) (_ []byte, code wire.Code, complete bool)
 	appendEvent(out []byte, n watch.Notification) []byte
 }

@@ -64,7 +64,7 @@ type queue struct {
 	replays   int    // number of requests that need the change history
 	replies   int    // total estimated response bytes
 	estimated uint64 // position up to which replies were estimated
-	promised  int    // the part of replies that Apply must produce, because a write follows
+	promised  int    // bytes of replies for reads ahead of a write, which Apply must serve
 	lastBulky uint64 // position of the newest bulky read
 
 	work *overload.Work // the server-wide total
@@ -91,8 +91,9 @@ func (q *queue) push(p pending) uint64 {
 	return q.next
 }
 
-// estimate estimates the responses that have no estimate yet. written is the largest node data that
-// a queued write can produce.
+// estimate sets the estimated response size of each queued read that has none yet. The function of
+// computes one estimate. Its written argument is the size of the largest node data that a queued
+// write can produce.
 func (q *queue) estimate(of func(r *wire.Request, written int) int) {
 	written := 0
 	for i := range q.items[q.head:] {

@@ -18,7 +18,8 @@ func (c *conn) handleRead(req *wire.Request, form responseForm, bytes int) (open
 	c.resolveLevel(req)
 	c.mu.Lock()
 	if c.queue.len() == 0 && req.Level == wire.Session && c.outSpace() > 0 {
-		// Retake the locks in order. The queue stays empty, because only the reader adds to it.
+		// Release c.mu, because the state lock must be taken first. The queue stays empty, because
+		// only the reader adds to it.
 		c.mu.Unlock()
 		c.replica.read(func(*store) { open = c.respondNow(req, form, bytes) })
 		return open
@@ -76,7 +77,8 @@ func (c *conn) enqueue(req *wire.Request, form responseForm, bytes int) (positio
 	c.request = requests.Get().(*wire.Request)
 	// The requests ahead may have completed already, so make requestBarrier resume the queue.
 	c.needsResume = true
-	// The read must not wait for a deferred write.
+	// The previous write is being delayed for batching. This read is queued behind it, so propose
+	// the batch now.
 	if c.writeDeferred && c.queue.len() > c.queue.reads {
 		c.proposer.Flush()
 	}

@@ -20,9 +20,9 @@ const (
 	// pongsMax is how many pongs may be queued even when the output buffer is full.
 	pongsMax = 64
 
-	// Reads queued before a write are served in Apply, even if the client is not reading. A write
-	// therefore waits while both their number and their estimated response bytes exceed these
-	// limits.
+	// Reads queued before a write are served in Apply, even if the client is not reading. To bound
+	// that output, a write is not proposed while both the number of queued reads and their
+	// estimated response bytes exceed these limits.
 	readsBeforeWriteMax   = 16
 	repliesBeforeWriteMax = 8 << 20
 )
@@ -49,8 +49,8 @@ func (c *conn) readRequests() {
 			return
 		}
 		if !heard {
-			// One clock reading covers the whole buffer: all of it was sent before now, so the
-			// session cannot expire earlier than the client expects.
+			// Record one heartbeat for all buffered requests. The client sent all of them before
+			// now, so a timeout that starts now cannot expire earlier than the client expects.
 			if !c.stale && !c.heartbeat() {
 				return
 			}
@@ -103,7 +103,8 @@ func (c *conn) hearLate(id session.ID, attempt session.Attempt) bool {
 }
 
 // resetIdleTimeout sets the read deadline of a sessionless client. It returns false if c is
-// closing, in which case it may have overwritten the deadline that interrupts the reader.
+// closing. The reader must then stop, because the new deadline may have overwritten the one that
+// [conn.interrupt] set to unblock it.
 func (c *conn) resetIdleTimeout() bool {
 	_ = c.socket.SetReadDeadline(time.Now().Add(time.Duration(c.hello.TimeoutMS) * time.Millisecond))
 	return !c.done.Load()
@@ -138,8 +139,8 @@ func (c *conn) waitUntil(ready func() bool) bool {
 	return !c.out.Closed()
 }
 
-// handlePing responds ahead of any queued request and most output: a pong only confirms the
-// server's lease.
+// handlePing sends a pong ahead of the responses to queued requests and ahead of most other output.
+// The reordering is safe because a pong only confirms that the server's lease is valid.
 func (c *conn) handlePing(xid wire.Xid) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

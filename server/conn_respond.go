@@ -9,9 +9,10 @@ import (
 
 // resume serves the queued reads that are ready. The caller holds no lock and wakes the writer.
 //
-// The reader and the writer call it while c.needsResume is set, which means that no write result or
-// barrier is certain to advance the queue. That happens when a request has just been queued, when
-// the output is full, and when an expensive or partial response has yielded the state lock.
+// The reader and the writer call it while c.needsResume is set, which means that the queue might
+// stall otherwise: no write result or barrier is certain to advance it. The flag is set when a
+// request has just been queued, when the output is full, and when respondReady stops after an
+// expensive or partial response to release the state lock.
 func (c *conn) resume() {
 	c.replica.read(func(*store) {
 		c.mu.Lock()
@@ -48,8 +49,9 @@ func (c *conn) respondReady(othersWait bool) {
 	}
 }
 
-// hasSpaceFor reports whether the output has space for the response to p, which may be nil. Missed
-// events are replayed a window at a time, like postponed ones. The caller holds c.mu.
+// hasSpaceFor reports whether the output has space for the response to p, which may be nil. An
+// AddWatches request replays missed events, so it also needs space in the event window, as
+// postponed events do. The caller holds c.mu.
 func (c *conn) hasSpaceFor(p *pending) bool {
 	if p != nil && p.read != nil && p.read.Kind == wire.AddWatches && c.out.Queued() >= c.eventWindow() {
 		return false
@@ -60,9 +62,10 @@ func (c *conn) hasSpaceFor(p *pending) bool {
 // resumable reports whether resume is needed and can make progress. The caller holds c.mu.
 func (c *conn) resumable() bool { return c.needsResume && c.hasSpaceFor(c.queue.front()) }
 
-// respondBeforeWrite serves all reads ahead of the write that Apply is about to execute. They need
-// no barrier, because the write was proposed after they arrived. None is a watch replay: see
-// [conn.canQueueWrite].
+// respondBeforeWrite serves all reads ahead of the write that Apply is about to execute. The reads
+// need no barrier: the write was proposed after they arrived, so the state already includes
+// everything that was committed by then. None of the reads is a watch replay, because
+// [conn.canQueueWrite] waits for replays to finish.
 func (c *conn) respondBeforeWrite() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -105,7 +108,8 @@ func (c *conn) respondWrite(e *state.Effect) {
 	if c.out.Closed() || p == nil {
 		return
 	}
-	// A local rejection was already reported, and a failed login is reported when the session ends.
+	// Skip two kinds of write. One that this server rejected before proposing it was reported then.
+	// One that changes the client's identity is reported, if it fails, when the session ends.
 	if p.rejection == nil && p.identity == nil {
 		c.reportWriteRefusal(e)
 	}

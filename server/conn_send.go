@@ -20,11 +20,12 @@ const (
 	outMaxBytes  = 64 << 20         // the client is disconnected, because Apply cannot wait for it
 
 	// A connection gets no more events while eventWindowBytes of output are queued for it. Later
-	// ones stay in the backlog, where they are stored once for all watchers. The smaller window is
-	// part of the connection's fixed charge.
+	// events stay in the backlog, where they are stored once for all watchers. When memory for
+	// output is short, eventWindowTightBytes applies instead. That much output is covered by the
+	// connection's fixed memory charge, connectionBytes.
 	//
-	// With the 16 KiB window, a heartbeat waits behind at most one value and about 130 KiB, of
-	// which 80 KiB are in the kernel.
+	// With the regular 16 KiB window, a pong waits behind at most one node value plus about 130 KiB
+	// of other output, of which 80 KiB are in the kernel.
 	eventWindowBytes      = outbox.ChunkBytes
 	eventWindowTightBytes = budget.Quantum / 4
 
@@ -45,8 +46,8 @@ const (
 )
 
 // sender is the output side of a connection. The reader sends whatever the socket accepts without
-// blocking, which saves waking the writer for each response. The writer sends the rest; only it
-// blocks on the client and closes the socket.
+// blocking, which saves waking the writer for each response. The writer sends the rest. Only the
+// writer blocks on the client or closes the socket.
 type sender struct {
 	raw     syscall.RawConn // if nil, only the writer goroutine sends
 	attempt func(fd uintptr) bool
@@ -204,8 +205,9 @@ func (c *conn) writeLoop() {
 			c.resume()
 		}
 		c.mu.Lock()
-		// Do not poll for memory or held replies. The budget wakes the writer when it grants a
-		// reservation, and delivering postponed events wakes it for the replies behind them.
+		// Do not loop just to wait for memory or for replies held behind postponed events. The
+		// writer is woken in both cases: when the budget grants the reservation, and when the
+		// postponed events are delivered.
 		more := !c.out.Empty() && (frames != nil || resumable) || c.resumable() || resumable && c.out.Finished()
 		c.mu.Unlock()
 		if more {
@@ -214,7 +216,8 @@ func (c *conn) writeLoop() {
 	}
 }
 
-// hangUp closes the socket. A lingering socket is only half-closed, and run closes it.
+// hangUp closes the socket. If c.lingers is set, hangUp closes only the write side, and [conn.run]
+// closes the socket after discarding the remaining input.
 func (c *conn) hangUp() {
 	if c.lingers.Load() && c.conns.usesSpareDescriptor(c) {
 		c.lingers.Store(false) // a reconnecting session may need this connection's slot
@@ -252,8 +255,8 @@ func (c *conn) sendAll(frames *outbox.Frames, closing bool) (err error) {
 }
 
 // writeOpen writes data to a connection that is not closing. The write may block for the session
-// timeout or writeTimeout, whichever is longer. A paused client can be given that long because its
-// events wait in the backlog.
+// timeout or writeTimeout, whichever is longer. Waiting that long for a paused client is
+// affordable, because its events stay in the shared backlog instead of accumulating in its outbox.
 func (c *conn) writeOpen(data net.Buffers) error {
 	var check func()
 	began := time.Now()

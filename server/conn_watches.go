@@ -26,7 +26,8 @@ func (w connWatches) with(f func(*watch.Table[*conn])) {
 
 // add is like with, for a function that adds watches of the given class.
 func (w connWatches) add(class watchClass, f func(watch.Adder[*conn]) error) error {
-	// An in-process client serves DNS, or a request that the gateway has already admitted.
+	// Raise the priority of an in-process client's watches. Such a client serves either DNS or a
+	// request that the gateway has already admitted.
 	if w.c.local {
 		class.priority = max(class.priority, budget.Restore)
 	}
@@ -126,9 +127,10 @@ func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(wat
 	})
 }
 
-// lookupSince returns a lookup that reports nodes as changed if since may be a zxid from another
-// cluster (H-2). Only a new session can present such a zxid, because sessions do not survive a
-// break in the history, such as a restore.
+// lookupSince returns the node lookup for restoring watches from the zxid since. If that zxid may
+// come from another cluster, the lookup reports nodes as changed, so that their watches fire (H-2).
+// Only a new session can present such a zxid, because sessions do not survive a break in the
+// history, such as a restore.
 func (w connWatches) lookupSince(since znode.Zxid) watch.Lookup {
 	st := w.c.replica.locked()
 	if w.c.hello.SessionID != 0 {

@@ -10,15 +10,16 @@ import (
 
 // Watch headroom lets a client replace a fired watch or wait in a lock queue even at --max-watches,
 // its namespace's watch limit or the memory limit. The headroom is per client, on top of the
-// highest watch count that the client reached within the limits. Shared headroom would be exhausted
-// when a client that leaks watches restores them after a failover.
+// highest watch count that the client reached within the limits. If all clients shared the
+// headroom, one client that leaks watches would use all of it when restoring them after a failover.
 const (
-	// watchesPerContender covers a semaphore's waiter, which watches its own node, its
-	// predecessor, the permits and their total.
+	// watchesPerContender is the headroom for each ephemeral node that a session owns. It is enough
+	// for a semaphore's waiter, which watches its own node, its predecessor, the permits and the
+	// total permit count.
 	watchesPerContender = 4
 
-	// etcdWaitsMax is the headroom of an etcd client, in watches. It is fixed, because leases
-	// belong to no connection.
+	// etcdWaitsMax is the headroom of an etcd client, in watches. It cannot scale with the client's
+	// locks, as it does for a session, because etcd leases belong to no connection.
 	etcdWaitsMax = 256
 )
 
@@ -37,7 +38,8 @@ func (w connWatches) headroom() int {
 	return watchesPerContender * int(w.c.replica.locked().Tree().EphemeralCount(uint64(w.c.id)))
 }
 
-// waitsFor reports whether the session is in a queue whose contenders watch path.
+// waitsFor reports whether the session has a node in a wait queue, such as a lock's, whose waiters
+// would watch path.
 func (w connWatches) waitsFor(path string) bool {
 	parent := nodepath.Parent(path)
 	return slices.ContainsFunc([]string{
@@ -48,7 +50,8 @@ func (w connWatches) waitsFor(path string) bool {
 	}, w.queuedIn)
 }
 
-// queuedIn reports whether the session's first node below queue is a sequential child of it.
+// queuedIn reports whether the session's first ephemeral node below the path queue is a sequential
+// node and a direct child of that path.
 func (w connWatches) queuedIn(queue string) (queued bool) {
 	w.c.replica.locked().Tree().Ephemerals(uint64(w.c.id), queue, "", func(own string) bool {
 		_, sequence := layout.SplitSequence(nodepath.Name(own))

@@ -70,7 +70,7 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	switch {
 	case held:
 		return !c.done.Load()
-	case p.scheduled: // entries are frequent under contention, so deferring gains nothing
+	case p.scheduled: // no batching delay: under contention, entries are proposed often anyway
 		c.scheduleWrite(c.retain(&w))
 		return !c.done.Load()
 	}
@@ -81,7 +81,7 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	return c.propose(&w)
 }
 
-// newProposal describes the write in c.request, and sets the sizes in p.
+// newProposal returns the proposal for the write in c.request, and sets p.bytes and p.dataBytes.
 func (c *conn) newProposal(p *pending, body []byte) proposal {
 	req := c.request
 	w := proposal{session: c.id, seq: req.Seq, key: req.Idempotency, body: body, identity: p.identity, closes: req.Kind == wire.CloseSession}
@@ -103,8 +103,8 @@ func (c *conn) newProposal(p *pending, body []byte) proposal {
 	return w
 }
 
-// retain returns a copy of w, with its load set, that stays valid after the reader has reused its
-// buffer and c.request. Only the reader calls it.
+// retain returns a copy of w that stays valid after the reader has reused its buffer and c.request.
+// It also sets the copy's load field, which is computed from c.request. Only the reader calls it.
 func (c *conn) retain(w *proposal) *proposal {
 	kept := *w
 	kept.body = bytes.Clone(w.body)

@@ -95,8 +95,9 @@ func (cs *connections) register(c endpoint) *rejection {
 }
 
 // arriveAsEtcd decides whether to admit an etcd connection, based on its address. New clients may
-// share an address with lease holders, so it admits only one connection as a holder for each
-// lease-renewing connection from that address that closed recently.
+// share an address with lease holders, so the address alone does not earn a holder's higher limit.
+// Instead, each recently closed connection that had renewed a lease lets one new connection from
+// the same address be admitted as a holder.
 func (cs *connections) arriveAsEtcd(e *connEntry, from netip.Addr) connlimit.Decision[endpoint] {
 	peer, class := cs.etcdPeers.At(from), connlimit.New
 	if peer.Renews() {
@@ -174,8 +175,9 @@ func (cs *connections) slotOf(id session.ID) *connlimit.Slot[endpoint] {
 	return nil
 }
 
-// checkExcess decides whether to keep c if it was provisionally accepted over a limit. returning is
-// the session that its Hello resumes if that was last attached to this server, and otherwise zero.
+// checkExcess decides whether to keep c if it was provisionally accepted over a limit. If c's Hello
+// resumes a session that was last attached to this server, returning is that session's ID.
+// Otherwise returning is zero.
 func (cs *connections) checkExcess(c endpoint, returning session.ID) *rejection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -205,8 +207,8 @@ func remoteAddr(from net.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// startHelloTimeout restarts the timeout when c's reader begins, which in a connection storm can be
-// long after accept.
+// startHelloTimeout restarts c's Hello timeout when its reader goroutine starts. In a connection
+// storm, that can be long after c was accepted.
 func (cs *connections) startHelloTimeout(c endpoint) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -241,8 +243,9 @@ func (cs *connections) setUser(c endpoint, user string, resumes session.ID, retu
 	return nil
 }
 
-// bind makes c, which must be registered, the connection of a session, unless a limit rejects it.
-// It takes the place of the previous one, which must be closing. The caller holds the state lock.
+// bind makes c, which must be registered, the connection of a session, unless a limit rejects it. c
+// replaces the session's previous connection, which must be closing. The caller holds the state
+// lock.
 func (cs *connections) bind(c *conn, id session.ID) *rejection {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -338,7 +341,8 @@ func (cs *connections) drain() {
 	cs.draining = true
 }
 
-// unlessDraining calls f while holding off drain, and reports whether it did.
+// unlessDraining calls f unless the server is draining, and reports whether it called f. Draining
+// cannot begin while f runs.
 func (cs *connections) unlessDraining(f func()) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

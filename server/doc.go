@@ -19,9 +19,11 @@
 //     encodes them.
 //   - etcdConn and etcdClient serve the etcd port, which has no sessions.
 //   - watchTable holds all watches, and backlog the events whose delivery was postponed.
-//   - turnScheduler lets watchers that are behind read the state, one at a time.
+//   - turnScheduler lets lagging watchers fetch their events, one watcher at a time. Each such
+//     fetch is called a turn.
 //   - proposer batches commands into log entries.
-//   - gate admits large writes to the log as fast as the links carry them (package bulk).
+//   - gate admits large writes to the log only as fast as the network can replicate them (package
+//     bulk).
 //   - scheduler holds back busy tenants' writes, and tenants accounts for namespace usage.
 //   - authenticator verifies and revokes logins; loginPolicy decides when they need a read barrier.
 //   - resources tracks disk space and memory, and freshness the staleness of the state.
@@ -30,8 +32,8 @@
 // # Locks
 //
 // The lock order is replica.mu (the state lock), then caller.mu, then the lock of one other
-// component. The lease's lock may also be taken under the proposer's, the watch table's under the
-// backlog's, the gate's under the scheduler's, and the proposer's under the gate's.
+// component. Component locks may also nest in these pairs, outer lock first: proposer then lease,
+// backlog then watch table, scheduler then gate, and gate then proposer.
 //
 // # Writes
 //
@@ -40,15 +42,16 @@
 // and responses to the outboxes. An entry that may have been lost is proposed again. Applying
 // it twice is harmless, because each session numbers its writes (see package session).
 //
-// A large write first needs a ticket from the gate. Until then its connection holds it and the
-// writes behind it, but keeps serving heartbeats. A retry whose outcome is recorded needs no
-// ticket, because only its header is proposed.
+// A large write first needs a ticket from the gate. Until the ticket is granted, the connection
+// holds back that write and all later writes, but keeps serving heartbeats. A retried write whose
+// outcome is already recorded needs no ticket, because only its header is proposed.
 //
-// An abandoned write is not sent to a leader (C-4). It still gets one attempt within hangUpGrace of
-// being read, even if its connection has ended or its etcd call is canceled, because some programs
-// write asynchronously and exit. After a stall longer than [session.StallMS], the server first
-// reads the pending cancellations and hang-ups, and writes that waited during the stall get no such
-// attempt.
+// A write is abandoned when its client stops waiting for it, for example by closing the connection
+// or canceling the etcd call. An abandoned write is not sent to a leader (C-4). As an exception, it
+// may still be sent once within hangUpGrace of being proposed, because some programs write
+// asynchronously and exit. If the server stalls for longer than [session.StallMS], it reads the
+// pending cancellations and hang-ups first when it resumes. The exception does not apply to writes
+// that waited during the stall.
 //
 // # Reads
 //
@@ -62,37 +65,39 @@
 // All output of a connection goes through its outbox (package outbox), under the state lock. Events
 // therefore arrive in zxid order, and before any response that reveals their change (W-9).
 // Responses are sent in request order (C-3), except for pongs, which overtake other output and
-// carry the zxid up to which the connection has all events.
+// carry the zxid up to which the connection has been sent all its events.
 //
 // # Flow control
 //
-// Apply never waits for a client. It postpones a connection's events once that connection's output
-// window is full, and all events once it has delivered promptEventsMax. Postponed events are stored
-// in the backlog, once for all watchers of a path. A connection requests a turn to fetch them
-// whenever its writer has drained enough output, and its responses wait behind them. Keeping the
-// window small also keeps heartbeats prompt on a slow link.
+// Apply never waits for a client. It postpones a connection's events once that connection's queued
+// output reaches a limit, the event window. After one Apply has delivered promptEventsMax events,
+// it postpones the rest for all connections. Postponed events are stored in the backlog, once for
+// all watchers of a path. Whenever a connection's writer has drained enough output, the connection
+// requests a turn to fetch its postponed events. Its responses wait behind those events. Keeping
+// the window small also keeps heartbeats prompt on a slow link.
 //
 // The backlog is charged to the memory budget. When it is too large, the connections that are
 // furthest behind have their events moved to their outboxes or are disconnected; see
 // replica.shrinkBacklog. No event is dropped from a connection that stays open.
 //
-// The reader stops, and so misses heartbeats, while the request queue is full. It also stops at a
-// write while too much output is unsent or a watch is being replayed, because Apply cannot wait for
-// either.
+// The reader stops, and so misses heartbeats, while the request queue is full. It also waits before
+// proposing a write while too much output is unsent or a watch is being replayed. Once the write is
+// proposed, Apply must append its response without waiting for the client or the replay.
 //
 // # Logins
 //
 // A server passes a read barrier before it accepts or rejects credentials, which costs one round
-// trip per connection or authenticated HTTP request. Stale reads and status requests are checked
-// against the local state if that was recently current, or if the server is partitioned and has
-// replayed its own log.
+// trip per connection or authenticated HTTP request. Credentials for stale reads and status
+// requests are checked against the local state, without a barrier, in two cases: the state was
+// recently up to date, or the server is partitioned and has replayed its own log.
 //
 // # Memory
 //
 // The data, the clients, the history and the unapplied log entries share one memory limit. Package
-// memlimit decides when the data has used up its part. The shortage is then replicated with the
-// lease renewals, so that all servers reject the same writes. A brief spike in other memory does
-// not stop writes, and the memory of watches that are likely to return stays reserved for a while.
+// memlimit decides when the data has used up its share of that limit. The server then reports the
+// shortage through the log, in its lease renewals, so that all servers reject the same writes. A
+// brief spike in memory other than the data does not stop writes. Memory freed by watches stays
+// reserved for a while if their clients are likely to restore them.
 //
 // Each connection reports its watches, queue and output to the memory budget (package budget),
 // which delays its large requests and responses, rejects its watches or evicts it. The server only
@@ -109,21 +114,23 @@
 //
 // Each server times its own sessions. Server leases, detached sessions, TTLs, idempotency keys and
 // tombstones expire on the cluster clock, which the leader advances through the log. Package
-// timekeeper chooses the steps, so that the clock keeps time with slow commits but stops in an
-// outage.
+// timekeeper chooses how far each advance goes, so that the clock keeps up with real time even when
+// commits are slow, but stops during an outage.
 //
-// The leader deletes expired nodes fast enough that a backlog does not grow with the write rate.
-// One namespace's backlog does not delay another's, and containers do not delay TTL nodes.
+// The leader deletes expired nodes fast enough that they do not pile up as the write rate grows.
+// Expired nodes in one namespace do not delay deletions in another, and deleting containers does
+// not delay deleting TTL nodes.
 //
-// The clock also pauses for a limited time while many sessions have lost their server and their
-// clients keep returning, so that all can reconnect (package clockpause).
+// The cluster clock also pauses for a limited time when many sessions have lost their server, as
+// long as clients keep reconnecting. The remaining clients can then reconnect before their sessions
+// expire (package clockpause).
 //
 // # Overload
 //
 // At a limit, the server rejects new work before it endangers a session or a lock. Sessions that
-// reconnect to their server can exceed a connection limit slightly, and lock and lease holders by
-// more. If there are too few file descriptors for that, a session that holds a lock replaces the
-// newest one that holds none (package connlimit).
+// reconnect to the same server can exceed a connection limit slightly, and lock and lease holders
+// can exceed it further. If there are too few file descriptors for the extra connections, a session
+// that holds a lock evicts the newest connection whose session holds no lock (package connlimit).
 //
 // At the in-flight limits, a namespace that causes little of the load can still write. Sessions
 // expire in deadline order at a bounded rate, so that a mass expiry does not block Apply.
@@ -131,13 +138,13 @@
 // # Snapshots
 //
 // Package consensus starts a snapshot when the log has grown enough to justify its cost. Snapshots
-// are throttled to protect request latency, but less as the log grows.
+// are throttled to protect request latency, but the throttle is relaxed as the log grows.
 //
 // # History
 //
 // A bounded history records recent changes. Resumed persistent watches replay it as fast as the
-// client reads, and later requests on that connection wait until they have caught up. Paged lists
-// use it to show every page at the zxid of the first.
+// client reads, and later requests on that connection wait until the watches have caught up. Paged
+// lists use the history to serve every page as of the first page's zxid.
 //
 // The history shrinks as memory fills. A namespace sees a gap only if its own changes were evicted.
 //

@@ -148,8 +148,8 @@ func (c *etcdClient) Do(ctx context.Context, op *kv.Op, stale bool, quorumWait t
 
 func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool, deadline time.Time) (result *kv.Result, r etcd.Reservation, err error) {
 	serializable := stale
-	// A lagging server must not report a revision that the client saw on another server as a future
-	// revision.
+	// If the read asks for a revision that this server has not reached, catch up first. The client
+	// may have seen that revision on another server, and must not get a "future revision" error.
 	op.Each(func(op *kv.Op) { stale = stale && (op.Revision <= 0 || op.Revision <= int64(c.Revision())) })
 	if !stale {
 		if err := c.awaitCurrent(ctx, deadline); err != nil {
@@ -181,8 +181,8 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool, deadline t
 		if !c.holder.Fits(budget.Output, 0) {
 			result = nil // free the large result while waiting for memory, then read again
 			// The read has grown the goroutine's stack beyond what the call was charged. Charge for
-			// that at Connect priority, so that reads can wait whenever connections are still
-			// admitted.
+			// the extra stack at Connect priority, so that the read is allowed to wait as long as
+			// the server has enough memory to admit new connections.
 			stack := c.newHolder()
 			if err := c.chargeOrClose(stack, etcdCalls[etcd.ShortCall].bytes, budget.Connect); err != nil {
 				return nil, nil, err
@@ -307,8 +307,9 @@ func (c *etcdClient) outlineOf(op *kv.Op, root string) (outline *wire.Request, c
 	return outline, cost
 }
 
-// outlinePut describes a put as a set if its key exists. It reads the state only if a limit
-// applies.
+// outlinePut describes a put as a set if its key exists, and otherwise as a create. It looks up the
+// key only if the namespace has a write rate limit or the server is overloaded; without the lookup,
+// it assumes a create.
 func (c *etcdClient) outlinePut(op *kv.Op, root string) znode.Op {
 	limited := c.principal.Membership().Namespace.WriteRate > 0 || c.work.Full() != ""
 	if limited && !op.KeepValue {

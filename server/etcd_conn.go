@@ -65,7 +65,7 @@ func (c *etcdConn) netConn() net.Conn { return c.Conn }
 // NetConn implements [etcd.Conn].
 func (c *etcdConn) NetConn() net.Conn { return beneathTLS(c.Conn) }
 
-// disconnect closes the socket. The port then closes c.
+// disconnect closes the socket. The etcd port's handler then notices, and calls [etcdConn.Close].
 func (c *etcdConn) disconnect(wire.Code, string) {
 	c.cancel()
 	c.Conn.Close()
@@ -115,9 +115,9 @@ func (c *etcdConn) Authenticate(user, password string) (token string, revision z
 		return "", 0, etcdError(wire.CodeAuthFailed, "the password is empty")
 	}
 	attempt := login.Attempt{User: user, Secret: wire.Secret(password), Certificate: certificateOf(c.Conn)}
-	// The Go client logs in for each stream, so its watches and locks depend on logins in an
-	// outage. Local state suffices then, because each request's token is checked by the state that
-	// serves it.
+	// etcd's Go client logs in for each stream, so logins must work during an outage or it loses
+	// its watches and locks. Skip the read barrier while there is no quorum. This is safe because
+	// each request's token is checked again, against the state that serves the request.
 	if b.checkCutOff() == nil {
 		b.freshness.awaitCurrent()
 	}

@@ -26,9 +26,10 @@ const (
 	// etcdWatchBytes is the memory of a watch besides its keys.
 	etcdWatchBytes = 896
 
-	// etcdBacklogMax is how long incoming bytes keep a blocked response from counting as stalled.
-	// The client's flow control window updates may be queued behind a burst of requests. The time
-	// is limited because the client may never read some streams.
+	// etcdBacklogMax is how long bytes received from a client count as progress on a blocked
+	// response, so that the response is not treated as stalled. The response may be waiting for a
+	// flow control window update that the client has queued behind a burst of requests. The time is
+	// limited because the client may never read some streams.
 	etcdBacklogMax = 5 * time.Second
 )
 
@@ -65,7 +66,8 @@ func (c *etcdClient) ChargeCall(kind etcd.CallKind) (release func(), err error) 
 		return nil, err
 	}
 	return c.owner.bind(func() {
-		// Count the call if a lost connection or quorum ended it, rather than the client.
+		// If the call ended because the connection or the quorum was lost, record that for the
+		// client's address. Its retry then gets a higher priority; see [etcdClient.raised].
 		if c.owner.closing.Err() != nil || c.checkCutOff() != nil {
 			c.conns.etcdPeers.CountBriefly(remoteAddr(c.addr()), etcdpeers.Peer{CutCalls: 1})
 		}
@@ -111,7 +113,8 @@ func (c *etcdClient) chargeOrClose(h *budget.Holder, bytes int, priority budget.
 	return etcdError(wire.CodeThrottled, err.Error())
 }
 
-// bind returns a function that calls release, which also runs if the connection closes first.
+// bind returns a function that calls release. If the connection closes before that function is
+// called, release is also called then.
 func (c *etcdConn) bind(release func()) func() {
 	stop := context.AfterFunc(c.closing, release)
 	return func() {

@@ -25,9 +25,9 @@ func (c *etcdClient) Quorum() etcd.QuorumState {
 }
 
 // withQuorum calls attempt, waiting out a short outage as etcd does, because most clients do not
-// retry. For up to wait, it delays the call while the quorum is lost and, if repeatable is set,
-// retries a call that failed for lack of a quorum. All attempts share one deadline, measured from
-// the call to withQuorum.
+// retry. It delays the call while the quorum is lost. If repeatable is set, it also retries a call
+// that failed for lack of a quorum. The wait parameter limits the total time for delays and
+// retries. All attempts share one deadline, measured from the call to withQuorum.
 func (c *etcdClient) withQuorum(ctx context.Context, wait time.Duration, repeatable bool, attempt func(deadline time.Time) error) error {
 	began := time.Now()
 	for {
@@ -52,8 +52,9 @@ func lacksQuorum(err error) bool {
 	return code == wire.CodeNoQuorum || code == wire.CodeForgotten || code == wire.CodeBusy
 }
 
-// await is like [freshness.awaitLog], but waits for at least patience unless the call or the
-// connection ends. It waits beyond the deadline only for a log that makes progress.
+// await is like [freshness.awaitLog], but keeps waiting for done even if the Raft log makes no
+// progress. That extra wait ends after the duration patience, at the deadline, or when the call or
+// the connection ends. await waits beyond the deadline only while the log makes progress.
 func (c *etcdClient) await(ctx context.Context, done <-chan struct{}, patience time.Duration, deadline time.Time) bool {
 	began := time.Now()
 	left := deadline.Sub(began)
@@ -70,8 +71,9 @@ func (c *etcdClient) await(ctx context.Context, done <-chan struct{}, patience t
 }
 
 // awaitRenewal is like await, but gives up after quorumWait or once the server is isolated: the
-// lease may be running out, and another server may have a quorum. The proposer resends the renewal
-// meanwhile, so proposing another would apply it twice.
+// lease may be running out, and another server may have a quorum. Until then it keeps waiting for
+// the same proposal. The proposer resends that proposal by itself, so proposing the renewal again
+// would apply it twice.
 func (c *etcdClient) awaitRenewal(ctx context.Context, done <-chan struct{}, quorumWait time.Duration, deadline time.Time) bool {
 	giveUp := deadline.Add(quorumWait - etcd.RequestTimeout)
 	for !c.await(ctx, done, quorumPollEvery, deadline) {
@@ -82,8 +84,8 @@ func (c *etcdClient) awaitRenewal(ctx context.Context, done <-chan struct{}, quo
 	return true
 }
 
-// awaitTicket returns the granted ticket for a write, or nil if it is small. A write waits for its
-// turn for longer than the request timeout only while the log makes progress.
+// awaitTicket returns the granted ticket for a write, or nil if it is small. It gives up if a whole
+// request timeout passes without any log entry being applied.
 func (c *etcdClient) awaitTicket(ctx context.Context, bytes int) (*bulk.Ticket, error) {
 	if bytes <= bulk.SmallBytesMax {
 		return nil, nil

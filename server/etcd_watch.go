@@ -72,7 +72,8 @@ func (s *etcdStream) Add(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid,
 }
 
 // Resume adds a watch that may be resuming after a failover. It detects a failover by the age of
-// the stream rather than the connection, because Go clients stay connected to all servers.
+// the stream rather than the connection, because etcd's Go client stays connected to all servers
+// and opens only a new stream when it fails over.
 func (s *etcdStream) Resume(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error) {
 	c := s.client
 	if !c.within(etcdpeers.ResumeTime, s.opened) {
@@ -205,8 +206,8 @@ func (s *etcdStream) Close() {
 	}
 }
 
-// isEtcdContender reports whether span is one key that is named after a lease, as those of etcd's
-// locks and elections are.
+// isEtcdContender reports whether span is a single key that ends in the ID of an existing lease.
+// etcd's locks and elections name their keys that way.
 func isEtcdContender(v *kv.View, span kv.Span) bool {
 	lease, err := strconv.ParseInt(span.Key[strings.LastIndexByte(span.Key, '/')+1:], 16, 64)
 	return span.End == "" && err == nil && v.Tree.Get(v.Space.Lease(lease)) != nil
@@ -218,8 +219,9 @@ type etcdOrigin struct {
 	addr netip.Addr
 }
 
-// redirect reports whether c should retry on another server a watch that exceeds a limit here.
-// Clients retry without telling the application, so redirects stop after etcdpeers.ResumeTime.
+// redirect is called when a resumed watch exceeds a limit on this server. It reports whether the
+// client should retry the watch on another server. Clients retry without telling the application,
+// so redirects stop after etcdpeers.ResumeTime, and the application then gets the error.
 func (c *etcdClient) redirect() bool {
 	origin := etcdOrigin{c.principal.Who().User, remoteAddr(c.addr())}
 	_, age := c.watches.redirects.Record(origin)
@@ -231,8 +233,9 @@ func (c *etcdClient) redirect() bool {
 	case <-time.After(redirect.Delay):
 	case <-conn.closing.Done():
 	}
-	// Behind a load balancer, only a new connection reaches another server. An older connection has
-	// not failed over, and may carry lock waits.
+	// Close a recently accepted connection, because behind a load balancer the client reaches
+	// another server only by reconnecting. Keep an older connection: it did not come from a
+	// failover, and closing it could interrupt calls that wait for locks.
 	if c.within(etcdpeers.ResumeTime, conn.accepted) {
 		conn.Conn.Close()
 	}

@@ -34,9 +34,10 @@ func (e *etcdServer) Arrive() etcd.Arrival {
 }
 
 // Start adds a watch that has no start revision. The watch must start after every write
-// acknowledged before the request arrived, which any later read barrier ensures. If the next write
-// through this server was applied before the barrier completed, the watch starts at that write
-// instead: that is equally safe, and the client expects to see its event.
+// acknowledged before the request arrived, so Start waits for a read barrier that began after that
+// arrival. Meanwhile, this server may have applied the first etcd write that it proposed after the
+// request arrived. The watch then starts at that write rather than at the current revision. That is
+// equally safe, and a client that sent the write after its watch request expects the write's event.
 func (s *etcdStream) Start(span kv.Span, arrival etcd.Arrival) (*kv.Watch, znode.Zxid, error) {
 	c, server := s.client, s.client.owner.server
 	if arrival.Number > s.confirmed {
