@@ -14,8 +14,9 @@ const (
 	// ageEvery is the interval of the periodic read barrier.
 	ageEvery = time.Second
 
-	// stalledAfter is how long a server waits for the quorum before it authenticates stale reads by
-	// its local state. It is below ageEvery, so those reads do not pause when the quorum is lost.
+	// stalledAfter is how long a server waits for the quorum before it accepts logins for stale
+	// reads based on its local state alone. It is shorter than ageEvery, so that stale reads
+	// continue without a pause when the quorum is lost.
 	stalledAfter = ageEvery * 3 / 4
 )
 
@@ -57,8 +58,8 @@ func (f *freshness) BarrierDone(_ bool, err error) {
 	f.probing.Store(false)
 }
 
-// ageMS returns an upper bound on the staleness of the state. To describe a read, it must be called
-// under the same state lock.
+// ageMS returns an upper bound on the staleness of the state. To report the age of a read's result,
+// call ageMS without releasing the state lock under which the read ran.
 func (f *freshness) ageMS() int64 {
 	at := f.upToDateAt.Load()
 	if at < 0 {
@@ -67,8 +68,9 @@ func (f *freshness) ageMS() int64 {
 	return int64(f.now()) - at
 }
 
-// cutOffFor returns the time since the periodic barrier last passed, or 0 if it never has. Unlike
-// the age, it drops as soon as an outage ends.
+// cutOffFor returns the time since the periodic barrier last passed, or 0 if it never has. It drops
+// as soon as an outage ends. ageMS does not, because it counts from when the barrier was requested,
+// which may have been at the start of the outage.
 func (f *freshness) cutOffFor() time.Duration {
 	if f.upToDateAt.Load() < 0 {
 		return 0
@@ -108,7 +110,8 @@ func (f *freshness) replayed() bool {
 // acknowledged before the call. It returns false if the log does not respond in time.
 func (f *freshness) awaitCurrent() bool { return f.passBarrier(f.awaitLog) }
 
-// passBarrier is like awaitCurrent, but waits for as long as await does.
+// passBarrier is like awaitCurrent, but calls await to wait for the barrier, so the caller decides
+// when to give up.
 func (f *freshness) passBarrier(await func(done <-chan struct{}) bool) bool {
 	if !f.awaitLog(f.replica.raised) {
 		return false
@@ -126,9 +129,10 @@ func (f *freshness) passBarrier(await func(done <-chan struct{}) bool) bool {
 	return false
 }
 
-// awaitLog waits for done to be closed, and reports whether it was. It gives up when the log stops
-// making progress. It also gives up once all entries pending at the call, and at least two, have
-// been applied, because a snapshot must then have skipped the proposal.
+// awaitLog waits for done to be closed, and reports whether it was. It gives up when this server's
+// entries stop being applied. It also gives up once the entries that this server had pending at the
+// call, and at least two entries, have been applied. If done is still open by then, the awaited
+// proposal must have arrived inside a snapshot, which notifies no waiters.
 func (f *freshness) awaitLog(done <-chan struct{}) bool {
 	return f.awaitLogWithin(done, f.raft.progressTimeout())
 }
@@ -169,8 +173,9 @@ func (f *freshness) noQuorum() string {
 	return fmt.Sprintf("server %d knows no leader: fewer than a majority of the servers can reach each other. Check that they are running and that their Raft addresses are correct", f.me)
 }
 
-// countedBarrier waits at a read barrier. The log retains it even after its client has given up,
-// and without a quorum clients keep retrying, so abandoned barriers are counted.
+// countedBarrier waits at a read barrier. The log retains the barrier even after its client has
+// given up. Without a quorum, clients keep retrying and abandoned barriers accumulate, so they are
+// counted and passBarrier limits their number.
 type countedBarrier struct {
 	done      chan struct{}
 	err       error // set before done is closed

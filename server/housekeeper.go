@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// periodicEvery is the interval of lease renewal and session expiry. With
-	// [session.ExpirePerTick], each server expires up to 10,000 sessions per second. Another 10,000
-	// per second can expire for failed servers.
+	// periodicEvery is the interval of lease renewal and session expiry. At [session.ExpirePerTick]
+	// sessions per tick, each server expires up to 10,000 of its own sessions per second. Another
+	// 10,000 sessions of failed servers can expire per second.
 	periodicEvery = 100 * time.Millisecond
 
 	standstillEvery = 500 * time.Millisecond // how often to decide on pausing the cluster clock
@@ -91,9 +91,9 @@ func (h *housekeeper) run(ctx context.Context) {
 					next |= proposer.Advance
 				}
 			}
-			// Even an idle cluster applies clock steps, so a long gap since the last Apply
-			// indicates a stall. Check the last tick too, because after a process pause Apply may
-			// run first.
+			// Even an idle cluster applies entries that advance the cluster clock, so a long gap
+			// since the last Apply indicates a stall. Check the gap since the last tick too: when a
+			// paused process resumes, Apply may run before this tick and hide the first gap.
 			steady := !paused && now-min(st.appliedAt, ticked) <= session.MaxStepMS
 			if !leader || h.replica.standby() {
 				h.replica.reaper.StepDown()

@@ -25,7 +25,8 @@ func (h *housekeeper) finishBatch(b *batch) {
 		})
 	}
 	if b.Periodic&proposer.Advance != 0 {
-		// If several servers propose a step from the same value, only one takes effect.
+		// The command advances the cluster clock from a given value. If several servers propose to
+		// advance it from the same value, only one of their commands takes effect.
 		h.replica.read(func(st *store) {
 			step, slack := h.replica.timekeeper.Step(st.Sessions(), h.now())
 			if step <= 0 || !st.NeedsClock() {
@@ -37,7 +38,8 @@ func (h *housekeeper) finishBatch(b *batch) {
 		})
 	}
 	if b.Periodic&proposer.Reap != 0 {
-		// A node that changes before the command is applied survives.
+		// Propose deleting expired TTL and container nodes. A node that changes before its deletion
+		// is applied is not deleted.
 		behind := false
 		h.replica.read(func(st *store) { behind = h.replica.reaper.Round(st.State, h.now(), &b.Commands) })
 		if behind {
@@ -46,12 +48,14 @@ func (h *housekeeper) finishBatch(b *batch) {
 	}
 }
 
-// stallDrain is how long a server reads its sockets after a stall before it sends writes. Requests
-// have waited there for an unknown time, and a cancellation or hang-up may be right behind them.
+// stallDrain is how long a server that resumes after a stall keeps reading its sockets before it
+// sends writes to the leader. Requests have waited in the socket buffers for an unknown time, and
+// the client may have canceled them or disconnected since. Reading on lets the server find out.
 const stallDrain = 100 * time.Millisecond
 
 // drainAfterStall delays a sealed batch of writes until stallDrain has elapsed since the last
-// stall. Writes read before then do not get hangUpGrace.
+// stall. Writes that were read before the end of that period may be old, so hangUpGrace does not
+// apply to them: they are withdrawn if their client has disconnected.
 func (h *housekeeper) drainAfterStall() {
 	now := h.now()
 	resumedAt := h.lease.CheckStall(now)

@@ -31,7 +31,8 @@ func (h *housekeeper) expireSilent(now session.Mono) {
 // creditUnreadHeartbeats renews the sessions whose heartbeats may be waiting unread.
 func (h *housekeeper) creditUnreadHeartbeats(now session.Mono) {
 	for _, c := range h.conns.allBound() {
-		// A wrong guess only delays expiry, and only while the client keeps reading.
+		// If no heartbeat is actually waiting, the renewal only delays the session's expiry. The
+		// renewals stop if the client no longer reads its responses.
 		if c.mayHaveUnreadHeartbeats() {
 			id, attempt := c.session()
 			h.lease.Hear(id, attempt, now)
@@ -39,7 +40,8 @@ func (h *housekeeper) creditUnreadHeartbeats(now session.Mono) {
 	}
 }
 
-// disconnect closes a session's connection, unless the session has reattached since attempt.
+// disconnect closes a session's connection, but only if the connection belongs to the given attach
+// attempt. A session that has reattached since then keeps its new connection.
 func (h *housekeeper) disconnect(id session.ID, attempt session.Attempt, code wire.Code, detail string) {
 	c := h.conns.bound(id)
 	if c == nil {

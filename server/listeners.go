@@ -163,8 +163,8 @@ func acceptLoop(ctx context.Context, listener net.Listener, log zerolog.Logger, 
 	}
 }
 
-// etcdURL returns the URL of the etcd port, or "" if it is disabled. It has no host if the port
-// listens on all addresses.
+// etcdURL returns the URL of the etcd port, or "" if the port is disabled. The URL has no host if
+// the port listens on all addresses and no address is advertised.
 func (l *listeners) etcdURL(config *Config) string {
 	if l.etcd == nil {
 		return ""

@@ -21,8 +21,9 @@ import (
 // sampledNodes is how many nodes [localConn.SubtreeBytes] inspects.
 const sampledNodes = 32
 
-// localConn is the client's end of an in-process connection. Its methods let the gateway use the
-// memory budget, and share what it has read among clients.
+// localConn is the client's end of an in-process connection. Its methods let the gateway charge its
+// buffers to the server's memory budget. They also let the gateway check a client's permissions, so
+// that it can read data once and share it among clients.
 type localConn struct {
 	net.Conn
 	server *Server
@@ -45,8 +46,8 @@ func (l *localConn) NewHolder(interrupt func()) *budget.Holder {
 	})
 }
 
-// SetPriority sets the lowest priority at which the connection is admitted. It must precede the
-// Hello.
+// SetPriority sets the minimum memory budget priority with which the connection is admitted. It
+// must be called before the client sends its Hello.
 func (l *localConn) SetPriority(p budget.Priority) { l.conn.minPriority.Store(int32(p)) }
 
 // Delegate opens an administrator connection that is charged to the client's namespace.
@@ -98,7 +99,8 @@ func (l *localConn) SubtreeBytes(path string) (nodes, bytes int) {
 // Granted reports whether the client may read path and all its descendants, whatever their ACLs.
 func (l *localConn) Granted(path string) (granted bool) {
 	l.asClient(func(_ *store, caller *access.Caller) {
-		// A grant covers a whole subtree, but a grant on the root excludes the reserved subtree.
+		// Checking path alone is enough, because a grant covers a whole subtree. The root is an
+		// exception: a grant on it does not cover the reserved subtree.
 		granted = caller.Administrator() || path != "/" && !access.Reserved(path) && caller.Allowed(access.Read, path, access.List{})
 	})
 	return granted
@@ -125,7 +127,7 @@ func (l *localConn) asClient(f func(*store, *access.Caller)) {
 	})
 }
 
-// revokedWrites holds the numbers of the writes that an in-process client has abandoned.
+// revokedWrites holds the sequence numbers of the writes that an in-process client has abandoned.
 type revokedWrites struct {
 	mu   sync.Mutex
 	seqs []session.Seq

@@ -25,8 +25,9 @@ type authenticator struct {
 type trackedLogin struct {
 	login.Proof
 
-	// Below [state.LevelAccess] credentials are ignored. unverified then describes them, and the
-	// client is asked to reconnect once they can succeed.
+	// unverified is set if the client logged in below [state.LevelAccess], where credentials are
+	// not checked. It records what the client presented. Once the cluster verifies logins and has a
+	// user that those credentials could match, the client is asked to reconnect.
 	unverified *unverifiedLogin
 }
 
@@ -90,7 +91,8 @@ func (a *authenticator) track(c *caller, l *trackedLogin, users *login.Cluster) 
 	return a.verify(l, users)
 }
 
-// preferred returns the login that c should use after it has also logged in with l. ZooKeeper
+// preferred returns the login that c should use after it has also logged in with l. That is l,
+// unless l used an older token of the same user than c's current, still valid login. ZooKeeper
 // clients resend all their credentials in any order, and an old token must not displace its
 // successor.
 func (a *authenticator) preferred(c *caller, l *trackedLogin, users *login.Cluster) *trackedLogin {

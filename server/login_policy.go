@@ -22,8 +22,8 @@ type loginPurpose uint8
 
 const (
 	forSession loginPurpose = iota
-	// forOptionalLogin is for the session of an in-process reader, or of a ZooKeeper client before
-	// addauth.
+	// forOptionalLogin is for a session that may be anonymous even if the cluster requires logins:
+	// that of an in-process reader, or of a ZooKeeper client that has not sent addauth yet.
 	forOptionalLogin
 	forOptionalStaleLogin // a ZooKeeper client in read-only mode
 	forStaleReads
@@ -83,15 +83,18 @@ func (p *loginPolicy) decideLogin(attempt login.Attempt, purpose loginPurpose) (
 }
 
 // mayAcceptLocally reports whether a login may be accepted without a read barrier. stalled reports
-// whether waiting would not bring newer state.
+// whether the server has stopped applying entries, so that waiting for a barrier is pointless.
 func (p *loginPolicy) mayAcceptLocally(attempt login.Attempt, purpose loginPurpose, stalled func() bool) bool {
 	switch {
 	case anonymous(attempt) && p.freshness.wasCurrent():
-		// This grants nothing: each request is authorized by the state that serves it.
+		// Accepting an anonymous login grants nothing, because each request is authorized
+		// separately against the state from which it is served.
 		return true
 	case purpose == forStaleReads, purpose == forOptionalStaleLogin, purpose == forHealth:
-		// The client only sees state in which its credentials are valid. A joining server that
-		// stalls has an arbitrarily old prefix of the log, and must serve no data from it.
+		// Outdated credentials are harmless here: the connection is closed when their revocation is
+		// applied, so the client only sees state in which they are valid. But a server that stalls
+		// while joining has an arbitrarily old prefix of the log, and must serve no data from it.
+		// The state of such a server does not record any of its boots yet.
 		return p.freshness.recentlyCurrent() || stalled() && p.freshness.replayed() && (purpose == forHealth || p.replica.NewestBoot(uint64(p.me)) != 0)
 	}
 	return false
@@ -101,7 +104,8 @@ func anonymous(a login.Attempt) bool {
 	return a.User == "" && a.Secret == "" && a.Certificate == nil && a.Principal == ""
 }
 
-// mayBeUser reports whether credentials with this name must be treated as a login. It requires
+// mayBeUser reports whether credentials with this name must be treated as a login, because the name
+// belongs to a user or the cluster requires logins. It must not be called below
 // [state.LevelAccess].
 func (p *loginPolicy) mayBeUser(name string) bool {
 	users := p.replica.users()
@@ -120,8 +124,9 @@ func (p *loginPolicy) forget(c *caller) { p.auth.forget(c) }
 // close makes pending and future password checks fail with Busy.
 func (p *loginPolicy) close() { p.auth.door.Close() }
 
-// closeExpired closes connections whose credentials lapse without a log entry, until ctx is
-// canceled. It has its own goroutine because reading their files may block.
+// closeExpired closes connections whose credentials become invalid without a log entry, because
+// they expire or because the super user or JAAS file changes. It runs until ctx is canceled, in its
+// own goroutine, because reading those files may block.
 func (p *loginPolicy) closeExpired(ctx context.Context) {
 	checkFiles, stop := duty.Background(func() {
 		_ = p.problems.Task(uint64(p.me), "reading the super user and JAAS files").Run(duty.StallLimit, func() error {

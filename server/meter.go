@@ -50,7 +50,7 @@ func (m *meter) traceOf(frame []byte) *wire.Trace {
 	return nil
 }
 
-// applied holds a completed write for finishApply.
+// applied saves a completed write, so that finishApply can record its measurements.
 func (m *meter) applied(c *conn, p *pending, e *state.Effect) {
 	code := e.Code
 	if p.rejection != nil {
@@ -61,8 +61,9 @@ func (m *meter) applied(c *conn, p *pending, e *state.Effect) {
 	m.writes = append(m.writes, appliedWrite{c, p.subject, code})
 }
 
-// finishApply records the writes of an Apply that began at committed. It runs outside the state
-// lock, so that it does not delay reads.
+// finishApply records the measurements of the writes that an Apply completed. committed is the time
+// at which that Apply began. finishApply runs outside the state lock, so that it does not delay
+// reads.
 func (m *meter) finishApply(committed time.Duration) {
 	if len(m.writes) == 0 {
 		return

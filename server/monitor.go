@@ -101,8 +101,8 @@ func (m *monitor) checkCapacity(now time.Time) {
 	}, "the connection count is back below the limit")
 }
 
-// checkMemory warns before the budget rejects new work. Data shrinks the budget, so the warning
-// also precedes [health.MemoryFull].
+// checkMemory warns before the clients' memory budget runs out and new work is rejected. The budget
+// shrinks as the data grows, so the warning also precedes [health.MemoryFull].
 func (m *monitor) checkMemory(now time.Time) {
 	me, limit, usage := uint64(m.me), m.limits.Load().MemoryLimit, m.budget.Usage()
 	threshold := limit / 16
@@ -125,8 +125,8 @@ func (m *monitor) checkMemory(now time.Time) {
 	}, "the share-low warning has ended")
 }
 
-// checkDescriptors detects a server that keeps its connections but can make no new ones. Its peers
-// would otherwise see only a network fault.
+// checkDescriptors reports when this server has run out of file descriptors. It then keeps its
+// existing connections but can make no new ones, which its peers would see only as a network fault.
 func (m *monitor) checkDescriptors(now time.Time) {
 	file, err := os.Open(os.DevNull)
 	if err == nil {
@@ -201,7 +201,8 @@ func (m *monitor) checkMembers(ctx context.Context, now time.Time, l *laggards) 
 // its target has caught up, so a lagging server reports that it is unfit to lead.
 func (m *monitor) leaderRank() (rank uint, fit bool) {
 	limits := m.limits.Load()
-	// Check hasServed first: until the server has been ready, the log may still be opening.
+	// Check hasServed first, because ready uses the Raft log, which may still be opening if the
+	// server has never been ready.
 	return limits.leaderRank, limits.mayLead && m.replica.hasServed() && m.ready() && m.freshness.recentlyCurrent()
 }
 

@@ -11,12 +11,12 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 )
 
-// Anyone can read a server's problems in /readyz, so those about clients' credentials omit user
-// names. The names are in the log and in health.Report.Credentials, which is filtered for each
-// caller.
+// Anyone can read a server's problems in /readyz, so problems about clients' credentials omit user
+// names. The names appear in the server log and in health.Report.Credentials, which is filtered for
+// each caller.
 
-// namedCredentialsMax is how many credentials of each kind a report names. Each takes about 500
-// bytes of a peer's response, which older releases limit to 64 KiB.
+// namedCredentialsMax is how many credentials of each kind a health report names. Each credential
+// takes about 500 bytes, and older releases limit a report from a peer to 64 KiB.
 const namedCredentialsMax = 40
 
 // expiringCredential is a token or certificate that clients use, and that needs renewal.
@@ -96,8 +96,9 @@ func (m *monitor) checkCredentials(now time.Time) {
 	m.namedCredentials.Store(&byUser)
 }
 
-// selectNamed returns the credentials that fit in a report. The first credential of each user takes
-// precedence, because a client may be permitted to see only its own.
+// selectNamed returns the credentials that fit in a report. It takes one credential of every user
+// before a second of any user, because a client may be permitted to see only its own user's
+// credentials.
 func selectNamed(expiring []expiringCredential) []expiringCredential {
 	var first, further []expiringCredential
 	seen := map[string]bool{}
@@ -112,8 +113,9 @@ func selectNamed(expiring []expiringCredential) []expiringCredential {
 	return append(first, further...)[:min(len(expiring), namedCredentialsMax)]
 }
 
-// nameCredentials returns a copy of c in which the credentials of visible users replace the
-// anonymous notices. It contains no other user's name.
+// nameCredentials returns a copy of c that names the expiring credentials of the users for which
+// visible returns true. These notices replace the generic ones, which omit user names. The copy
+// contains no other user's name.
 func nameCredentials(c health.Cluster, visible func(user string) bool) health.Cluster {
 	c.Servers, c.Notices = slices.Clone(c.Servers), nil
 	for i, server := range c.Servers {

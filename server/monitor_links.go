@@ -8,8 +8,9 @@ import (
 	"github.com/coxswain-io/coxswain/server/internal/links"
 )
 
-// linkChecks is how many consecutive checks, problemsEvery apart, must find a link broken. The
-// members notice a peer's start or exit up to three seconds apart.
+// linkChecks is how many consecutive checks, problemsEvery apart, must find a link broken before it
+// is reported. When a peer starts or exits, one member may notice up to three seconds before
+// another, and meanwhile the link looks broken.
 const linkChecks = 5
 
 // probingLog is implemented by logs that probe their peers.

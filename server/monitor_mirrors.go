@@ -58,9 +58,9 @@ const (
 	failedStartsMax = 64
 )
 
-// failedStarts holds the roots of the mirrors that have reported a failure before their first
-// batch, and when they last did. Such a mirror has no record, so this is not part of the replicated
-// state.
+// failedStarts maps the root of each mirror that has reported a failure before its first batch to
+// the time of its latest such report. The replicated state has no record of a mirror until its
+// first batch, so each server tracks these failures locally.
 type failedStarts map[string]time.Time
 
 // observe records the outcome of c, which may be nil. timeMS is the time of its log entry, so that
@@ -78,7 +78,8 @@ func (f *failedStarts) observe(c *wire.MirrorCommand, effects []state.Effect, ti
 	switch code := wire.OutcomeCode(last.Reply); {
 	case code == wire.CodeOK:
 		delete(*f, c.Path)
-	// The state checks the sender's permissions before it looks for the record.
+	// NoNode means that the mirror has no record yet. It also shows that the sender is authorized,
+	// because Apply checks permissions before it looks for the record.
 	case code == wire.CodeNoNode && c.Action == wire.MirrorReport && c.Problem != "" && len(*f) < failedStartsMax:
 		if *f == nil {
 			*f = failedStarts{}
@@ -153,7 +154,8 @@ func (m *monitor) checkMirrors() {
 	}
 }
 
-// checkRevocations reports rights that were revoked here, but still work in the writable cluster.
+// checkRevocations reports users and rights that were revoked in a standby on this cluster, but may
+// still work in the standby's source cluster.
 func (m *monitor) checkRevocations(now time.Time, records []wire.MirrorState) {
 	if !m.raft.IsLeader() {
 		m.problems.Forget(health.RevocationPending)

@@ -27,7 +27,8 @@ func (o *pollCache[T]) get(ctx context.Context, poll func(context.Context) T) T 
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if time.Since(o.at) >= overviewAge {
-		// The result is shared, and a poll has its own time limit.
+		// Ignore this caller's cancellation, because other callers share the result. The poll has
+		// its own time limit.
 		o.result, o.at = poll(context.WithoutCancel(ctx)), time.Now()
 	}
 	return o.result
@@ -77,9 +78,10 @@ func (m *monitor) pollCluster(ctx context.Context) health.Cluster {
 	return c
 }
 
-// pollMembers queries all members. A query needs a new connection, so it can fail while probes
-// still succeed. In that case the member's recent probe response is returned along with the error,
-// unless the connection was refused.
+// pollMembers queries all members. A query needs a new connection, so it can fail while the
+// periodic probes on existing connections still succeed. In that case pollMembers returns the
+// member's recent probe response along with the query's error, unless the new connection was
+// refused.
 func (m *monitor) pollMembers(ctx context.Context) []consensus.MemberLevel {
 	raft, ok := m.raft.Log.(probingLog)
 	if !ok {
@@ -93,8 +95,8 @@ func (m *monitor) pollMembers(ctx context.Context) []consensus.MemberLevel {
 			continue
 		}
 		if before[member.ID].Report != nil && after[member.ID].Report != nil {
-			// Use the earlier response, because the later one would make the other members seem to
-			// lag.
+			// Use the probe response from before the query. The later response may be newer than
+			// the other members' responses, which would make those members seem to lag.
 			members[i] = before[member.ID]
 			members[i].Err = member.Err
 		}

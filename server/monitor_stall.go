@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// stallChecks is how many consecutive checks, problemsEvery apart, must see no progress.
+	// stallChecks is how many consecutive checks, problemsEvery apart, must see no progress before
+	// a stall is reported.
 	stallChecks = 3
 	// lapseChecks is the number of checks for which a lapsed lease is reported, so that repeated
 	// lapses appear as one problem.

@@ -27,9 +27,9 @@ type tokenTerm struct {
 }
 
 // issueDates estimates when tokens were issued, since tokens do not record that. Issuing a token
-// modifies its user's node, so the estimate is the node's modification time when the term is first
-// seen. A modification time before the server started may belong to a later edit of the user; see
-// [earlyIssueDate].
+// modifies its user's node, so the estimate is the modification time that the node has when this
+// server first sees the [tokenTerm]. If that time is before the server started, the user may have
+// been edited after the token was issued, so [earlyIssueDate] is used instead.
 type issueDates struct {
 	started time.Time // when the server started
 
@@ -65,9 +65,10 @@ func (d *issueDates) current(st *store) map[tokenTerm]int64 {
 	return dates
 }
 
-// earlyIssueDate estimates the issue date of a token that predates the server's start, in such a
-// way that editing the user cannot postpone the expiry warning. A rotation that extended the token
-// took place before the previous secret expired. Any other token may be as old as its user.
+// earlyIssueDate estimates the issue date of a token that predates the server's start. It errs on
+// the early side, so that editing the user cannot postpone the expiry warning. If a rotation
+// extended the token, that rotation took place no later than the previous secret's expiry. Any
+// other token is assumed to be as old as its user.
 func earlyIssueDate(token access.Token, earlier []access.Token, extensible bool, user znode.Stat) int64 {
 	if previous, ok := findToken(earlier, token.Name); ok && extensible && previous.EndMS < token.EndMS {
 		return min(user.MtimeMS, previous.EndMS)
@@ -84,13 +85,15 @@ func findToken(tokens []access.Token, name string) (access.Token, bool) {
 	return access.Token{}, false
 }
 
-// usedTokens returns the secrets whose latest use is no older than their warning period. A token
-// that was issued for one job therefore expires quietly. A use also counts for the token's newest
-// secret, on which the client will depend next.
+// usedTokens returns the token secrets that are in use, meaning that the time since their last use
+// is no longer than their warning period. A token that was issued for a single job therefore
+// expires without a warning. Using any secret of a token also counts as using its newest secret,
+// which the client will need next.
 //
-// Clients are expected to use a replaced secret early in its grace period, and some present it once
-// more when it expires. A replaced secret is therefore included only if it was used during its
-// warning period and has not yet expired.
+// A secret that a rotation has replaced stays valid for a grace period. Clients are expected to use
+// it early in that period, and some present it once more when it expires. Neither case needs a
+// warning, so a replaced secret is included only if it was used during its warning period and has
+// not yet expired.
 func (m *monitor) usedTokens(now time.Time) map[tokenTerm]expiringCredential {
 	uses, used := m.replica.auth.door.TokenUses(), map[tokenTerm]expiringCredential{}
 	m.replica.read(func(st *store) {

@@ -11,8 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/watch"
 )
 
-// watchersMax bounds the watchers in a response, to a peer or a client. At up to 300 bytes each,
-// they fit into wire.ReplyFrameMax.
+// watchersMax limits the number of watchers listed in a response to a peer or a client. At up to
+// 300 bytes per watcher, the list fits into wire.ReplyFrameMax.
 const watchersMax = 12_000
 
 // clusterWatchers holds the watchers of each server that has reported them.

@@ -78,8 +78,8 @@ func (c *nativeConn) serve(body []byte) bool {
 	case c.stale && (req.Seq != 0 || err == nil && (!req.Kind.Stale() || req.Watch || req.Kind.Read() && req.Level != wire.Session)):
 		return c.handleRejected(pending{xid: req.Xid}, wire.CodeBadArguments, "without a session, only reads at consistency level 1 (local state) are allowed, and no watches")
 	case req.Kind == wire.RotateToken && c.credentialOmitted && c.replica.level() >= state.LevelStrict:
-		// Apply would treat this token login as a password login, which may rotate any of the
-		// user's tokens.
+		// The session's replicated identity does not say which token logged in. Apply would
+		// therefore treat it as a password login, which may rotate any of the user's tokens.
 		c.disconnect(wire.CodeBusy, "the feature level was raised since the login; reconnect")
 		return false
 	case req.Seq != 0 && (req.Kind.Write() || !req.Known()):
@@ -164,7 +164,8 @@ func (c *nativeConn) appendRejection(out []byte, xid wire.Xid, r *rejection, _ r
 func (c *nativeConn) appendWriteResult(out []byte, p *pending, e *state.Effect) []byte {
 	outcome := e.Reply
 	if r := p.rejection; r != nil {
-		// The log omits the detail. Add it, unless Apply rejected the write for another reason.
+		// The log entry carries the rejection's code but not its detail text. Add the text to the
+		// response, unless Apply rejected the write with a different code.
 		d := wire.NewDecoder(outcome)
 		code, zxid := wire.Code(d.Int()), znode.Zxid(d.Uint())
 		if code == r.code {
@@ -206,9 +207,9 @@ func (c *nativeConn) appendEvent(out []byte, n watch.Notification) []byte {
 	return c.responder.AppendEvent(out, c.replica.locked().Tree(), c.access(), &n)
 }
 
-// redirectWatches reports whether a session should try another server because there is no memory to
-// restore its watches. A session is redirected only once, because it needs a connection to release
-// its locks.
+// redirectWatches reports whether a session whose watches do not fit in this server's memory should
+// be sent to another server. A session that returns within redirect.Period is not sent away again,
+// because it needs a connection to release its locks.
 func (c *nativeConn) redirectWatches() bool {
 	repeated, _ := c.watches.redirects.Record(c.id)
 	return !repeated

@@ -8,8 +8,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// needsSuperUser reports whether req is an anonymous client's request for quota records, on a
-// server that has a super user to manage them. See [state.OnlyQuotas].
+// needsSuperUser reports whether req must be rejected because an anonymous client is accessing
+// quota records although this server has a super user to manage them. Apply does not know about
+// super users, and might allow the request; see [state.OnlyQuotas].
 func (c *nativeConn) needsSuperUser(req *wire.Request) bool {
 	hasSuperUser := c.config.SuperUserFile != "" || len(c.config.ZooKeeper.SuperUsers) > 0
 	if !hasSuperUser || !state.OnlyQuotas(req) {

@@ -13,8 +13,8 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-// attachTimeout spans several elections. If the log makes no progress for this long, a connecting
-// client is sent to another server.
+// attachTimeout is how long a connecting client waits for the log to make progress before it is
+// sent to another server. It is long enough for several elections.
 const attachTimeout = 1500 * time.Millisecond
 
 // Log is the replicated log. [consensus.Log] implements it and documents its methods. Tests can
@@ -82,8 +82,8 @@ type raftLog struct {
 	process processLog // may be nil
 	timed   timedLog   // may be nil
 
-	// otherClock is set if the lease uses a custom [Config.Clock], to which real-time measurements
-	// do not apply.
+	// otherClock is set if the lease runs on a custom [Config.Clock]. The log measures real time,
+	// so its measurements then cannot be compared with the lease duration.
 	otherClock bool
 }
 
@@ -134,8 +134,9 @@ func (l *raftLog) timing() *health.Timing {
 
 func (l *raftLog) diskStalled() bool { return l.timed != nil && l.timed.DiskStalled() }
 
-// slowness is how much longer than attachTimeout a commit may currently take. A commit slower than
-// the lease could not keep a session attached, so allowing more than that is pointless.
+// slowness returns how much longer than attachTimeout a commit may currently take. The commit time
+// is capped at the lease duration: with slower commits the lease could not be renewed in time to
+// keep a session attached, so waiting longer is pointless.
 func (l *raftLog) slowness() time.Duration {
 	if l.timed == nil || l.otherClock {
 		return 0
@@ -143,8 +144,9 @@ func (l *raftLog) slowness() time.Duration {
 	return max(0, min(l.timed.CommitTimeout(), session.LeaseMS*time.Millisecond)-attachTimeout)
 }
 
-// progressTimeout is how long a handshake waits for the log to make progress. Without a leader it
-// is short, so that clients learn the cause before they give up.
+// progressTimeout is how long a handshake waits for the log to make progress. While no leader is
+// known, it makes no allowance for slow commits, so that clients are told about the missing quorum
+// before their own timeouts expire.
 func (l *raftLog) progressTimeout() time.Duration {
 	if _, _, known := l.Leader(); known {
 		return attachTimeout + l.slowness()

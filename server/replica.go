@@ -197,7 +197,7 @@ func (r *replica) observes(server uint64) (observes bool, changes uint64) {
 }
 
 // users returns the user database for callers that hold no lock, or nil below [state.LevelAccess].
-// Anonymous logins look up no user, so they never wait for Apply.
+// Only looking up a user takes the state lock, so anonymous logins never wait for Apply.
 func (r *replica) users() *login.Cluster {
 	if !r.hasAccess() {
 		return nil

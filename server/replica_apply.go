@@ -61,7 +61,8 @@ func (r *replica) Apply(entries []consensus.Entry) {
 // the time needed to replay them at startup. Apply's total duration is a poor estimate, because for
 // a small write most of it is spent waiting for readers and waking clients.
 //
-// It returns 0 while a snapshot would omit the change history, because keeping the history matters
+// The log takes a snapshot early when the replay time adds up. replayTime prevents that by
+// returning 0 while a snapshot would omit the change history, because keeping the history matters
 // more than a fast restart.
 func (r *replica) replayTime() time.Duration {
 	r.mu.RLock()
@@ -230,7 +231,9 @@ func (r *replica) moved(e *state.Effect, to *conn) {
 		}
 	}
 	if e.Server != r.me || e.Boot != r.boot {
-		// Do this last, or a concurrent request could close the connection with NoLease.
+		// Forget the session only after closing its old connection. Otherwise a concurrent request
+		// could find the session missing from the lease, and close the connection with NoLease
+		// instead of reporting the move.
 		r.lease.Forget(e.Session)
 	}
 }
@@ -242,7 +245,7 @@ func (r *replica) closeSessions(code wire.Code, detail string) {
 	}
 }
 
-// closeConn closes c after the results of the writes that have been applied.
+// closeConn closes c after sending it the results of its writes that have already been applied.
 func (r *replica) closeConn(c *conn, code wire.Code, detail string) {
 	c.goodbye(code, detail)
 	r.touch(c)
@@ -258,9 +261,9 @@ func (r *replica) closeRevoked() {
 	}
 }
 
-// withdrawn completes a waiter whose command had no effect. It runs in Apply. A duplicate of the
-// command may be included in a snapshot, or may be applied later without a waiter, so the audit log
-// records an unknown outcome.
+// withdrawn completes a waiter whose command had no effect. It runs in Apply. The write may have
+// taken effect nonetheless, because a duplicate of the command may be included in a snapshot, or
+// may be applied later without a waiter. The audit log therefore records an unknown outcome.
 func (r *replica) withdrawn(w waiter) {
 	if w.etcd != nil {
 		if client := w.etcd.client.principal.Audit; client != nil && !w.etcd.renews {

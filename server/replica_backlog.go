@@ -23,10 +23,12 @@ func (r *replica) scheduleLagging() {
 	}
 }
 
-// paceLog slows the log to the rate of event delivery. It runs after Apply; before is the backlog's
-// weight when Apply began. A single burst of any size is allowed, but if the backlog was already
-// too long, paceLog delivers as many events as Apply added, up to 1/[backlogShare] of the backlog.
-// Slow clients rarely request deliveries, so they do not slow the log.
+// paceLog slows the log to the rate of event delivery, by delivering postponed events on Apply's
+// goroutine. It runs after Apply; before is the backlog's weight when Apply began. If that weight
+// was within its limit, paceLog does nothing, which allows a single burst of any size. Otherwise it
+// delivers as many events as Apply added, up to 1/[backlogShare] of the backlog. It runs only the
+// deliveries that connections have requested. Slow clients rarely request one, so they do not slow
+// the log.
 func (r *replica) paceLog(before int64) {
 	if before <= backlogWeightMax {
 		return
@@ -40,10 +42,12 @@ func (r *replica) paceLog(before int64) {
 }
 
 // shrinkBacklog reduces the backlog to before, its size in bytes when Apply began. It runs only if
-// the backlog was already over its limit then, so a single burst of any size is allowed. It removes
-// the events of the connections that are furthest behind. If there is little to copy and their
-// budget account has memory, the events move to their outboxes regardless of the event window,
-// which keeps a fast client connected during a burst. Otherwise those connections are closed.
+// the backlog was already over its limit then, so a single burst of any size is allowed.
+//
+// It removes the events of the connections that are furthest behind. If few bytes need copying and
+// a connection's budget account has memory left, the events move to that connection's outbox even
+// though its event window is full. That keeps a fast client connected during a burst. Otherwise the
+// connection is closed.
 func (r *replica) shrinkBacklog(before int64) {
 	b := r.watches.backlog
 	for excess := int(b.bytes.Load() - before); excess > 0; excess = int(b.bytes.Load() - before) {

@@ -25,8 +25,9 @@ func (st *store) baseline() baseline {
 	}
 }
 
-// observe updates this server's unreplicated records after a command, before its effects are
-// delivered. timeMS is the time of its entry, and own is set if that entry has waiters here.
+// observe updates this server's unreplicated records after a command, before the command's effects
+// are delivered. timeMS is the timestamp of the command's log entry. own is set if the entry has
+// waiters on this server.
 func (r *replica) observe(before baseline, effects []state.Effect, timeMS int64, own bool) {
 	if r.st.Epoch() != before.epoch {
 		r.watches.etcd.Skip(max(before.zxid, kv.FirstRevision), r.st.Epoch())
@@ -77,8 +78,9 @@ func (r *replica) observeLoad(effects []state.Effect) {
 	}
 }
 
-// abandonValues charges the values that changes have replaced to the connections that are still
-// sending them.
+// abandonValues handles the large node values that changes have replaced or deleted. The tree no
+// longer holds such a value, so its memory is now charged to the connections that are still sending
+// it.
 func (r *replica) abandonValues(changes []znode.Change) {
 	for i := range changes {
 		if old := changes[i].Old; old != nil && len(old.Data()) >= native.SharedValueBytes {

@@ -27,7 +27,8 @@ func (r *replica) fire(zxid znode.Zxid, changes []znode.Change) {
 			t.Backlog.Postpone = r.delivered >= promptEventsMax
 			t.Fire(zxid, changes[i:i+1], r.addFired)
 			r.watches.backlog.publish(t)
-			// An event that is withheld from its client rearms its watch.
+			// Keep going while events are buffered, even if the table is empty: deliverFired sets a
+			// one-shot watch again if it withholds the watch's event from the client.
 			watched = t.Len() > 0 || len(r.firing) > 0
 		})
 		r.deliverFired()

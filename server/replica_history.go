@@ -10,9 +10,10 @@ import (
 	"github.com/coxswain-io/coxswain/server/watch"
 )
 
-// Since [state.LevelHeads], a Raft snapshot contains the change history after the state, so that a
-// server that loads it can still resume watches. The history is a sequence of blocks, each prefixed
-// with its length as a big-endian uint32. The log checksums them. Backups contain no history.
+// Since [state.LevelHeads], the state in a Raft snapshot is followed by the change history, so that
+// a server that loads the snapshot can still resume watches. The history is a sequence of blocks,
+// each prefixed with its length as a big-endian uint32. The Raft log checksums the blocks. Backups
+// contain no history.
 const (
 	historyBlockBytes     = 256 << 10
 	historyLongBlockBytes = 2 << 20 // block size after a long wait for the state lock
@@ -24,14 +25,16 @@ const (
 // logGrowthBytes is the disk space allowed for log growth between one snapshot and the next.
 const logGrowthBytes = 128 << 20
 
-// savedHistoryExtraBytes is how far a snapshot's history may exceed the size of its tree. It is
-// limited because a follower that needs a snapshot must receive both, and writes may be waiting for
-// that follower. The value is enough for the 20,000 small entries between two snapshots. It is
-// scaled up if the history is larger than the default.
+// savedHistoryExtraBytes is how far the history in a snapshot may exceed the size of the tree. The
+// history is limited because a follower that needs a snapshot must receive the history as well as
+// the tree, and writes may be waiting for that follower. The value is enough for the 20,000 small
+// entries between two snapshots. It is scaled up if the history's size limit is larger than the
+// default.
 const savedHistoryExtraBytes = 8 << 20
 
-// savedHistoryLimit bounds the recent changes in a snapshot, and separately the changes to etcd
-// keys. The caller holds the state lock.
+// savedHistoryLimit returns a size limit in bytes for the history in a snapshot. It applies
+// separately to the recent changes and to the archived changes to etcd keys. The caller holds the
+// state lock.
 func (r *replica) savedHistoryLimit() int64 {
 	scale := max(1, r.st.history.MaxBytes()/watch.RingBytes)
 	return r.treeBytes() + scale*savedHistoryExtraBytes
@@ -52,9 +55,9 @@ func (r *replica) savesHistory() bool {
 	return r.st.Level() >= state.LevelHeads && r.spareDisk() >= uint64(needed)
 }
 
-// fitHistory trims the history to its size limit, which it may exceed temporarily for the watchers
-// of a large transaction. Apply also trims it, but a cluster without sessions or leases may apply
-// nothing for hours.
+// fitHistory trims the history to its size limit. The history may exceed that limit temporarily, so
+// that watchers can read a large transaction. Apply also trims the history, but a cluster without
+// sessions or leases may apply nothing for hours.
 func (r *replica) fitHistory() {
 	var oversized bool
 	r.read(func(st *store) { oversized = st.history.Bytes() > st.history.MaxBytes() })

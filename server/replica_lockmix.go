@@ -19,8 +19,9 @@ const (
 	lockMixFor = 10 * time.Minute
 )
 
-// mixDetector finds locks that native clients share with a ZooKeeper library that ignores them. It
-// only observes applied changes and is not part of the replicated state.
+// mixDetector finds locks that native clients share with a ZooKeeper library that ignores native
+// contenders, so that both could hold the lock at once. It only observes applied changes and is not
+// part of the replicated state.
 type mixDetector struct {
 	mu      sync.Mutex
 	foreign map[string]string // the library that last queued at each lock path
@@ -66,7 +67,8 @@ func (d *mixDetector) joined(tree *znode.Tree, lock string, c layout.Contender) 
 	}
 }
 
-// check records a mix if the library at lock ignores c. The caller holds d.mu.
+// check records a [lockMix] if the ZooKeeper library that last used lock cannot see contender c.
+// The caller holds d.mu.
 func (d *mixDetector) check(tree *znode.Tree, lock string, c layout.Contender) {
 	library := d.foreign[lock]
 	if alias := c.Alias(library); alias != "" && tree.Get(nodepath.Join(lock, alias)) == nil {
@@ -75,8 +77,8 @@ func (d *mixDetector) check(tree *znode.Tree, lock string, c layout.Contender) {
 	}
 }
 
-// current returns the latest mix, and whether it is recent or persists. The caller holds the state
-// lock.
+// current returns the latest mix, and reports whether it was seen within lockMixFor or still exists
+// in the tree. The caller holds the state lock.
 func (d *mixDetector) current(tree *znode.Tree, now time.Time) (lockMix, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

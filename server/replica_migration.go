@@ -16,7 +16,8 @@ func (r *replica) migration() (m migration.State) {
 	return m
 }
 
-// migrated passes the first result of a command to [Server.Migrate].
+// migrated passes the result of a migration command to the [Server.Migrate] call that is waiting
+// for it. If the command is applied more than once, only the first result is passed.
 func (r *replica) migrated(e *state.Effect) {
 	refusal, waiting := r.migrations.LoadAndDelete(e.Number)
 	if waiting {

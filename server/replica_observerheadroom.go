@@ -7,9 +7,10 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// observerHeadroom measures how much an observer's clients have grown the tree since it ran out of
-// space. It tracks growth per node, because their nodes may expire in entries that the leader
-// proposes, along with other clients' nodes.
+// observerHeadroom measures how much an observer's clients have grown the tree since the observer
+// ran out of space. It tracks the growth per node so that it can tell which deletions to subtract:
+// these clients' nodes may expire in an entry that the leader proposes, together with the nodes of
+// other servers' clients.
 type observerHeadroom struct {
 	full  atomic.Bool      // the observer was out of space when it last proposed an entry
 	used  atomic.Int64     // the sum of added

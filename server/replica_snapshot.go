@@ -16,9 +16,9 @@ import (
 const loadingDetail = "this server is loading a snapshot; try another server"
 
 // After waiting d for the state lock, a snapshot may hold it for d/snapshotHoldShare. While slow
-// commands are being applied, the snapshot gets the lock only once per command, so writing one
-// shard each time would take hundreds of commands. The hold time is capped because the wait also
-// includes any process stall.
+// commands are being applied, the snapshot gets the lock only once per command. If it wrote only
+// one shard of the tree each time, it would not finish for hundreds of commands. The hold time is
+// capped at snapshotHoldMax, because d also includes any time for which the process was stalled.
 const (
 	snapshotHoldShare = 8
 	snapshotHoldMax   = 25 * time.Millisecond
@@ -167,7 +167,8 @@ func (r *replica) resync(before *store) {
 			c.goodbye(wire.CodeSessionExpired, "the session ended while this server was behind")
 		case !info.Attached || info.Server != r.me || info.Boot != r.boot || info.Attempt != attempt:
 			c.sessionMoved("the session moved while this server was behind")
-		// The snapshot may contain a queued write, which an earlier queued read must not see.
+		// The snapshot may already include the effect of a write in c's queue. A read that is
+		// queued before that write must not see the effect, so the read cannot be served.
 		case c.hasReadBeforeWrite():
 			c.goodbye(wire.CodeNoQuorum, loadingDetail)
 		}
@@ -175,8 +176,9 @@ func (r *replica) resync(before *store) {
 	}
 }
 
-// freeTree frees the tree that a snapshot is about to replace, unless clients are using it and
-// memory suffices for both. Connected clients are sent to other servers.
+// freeTree frees the tree that a snapshot is about to replace, and sends the connected clients to
+// other servers. It does nothing if the server has been serving clients and has enough memory for
+// both the old and the new tree.
 func (r *replica) freeTree() {
 	limit, freed := r.limits.Load().MemoryLimit, false
 	r.update(func() {

@@ -11,12 +11,13 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// This file keeps a subtree that has moved to another cluster from appearing current. The server
-// stays ready, because it may have other data, and cox mirror reset must be able to reach it.
-// [conn.supersededRead] rejects the reads.
+// After a subtree has moved to another cluster, the copy here is outdated, and this file keeps
+// clients from mistaking it for current data. [conn.supersededRead] rejects reads of the subtree.
+// The server stays ready, because it may have other data, and cox mirror reset must be able to
+// reach it.
 
-// supersededKeys is like [conn.supersededRead] for an etcd keyspace, where NotReached has another
-// meaning.
+// supersededKeys is like [conn.supersededRead] for an etcd keyspace. It returns NoAuth rather than
+// NotReached, which in the etcd API means that a future revision was requested.
 func (st *store) supersededKeys(v *kv.View) *znode.Error {
 	if m := st.Superseded(v.Keys, false); m != nil {
 		return &znode.Error{Code: znode.CodeNoAuth, Detail: m.ReadOnlyDetail()}

@@ -21,7 +21,8 @@ type turn func(*store)
 type turnClass int
 
 const (
-	// urgentTurn is for a watcher with few events, or with responses that wait behind them.
+	// urgentTurn is for a watcher that has few postponed events, or that has responses waiting
+	// behind its events.
 	urgentTurn turnClass = iota
 	bulkTurn
 
@@ -29,7 +30,8 @@ const (
 )
 
 // turnScheduler runs turns one at a time under the shared state lock. One transaction can wake
-// thousands of watchers, and Apply waits for all that hold the lock.
+// thousands of watchers. If they all took the lock concurrently, the next Apply would have to wait
+// for every one of them.
 type turnScheduler struct {
 	read func(func(*store))
 
@@ -47,7 +49,7 @@ func (s *turnScheduler) add(class turnClass, t turn) {
 	}
 }
 
-// do queues t and waits for it. It may run on another goroutine. The caller holds no lock.
+// do queues t and waits until it has run. t may run on another goroutine. The caller holds no lock.
 func (s *turnScheduler) do(class turnClass, t turn) {
 	done := make(chan struct{})
 	first := s.enqueue(class, func(st *store) {
@@ -63,7 +65,8 @@ func (s *turnScheduler) do(class turnClass, t turn) {
 	<-done
 }
 
-// enqueue reports whether the caller must serve the queues.
+// enqueue queues t. It returns true if no goroutine was serving the queues, in which case the
+// caller must serve them.
 func (s *turnScheduler) enqueue(class turnClass, t turn) (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,11 +81,11 @@ func (s *turnScheduler) run() {
 	}
 }
 
-// serve takes the state lock once, and reports whether it must be called again.
+// serve takes the state lock once, runs turns, and reports whether it must be called again.
 //
-// Under write load, a reader gets the lock only once per Apply, so a thousand separate turns would
-// wait for a thousand Applies. serve therefore keeps running turns for as long as it waited for the
-// lock.
+// Under write load, a reader gets the lock only once per Apply. If each turn took the lock
+// separately, a thousand turns would wait for a thousand Applies. serve therefore keeps running
+// turns for as long as it waited for the lock, up to turnsTimeMax.
 func (s *turnScheduler) serve() (more bool) {
 	began := time.Now()
 	s.read(func(st *store) {

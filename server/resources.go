@@ -73,8 +73,8 @@ func (r *resources) capacity() int64 {
 	case r.limits.Load().MemoryLimit == 0:
 		return 0
 	}
-	// Allow one extra frame, so that ordinary writes can cross the threshold and make the server
-	// report that memory is full.
+	// Allow one extra frame. If writes were rejected just short of the threshold, the data would
+	// never cross it, and the server would never report that memory is full.
 	return int64(min(max(r.memory.Capacity(), r.dataFloor.Load())+wire.FrameMax, math.MaxInt64))
 }
 

@@ -7,8 +7,8 @@ const (
 	// treeGarbagePercent applies to the tree, which dominates a large server's memory. A lower
 	// value saves little more memory and slows the creation of nodes.
 	treeGarbagePercent = 35
-	// otherGarbagePercent applies to buffers and the change history, and to the whole heap until
-	// the garbage reaches garbageBytesMin.
+	// otherGarbagePercent applies to buffers and the change history. On a small heap, the allowed
+	// garbage is raised to garbageBytesMin, but not above otherGarbagePercent of the whole heap.
 	otherGarbagePercent = 75
 	garbageBytesMin     = 16 << 20
 )

@@ -66,7 +66,8 @@ func (r *resources) measureMemory() {
 	if budget := r.historyBudget(limit); budget != historyMax {
 		r.replica.resizeHistory(budget)
 	}
-	// A lagging observer may still have deletes to apply.
+	// Stop only if the observer is current. A lagging observer may still have deletes to apply,
+	// which would free memory.
 	if r.replica.isObserver() && memlimit.Critical(uint64(data), limit) && r.freshness.recentlyCurrent() {
 		r.fatal(fmt.Errorf("this observer is out of memory: %s; raise --memory-limit or delete nodes", r.memoryLeft()))
 	}
@@ -93,7 +94,8 @@ func (r *resources) judgeMemory(limit, data uint64) (changed bool) {
 }
 
 // clientBudget returns the memory for clients: their reserved share, plus whatever the data leaves
-// free. While writes are rejected, it excludes the margin that must be free before writes resume.
+// free. While memory is full and writes are rejected, clients do not get the margin that must be
+// free before writes can resume.
 func (r *resources) clientBudget(limit, data uint64) int64 {
 	used, usable := r.memory.Used()
 	used = max(data, used-min(used, r.clientBytes))
@@ -104,8 +106,8 @@ func (r *resources) clientBudget(limit, data uint64) int64 {
 	return int64(min(limit/clientsShare+usable-min(used, usable), math.MaxInt64/8))
 }
 
-// historyBudget returns the size limit for the change history. It takes half of the free memory,
-// because data can grow before the next measurement.
+// historyBudget returns the size limit for the change history. The history gets only half of the
+// free memory, because the data can grow before the next measurement.
 func (r *resources) historyBudget(limit uint64) int64 {
 	if limit == 0 {
 		return r.config.HistorySize
@@ -116,7 +118,8 @@ func (r *resources) historyBudget(limit uint64) int64 {
 }
 
 // collectWhileLow forces garbage collections while memory is low, until ctx is canceled. A server
-// that rejects work allocates little, and would otherwise count freed buffers for minutes.
+// that rejects work allocates little, so the next regular collection may be minutes away. Until
+// then, buffers that are no longer needed would still count as used memory.
 func (r *resources) collectWhileLow(ctx context.Context) {
 	for pause := time.Second; ; {
 		if sleep.For(ctx, pause) != nil {
@@ -148,14 +151,15 @@ func (r *resources) memoryLeft() string {
 		binaryBytes(r.limits.Load().MemoryLimit))
 }
 
-// standbyShare lets a cluster that holds a standby exceed its memory for data by 1/standbyShare.
-// The total is three quarters of the memory limit, which stays below [memlimit.Critical].
+// standbyShare lets a cluster that holds a standby exceed the memory allowed for data by
+// 1/standbyShare. That raises the allowance from two thirds to three quarters of the memory limit,
+// which is still below [memlimit.Critical].
 const standbyShare = 8
 
 // standbyFloor returns the size that the data may reach if the cluster holds a standby, and 0
-// otherwise. The source cluster accepts writes until its own memory is full. A standby with the
-// same threshold would then be full too, and could neither mirror the last writes nor free memory
-// to resume.
+// otherwise. A standby needs a higher threshold than its source cluster, which accepts writes until
+// its own memory is full. With the same threshold, the standby would be full too. It could then
+// neither mirror the source's last writes nor free memory to resume mirroring.
 func (r *resources) standbyFloor(data uint64) uint64 {
 	var following bool
 	r.replica.read(func(st *store) {

@@ -46,9 +46,10 @@ func RestoreState(config Config, st *state.State) error {
 	}, beginning)
 }
 
-// refound converts st to a new cluster's initial state. The initial log position depends on the
-// zxid, so that it is beyond the end of the old log, and on the digest, so that servers restored
-// from different states detect the mismatch.
+// refound converts st to a new cluster's initial state, and returns where the new Raft log begins.
+// The first index is derived from the zxid, so that it lies beyond the end of the old log. It also
+// depends on the state's digest, so that servers restored from different states detect the
+// mismatch.
 func refound(st *state.State) (consensus.Beginning, error) {
 	skipItemIDs(st)
 	if err := st.Refound(); err != nil {
@@ -73,7 +74,8 @@ func refound(st *state.State) (consensus.Beginning, error) {
 // number.
 const itemIDGap = 1_000_000
 
-// skipItemIDs keeps queues from giving the IDs of lost items to new ones.
+// skipItemIDs advances the sequence counters of queues by itemIDGap. Items that were added after
+// the backup are lost, and new items must not reuse their IDs.
 func skipItemIDs(st *state.State) {
 	if st.Level() >= state.LevelRecipes { // IDs do not come from a counter
 		return

@@ -32,8 +32,8 @@ type Survivor struct {
 	state     *state.State
 }
 
-// OpenSurvivor reads a data directory and locks it until [Survivor.Close]. It does not affect a
-// later server start.
+// OpenSurvivor reads a data directory and locks it until [Survivor.Close]. Opening the directory
+// does not affect a server that is started from it later.
 func OpenSurvivor(dataDir string, log zerolog.Logger) (*Survivor, error) {
 	m := &stoppedMachine{state: state.New()}
 	directory, err := consensus.OpenSurvivor(dataDir, log, m)
@@ -81,7 +81,8 @@ func (s *Survivor) Recover() (oldLog string, err error) {
 	if err != nil {
 		return "", err
 	}
-	// The zxid has barely moved if the server was restored and has not run since.
+	// refound derives the log position from the zxid. If the server was restored and has not run
+	// since, the zxid has barely moved, so that position may not be beyond the end of the old log.
 	beginning.Index, beginning.Term = max(beginning.Index, s.Index+1), max(beginning.Term, s.Term+1)
 	return s.directory.Found(beginning)
 }

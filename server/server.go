@@ -116,8 +116,9 @@ func Start(config Config) (*Server, error) {
 	return s, nil
 }
 
-// logConfig connects the log to the components. accept starts the accept loops, so that clients
-// learn what a first start is waiting for.
+// logConfig returns the Raft log's configuration, with its callbacks wired to the components.
+// accept starts the accept loops. It is called early if opening the log has to wait, as on a first
+// start, so that connecting clients can be told what the server is waiting for.
 func (s *Server) logConfig(accept func()) consensus.Config {
 	c := s.config.ofLog()
 	c.DiskLow, c.MemoryTight, c.StateBytes = s.resources.lowDisk.Load, s.resources.memoryTight, s.replica.snapshotBytes
@@ -192,7 +193,8 @@ func (s *Server) register(ctx context.Context) error {
 		return err
 	}
 	for {
-		// Once this boot is registered, peers reject this id with an empty data directory.
+		// The lease renewal registers this boot in the state. From then on, peers reject a server
+		// that starts with this id and an empty data directory.
 		s.proposer.Schedule(proposer.Beat)
 		select {
 		case <-s.replica.registered:

@@ -7,9 +7,9 @@ import (
 	"github.com/coxswain-io/coxswain/server/state"
 )
 
-// hangUpGrace is how long after it was proposed a write may still be sent to the leader for the
-// first time, even if its connection has closed. Some programs write asynchronously and exit, and
-// ZooKeeper and etcd apply those writes.
+// hangUpGrace is a grace period for writes whose connection has closed. For this long after it was
+// proposed, such a write is still sent to the leader, although it is never resent. Some programs
+// write asynchronously and exit at once, and ZooKeeper and etcd apply those writes.
 const hangUpGrace = 200 * time.Millisecond
 
 // withdrawAbandoned implements [consensus.Config].Revise.

@@ -61,8 +61,9 @@ func (s *Server) Backup(ctx context.Context, w io.Writer) error {
 	return out.Close()
 }
 
-// memoryGuard aborts a backup before the old nodes that it retains break the memory limit. A server
-// that is over its limit to begin with can still be backed up.
+// memoryGuard aborts a backup before the old versions of changed nodes, which the backup retains,
+// push the server over its memory limit. It aborts only if memory use has grown since the backup
+// began, so a server that is already over its limit can still be backed up.
 type memoryGuard struct {
 	w io.Writer
 	*resources

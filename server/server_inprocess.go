@@ -19,15 +19,16 @@ func (s *Server) Connect(from net.Addr, certificate *x509.Certificate) (net.Conn
 
 // ConnectPooled is like Connect, for the pooled session in which a gateway serves a remote client's
 // requests and lock waits. The gateway must be able to reopen that session after a restart or an
-// idle period, so the session is exempt from session limits, and its one-shot watches from watch
-// limits. The gateway must limit both itself.
+// idle period. The session is therefore exempt from session limits, and its one-shot watches are
+// exempt from watch limits. The gateway itself must limit these sessions and watches.
 func (s *Server) ConnectPooled(from net.Addr, certificate *x509.Certificate) (net.Conn, error) {
 	return s.connect(from, certificate, localOptions{pooled: true})
 }
 
 // ConnectReader opens an in-process connection for a component that publishes a subtree, such as
-// the DNS server. It can read path and its descendants without a login, regardless of their ACLs.
-// It can also read the namespace records and that path in each namespace, but nothing else.
+// the DNS server. The connection can read path and its descendants without a login, regardless of
+// their ACLs. It can also read the namespace records, and the same path relative to each
+// namespace's root, but nothing else.
 func (s *Server) ConnectReader(path string) (net.Conn, error) {
 	return s.connect(thisServer, nil, localOptions{caller: access.NamespacesReader(path)})
 }
@@ -73,7 +74,8 @@ func (s *Server) connect(from net.Addr, certificate *x509.Certificate, o localOp
 	if o.payer != "" {
 		_ = c.charge(o.payer, budget.Always)
 	}
-	// Close drains before it waits, so no task can start after the wait has begun.
+	// Close marks the server as draining before it waits for s.tasks, so this task cannot start
+	// after that wait has begun.
 	started := s.conns.unlessDraining(func() { s.tasks.Go(func() { c.accept()() }) })
 	if !started {
 		_, _ = client.Close(), socket.Close()

@@ -78,10 +78,11 @@ func comingBounds(st *state.State) (bounds []LevelBound) {
 	return bounds
 }
 
-// RaiseLevel raises the cluster's feature level and returns once that is applied locally. Every
-// member must be running and support the level; otherwise it returns a *consensus.Refusal and
-// changes nothing. Afterwards no server can be downgraded to a release without that level.
-// RaiseLevel waits for a quorum until ctx is done, in which case the level may still rise.
+// RaiseLevel raises the cluster's feature level and returns once the change is applied locally.
+// Every member must be running and support the level; otherwise RaiseLevel returns a
+// *consensus.Refusal and changes nothing. Afterwards no server can be downgraded to a release
+// without that level. RaiseLevel waits for a quorum until ctx is done. If it gives up, the level
+// may still be raised later.
 func (s *Server) RaiseLevel(ctx context.Context, to uint64) error {
 	if to > uint64(state.LevelNewest) {
 		return &consensus.Refusal{Reason: consensus.ReasonLevel, Detail: fmt.Sprintf("this server supports feature levels 1 to %d, not %d: upgrade all servers first",

@@ -8,10 +8,10 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// CheckLogin returns why a client could not log in now, as an error that matches a [wire.Code]:
-// AuthFailed, or the retryable Busy and NoQuorum. A program that acts for clients (see
-// [Server.Connect]) calls it for each request. Credentials are checked after a read barrier, so
-// every acknowledged change to them counts.
+// CheckLogin returns nil if a client could log in now with these credentials. Otherwise the error
+// matches a [wire.Code]: AuthFailed, or the retryable Busy or NoQuorum. A program that acts for
+// clients (see [Server.Connect]) calls it for each request. Credentials are checked after a read
+// barrier, so the result reflects every acknowledged change to them.
 func (s *Server) CheckLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error {
 	_, err := s.logins.logIn(0, from, login.Attempt{User: user, Secret: wire.Secret(secret), Certificate: certificate}, forSession)
 	return err

@@ -13,9 +13,9 @@ import (
 )
 
 // AddMember adds a server that was started with Join and is reachable at raftAddr. It returns once
-// the server is a member, which becomes a voter when it has caught up (see [Status]). AddMember
-// waits for a quorum until ctx is done, and returns a *consensus.Refusal if the change is not
-// allowed.
+// the server is a member. The new member becomes a voter when it has caught up (see [Status]).
+// AddMember waits for a quorum until ctx is done, and returns a *consensus.Refusal if the change is
+// not allowed.
 func (s *Server) AddMember(ctx context.Context, id uint64, raftAddr string) error {
 	return s.raft.AddMember(ctx, id, raftAddr)
 }
@@ -42,8 +42,8 @@ func (s *Server) AddObserver(ctx context.Context, id uint64, raftAddr string) er
 }
 
 // PromoteObserver starts turning an observer into a voter; [Status] shows when that is complete. It
-// returns a *consensus.Refusal if the observer is down or lagging. For a voter, it waits until
-// the promotion would survive the leader's failure.
+// returns a *consensus.Refusal if the observer is down or lagging. If the server is already a
+// voter, PromoteObserver waits until its promotion would survive the leader's failure.
 func (s *Server) PromoteObserver(ctx context.Context, id uint64) error {
 	if s.raft.process == nil {
 		return errors.ErrUnsupported

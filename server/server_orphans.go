@@ -20,8 +20,8 @@ var _ inprocess.OrphanLister = (*Server)(nil)
 
 // OrphanedInstances returns the service instances whose sessions are detached and whose health
 // checks this server must run. It is for use by package gateway. A server checks the instances
-// whose sessions were last attached to it, since it is known to be able to reach them. The leader
-// also checks the instances of servers that have no lease.
+// whose sessions were last attached to it, because that connection showed that the server can reach
+// them. The leader also checks the instances whose last server has no lease.
 func (s *Server) OrphanedInstances() (orphans []inprocess.Orphan) {
 	var registries []string
 	s.replica.read(func(st *store) {

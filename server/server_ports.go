@@ -49,7 +49,8 @@ func (s *Server) ReloadTLS() error {
 }
 
 // ZooKeeperCommand returns the JSON response to a read-only command of ZooKeeper's AdminServer, and
-// whether it exists. Connections are listed only if the corresponding four-letter word is enabled.
+// reports whether the command exists. The response lists client connections only if the
+// corresponding four-letter word is enabled.
 func (s *Server) ZooKeeperCommand(name string) (response map[string]any, known bool) {
 	if s.ZooKeeperAddr() == "" && s.ZooKeeperSecureAddr() == "" {
 		return map[string]any{"command": name, "error": "the ZooKeeper port is disabled"}, false

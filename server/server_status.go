@@ -39,8 +39,8 @@ type Status struct {
 	ZooKeeperConnections int    `json:"zookeeper_connections"`
 	ZooKeeperRequests    uint64 `json:"zookeeper_requests"`
 	ZooKeeperReplies     uint64 `json:"zookeeper_replies"`
-	// Usage of the other limits. Per-address and per-user values are maxima, and the former
-	// exclude loopback addresses.
+	// Usage of the other limits. The per-address and per-user values are those of the address or
+	// user with the highest usage. ConnectionsPerAddress ignores loopback addresses.
 	RequestsInFlight      int64 `json:"requests_in_flight"`
 	BytesInFlight         int64 `json:"bytes_in_flight"`
 	ConnectionsPerAddress int   `json:"connections_per_address"`
@@ -125,7 +125,8 @@ func (s *Server) Cluster(ctx context.Context) health.Cluster {
 	return s.clusterFor(ctx, func(string) bool { return false })
 }
 
-// clusterFor is like Cluster, and names the expiring credentials of visible users.
+// clusterFor is like Cluster, but also names the expiring credentials of the users for which
+// visible returns true.
 func (s *Server) clusterFor(ctx context.Context, visible func(user string) bool) health.Cluster {
 	return nameCredentials(s.monitor.overview.get(ctx, s.monitor.pollCluster), visible)
 }

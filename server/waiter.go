@@ -60,8 +60,10 @@ func (w waiter) fate(inGrace bool) state.Fate {
 	return state.Kept
 }
 
-// restoreRepeat replaces the placeholder result from [repeatCode] with the reply recorded under the
-// write's idempotency key, unless Apply rejected the write for another reason.
+// restoreRepeat handles a large write that repeats an idempotency key. Such a write is proposed
+// without its payload, and Apply returns only the placeholder code from [repeatCode]. restoreRepeat
+// replaces that result with the reply recorded under the key, unless Apply rejected the write for
+// another reason.
 func (w waiter) restoreRepeat(e *state.Effect) {
 	if w.repeat != nil && wire.OutcomeCode(e.Reply) == repeatCode(w.repeat) {
 		e.Reply, e.Replayed = w.repeat, true

@@ -65,8 +65,9 @@ func (w *watchTable) drop(c *conn) {
 }
 
 // absentWatchesAge is the aging interval of [memlimit.AbsentWatches]. When a watch fires, is
-// removed or loses its connection, its memory stays reserved and unavailable for data for one to
-// two intervals, unless the client closed its session.
+// removed or loses its connection, its client will probably set it again. The watch's memory
+// therefore stays reserved, and unavailable for data, for one to two intervals. Nothing is reserved
+// if the client closed its session.
 const absentWatchesAge = 15 * time.Second
 
 func (w *watchTable) measureAbsent(resident int64) int64 {

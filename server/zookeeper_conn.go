@@ -103,8 +103,10 @@ func (c *zookeeperConn) mismatch(err error) string {
 	return fmt.Sprintf("the ZooKeeper protocol requires a newer feature level; run coxswain members level %d", state.LevelZooKeeper)
 }
 
-// appendWelcome rejects a resumed session that has seen a later zxid: it belongs to another
-// cluster, or data was lost. New sessions are accepted, so that clients can migrate from ZooKeeper.
+// appendWelcome appends the connect response. It closes the connection instead if a client resumes
+// a session but has seen a later zxid than this server: either the session belongs to another
+// cluster, or data was lost. A client that opens a new session is accepted whatever zxid it has
+// seen, so that clients can migrate from ZooKeeper.
 func (c *zookeeperConn) appendWelcome(out []byte, w *wire.Welcome) []byte {
 	if c.hello.SessionID != 0 && c.lastZxid > w.Zxid {
 		c.logRejection(wire.CodeZxidAhead, fmt.Sprintf("the client has seen zxid %v, but this server is at %v", c.lastZxid, w.Zxid))
@@ -112,8 +114,9 @@ func (c *zookeeperConn) appendWelcome(out []byte, w *wire.Welcome) []byte {
 		return out
 	}
 	if c.stale {
-		// Clients treat a zero or changed session ID as an expired session. The ID grants no access
-		// here.
+		// A read-only connection has no session, but clients treat a zero or changed session ID as
+		// an expired session. Return the client's own ID or a placeholder. The ID grants no access
+		// on this connection.
 		w.SessionID, c.view.Seen = cmp.Or(c.hello.SessionID, math.MaxInt64), w.Zxid
 	} else if c.hello.SessionID != 0 {
 		c.view.Seen = c.port.cursors.resume(c.id, c.replacedAttempt, w.Zxid)
@@ -123,8 +126,8 @@ func (c *zookeeperConn) appendWelcome(out []byte, w *wire.Welcome) []byte {
 	return c.client.AppendConnected(out, w)
 }
 
-// appendGoodbye reports an expired session during the handshake. The protocol cannot express any
-// other reason.
+// appendGoodbye tells a client during the handshake that its session has expired. The ZooKeeper
+// protocol cannot express any other reason for closing, so other reasons are at most logged.
 func (c *zookeeperConn) appendGoodbye(out []byte, code wire.Code, detail string) []byte {
 	if c.established && code != wire.CodeTooMany { // a namespace's session limit applies at login
 		return out
@@ -256,7 +259,9 @@ func (c *zookeeperConn) appendReadResult(out []byte, req *wire.Request, form res
 		c.loseWatches(req.Since)
 		// The response follows the events that the restored watches had missed.
 		out = c.appendUnserved(out, req)
-	// On a limit error, the kazoo library's watchers would log it and stop.
+	// The kazoo library restores its watches by repeating reads. If such a read failed with a limit
+	// error, kazoo's watcher would log the error and stop for good. Make the client reconnect
+	// instead.
 	case c.unrestored != nil && c.restoresByReading:
 		c.loseWatches(c.lastZxid)
 		out = c.appendUnserved(out[:mark], req)

@@ -29,8 +29,9 @@ func (c *zookeeperConn) lacksRequiredLogin() bool {
 		!slices.ContainsFunc(c.proven.IDs, func(id access.ID) bool { return slices.Contains(required, id.Scheme) })
 }
 
-// addAuth adds a digest identity, which ZooKeeper grants for any credentials. If they match a user,
-// the client is also logged in as that user. It may block while a password is hashed.
+// addAuth adds a digest identity to the connection. As in ZooKeeper, any credentials yield such an
+// identity. If the credentials also match a user, the client is logged in as that user. addAuth may
+// block while a password is hashed.
 func (c *zookeeperConn) addAuth(a zookeeper.Action) bool {
 	name, secret, _ := strings.Cut(string(a.Credentials), ":")
 	return c.extendIdentity(a, zookeeper.DigestIDs(a.Credentials), func() (*access.Identity, error) {
@@ -42,11 +43,12 @@ func (c *zookeeperConn) addAuth(a zookeeper.Action) bool {
 	})
 }
 
-// logInDigest returns the user with these credentials, or nil if they are only a digest identity.
-// An error means that the server cannot tell now.
+// logInDigest returns the user with these credentials, or nil if they match no user and so are only
+// a digest identity. An error means that the server cannot decide at the moment.
 //
-// If logins are optional, most digests name no user and do not count as failed logins. If logins
-// are required they all count, so that timing does not reveal which users exist.
+// If logins are optional, a digest that names no user, as most do, does not count as a failed
+// login. If logins are required, such a digest is checked and counted like any other, so that
+// timing does not reveal which users exist.
 func (c *zookeeperConn) logInDigest(name string, secret wire.Secret) (*access.Identity, error) {
 	switch {
 	case secret == "":
@@ -141,9 +143,10 @@ func (c *zookeeperConn) extendIdentity(a zookeeper.Action, ids []access.ID, logI
 	return c.handleWrite(pending{xid: c.request.Xid, form: responseForm{a.Form}, identity: &who}, nil)
 }
 
-// loginPriority returns c's memory budget priority when a login moves it to a namespace. A new
-// client that is rejected at this point already has a session and reconnects with it, so a client
-// counts as new until one of its requests has been served.
+// loginPriority returns c's memory budget priority when a login moves it to a namespace. Resumed
+// sessions normally rank above new clients. But a new client that is rejected at login already has
+// a session, and would gain that rank just by reconnecting. A client therefore counts as new until
+// one of its requests has been served.
 func (c *zookeeperConn) loginPriority() budget.Priority {
 	served := c.lastZxid != 0
 	c.replica.read(func(st *store) { served = served || st.Tree().EphemeralCount(uint64(c.hello.SessionID)) > 0 })

@@ -34,7 +34,8 @@ func ensembleConfig(st consensus.Status) string {
 }
 
 // refreshConfig updates this connection's /zookeeper/config before req reads it. Membership is not
-// part of the tree, so a watch on the node fires at the client's next ping or read of it.
+// part of the tree, so a membership change fires no watch by itself. A watch on the node fires when
+// the client next pings or reads the node.
 func (c *zookeeperConn) refreshConfig(req *wire.Request) {
 	if !zookeeper.ReadsConfig(req) && !(c.knowsConfig && req.Kind == wire.Ping) {
 		return

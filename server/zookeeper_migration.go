@@ -38,10 +38,11 @@ func (c *zookeeperConn) checkMigration() bool {
 	return true
 }
 
-// awaitSwitch delays a handshake if the migration's source ZooKeeper member has been retired, and
-// reports whether this cluster took over meanwhile. Rejecting the client would make it try every
-// other server and then back off. ZooKeeper may still be serving, so the wait leaves the client
-// most of its session timeout to connect there.
+// awaitSwitch delays a handshake if the ZooKeeper member that the migration copies from has been
+// retired, which means that the take-over is imminent. It reports whether this cluster took over
+// during the wait. Rejecting the client instead would make it try every other server and then back
+// off. The wait is at most an eighth of the session timeout, because ZooKeeper may still be serving
+// and the client then needs time to connect to it.
 func (c *zookeeperConn) awaitSwitch() bool {
 	if m := c.replica.migration(); m.Phase == migration.Armed && m.Member(m.Source).Retired {
 		select {
@@ -49,6 +50,7 @@ func (c *zookeeperConn) awaitSwitch() bool {
 		case <-time.After(min(switchWaitMax, time.Duration(c.hello.TimeoutMS)*time.Millisecond/8)):
 		}
 	}
-	// A client that gave up may have attached its session elsewhere.
+	// Do not proceed if the client disconnected during the wait, because it may have attached its
+	// session to another server since.
 	return !c.replica.standby() && !c.send.hungUp()
 }

@@ -11,9 +11,10 @@ import (
 
 // eventCursors prevents duplicate events when ZooKeeper clients restore persistent watches.
 //
-// Clients report the zxid of their last response, which may be older than their last event. Only
-// the server of a session's previous connection knows what it sent, and replays from there. Any
-// other server replays nothing from before the reconnect, like ZooKeeper.
+// A reconnecting client reports the zxid of its last response, but it may have received later
+// events. Only the server that had the session's previous connection knows which events were sent,
+// and that server replays the events after them. Any other server, like ZooKeeper, replays nothing
+// from before the reconnect.
 type eventCursors struct {
 	mu        sync.Mutex
 	bySession map[session.ID]*eventCursor

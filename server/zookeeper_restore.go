@@ -10,14 +10,16 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// loseWatches records that a request's watches could not be restored, and closes the connection
-// after redirect.Delay: no client acts on an error code here. Until then only writes and pings are
-// served, because a read could reveal a change whose event is still due.
+// loseWatches records that a request's watches could not be restored. No ZooKeeper client acts on
+// an error code in this situation, so loseWatches forces a reconnect by closing the connection
+// after redirect.Delay. Until then only writes and pings are served, because a read could reveal a
+// change for which the client has not received the event.
 func (c *zookeeperConn) loseWatches(since znode.Zxid) {
 	c.watchesLost, c.restoreFrom, c.unrestored = true, since, nil
 	time.AfterFunc(redirect.Delay, func() {
-		// aiozk notices a closed connection one session timeout after its last response. Renewing
-		// the session now leaves it redirect.Delay to reconnect.
+		// The aiozk library notices a closed connection only one session timeout after the last
+		// response that it received, which may have been redirect.Delay ago. Renewing the session
+		// now makes it outlive that timeout by redirect.Delay, in which the client can reconnect.
 		if c.heartbeat() {
 			c.disconnect(wire.CodeBusy, "")
 		}
@@ -38,10 +40,11 @@ func (c *zookeeperConn) appendUnserved(out []byte, req *wire.Request) []byte {
 	return c.finish(jute.EndFrame(out, start), mark, zookeeper.Go)
 }
 
-// replyZxid returns the zxid for a response header. A client restores its watches from the last
-// zxid that it received, so once watches are lost, responses carry restoreFrom instead of now. This
-// also resets the position of go-zookeeper, which sends other requests between its setWatches
-// batches.
+// replyZxid returns the zxid for a response header, which is normally now. A client restores its
+// watches from the last zxid that it received, so once watches are lost, responses carry
+// restoreFrom instead. This also rewinds the last zxid of the go-zookeeper library, which sends
+// other requests between its setWatches batches and may have received a later zxid in their
+// responses.
 func (c *zookeeperConn) replyZxid(now znode.Zxid) znode.Zxid {
 	if c.watchesLost {
 		return c.restoreFrom
