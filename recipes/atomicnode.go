@@ -36,9 +36,10 @@ func (x atomicNode) read(ctx context.Context, opts ...client.ReadOption) (conten
 	return contentOf(n.Data, n.Stat), err
 }
 
-// compareAndSet replaces the data if the node's mzxid is old (0 for a missing node) and the
-// conditions in others hold, applying then in the same transaction. Otherwise it changes nothing
-// and returns the current content. A node that was deleted and recreated does not match.
+// compareAndSet replaces the data if the node's mzxid equals old (0 for a missing node) and all
+// conditions in the others argument hold. The operations in the then argument are applied in the
+// same transaction. If a condition fails, compareAndSet changes nothing and returns the current
+// content. A node that was deleted and recreated does not match.
 func (x atomicNode) compareAndSet(ctx context.Context, old client.Zxid, data []byte, others, then []client.Op) (now content, swapped bool, err error) {
 	unchanged, write := client.AbsentOp(x.path), client.CreateOp(x.path, data, client.Parents())
 	if old != 0 {
@@ -83,8 +84,9 @@ func (x atomicNode) write(ctx context.Context, txn client.Txn, data []byte) (now
 }
 
 // Read levels. The connected server serves a local read from memory, reflecting at least what this
-// session has written or seen. That suffices while waiting: if the read misses a deletion, the
-// watch fires.
+// session has written or seen. A local read suffices for a caller that waits on a watch: if the
+// read still shows a node that has been deleted, the watch fires once the server applies the
+// deletion.
 var (
 	linearizable = client.AtLevel(client.Linearizable)
 	local        = client.AtLevel(client.Session)

@@ -15,7 +15,8 @@ import (
 
 // backoff spreads the retries of a compare-and-set. One writer wins per round trip, so n writers
 // that retry at once need n/2 attempts each. With a growing random delay they need about log n.
-// After the longest delay a writer starts over, or it would get ever fewer chances than newcomers.
+// After the longest delay, a writer resets its backoff. Otherwise a writer that has waited for a
+// long time would make far fewer attempts than a newly arrived one.
 type backoff struct {
 	began  time.Time     // start of the current attempt
 	window time.Duration // upper bound of the next delay; 0 before the first conflict
@@ -45,9 +46,10 @@ func retryThrottled(ctx context.Context, op, path string, wait bool, step func()
 	return retryWhile(ctx, op, path, step, func(err error) bool { return wait && errors.Is(err, client.ErrThrottled) })
 }
 
-// retryFrozen retries the first step of a blocking call while the data is read-only for a
-// switch-over to another cluster, which may still be aborted. The caller has no node yet, so it
-// does not delay the switch-over. If wait is false, step runs once.
+// retryFrozen retries the first step of a blocking call while the cluster is read-only for a
+// switch-over to another cluster. Retrying is worthwhile because the switch-over may be aborted,
+// after which writes succeed again. The caller has not created a node yet, so its waiting does not
+// delay the switch-over. If wait is false, step runs once.
 func retryFrozen[T any](ctx context.Context, op, path string, wait bool, step func() (T, error)) (result T, err error) {
 	err = retryWhile(ctx, op, path, func() (err error) {
 		result, err = step()

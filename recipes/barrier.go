@@ -57,7 +57,7 @@ func (b *Barrier) Wait(ctx context.Context) error {
 func awaitAbsence(ctx context.Context, c *client.Client, path string, czxid client.Zxid) error {
 	first, level := origin{czxid: czxid}, linearizable
 	for {
-		if first.czxid != 0 { // the client has seen the node, so a local read cannot predate it
+		if first.czxid != 0 { // once the client has seen the node, local reads are recent enough
 			level = local
 		}
 		var w *client.Watch
@@ -72,8 +72,8 @@ func awaitAbsence(ctx context.Context, c *client.Client, path string, czxid clie
 			w.Close()
 			return nil
 		}
-		// Whether the watch fires or ends with its session, the next read reports the state or
-		// fails.
+		// The channel is ready when the watch fires or its session ends. In both cases the next
+		// iteration rereads the node, and that read returns the current state or an error.
 		select {
 		case <-w.C():
 		case <-ctx.Done():

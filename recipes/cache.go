@@ -30,8 +30,8 @@ import (
 // with [client.IfMzxid] or [client.IfCzxid].
 //
 // The view is empty while the path does not exist. A cache never writes. It uses one watch, one
-// small read per burst of changes to detect the transaction boundary, one goroutine, and about 180
-// bytes per node in addition to the path and data.
+// small read per burst of changes (to confirm that the last transaction is complete), one
+// goroutine, and about 180 bytes per node in addition to the path and data.
 //
 // By comparison, CuratorCache and TreeCache copy nodes individually, so they can expose states that
 // never existed and miss changes while their watch is unset. etcd clients must list, watch and
@@ -114,7 +114,8 @@ func (c *Cache) View() (View, <-chan struct{}) { return c.view.get() }
 // not reached z.
 func (c *Cache) Wait(ctx context.Context, z client.Zxid) error {
 	for asked := false; ; {
-		// Read before the zxid, so that progress made before the cache stopped counts.
+		// Read the error before the zxid. In the opposite order, the cache could reach z and stop
+		// between the two reads, and Wait would fail although z was reached.
 		err := c.Err()
 		reached, moved := c.reached.get()
 		if reached >= z {
@@ -123,7 +124,7 @@ func (c *Cache) Wait(ctx context.Context, z client.Zxid) error {
 		if err != nil {
 			return err
 		}
-		if !asked { // the reply comes after all events up to z
+		if !asked { // the server sends all events through z before the reply to this read
 			_, _, err := c.client.Exists(ctx, c.path, client.AtLeast(z))
 			if readAgain(ctx, c.client, err) {
 				continue
@@ -186,8 +187,9 @@ func (c *Cache) Close() {
 	}
 }
 
-// publish makes view current. differs reports whether its nodes differ from the previous view's,
-// and changes lists the differences unless lost indicates that there were too many to keep.
+// publish makes view current. differs reports whether view's nodes differ from the previous view's.
+// changes lists the differences. If lost is true, there were too many differences to keep and
+// changes is incomplete.
 func (c *Cache) publish(view View, differs bool, changes []pendingChange, lost bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

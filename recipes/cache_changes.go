@@ -84,8 +84,8 @@ func newChanges(c *Cache) *Changes {
 }
 
 // C returns the channel on which changes are delivered. The first change is a [Reset] carrying the
-// baseline view. Readers must also handle later Resets, which replace any backlog or single
-// transaction of more than 4096 changes.
+// baseline view. Readers must also handle later Resets. If more than 4096 changes are waiting for
+// the reader, even from a single transaction, they are replaced by one Reset.
 //
 // [Cache.View] reflects a change before it is delivered. The channel is closed when the stream
 // stops, and [Changes.Err] reports why. If the cache fails, queued changes are delivered first.

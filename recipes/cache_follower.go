@@ -12,10 +12,11 @@ import (
 // follower keeps a [Cache]'s tree up to date. It is owned by [NewCache], then by the cache's
 // goroutine.
 //
-// It applies events as they arrive and publishes the tree at transaction boundaries. An event
-// proves only that earlier transactions are complete; its own is confirmed by a later event or any
-// reply. If neither arrives, the follower issues a small read, whose reply follows all pending
-// events.
+// The follower applies events as they arrive and publishes the tree at transaction boundaries. An
+// event proves only that earlier transactions are complete, because more events from the same
+// transaction may follow. The latest transaction is known to be complete once an event from a later
+// transaction, or the reply to any request, arrives. If neither arrives, the follower issues a
+// small read, because the server sends all pending events before the reply.
 type follower struct {
 	cache *Cache
 	watch *client.PersistentWatch
@@ -131,8 +132,8 @@ func (f *follower) apply(e *client.Event) {
 	f.countChild(e, 1)
 }
 
-// countChild updates the parent's counters after a create or delete, since recursive watches do not
-// report them.
+// countChild updates the parent's NumChildren, Cversion and Pzxid after a child is created or
+// deleted. A recursive watch sends no event for those changes to the parent.
 func (f *follower) countChild(e *client.Event, by int64) {
 	if e.Path == f.cache.path {
 		return

@@ -32,7 +32,7 @@ func (f *follower) listUntilComplete(ctx context.Context) error {
 }
 
 // skipEvents discards events for the duration of pause so that the watch does not overflow. The
-// next listing covers them.
+// next listing reflects the discarded changes.
 func (f *follower) skipEvents(ctx context.Context, pause time.Duration) error {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
@@ -51,8 +51,9 @@ func (f *follower) skipEvents(ctx context.Context, pause time.Duration) error {
 	}
 }
 
-// list reads the tree once, then applies the events received during the read. Their number is
-// bounded, because paging fails once the service's history no longer covers the first page.
+// list reads the tree once, then applies the events received during the read. The number of
+// buffered events is bounded: all pages are read as of the first page's zxid, so the listing fails
+// once the service has compacted its history past that zxid.
 func (f *follower) list(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var reading sync.WaitGroup
@@ -127,8 +128,8 @@ func (f *follower) readPages(ctx context.Context, pages chan<- client.ListPage, 
 		more = page.More
 		if more {
 			after = page.Entries[len(page.Entries)-1].Path
-			// Reads are monotonic, so the connected server is at least as current as the first
-			// page.
+			// Later pages can be read locally. A session's reads are monotonic, so the connected
+			// server has already reached the first page's zxid.
 			options = append(options[:2], client.AtLevel(client.Session), client.AsOf(page.Zxid))
 		}
 		select {

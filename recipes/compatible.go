@@ -14,9 +14,10 @@ import (
 
 // Library identifies the lock recipe of a ZooKeeper client library.
 //
-// Locks and elections always wait for the nodes of all these libraries. The reverse is not true:
-// only [Curator] recognizes an exclusive [Lock] by itself. Any other combination needs
-// [CompatibleWith], or the library may acquire a lock that this package holds.
+// This package's locks and elections always wait for the contenders of all these libraries. The
+// libraries do not always wait for this package's contenders: by default, the only combination that
+// works is an exclusive [Lock] with [Curator]. Any other combination needs [CompatibleWith], or the
+// library may acquire a lock that this package holds.
 type Library string
 
 // The supported libraries.
@@ -37,8 +38,8 @@ func ParseLibrary(name string) (Library, error) {
 
 // CompatibleWith makes the lock's holders and waiters visible to a ZooKeeper library. Each
 // contender creates a second ephemeral node, named as the library expects, in the same transaction.
-// After [WriteHold.Downgrade] the library still sees a writer, and it ignores [LockDelay].
-// For [Kazoo], a missing path is created as a persistent node rather than a container.
+// After [WriteHold.Downgrade] the library still sees a writer. The library also ignores
+// [LockDelay]. For [Kazoo], a missing path is created as a persistent node rather than a container.
 func CompatibleWith(library Library) LockOption {
 	return func(s *lockSettings) { s.library = library }
 }
@@ -49,8 +50,8 @@ func (e *Election) CompatibleWith(library Library) *Election {
 	return &Election{c: e.c, path: e.path, library: library}
 }
 
-// findAlias looks for the contender's alias, the second node that [CompatibleWith] creates, in
-// paths and records it. paths lists the session's ephemeral nodes.
+// findAlias sets me.alias if the contender's alias is in paths, the list of the session's ephemeral
+// nodes. An alias is the second node that [CompatibleWith] creates.
 func (me *contender) findAlias(paths []string) {
 	parsed, _ := layout.ParseContender(me.name)
 	for _, library := range layout.Libraries {

@@ -41,18 +41,20 @@ var (
 //
 // Processes observe a change at different times, so values that must change together belong in one
 // Config. Deleting the path resets version numbers but not [Versioned].Zxid; use the zxid to
-// identify and order values. All nodes of a copied or moved config share the zxid of the copy, so
-// until the next Set, [IfCurrent] also accepts the zxid of older versions.
+// identify and order values. After a config is copied or moved, its value and all its history
+// entries have the zxid of the transaction that copied or moved them. Until the next Set,
+// [IfCurrent] therefore also accepts the zxid of an older version.
 //
-// A direct write to the node counts as the next version, and the following Set adds it to the
-// history with its original zxid and time. Consecutive direct writes share a version number, and
-// only the last is kept. Unrelated children are ignored, so configs can be nested, but more than a
-// few thousand cause [client.ErrTooMany].
+// A direct write, one that sets the node without going through Config, counts as the next version.
+// The following Set adds that version to the history with its original zxid and time. Consecutive
+// direct writes share a version number, and only the last is kept. Unrelated children are ignored,
+// so configs can be nested, but more than a few thousand cause [client.ErrTooMany].
 //
-// Get costs two reads, the second served from the connected server's memory. Set adds a write and
-// repeats all three on conflict, after a growing random delay; it also reads the client's identity
-// once. A watch costs one event and two reads per change. The service keeps the current value in
-// memory twice and older values once. Values are limited to 1 MiB minus a few hundred bytes.
+// Get costs two reads, the second served from the connected server's memory. Set costs the same two
+// reads and a write, and repeats all three on conflict after a growing random delay. Set also reads
+// the client's identity once. A watch costs one event and two reads per change. The service keeps
+// the current value in memory twice and older values once. Values are limited to 1 MiB minus a few
+// hundred bytes.
 //
 // A Config is stateless and safe for concurrent use. By comparison, Curator's SharedValue and
 // PersistentNode keep no history, while etcd and Consul may compact history at any time and do not
@@ -74,7 +76,8 @@ func WithValidation[T any](f func(T) error) ConfigOption[T] {
 }
 
 // WithHistory sets the number of versions to retain, including the current version, from 1 to 1000.
-// Each Set prunes according to its own Config. The default is 50.
+// The number is not stored: each Set prunes the history to the number configured on the writer's
+// Config. The default is 50.
 func WithHistory[T any](n int) ConfigOption[T] {
 	return func(cf *Config[T]) { cf.keep = min(max(n, 1), historyMax) }
 }
@@ -240,7 +243,7 @@ func (cf *Config[T]) History(ctx context.Context) ([]Versioned[T], error) {
 func (cf *Config[T]) direct(ctx context.Context) (Versioned[T], error) {
 	r, err := readRevision(ctx, cf.c, cf.path, freshest(cf.c))
 	if errors.Is(err, client.ErrTooMany) {
-		err = nil // the history is paged, so it stays readable
+		err = nil // History reads in pages, so it works despite too many children
 	}
 	if !r.external {
 		return Versioned[T]{}, err
@@ -250,8 +253,9 @@ func (cf *Config[T]) direct(ctx context.Context) (Versioned[T], error) {
 	return v, nil
 }
 
-// write stores the value that next computes from the current revision, guarded by the operations
-// next returns. It retries on conflict.
+// write calls next with the current revision and stores the value that next returns. next also
+// returns guard operations, which are added to the same transaction. On conflict, write rereads the
+// revision and calls next again.
 func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revision) (T, []client.Op, error)) (Versioned[T], error) {
 	who, err := cf.c.WhoAmI(ctx)
 	if err != nil && !errors.Is(err, client.ErrUnimplemented) {

@@ -12,8 +12,9 @@ import (
 // node has other children, such as nested configs, they are kept and the node is emptied instead.
 // [IfCurrent] and [CommitWith] apply as in [Config.Set].
 //
-// A history of the default length is deleted atomically with the value. A much longer one is first
-// pruned, oldest versions first, so a failed Delete may have shortened it.
+// A history of the default length is deleted atomically with the value. A much longer history is
+// deleted in several transactions, oldest versions first, so a Delete that fails may already have
+// removed some versions.
 func (cf *Config[T]) Delete(ctx context.Context, options ...ConfigSetOption) error {
 	return failed("delete", cf.path, cf.delete(ctx, configChangeOf(options)))
 }

@@ -55,10 +55,12 @@ type revision struct {
 
 // readRevision returns the current revision at path.
 //
-// The node does not store its version number, so that any program can read and write it. Set writes
-// the node and the version in one transaction, so the data belongs to the newest version unless
-// that version is older or holds a different value. (Copying both can give them the same
-// transaction but different values.)
+// The config's node does not store its version number, so that any program can read and write the
+// node as plain JSON. The number is inferred from the history instead. Set writes the config's node
+// and the history entry in one transaction, so the data is normally the newest entry's version. The
+// data was written directly if that entry is older than the data or holds a different value. (The
+// values must be compared because copying a config gives the node and its entries the same zxid,
+// even if their values differ.)
 func readRevision(ctx context.Context, c *client.Client, path string, options ...client.ReadOption) (revision, error) {
 	for {
 		results, zxid, err := c.MultiRead(ctx, []client.ReadOp{client.GetOf(path), client.ChildrenOf(path)}, options...)

@@ -137,8 +137,9 @@ func (w *ConfigWatch[T]) lastGood(ctx context.Context) (Versioned[T], error) {
 	return Versioned[T]{}, err
 }
 
-// show publishes v if it has a version and is not the current value; after a restore it may be
-// older. It also publishes err, the reason the value is out of date.
+// show publishes v, unless v has no version or is already the published value. v need not be newer
+// than the published value, because a restore can bring back an older one. show also publishes err,
+// the reason the value is out of date.
 func (w *ConfigWatch[T]) show(v Versioned[T], err error) {
 	now := w.latest.now()
 	changed := v.Version > 0 && v.Zxid != now.value.Zxid

@@ -29,8 +29,8 @@ var ErrOverflow = errors.New("overflow")
 //     the value immediately after its own addition.
 //   - Overflow fails with [ErrOverflow] and non-numeric data with [ErrInvalid]. Neither writes
 //     anything.
-//   - No process starves. A queued process that hangs or crashes delays each competing write by at
-//     most a second until its session expires.
+//   - No process starves. If a process in the wait queue hangs or crashes, each competing write is
+//     delayed by at most a second. The delays stop when that process's session expires.
 //
 // A caller that stops waiting cannot tell whether its addition was applied. If that matters, write
 // a marker in the same transaction; see [Once].
@@ -40,16 +40,17 @@ var ErrOverflow = errors.New("overflow")
 //
 // CompareAndSet, and Add below feature level 6, use a conditional write against the last value
 // seen. One process succeeds per round trip and the rest retry. After a few conflicts a process
-// joins a queue, which takes priority over other writers. The queue provides only fairness;
-// correctness rests on the condition. Each conflict costs an extra write, and queuing costs two
-// writes, two reads and a wakeup per batch.
+// joins a wait queue, and queued processes take priority over other writers. The queue provides
+// only fairness; the conditional write alone ensures correctness. Each conflict costs an extra
+// write, and queuing costs two writes, two reads and a wakeup per batch.
 //
 // A Counter is safe for concurrent use. It runs a goroutine until pending writes finish, even if
 // their callers have given up, or until the session ends.
 //
-// It corresponds to Redis INCRBY and to Curator's SharedCount and DistributedAtomicLong; the latter
-// also falls back to a lock, but other writers ignore it. For numbers that need only be unique and
-// increasing, use a [Sequencer], which avoids conflicts.
+// It corresponds to Redis INCRBY and to Curator's SharedCount and DistributedAtomicLong.
+// DistributedAtomicLong also falls back to a lock under contention, but writers that have not
+// fallen back ignore that lock. For numbers that need only be unique and increasing, use a
+// [Sequencer], which avoids conflicts.
 type Counter struct {
 	node  atomicNode
 	turns string // path of the wait queue
@@ -133,7 +134,8 @@ func (n *Counter) Set(ctx context.Context, number int64) error {
 // submit queues u for the writer goroutine, starting it if needed, and waits for the result.
 func (n *Counter) submit(u *counterUpdate) (int64, error) {
 	ctx := u.ctx
-	// A batch is written even if its callers give up, so none may start during an outage.
+	// Wait for a connection before queuing the update. A batch is written even if its callers give
+	// up, so a batch started during an outage could be applied long after they have returned.
 	for offline, changed := isOffline(n.node.c); offline && ctx.Err() == nil; offline, changed = isOffline(n.node.c) {
 		select {
 		case <-changed:
@@ -192,8 +194,8 @@ func (n *Counter) writeWaiting() {
 	}
 }
 
-// applyBatch applies a batch of updates in one write and sets their results. It rejects an update
-// only on the basis of a freshly read value.
+// applyBatch applies a batch of updates in one write and sets their results. The cached value may
+// be stale, so applyBatch rereads the counter before it rejects all the updates.
 func (n *Counter) applyBatch(batch []*counterUpdate) error {
 	ctx := detach(batch[0].ctx) // one caller's cancellation must not abort the whole batch
 	if done, err := n.increment(ctx, batch); done || err != nil {
@@ -235,7 +237,9 @@ func (n *Counter) applyBatch(batch []*counterUpdate) error {
 			lineExists := now.mzxid == n.seen.mzxid
 			n.seen, fresh = now, true
 			switch {
-			case t.taken: // already queued once, so this process or another is writing out of turn
+			// This process has already waited in the queue, so the conflict means that it or
+			// another process gave up waiting and wrote out of turn.
+			case t.taken:
 				n.seen, err = n.node.afterConflict(ctx, &retry, now)
 			case lineExists || lost == counterConflictsMax:
 				err = t.await(ctx, n.node.c, n.turns)

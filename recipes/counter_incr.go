@@ -9,8 +9,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// counterParts splits a batch into additions and subtractions, each with its sum. The value is
-// monotonic within a part, so if the final value is in range, every intermediate value is too.
+// counterParts splits a batch into additions and subtractions, each with its sum. The updates in
+// one part all move the counter in the same direction. If the value after the whole part is in
+// range, so is the value after each of its updates.
 type counterParts [2]struct {
 	updates []*counterUpdate
 	sum     int64

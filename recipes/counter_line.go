@@ -15,9 +15,10 @@ type counterTurn struct {
 	contender *contender // nil unless currently queued
 }
 
-// conditions returns extra conditions and operations for a write. A process that has not queued
-// must not overtake those that have, and a queued process leaves the queue with its write. A
-// process that has waited too long writes with no extra condition.
+// conditions returns extra conditions and operations for a write. A process that has not queued may
+// write only if the wait queue does not exist, so that it cannot overtake queued processes. A
+// queued process deletes its queue node in the same transaction as its write. A process that has
+// tried to queue but has no queue node writes with no extra condition.
 func (t *counterTurn) conditions(line string) (others, then []client.Op) {
 	switch {
 	case t.contender != nil:
@@ -29,7 +30,8 @@ func (t *counterTurn) conditions(line string) (others, then []client.Op) {
 }
 
 // await joins the wait queue and waits up to [counterTurnMax] to reach its head. It creates the
-// queue's node but not the parent counter; if the counter is missing, no process can be queued.
+// queue's node if necessary, but not the counter's node above it. If the counter's node is missing,
+// no process can be queued, so await returns at once.
 func (t *counterTurn) await(ctx context.Context, c *client.Client, line string) error {
 	t.taken = true
 	results, err := c.Multi(ctx,

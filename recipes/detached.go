@@ -38,9 +38,9 @@ func graceLeft(ctx context.Context) time.Duration {
 	return withdrawGrace
 }
 
-// acquireOrUndo runs acquire, which makes one write, and returns its result. If ctx is done first,
-// it drops the write if it is unsent, and otherwise undoes it, waiting up to [withdrawGrace] for
-// that.
+// acquireOrUndo runs acquire, which makes one write, and returns its result. If ctx is done first
+// and the write has not been sent, the write is dropped. If it has been sent and succeeds,
+// acquireOrUndo calls undo, and waits up to [withdrawGrace] for the undo to finish.
 func acquireOrUndo[T any](
 	ctx context.Context, acquire func(context.Context) (T, error), undo func(context.Context, T) error,
 ) (T, error) {
@@ -63,8 +63,8 @@ func acquireOrUndo[T any](
 		case results <- r:
 		case <-ctx.Done():
 			if r.err == nil {
-				// This fails only if the client closes, or if the session ends, which also deletes
-				// the node.
+				// undo fails only if the client closes or the session ends. The end of the session
+				// deletes the node anyway.
 				_ = undo(detach(ctx), r.value)
 			}
 		}
@@ -116,7 +116,8 @@ func runWithGrace(ctx context.Context, f func(context.Context) error) {
 }
 
 // contextForRelease calls end to cancel the context of the resource being released, and returns the
-// context to use for the release: ctx, or a [withdrawGrace] timeout if end also canceled ctx.
+// context to use for the release. That is normally ctx. If ctx derives from the resource's context,
+// end cancels ctx too, so a new context with a [withdrawGrace] timeout is returned instead.
 func contextForRelease(ctx context.Context, end context.CancelCauseFunc) (context.Context, context.CancelFunc) {
 	alive := ctx.Err() == nil
 	end(ErrReleased)
@@ -205,8 +206,9 @@ func isOffline(c *client.Client) (bool, <-chan struct{}) {
 	return state != client.Connected && !state.Final(), changed
 }
 
-// retryDuringExport retries f while the client rejects writes because it is being exported. If the
-// export fails the client keeps running, so the nodes must still be deleted.
+// retryDuringExport retries f while the client rejects writes because [client.Client.Export] is in
+// progress. f deletes nodes, and must not give up yet: if the export fails, the client keeps its
+// session and the nodes would remain.
 func retryDuringExport(ctx context.Context, c *client.Client, f func(context.Context) error) error {
 	for {
 		err := f(ctx)

@@ -43,8 +43,9 @@
 // Contenders for a lock, election, semaphore or queue item create ephemeral sequential children of
 // one node, ordered by sequence number. Each watches only its predecessor, so a release wakes one
 // process. A single transaction joins the queue and checks for other contenders, so an uncontended
-// lock costs one write. Contenders read locally from their server, which is safe because it has
-// applied their join and delivers events in transaction order.
+// lock costs one write. Contenders read the queue from their connected server without consulting
+// the leader. That is safe because the server has already applied the transaction that added the
+// contender, and it delivers events in transaction order.
 //
 // # Sessions
 //
@@ -72,9 +73,9 @@
 //   - No decision depends on another machine's clock, except that a [RateLimiter] refills by the
 //     servers' clocks.
 //
-// A canceled call waits up to 500 ms for its nodes to be deleted, and leaves the rest to the
-// background. Background work that keeps being rejected is logged after five seconds, and then once
-// a minute.
+// A canceled call waits up to 500 ms for its nodes to be deleted, after which the deletion
+// continues in the background. Background work that keeps being rejected is logged after five
+// seconds, and then once a minute.
 //
 // # Permissions
 //
@@ -88,7 +89,7 @@
 // # ZooKeeper libraries
 //
 // Locks and elections wait for Curator, kazoo and go-zookeeper contenders on the same path. See
-// [Library] for making those libraries wait in turn.
+// [Library] for how to make those libraries wait for this package's contenders too.
 //
 // # Limitations
 //

@@ -24,10 +24,11 @@ import (
 // it. Each generation therefore starts with exactly n live members, and only one is active at a
 // time. Other processes wait for the next generation. The service deletes "in" once it is empty.
 //
-// Enter returns after n members were inside simultaneously; Leave returns after all have left. A
-// member does not count if its session expires or its Enter is canceled before the barrier fills. A
-// member that crashes inside silently counts as having left, so verify the step's results. A member
-// that hangs inside with a live session blocks the others.
+// Enter returns once n members have been in the active generation at the same time. Leave returns
+// once all of them have left. A waiting member does not count toward n if its session expires or
+// its Enter is canceled before the barrier fills. An active member that crashes counts as having
+// left, and the others are not told, so verify the step's results. An active member that hangs
+// while its session stays alive blocks the others.
 //
 // Entering costs one write per member plus a transaction of n+1 operations; leaving costs two
 // writes. Each member wakes once to enter and once to leave. If the last member crashes, the others
@@ -60,8 +61,8 @@ type Attendance struct {
 }
 
 // Enter blocks until n members, including the caller, have entered. If ctx is done first, the error
-// wraps its cause and the member withdraws; if the barrier has just filled, it counts as having
-// left.
+// wraps its cause and the member withdraws. If the barrier filled just before the withdrawal, the
+// member counts as having entered and left.
 //
 // Enter can also fail with [ErrLost] if its node is deleted, [client.ErrBadArguments] if n is out
 // of range, [client.ErrSessionExpired], or an error from [client.Client.Create].
@@ -90,8 +91,9 @@ func (b *DoubleBarrier) enter(ctx context.Context) (*Hold, error) {
 	return h, err
 }
 
-// queue creates the member's node under a unique name. Only the name can identify the node, because
-// moving it changes its czxid and sequence numbers restart after the barrier falls idle.
+// queue creates the member's node under a unique name. Only that unique name can identify the node.
+// Its czxid changes when it is moved into the active generation, and sequence numbers restart when
+// the idle barrier's container is deleted.
 func (b *DoubleBarrier) queue(ctx context.Context) (barrierMember, error) {
 	results, err := b.c.Multi(ctx, client.CreateOp(nodepath.Join(b.path, barrierPrefix+rand.Text()+"-"), nil,
 		client.Ephemeral(), client.Sequential(), client.ContainerParents()), client.GetOp(b.path))
@@ -106,7 +108,9 @@ type barrierMember struct {
 	early bool // one of the first n-1 arrivals, which never need to list the other members
 }
 
-// withdraw deletes the member's node, which may have been moved inside but is never moved back.
+// withdraw deletes the member's node, which is either still waiting or has been moved into the
+// active generation. Nodes never move the other way, so trying the waiting path first cannot miss a
+// node that is moved concurrently.
 func (b *DoubleBarrier) withdraw(ctx context.Context, me barrierMember) error {
 	err := b.c.Delete(ctx, me.path)
 	if errors.Is(err, client.ErrNoNode) {
@@ -143,9 +147,9 @@ func (b *DoubleBarrier) wait(ctx context.Context, me barrierMember) (*Hold, erro
 	}
 }
 
-// advance starts the next generation if this member completes it and the barrier is empty.
-// Otherwise it waits for a change to the member's node or to "in". The first n-1 members only wait;
-// the nth acts when it arrives.
+// advance starts the next generation if this member is at least the nth waiter and no generation is
+// active. Otherwise it waits for a change to the member's node or to the "in" node. The first n-1
+// waiters never start a generation; the nth does so when it arrives.
 func (b *DoubleBarrier) advance(ctx context.Context, name string, own *client.Watch) error {
 	names, _, err := b.c.Children(ctx, b.path, local)
 	if errors.Is(err, client.ErrNoNode) {
@@ -267,7 +271,8 @@ func (m *Attendance) release(ctx context.Context) (over bool, err error) {
 	}
 	alive, cancel := m.c.WhileAlive(ctx)
 	defer cancel()
-	// All nodes of a generation are made by one transaction, so "in" has the same czxid.
+	// One transaction creates the "in" node and moves the members into it, so this member's fencing
+	// token is also the czxid of its generation's "in" node.
 	err = m.c.Delete(alive, m.in, client.IfCzxid(m.Fence()))
 	switch {
 	case errors.Is(err, client.ErrNotEmpty):

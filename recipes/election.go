@@ -43,8 +43,8 @@ type Election struct {
 // NewElection returns the election at path, which need not exist. It does not contact the service.
 func NewElection(c *client.Client, path string) *Election { return &Election{c: c, path: path} }
 
-// Campaign blocks until the caller is elected, publishing value (at most 1 MiB). If ctx is done
-// first, the candidate withdraws and the error wraps ctx's cause.
+// Campaign blocks until the caller is elected, and publishes value (at most 1 MiB) in the
+// candidate's node. If ctx is done first, the candidate withdraws and the error wraps ctx's cause.
 //
 // Campaign can also fail with [ErrLost] if its node is deleted, an error from
 // [client.Client.Create], or [client.ErrSessionExpired], after which it may be retried in a new

@@ -19,8 +19,8 @@ type observeSettings struct {
 
 // ObserveAfter resumes after last, a term reported by an earlier observation in any process, and
 // replays subsequent changes. To resume from a zxid, set only Term.At; 0 precedes all transactions.
-// If that history has been compacted, the first term has Missed set. By default observation starts
-// with the current leader.
+// If the service has compacted the history after that point, the first reported term has Missed
+// set. By default observation starts with the current leader.
 func ObserveAfter(last Term) ObserveOption {
 	return func(s *observeSettings) { s.last = &last }
 }
@@ -35,7 +35,7 @@ func ObserveAfter(last Term) ObserveOption {
 //
 // Its persistent watch survives reconnects and, with [client.Config].Renew, session expiry. Terms
 // are skipped only if the required history was compacted or the reader falls behind by 4096 events
-// or 4 MiB. It then reloads the current leader and sets Missed.
+// or 4 MiB. The observation then reloads the current leader and sets [Term].Missed.
 //
 // An Observation keeps all candidates' values in memory, makes one small read per change, and runs
 // a goroutine until closed.

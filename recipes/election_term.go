@@ -18,8 +18,8 @@ type Term struct {
 	Path    string           // leader's node
 	Session client.SessionID // leader's session
 
-	// At is the transaction that produced this state. For the first term and after a gap, it is the
-	// possibly later zxid at which the state was read.
+	// At is the transaction that produced this state. For the first reported Term, and for the
+	// first after a gap, At is instead the zxid at which the state was read, which may be later.
 	At client.Zxid
 
 	// Missed reports whether terms or values may have been skipped since the previous Term.
@@ -68,7 +68,7 @@ func (s *termTracker) load(ctx context.Context, c *client.Client, options ...cli
 
 // loadFirst is like load, but reads only the first candidate if there are many.
 func (s *termTracker) loadFirst(ctx context.Context, c *client.Client) (client.Zxid, error) {
-	for c.Level() != client.Stale { // this takes several reads, and Stale reads are not monotonic
+	for c.Level() != client.Stale { // the loop needs monotonic reads, which Stale reads are not
 		var listed, at client.Zxid
 		parent, _, err := c.Exists(ctx, s.path, linearizable, client.WithZxid(&listed))
 		if err != nil || parent.NumChildren <= linePage {
@@ -130,8 +130,9 @@ func (s *termTracker) leader(at client.Zxid) (Term, bool) {
 	missed := s.missed
 	s.missed = false
 	if s.last != nil && s.last.Zxid == now.Zxid && s.last.Path == now.Path && since <= s.last.At {
-		// Terms only increase, so an unchanged term was never interrupted. But if there was no
-		// leader before and is none now, one may have been missed in between.
+		// The state is the same as last reported. Terms only increase, so if the same leader is
+		// still in place, there was no other leader in between. But if there was no leader before a
+		// gap and there is none now, a leader may have come and gone during the gap.
 		if !missed || now.Zxid != 0 {
 			return *s.last, false
 		}

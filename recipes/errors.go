@@ -81,8 +81,8 @@ func isConflict(err error) bool {
 }
 
 // readAgain reports whether a failed read should be retried because the session is being renewed
-// (Config.Renew) or a listing outlasted the servers' history. It is always false once ctx is done,
-// whatever the cause.
+// (Config.Renew) or a listing outlasted the servers' history. It returns false once ctx is done,
+// even if ctx's cause is one of those errors.
 func readAgain(ctx context.Context, c *client.Client, err error) bool {
 	state, _ := c.State()
 	return ctx.Err() == nil && !state.Final() && (errors.Is(err, client.ErrSessionExpired) || errors.Is(err, client.ErrCompacted))

@@ -54,8 +54,9 @@ type Explanation struct {
 	// local and server clocks agree. Expiry may take about three seconds longer.
 	Left time.Duration
 
-	// IgnoredBy is a ZooKeeper library that contends here and by default ignores one of the native
-	// contenders, so both may hold the lock. See [CompatibleWith].
+	// IgnoredBy names a ZooKeeper library that has a contender at this path and by default does not
+	// wait for one of this package's contenders here. Both contenders may therefore hold the lock
+	// at the same time. See [CompatibleWith].
 	IgnoredBy Library
 }
 
@@ -70,9 +71,9 @@ type Claim struct {
 	WaitsFor string // node that must be deleted first; empty for a holder
 
 	// Session describes the node's owner: its client name, its server and, if detached, the time
-	// until expiry. Only its own server reports the last contact. If Ended is set, the session
-	// ended after the snapshot and only its ID is known. An ID of 0 without a Lease means that the
-	// node has no owner and will not expire.
+	// until expiry. The time of the last contact is known only to the server that the session is
+	// attached to. If Ended is set, the session ended after the snapshot and only its ID is known.
+	// An ID of 0 without a Lease means that the node has no owner and will not expire.
 	Session client.SessionEntry
 	Ended   bool
 
@@ -169,8 +170,9 @@ func explainEphemeral(ctx context.Context, c *client.Client, path string, stat c
 	return e, addSessions(ctx, c, all)
 }
 
-// listNodes reads the node at path and its descendants, or only those whose relative names satisfy
-// near. It fails if there are too many, since a partial result could omit a contender.
+// listNodes reads the node at path and its descendants. If near is not nil, it keeps only the
+// descendants whose path relative to path satisfies near. It fails if the subtree has more than
+// explainMax nodes, since a partial result could omit a contender.
 func listNodes(
 	ctx context.Context, c *client.Client, path string, near func(name string) bool,
 ) (kept []client.Entry, missing missingChildren, zxid client.Zxid, err error) {
@@ -193,7 +195,8 @@ func listNodes(
 		return nil, nil, 0, fmt.Errorf("%w: the subtree has more than %d nodes", client.ErrTooMany, explainMax)
 	}
 	if missing["/"] == 1 && !slices.ContainsFunc(kept, func(e client.Entry) bool { return e.Path == access.ReservedRoot }) {
-		// The service's own subtree contains no recipes.
+		// If the one unreadable child of the root is the service's reserved subtree, do not count
+		// it as missing, because it contains no recipes.
 		var names []string
 		names, _, err = c.Children(ctx, "/")
 		if slices.Contains(names, nodepath.Name(access.ReservedRoot)) {
@@ -268,8 +271,9 @@ func markLeased(ctx context.Context, c *client.Client, all []Explanation) (err e
 	return nil
 }
 
-// markHidden marks the claims of unlisted sessions as Hidden rather than Ended if the caller lacks
-// permission to list all sessions.
+// markHidden handles claims whose session was not in the session list. If the caller lacks
+// permission to list all sessions, such a session may still be alive, so its claims are marked
+// Hidden rather than Ended.
 func markHidden(ctx context.Context, c *client.Client, unlisted map[client.SessionID][]*Claim) error {
 	if len(unlisted) == 0 {
 		return nil

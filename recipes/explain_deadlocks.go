@@ -13,9 +13,9 @@ import (
 // next claim's session, and the last waits for the first. A cycle of length one is a session
 // waiting for itself. In an etcd lock, the lease takes the place of the session.
 //
-// If each session runs a single task, a cycle is a deadlock until a waiter gives up. A session with
-// concurrent tasks may still break it. Pass the result of one [ExplainTree] call; mixing snapshots
-// can produce cycles that never existed.
+// If each session runs a single task, a cycle is a deadlock until a waiter gives up. If a session
+// runs concurrent tasks, one of them may still release a lock and break the cycle. Pass the result
+// of one [ExplainTree] call; mixing snapshots can produce cycles that never existed.
 func Circles(all ...Explanation) [][]Claim {
 	g := waitGraph{owner: map[string]claimant{}, out: map[claimant][]Claim{}, path: map[claimant]int{}}
 	for _, e := range all {
@@ -49,8 +49,9 @@ func (a claimant) compare(b claimant) int {
 	return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.lease, b.lease))
 }
 
-// blockedBy returns the node that c is waiting for, or "". The head of a semaphore's queue is
-// blocked by a specific holder only if there is exactly one; otherwise any of them could release.
+// blockedBy returns the node that c is waiting for, or "". The first waiter of a semaphore counts
+// as blocked by a holder only if that is the sole holder. With several holders, a release by any of
+// them could unblock the waiter, so blockedBy returns "".
 func (e Explanation) blockedBy(c Claim, holders []Claim) string {
 	switch {
 	case c.Holds:

@@ -11,8 +11,8 @@ import (
 )
 
 // explainEtcdLocks explains the etcd locks and elections in tree, and returns the remaining nodes.
-// All etcd keys are siblings, so any unreadable key could be a contender and leaves all holders
-// unknown.
+// All etcd keys are stored as sibling nodes, so an unreadable key could be a contender for any
+// lock. If there is such a key, no lock's holder is known and no locks are returned.
 func explainEtcdLocks(tree []client.Entry, missing missingChildren, zxid client.Zxid) (locks []Explanation, rest []client.Entry) {
 	var keys []client.Entry
 	paths := map[string]bool{}
@@ -33,8 +33,9 @@ func explainEtcdLocks(tree []client.Entry, missing missingChildren, zxid client.
 func etcdLockOf(n client.Entry) string { return keyspace.LockOf(n.Path, int64(n.Stat.Owner)) }
 
 // explainEtcdLock explains the lock at path. keys holds the contenders of all etcd locks, sorted by
-// path. A contender waits for the latest earlier key with the lock's prefix, so the lock "a" also
-// waits for the lock "a/b".
+// path. In etcd, a contender waits for the most recently created key that is older than its own and
+// has the lock's name as a prefix. Contenders for the lock "a" therefore also wait for contenders
+// for the lock "a/b".
 func explainEtcdLock(path string, keys []client.Entry, zxid client.Zxid) Explanation {
 	var line []client.Entry
 	i, _ := slices.BinarySearchFunc(keys, path, func(n client.Entry, path string) int { return nodepath.Compare(n.Path, path) })

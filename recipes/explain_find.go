@@ -14,8 +14,9 @@ import (
 
 // ExplainTree explains every recipe or session-owned node in a single snapshot of the subtree,
 // sorted by path. That includes ZooKeeper and etcd locks. Pass the result to [Circles] to find
-// deadlocks. The cost does not grow with the number of other nodes. The caller needs read
-// permission somewhere in the subtree; [PurposeUnreadable] and [PurposeTruncated] mark omissions.
+// deadlocks. The cost depends on the nodes explained, not on the total size of the subtree. The
+// caller needs read permission somewhere in the subtree; [PurposeUnreadable] and [PurposeTruncated]
+// mark omissions.
 //
 // A TTL node named results/key-… counts as the result of a [Once], not as a lease, and is omitted.
 // Above 10,000 nodes, ExplainTree skips TTL nodes that have children, which no recipe creates.

@@ -25,7 +25,8 @@ func foreignSemaphoreAt(n client.Entry, below map[string][]client.Entry) (s fore
 	s.holders = ephemeralNamed(below[s.leases], layout.IsCuratorLease)
 	if len(s.holders) > 0 {
 		s.waiters = contenderNodes(below[s.queue])
-		// The first waiter creates its lease in advance, and leaves the queue once that is valid.
+		// Curator's first waiter creates its lease node before a permit is free, and leaves the
+		// queue only once the lease is within the limit. That lease is not a holder yet.
 		if last := len(s.holders) - 1; last > 0 && len(s.waiters) > 0 {
 			if lease, first := s.holders[last].Stat, s.waiters[0].Stat; lease.Owner == first.Owner && lease.Czxid > first.Czxid {
 				s.holders = s.holders[:last]
@@ -52,9 +53,10 @@ func (s foreignSemaphore) claims() []Claim {
 }
 
 // addKazooQueues reads the wait queues of kazoo semaphores that are missing from tree and appends
-// them. A queue is a sibling of its semaphore, so the root's queue lies outside the subtree. Find
-// also omits empty queues. If the semaphore's node already existed, so that kazoo stored no limit
-// in it, only the queue distinguishes it from a group.
+// them. A queue can be missing for two reasons. kazoo stores it as a sibling of the semaphore, so
+// the queue of a semaphore at the subtree's root lies outside the subtree. Also, Find omits empty
+// queues. Even an empty queue matters, because kazoo stores no limit in a semaphore node that
+// already existed. Only the queue's existence then distinguishes the semaphore from a group.
 func addKazooQueues(
 	ctx context.Context, c *client.Client, tree []client.Entry, missing missingChildren, zxid client.Zxid,
 ) ([]client.Entry, error) {
@@ -85,8 +87,8 @@ func addKazooQueues(
 	return tree, nil
 }
 
-// addWriteLocks adds claims for writers, the contenders of ZooKeeper's WriteLock recipe. They wait
-// for the other contenders, given by line, but those do not wait for them.
+// addWriteLocks adds claims for writers, the contenders of ZooKeeper's WriteLock recipe. A writer
+// waits for the ordinary contenders in line, but those contenders do not wait for writers.
 func addWriteLocks(claims []Claim, line, writers []client.Entry) []Claim {
 	if len(writers) == 0 {
 		return claims

@@ -75,7 +75,8 @@ func explainTree(tree []client.Entry, missing missingChildren, zxid client.Zxid)
 func timeLeft(s client.Stat) time.Duration { return time.Until(time.UnixMilli(s.MtimeMS + s.TTLMS)) }
 
 // lockClaims returns the claims in a wait queue. A reader waits for the nearest writer ahead of it,
-// and any other contender for its predecessor. The first waits for the lock-delay, if any.
+// and any other contender for its predecessor. A contender with no one to wait for waits for the
+// lock-delay node at path delay, if there is one.
 func lockClaims(line []client.Entry, delay string) []Claim {
 	var claims []Claim
 	exclusive := "" // the nearest writer ahead
@@ -136,8 +137,9 @@ func contenderNodes(nodes []client.Entry) []client.Entry {
 	return line
 }
 
-// purposeOf classifies a queue as a lock, an election or neither. Most libraries use lock nodes for
-// elections too, so native contenders take precedence.
+// purposeOf classifies a queue as a lock, an election or neither. Most ZooKeeper libraries use the
+// same node names for locks and elections, so if this package has a contender in the queue, that
+// contender's name decides.
 func purposeOf(line []client.Entry) Purpose {
 	purpose := PurposeNode
 	for _, n := range line {

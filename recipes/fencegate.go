@@ -14,13 +14,14 @@ import (
 //
 // A holder paused for longer than its session timeout may resume after its lock was reassigned, and
 // only the recipient of its requests can stop it. Because tokens increase, the gate rejects the old
-// holder once it has seen the new holder. Until then the old holder is admitted, which is harmless
-// if the action affects only that resource: it is indistinguishable from a timely action.
+// holder once it has seen the new holder. Until then the old holder is admitted. That is harmless
+// if the action affects only that resource, because the result is the same as if the old holder had
+// acted just before losing the lock.
 //
-// The gate never admits a token after a higher token unless both are shared, since concurrent
-// holders act in any order. A stale reader is thus admitted until a later writer is seen, and if
-// all holders are shared, as with a [Semaphore], none is rejected. Use one lock per resource;
-// tokens from different locks are not comparable.
+// The gate never admits a token after a higher token, unless both tokens are shared. Shared holders
+// hold the lock concurrently and may act in any order. A stale reader is therefore admitted until
+// the gate sees a later writer. If all holders are shared, as with a [Semaphore], no holder is ever
+// rejected. Use one lock per resource; tokens from different locks are not comparable.
 //
 // Prefer checking tokens in the resource itself, for example with a token column and "UPDATE …
 // WHERE token <= $1". Znodes need no gate; use [Hold.Commit]. If all actions pass through one

@@ -19,8 +19,8 @@ import (
 // 50,000 others were used. In that case release and reacquire the lock.
 //
 // A restart loses all state, which could let a stale holder act again. To prevent that, store
-// tokens with the resource, or start above the current zxid to force all earlier holders to
-// reacquire:
+// tokens with the resource, or create the gate with a minimum token above the current zxid, which
+// forces all earlier holders to reacquire their locks:
 //
 //	var now client.Zxid
 //	if err := c.Ping(ctx, client.WithZxid(&now)); err != nil { … }

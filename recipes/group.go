@@ -69,8 +69,9 @@ func (g *Group) Join(ctx context.Context, name string, metadata []byte) (*Member
 	return &Membership{r}, nil
 }
 
-// memberNameProblem returns the reason name is invalid for a member, or "". Service-assigned names
-// are reserved because the service does not skip a taken number, so the next member could not join.
+// memberNameProblem returns the reason name is invalid for a member, or "". Names that look
+// service-assigned are reserved. The service does not skip a sequence number whose name is already
+// taken, so a later Join that is assigned that name would fail.
 func memberNameProblem(name string) string {
 	if number, ok := strings.CutPrefix(name, memberPrefix); ok && number != "" && number == sequence(name) {
 		return "is reserved for names that the service assigns"

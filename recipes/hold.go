@@ -44,8 +44,9 @@ type Hold struct {
 // newHold returns a hold on nodes that the service has just confirmed. Its context carries the
 // values of ctx. It fails if the session has ended or may have.
 func newHold(ctx context.Context, c *client.Client, op, path string, nodes []node) (*Hold, error) {
-	// Get the context before comparing the ID. Sessions are sequential, so if the ID still matches
-	// the nodes' session, the context belongs to that session too.
+	// Get the session's context before comparing session IDs. A client has one session at a time
+	// and never returns to an old one. If the current session still owns the nodes, the context
+	// obtained earlier therefore belongs to that session too.
 	session := c.SessionContext()
 	if c.Session().ID != nodes[0].owner {
 		return nil, client.ErrSessionExpired
@@ -69,8 +70,9 @@ type withValues struct {
 	values context.Context
 }
 
-// Value consults the embedded context first, so that package context finds its cancellation key and
-// cancels descendants synchronously.
+// Value consults the embedded context first. Package context calls Value with a private key to find
+// the nearest cancelable ancestor, and must find the embedded one in order to cancel derived
+// contexts synchronously.
 func (c withValues) Value(key any) any {
 	if v := c.Context.Value(key); v != nil {
 		return v
@@ -78,8 +80,9 @@ func (c withValues) Value(key any) any {
 	return c.values.Value(key)
 }
 
-// watch cancels the hold when n is deleted, and returns once the hold has ended. After a Release it
-// returns the open watch, which the deletion will clear without an extra request.
+// watch cancels the hold when n is deleted, and returns once the hold has ended. If the hold ended
+// through Release, watch returns the watch without closing it. Release's deletion of the node fires
+// the watch, which saves the request that would remove it.
 func (h *Hold) watch(n node) *client.Watch {
 	w := n.watch
 	for h.ctx.Err() == nil {
@@ -222,11 +225,12 @@ func (h *Hold) commitAndEnd(ctx context.Context, ops ...client.Op) ([]client.Res
 //
 // Release returns ctx's cause if ctx is done first, or [client.ErrSuspect] if no server is
 // reachable before the session may have expired. Either way the node is deleted on reconnect or
-// session expiry. Release therefore returns within the session timeout, or in about two seconds if
-// that has already elapsed. If ctx is the hold's own context, it waits up to half a second.
+// session expiry. Release therefore returns within the session timeout. If the client has already
+// been disconnected for longer than the timeout, Release returns in about two seconds. If ctx is
+// the hold's own context, which Release itself cancels, Release waits up to half a second.
 //
-// During an export, Release waits for the outcome. After [client.ErrHandedOver] or
-// [client.ErrClosed], the node remains until the session ends.
+// While [client.Client.Export] is in progress, Release waits for the export to succeed or fail.
+// After [client.ErrHandedOver] or [client.ErrClosed], the node remains until the session ends.
 func (h *Hold) Release(ctx context.Context) error {
 	ctx, cancel := h.cancelHold(ctx)
 	defer cancel()

@@ -22,9 +22,10 @@ var ErrLapsed = errors.New("lease expired")
 // prevent expiry.
 //
 // Until [LeaseHold.Context] is canceled, the service grants the lease to no other process, provided
-// that clock rates are similar. The holder counts 7/8 of the duration, starting before its request.
-// The service counts the full duration from the grant or renewal, then deletes the node within
-// about three seconds, or later without a quorum. Each side uses only its own clock.
+// that clock rates are similar. The holder relies on the lease for 7/8 of the duration, measured
+// from just before it sent its request. The service measures the full duration from the grant or
+// renewal. It then deletes the node within about three seconds, or later if the cluster has no
+// quorum. Each side uses only its own clock.
 //
 // External deletion goes undetected until the next [LeaseHold.Renew] or [LeaseHold.Commit]. As with
 // any lock, protect actions that must not happen twice with Commit or the fencing token.
@@ -57,8 +58,9 @@ func (e *HeldError) Is(target error) bool { return target == ErrHeld }
 func NewLease(c *client.Client, path string) *Lease { return &Lease{c, path} }
 
 // TryAcquire acquires the lease for d, at millisecond resolution, and publishes holder (at most
-// 1 MiB). It returns a [HeldError] if the lease is held, even by this process. If no time remains
-// when the response arrives, it releases the lease and returns [ErrLapsed].
+// 1 MiB). It returns a [HeldError] if the lease is held, even by this process. If the response
+// arrives so late that the lease has already lapsed, TryAcquire releases the lease and returns
+// [ErrLapsed].
 //
 // If ctx is done first, TryAcquire releases any granted lease and returns ctx's cause. Other errors
 // come from [client.Client.Create]. If the session expires during the call and [client.Unknown]
@@ -102,8 +104,9 @@ func (l *Lease) tryAcquire(ctx context.Context, holder []byte, d time.Duration) 
 // original duration. The fencing token alone identifies the holder. The previous holder must no
 // longer use or release its hold.
 //
-// Resume returns [ErrLost] if the lease no longer exists, or [ErrLapsed], which may be retried, if
-// no time remains when the response arrives. Other errors come from [client.Client.Set].
+// Resume returns [ErrLost] if the lease no longer exists. It returns [ErrLapsed] if the response
+// arrives so late that the renewed lease has already lapsed; Resume may then be retried. Other
+// errors come from [client.Client.Set].
 func (l *Lease) Resume(ctx context.Context, fence client.Zxid) (*LeaseHold, error) {
 	h, err := l.resume(ctx, fence)
 	return h, failedWaiting(l.c, "lease", l.path, err)

@@ -11,17 +11,20 @@ const (
 	// exportRetryPause is the delay between delete attempts while the client is being exported.
 	exportRetryPause = 50 * time.Millisecond
 
-	// linePage is the number of names that one read of a wait queue returns. The page size grows up
-	// to linePageMax while the names come from other libraries.
+	// linePage is the number of names that one read of a wait queue returns. Other libraries' names
+	// do not sort by sequence number and must all be read, so the page size grows up to linePageMax
+	// while a listing finds such names.
 	linePage    = 32
 	linePageMax = 1 << 12
 
-	// wakeMin is the minimum number of waiters worth waking with an extra write. Leaving the wait
-	// queue already wakes one.
+	// wakeMin is the minimum number of waiters worth waking with an extra write; see [wake]. A
+	// single waiter needs no such write, because it wakes when its predecessor leaves the wait
+	// queue.
 	wakeMin = 2
 
 	// backoffFactor is how much each conflict lengthens the delay before a retry, up to backoffMax.
-	// That is enough for a few thousand writers with a round trip of a millisecond.
+	// backoffMax is long enough to spread out a few thousand writers if a round trip takes a
+	// millisecond.
 	backoffFactor = 4
 	backoffMax    = 5 * time.Second
 
@@ -31,9 +34,9 @@ const (
 	// half a gigabyte, which is unlikely to be intended.
 	cacheNodesMax = 1 << 20
 
-	// publishEvery is the number of events a cache applies between views during a burst. After each
-	// view, the next change to a node costs a few 500-byte copies, which is small when amortized
-	// over this many events.
+	// publishEvery is the number of events a cache applies between views during a burst. A view
+	// shares its B-tree with the cache, so after each view the first change to a node copies a few
+	// 500-byte B-tree nodes. That cost is small when amortized over this many events.
 	publishEvery = 256
 
 	// relistPause is the initial delay before a cache or observation lists its tree again after
@@ -45,8 +48,8 @@ const (
 	// changesBuffer is how many changes fit in the channel of [Changes].
 	changesBuffer = 16
 
-	// changesWaitingMax limits the cache changes queued for one reader. Beyond it, starting over is
-	// cheaper than catching up.
+	// changesWaitingMax limits the cache changes queued for one reader. Beyond this limit,
+	// restarting the reader from a Reset is cheaper than delivering every change.
 	changesWaitingMax = 4096
 )
 
@@ -62,9 +65,10 @@ const (
 	// pruneMax limits the old versions deleted by one Set. A transaction allows 1000 operations.
 	pruneMax = 100
 
-	// takeoverBytesMax is the size limit in bytes up to which Set also saves an externally written
-	// value as a version. Requests are limited to 2 MiB, and a large old value must not block a new
-	// one.
+	// takeoverBytesMax limits the combined size, in bytes, of the values in one Set transaction.
+	// Set normally saves a value that was written directly to the node as a version, but skips that
+	// if the total would exceed this limit. Requests are limited to 2 MiB, and a large old value
+	// must not prevent writing a new one.
 	takeoverBytesMax = 3 << 19
 
 	// rereadPause is the delay before retrying a rejected read. A few requests per second are
@@ -81,21 +85,24 @@ const (
 
 // Queue
 const (
-	// queuePageMin is the minimum size of the second page of items that a consumer reads, which is
-	// needed only if the server lists claimed items. Pages grow to queuePageMax.
+	// queuePageMin is the minimum size of the second page of items that a consumer reads. The first
+	// page usually suffices, except with older servers, which also list claimed items. Each further
+	// page is larger, up to queuePageMax.
 	queuePageMin = 16
 	queuePageMax = 1 << 12
 
 	// queueTicketAttempts is how many times a consumer tries for the item assigned to its ticket
-	// before it claims the first free item instead. With backoff that takes a few dozen round
-	// trips.
+	// before it claims the first free item instead. With backoff, these attempts last as long as a
+	// few dozen round trips.
 	queueTicketAttempts = 4
 
-	// queuePollInterval bounds how long an item waits if the first idle consumer has died. Each
-	// other idle consumer makes one local read per interval.
+	// queuePollInterval is how often waiting consumers poll for items, at the cost of one local
+	// read each. Only the first waiting consumer watches the items, so this interval bounds how
+	// long an item waits if that consumer has died.
 	queuePollInterval = time.Second
 
-	// The defaults of [WorkerOptions]. Kubernetes kills a process 30 s after asking it to stop.
+	// The defaults of [WorkerOptions]. The stop timeout is below 30 s because Kubernetes kills a
+	// process 30 s after asking it to stop.
 	retryDelayDefault    = time.Second
 	maxRetryDelayDefault = 10 * time.Minute
 	stopTimeoutDefault   = 25 * time.Second
@@ -135,8 +142,8 @@ const (
 	rememberMax = (1<<40 - 1) * time.Millisecond
 
 	// storeRetryPause is the delay between attempts to store a result that was rejected by a quota,
-	// a full cluster or throttling. After storeWaitMax, which outlasts a burst, the caller gets the
-	// error.
+	// a full cluster or throttling. storeWaitMax is how long [Once.Do] waits for those attempts
+	// before it returns the error. It is longer than a burst of load lasts.
 	storeRetryPause = time.Second
 	storeWaitMax    = 10 * time.Second
 )
@@ -164,8 +171,8 @@ const (
 // Counter, Sequencer, RateLimiter
 const (
 	// counterConflictsMax is the number of conflicts after which a process joins a [Counter]'s wait
-	// queue. A chance collision resolves sooner, and queuing costs each process a write and a
-	// wakeup.
+	// queue. An occasional collision resolves in fewer attempts. Joining earlier would be wasteful,
+	// because queuing costs each process a write and a wakeup.
 	counterConflictsMax = 3
 
 	// compareFor is how long a [Counter] or [RateLimiter] falls back to compare-and-set before
@@ -177,9 +184,9 @@ const (
 	// slow disk.
 	counterTurnMax = time.Second
 
-	// rangesMax limits the numbers a [Sequencer] allocates in ranges. Single numbers come from a
-	// node version, which stays below a quarter of this for many years, so the sum fits in an
-	// int64.
+	// rangesMax limits the numbers a [Sequencer] allocates in ranges. The numbers issued singly are
+	// counted by a node's version, which stays below a quarter of rangesMax for many years. The sum
+	// of the two counts therefore fits in an int64.
 	rangesMax = 1 << 62
 
 	// rangeIncrMax is the largest range reserved with a server-side increment, which cannot enforce
@@ -188,15 +195,17 @@ const (
 	rangeIncrMax = 1 << 32
 
 	// bucketMargin allows for clock drift: a [RateLimiter] does not credit 1/100 of elapsed time. A
-	// slewing clock gains a twentieth of that. A larger margin would lower everyone's rate.
+	// clock that is being slewed gains a twentieth of that margin (1/2,000). A larger margin would
+	// lower the effective rate for all processes.
 	bucketMargin = 100
 
 	// bucketSkew is the difference between server clocks that a [RateLimiter] tolerates. It is
 	// subtracted from idle time measured by server timestamps.
 	bucketSkew = 100 * time.Millisecond
 
-	// bucketIdleMin is the minimum time since a process last read a bucket before it spends a write
-	// on measuring the bucket's idle time. Frequent callers measure time locally.
+	// bucketIdleMin is how long a process must have gone without reading a bucket before it may
+	// spend a write to learn from server timestamps how long the bucket was idle. A process that
+	// calls more often measures the elapsed time on its own clock.
 	bucketIdleMin = time.Second
 
 	// tokenTurnMax is how long a [RateLimiter]'s first waiter may leave available tokens untaken
@@ -205,23 +214,25 @@ const (
 	tokenTurnMax   = time.Second
 	tokenLinePause = 5 * time.Millisecond
 
-	// tokenLinePage is the number of waiters whose token counts are read. The rest are assumed to
-	// need one token each.
+	// tokenLinePage is the number of waiters whose token counts are read. Waiters beyond those are
+	// assumed to need one token each.
 	tokenLinePage = 4
 
-	// olderClientMemory is how long after its last write an older client is assumed to use a
-	// bucket.
+	// olderClientMemory is how long processes keep using compare-and-set on a bucket after a write
+	// by an older client, one that does not support [client.DrawOp]. That client is assumed to be
+	// active for this long.
 	olderClientMemory = 5 * time.Minute
 
-	// tokenPatience delays joining a [RateLimiter]'s wait queue. A process first waits this
-	// multiple of the refill time that serving it from the queue would waste.
+	// tokenPatience delays joining a [RateLimiter]'s wait queue. Serving a queued process takes
+	// about two writes, during which a small bucket is full and stops refilling. A process joins
+	// the queue only after waiting tokenPatience times as long as that lost refill time.
 	tokenPatience = 10
 
 	// drawsMax is the number of failed [client.DrawOp] writes after which [RateLimiter.Allow] gives
-	// up. The first may be based on a stale read.
+	// up. One failure is not enough, because the first write may be based on a stale read.
 	drawsMax = 2
 
-	// bucketPauseMax is the longest a waiting process goes without rereading the bucket. Other
-	// processes may have credited more time or changed the limit.
+	// bucketPauseMax is the longest a waiting process goes without rereading the bucket. In the
+	// meantime, other processes may have added more refill to the bucket or changed the limit.
 	bucketPauseMax = 10 * time.Second
 )

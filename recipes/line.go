@@ -173,9 +173,10 @@ func (me contender) find(ctx context.Context, c *client.Client, rule waitRule, g
 			return name, nil
 		}
 	}
-	// This server has applied the contender's join, so it lists every predecessor. It may still
-	// list some that have left, in which case the watch on them fires. So does the contender's own
-	// watch if its node is gone.
+	// A local read suffices. The connected server has applied the creation of this contender, so it
+	// lists every predecessor. It may still list predecessors that have left, but the watch that
+	// the caller sets on such a node then fires. Likewise, if this contender's node is gone, the
+	// watch on it fires.
 	ahead, err := sampleLine(ctx, c, me.line, me.name, local)
 	if err != nil {
 		return "", err
@@ -184,8 +185,8 @@ func (me contender) find(ctx context.Context, c *client.Client, rule waitRule, g
 }
 
 // confirmHold returns a hold for contenders that have reached the head of their queues. If the
-// client was disconnected while waiting, its session may have expired, so it first confirms with
-// the service that the nodes still exist.
+// client was disconnected while waiting, its session may have expired. In that case confirmHold
+// first checks with the service that the nodes still exist.
 func confirmHold(ctx context.Context, c *client.Client, op, path string, contenders []contender) (*Hold, error) {
 	for {
 		h, err := newHold(ctx, c, op, path, nodesOf(contenders))

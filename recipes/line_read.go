@@ -12,9 +12,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/layout"
 )
 
-// A lineSample is the subset of a wait queue needed to choose which contender to wait for. For each
-// name prefix, such as "lock-" or "read-", it contains at least the first contender and the last
-// one before a given position. Its size does not grow with the number of native contenders.
+// A lineSample is the subset of a wait queue needed to choose which contender to wait for. It
+// covers the contenders ahead of a given position. For each name prefix, such as "lock-" or
+// "read-", it contains at least the first and the last of those contenders. Its size does not grow
+// with the number of contenders created by this package.
 type lineSample struct {
 	names   []string // in queue order
 	length  int      // queue length; if partial is set, it counts all children
@@ -82,8 +83,8 @@ func sampleLine(ctx context.Context, c *client.Client, line, before string, leve
 }
 
 // lastInRange returns the highest sequence number in (known, end) among the children with the given
-// prefix, or known if there is none. It first looks just before end, which usually succeeds in a
-// busy queue, and then bisects.
+// prefix, or known if there is none. It first reads the page just before end, which in a busy queue
+// usually contains the result. If that page has no match, it bisects the rest of the range.
 func lastInRange(ctx context.Context, c *client.Client, line, prefix string, known, end int64) (int64, error) {
 	for from := max(known, end-linePage); known+1 < end; from = known + (end-known-1)/2 {
 		page, err := c.ChildrenPage(ctx, line, sequentialName(prefix, from), linePage, local)

@@ -8,7 +8,7 @@ import (
 )
 
 // A waiter waits on behalf of a contender. It also watches the contender's own node to detect its
-// deletion. The caller must call close or take over that watch.
+// deletion. The caller must either call close or take ownership of the watch in the own field.
 type waiter struct {
 	c  *client.Client
 	me contender
@@ -50,8 +50,9 @@ func (w *waiter) wait(ctx context.Context, rule waitRule, await awaitFunc) error
 				continue
 			}
 		}
-		// The contender's node may have been replaced by one with the same name. That event arrives
-		// before any response that shows the new node.
+		// The contender's node may have been deleted and replaced by another node with the same
+		// name. The deletion event arrives before any response that shows the new node, so a
+		// non-blocking check of the watch detects this.
 		select {
 		case <-w.own.C():
 			w.own = nil
@@ -87,7 +88,8 @@ func (w *waiter) awaitNode(ctx context.Context, path string) (first bool, err er
 	return w.awaitEither(ctx, other)
 }
 
-// awaitEither waits for other or w.own to fire, and closes other. first is as for awaitNode.
+// awaitEither waits for other or w.own to fire, and closes other. first reports that the contender
+// now heads the queue.
 func (w *waiter) awaitEither(ctx context.Context, other *client.Watch) (first bool, err error) {
 	defer other.Close()
 	select {
@@ -95,8 +97,9 @@ func (w *waiter) awaitEither(ctx context.Context, other *client.Watch) (first bo
 		if !fired {
 			return false, other.Err()
 		}
-		// Compare czxids, because the same transaction may also have deleted this contender, whose
-		// event would arrive next.
+		// e.First is the czxid of the queue's new head, if the server reported one. Do not infer
+		// from the deletion alone that this contender is first: the same transaction may also have
+		// deleted this contender, and that event would arrive next.
 		return e.First == w.me.czxid, nil
 	case _, fired := <-w.own.C():
 		if !fired {

@@ -9,10 +9,10 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// wake wakes the waiters that can proceed concurrently with the caller, by rewriting their nodes in
-// the background; each waiter watches its own node. Without this write, or if it fails, each waits
-// for its predecessor, which takes one commit per waiter. The caller must call stop after its own
-// write.
+// wake wakes the waiters that can proceed concurrently with the caller. Each waiter watches its own
+// node, so wake rewrites those nodes in one background transaction. That write is only an
+// optimization: without it, each waiter wakes when its predecessor leaves, which takes one commit
+// per waiter. The caller must call stop once its own write has finished.
 func wake(ctx context.Context, c *client.Client, line string, waiters []client.Child) (stop func()) {
 	if len(waiters) < wakeMin {
 		return func() {}

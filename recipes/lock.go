@@ -38,8 +38,8 @@ type lockSettings struct {
 type LockOption func(*lockSettings)
 
 // WithLabel stores data (at most 1 MiB) in the contender's node for other processes to read. By
-// default the node is empty. Do not set the node directly: data that begins with "shared\n" then
-// marks a downgraded writer, and admits readers.
+// default the node is empty. Do not overwrite the node's data directly. If the new data begins with
+// "shared\n", other contenders take the node for a downgraded writer, and readers acquire the lock.
 func WithLabel(data []byte) LockOption {
 	return func(s *lockSettings) { s.data = slices.Clone(data) }
 }
@@ -60,8 +60,9 @@ func NewMultiLock(c *client.Client, paths []string, options ...LockOption) *Lock
 }
 
 // Acquire blocks until the lock is acquired. If ctx is done first, it leaves the queue and returns
-// an error wrapping ctx's error and cause. If no server is reachable, a request that was not sent
-// is dropped; otherwise Acquire returns half a second later and leaves the queue on reconnect.
+// an error wrapping ctx's error and cause. If ctx is done while no server is reachable and the
+// request to join the queue has not been sent, the request is dropped. If it has been sent, Acquire
+// returns half a second later, and its node is deleted when the client reconnects.
 //
 // Acquire can also fail with [ErrLost] if its node is deleted, an error from
 // [client.Client.Create], or [client.ErrSessionExpired], after which it may be retried in a new
@@ -85,8 +86,8 @@ func (l *Lock) TryAcquire(ctx context.Context) (*Hold, error) {
 // Resume adopts a lock from a session transferred by [client.Client.Export]. node is the previous
 // owner's [Hold.Path], and the fencing token is preserved. If that owner was still waiting, Resume
 // blocks like [Lock.Acquire]. On failure the node remains in place unless it was lost, and Resume
-// may be retried. A shared node stays shared; adopt a reader's with [FindTicket] and
-// [Ticket.Await].
+// may be retried. A reader or downgraded writer does not become exclusive by being resumed. To
+// adopt a reader's node, use [FindTicket] and [Ticket.Await].
 //
 // It returns [ErrLost] if the session has no such node in the queue, [client.ErrBadArguments] for a
 // multi-lock, and otherwise fails like Acquire.

@@ -72,8 +72,8 @@ func (l *Lock) delayAndMark(ctx context.Context, contenders []contender, wait, r
 }
 
 // awaitDelay waits out a lock's delay, starting it if the previous holder was lost. mine reports
-// that the marker belongs to this contender, which already held the lock in the process that handed
-// over the session.
+// that the marker node belongs to this contender. That happens when the contender already held the
+// lock in another process, which then handed its session over to this one.
 func (l *Lock) awaitDelay(ctx context.Context, me contender, wait bool) (mine bool, err error) {
 	mark, delay := nodepath.Join(me.line, markName), nodepath.Join(me.line, delayName)
 	for {

@@ -14,7 +14,8 @@ type node struct {
 	owner client.SessionID
 	alias string // path of the second node that CompatibleWith creates, or empty
 
-	// watch, if non-nil, has not fired since the node was last seen. The hold takes it over.
+	// watch is a watch on the node that has not fired since the node was last known to exist, or
+	// nil. A [Hold] created for the node reuses this watch instead of setting its own.
 	watch *client.Watch
 }
 

@@ -51,9 +51,9 @@ type Once struct {
 }
 
 // A Step is a function run by [Once]. Its context carries the caller's values, has no deadline, and
-// is canceled with the caller's or when the hold is lost. It returns a result of at most 1 MiB and
-// up to 998 operations to commit with it. A step that stops early, as when its context is canceled,
-// must return an error; otherwise it may be recorded as finished.
+// is canceled when the caller's context is done or the hold is lost. It returns a result of at most
+// 1 MiB and up to 998 operations to commit with it. A step that stops early, as when its context is
+// canceled, must return an error; otherwise it may be recorded as finished.
 type Step func(ctx context.Context, h *Hold) (result []byte, ops []client.Op, err error)
 
 // NewOnce returns the Once at path, which need not exist. It does not contact the service. Results
@@ -64,15 +64,16 @@ func NewOnce(c *client.Client, path string, remember time.Duration) *Once {
 
 // Do returns the retained result for key. If there is none, it runs step, stores and returns the
 // result, and sets ran. It blocks while another process runs the key's step. Canceling ctx cancels
-// the step, and Do fails once the step returns. After a later cancellation the result may still be
-// stored for the next call.
+// the step, and Do fails once the step returns. If ctx is canceled after the step has returned, Do
+// may fail but the result may still be stored, in which case the next call returns it.
 //
-// If a quota or the cluster is full, Do fails before running the step, provided that an earlier
-// result is retained. A step that has started can store its result in a quarter of the limit's
-// headroom, which is at least 16 KiB. If the result is still rejected, Do keeps the lock, retries
-// and logs. It returns the error after ten seconds or when ctx is done, and keeps retrying in the
-// background for the retention time or until the lock is lost, so the data of the step's operations
-// must not be modified. If the process exits first, the step runs again.
+// If a quota or the cluster is full, Do fails before running the step, provided that the Once still
+// retains the result of some earlier step. A step that has already started may use a quarter of the
+// limit's headroom, at least 16 KiB, to store its result. If the result is still rejected, Do keeps
+// the lock, retries the write and logs the failures. After ten seconds, or when ctx is done, Do
+// returns the error. The retries continue in the background until the retention time has passed or
+// the lock is lost, so the caller must not modify the data of the step's operations. If the process
+// exits before the result is stored, the next caller runs the step again.
 //
 // Errors from step are returned but not retained. If the lock or session is lost during the step,
 // Do writes nothing and returns [ErrLost] or [client.ErrSessionExpired]. An out-of-range retention

@@ -5,9 +5,9 @@ import "github.com/coxswain-io/coxswain/client"
 // transactionsPerMSMax is an upper bound on the transactions a cluster applies per millisecond.
 const transactionsPerMSMax = 10_000
 
-// An origin distinguishes a node from a later one at the same path. Unlike a fencing token, it
-// survives a standby's promotion, which moves the czxid far ahead but keeps the creation time
-// (H-3).
+// An origin distinguishes a node from a later one at the same path. The czxid alone cannot do that,
+// because promoting a standby cluster gives each node a much higher czxid. Promotion keeps the
+// creation time, so an origin includes both (H-3).
 type origin struct {
 	czxid   client.Zxid // zero until a node is seen
 	ctimeMS int64

@@ -82,8 +82,9 @@ func assigned(partitions, members []string, member string) map[string]bool {
 	if !slices.Contains(members, member) {
 		return own
 	}
-	// Sort the members so that all processes break hash ties identically. The slash keeps partition
-	// names distinct from member names, since equal strings yield the lowest possible hash.
+	// Sort the members so that all processes break hash ties identically. The "/" prefix keeps a
+	// partition name from equaling a member name. Equal names would yield the lowest possible hash,
+	// so that member would lose that partition to every other member.
 	table := rendezvous.New(slices.Sorted(slices.Values(members)), xxhash.Sum64String)
 	for _, partition := range partitions {
 		if table.Lookup("/"+partition) == member {

@@ -57,9 +57,10 @@ type assignmentEvent struct {
 	err error // set if acquiring the lock failed
 }
 
-// A Partition is owned by this member until its Context is canceled, which may happen before it is
-// received. Always release it: until then this member cannot reacquire it, and others cannot
-// acquire it while the session is alive.
+// A Partition is owned by this member until its Context is canceled. That may happen even before
+// the Partition is received from [Partitions.C]. Always release a Partition. Until it is released,
+// this member cannot reacquire the partition, and other members cannot acquire it while this
+// member's session is alive.
 type Partition struct {
 	*Hold
 	Name string
@@ -320,7 +321,8 @@ func (p *Partitions) own(line context.Context, t *assignment) {
 	if p.report(assignmentEvent{assignment: t, own: own}) {
 		p.awaitRelease(own)
 	}
-	// The user's release may have been canceled. This one persists until the session ends.
+	// Release again, because the user's Release call may have been canceled. This call ignores
+	// cancellation, and the deletion is retried until it succeeds or the session ends.
 	_ = hold.Release(detach(line))
 	p.report(assignmentEvent{assignment: t})
 }

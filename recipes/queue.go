@@ -29,9 +29,9 @@ import (
 // item. The others also poll once a second, so a dead consumer does not stall the queue.
 //
 // An item added by Put or [Queue.PutOp] remains until acknowledged. No other consumer receives it
-// until the context of its [Delivery] is canceled. If the consumer crashes or releases the item, it
-// is redelivered next, possibly after later items of the same priority were taken.
-// [Queue.PutAfter] and [Delivery.Retry] delay an item without holding up the others.
+// until the context of its [Delivery] is canceled. If the consumer crashes or releases the item,
+// the item is the next one delivered. Later items of the same priority may have been taken in the
+// meantime. [Queue.PutAfter] and [Delivery.Retry] delay an item without holding up the others.
 // [Queue.Consume] is a worker with retries, a queue for failed items and a graceful stop.
 //
 // [Delivery.Ack] can commit results to the tree atomically with the acknowledgment, so they are
@@ -41,15 +41,15 @@ import (
 //
 // Do not create children under an item; they mark it as taken.
 //
-// Put, Take and Ack cost one write each. Consumers that take at the same time spend a second write
-// on a ticket, which assigns consecutive items to them. If such a consumer crashes, its item may
-// wait until its session expires, as if it had been claimed. Take reads about 70 bytes for each
-// consumer that takes at the same instant. Every server keeps all items in memory, so a queue suits
-// thousands of items, not millions.
+// Put, Take and Ack cost one write each. Consumers that take at the same time each spend a second
+// write to create a ticket node. The order of the tickets assigns a different item to each
+// consumer. If such a consumer crashes, its item may wait until its session expires, as if it had
+// been claimed. Take reads about 70 bytes for each consumer that takes at the same instant. Every
+// server keeps all items in memory, so a queue suits thousands of items, not millions.
 //
 // An item's ID is the path that Put returns, and the queue never gives it to another item. IDs are
-// not consecutive. An unused queue leaves no node; below feature level 14, it keeps its counter in
-// /jobs/items until you delete that node.
+// not consecutive. The service deletes the nodes of an empty, unused queue. Below feature level 14,
+// /jobs/items holds the counter for item IDs and remains until you delete it.
 //
 // Queue corresponds to kazoo's LockingQueue and Curator's DistributedPriorityQueue with a lock
 // path.
@@ -58,8 +58,9 @@ type Queue struct {
 	path   string
 	commit *CommitFunc // writes the claims of [Queue.TakeFor]; a pointer keeps Queue comparable
 
-	// keepsClaim makes a canceled Take return an item that it was already claiming. Releasing the
-	// item would use up one of its delivery attempts.
+	// keepsClaim changes what Take does if it is canceled while its claim is in flight: it returns
+	// the item to the caller instead of releasing it. Releasing the item would use up one of its
+	// delivery attempts.
 	keepsClaim bool
 }
 
@@ -199,9 +200,9 @@ func (q *Queue) await(ctx context.Context) (*Delivery, error) {
 	}
 }
 
-// consumersWithItems returns the consumers to wake: those queued behind me, the first consumer, up
-// to the number of additional free items. It ignores errors, which the caller's own attempt will
-// report.
+// consumersWithItems returns the consumers that me, the first consumer, should wake: one of the
+// consumers queued behind me for each free item beyond the one that me will take. It ignores read
+// errors, because the caller's own attempt to take an item will report them.
 func (q *Queue) consumersWithItems(ctx context.Context, me contender) []client.Child {
 	line, _, _ := q.c.Exists(ctx, me.line, local)
 	if line.NumChildren <= wakeMin {
@@ -215,8 +216,9 @@ func (q *Queue) consumersWithItems(ctx context.Context, me contender) []client.C
 	return page.Children
 }
 
-// awaitTurn returns nil once me is the first consumer. Until then it polls and returns any
-// unclaimed item, because a dead consumer stays first until its session expires.
+// awaitTurn waits until me is the first consumer, and then returns nil. While waiting it also polls
+// for items, and returns early if it claims one. Polling is needed because only the first consumer
+// watches the items, and a dead consumer stays first until its session expires.
 func (q *Queue) awaitTurn(ctx context.Context, me contender) (*Delivery, error) {
 	var running sync.WaitGroup
 	defer running.Wait()

@@ -49,8 +49,9 @@ func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string,
 	}
 }
 
-// locate returns the current path of the item with the given ID, or "". An item never returns to
-// its first path, so a concurrent retry is not missed.
+// locate returns the current path of the item with the given ID, or "". It looks for the item under
+// its original name first and under a retry name second. [Delivery.Retry] never restores the
+// original name, so this order cannot miss an item that is renamed concurrently.
 func (q *Queue) locate(ctx context.Context, id string) (string, error) {
 	if _, there, err := q.c.Exists(ctx, id, linearizable); there || err != nil {
 		return id, err

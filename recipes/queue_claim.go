@@ -15,9 +15,10 @@ import (
 
 // If all consumers claim the first free item, only one succeeds per round trip. After a collision
 // each consumer therefore creates a ticket, an ephemeral sequential node, and the owner of the kth
-// ticket claims the kth free item. A claim deletes its ticket, so the other assignments stay the
-// same and all consumers proceed in parallel. Tickets only avoid collisions; the claim node alone
-// decides who owns an item.
+// ticket claims the kth free item. The transaction that claims an item also deletes the consumer's
+// ticket. One ticket and one free item thus disappear together, so the other consumers keep their
+// assigned items and all can proceed in parallel. Tickets only avoid collisions; the claim node
+// alone decides who owns an item.
 const (
 	ticketsName  = "tickets"
 	ticketPrefix = layout.TicketPrefix
@@ -134,7 +135,9 @@ func (q *Queue) takeWithTicket(ctx context.Context, ticket contender, ahead int)
 // assignment returns the unclaimed items through the one assigned to ticket, and the current number
 // of earlier tickets, capped at ahead.
 func (q *Queue) assignment(ctx context.Context, ticket contender, ahead int) ([]node, int, error) {
-	// A claim between the two reads shifts the result. They are sent together, so that is rare.
+	// The tickets and the items are read separately. If another consumer claims an item between the
+	// two reads, they disagree and this ticket maps to the wrong item. The reads are sent
+	// concurrently to make that rare, and are retried if their zxids differ.
 	for attempts := 1; ; attempts++ {
 		var names []string
 		var namesAt client.Zxid

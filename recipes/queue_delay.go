@@ -19,12 +19,14 @@ import (
 	"github.com/coxswain-io/coxswain/internal/writekey"
 )
 
-// A delayed item has a TTL node as its child. Consumers of every release skip an item that has a
-// child and wake when the child is deleted, so only the service's clock decides when it is due.
+// A delayed item has a TTL node as its child. Consumers, including those of older releases, skip an
+// item that has a child and wake when the child is deleted. The item is therefore due when the TTL
+// node expires, which depends only on the service's clock.
 //
-// The delivery count is derived from the number of changes to an item's children, which delay nodes
-// would distort. A delayed item is therefore always a new node with exactly one delay, and its name
-// records the earlier deliveries:
+// The delivery count is derived from the number of changes to an item's children, since each
+// delivery creates a claim child. Adding delay nodes to an existing item would inflate that count.
+// A delayed item is therefore always a new node with exactly one delay node, and its name records
+// the number of earlier deliveries:
 //
 //	500-0000000000-delayed-06180339887498948482  added with a delay; the number makes it unique
 //	500-0000000007-retry-0000000003              500-0000000007, returned after its third delivery
@@ -38,9 +40,9 @@ const (
 const DelayMax = (1<<40 - 1) * time.Millisecond
 
 // PutAfter is like [Queue.Put], but no consumer receives the item before delay has passed. The
-// delay ends as a [client.TTL] does, never early. The item then goes behind the waiting items of
-// its priority. A negative delay means none, and one above [DelayMax] fails with
-// [client.ErrBadArguments].
+// delay is implemented with a [client.TTL] node, so it may end late but never early. The item then
+// goes behind the waiting items of its priority. A negative delay means none, and one above
+// [DelayMax] fails with [client.ErrBadArguments].
 func (q *Queue) PutAfter(ctx context.Context, delay time.Duration, data []byte, options ...PutOption) (string, error) {
 	var key string
 	if id, keyed := writekey.Of(ctx); keyed && delay > 0 {
@@ -59,7 +61,7 @@ func (q *Queue) PutAfter(ctx context.Context, delay time.Duration, data []byte, 
 }
 
 // PutAfterOps returns the operations of [Queue.PutAfter] for the caller's transaction. The result
-// of the first has the item's path.
+// of the first operation contains the item's path.
 //
 // The item's name is derived from key, or random if key is empty. Pass a key that is unique to the
 // item if the transaction must be the same each time, as under [client.WithIdempotencyKey].
@@ -94,8 +96,8 @@ func (q *Queue) putOps(key string, delay time.Duration, data []byte, priority in
 // changes, but it keeps its [Delivery.ID], its ACL and its count of deliveries.
 //
 // Retry ends the delivery and fails as [Delivery.Ack] does. If the item's ACL has digest entries
-// that the caller may not read, the item keeps its path and place, and the delay counts as a
-// delivery.
+// that the caller may not read, the item cannot be recreated under a new name. It then keeps its
+// path and its place in the queue, and the delay adds one to its delivery count.
 func (d *Delivery) Retry(ctx context.Context, delay time.Duration) error {
 	d.triedToEnd.Store(true)
 	ops, err := d.queue.RetryOps(ctx, d.Path(), delay)
@@ -106,9 +108,9 @@ func (d *Delivery) Retry(ctx context.Context, delay time.Duration) error {
 	return err
 }
 
-// RetryOps returns the operations of [Delivery.Retry] for the item with the given [Item.Claim].
-// Their transaction must first check that claim's czxid. It fails with [ErrLost] if the item is
-// gone.
+// RetryOps returns the operations of [Delivery.Retry] for the item with the given [Item.Claim]. The
+// caller must put a check of the claim node's czxid before these operations in the transaction.
+// RetryOps fails with [ErrLost] if the item is gone.
 func (q *Queue) RetryOps(ctx context.Context, claim string, delay time.Duration) ([]client.Op, error) {
 	if err := errors.Join(q.checkClaim("retry", claim), q.checkDelay("retry", delay)); err != nil {
 		return nil, err
@@ -137,8 +139,9 @@ func (q *Queue) RetryOps(ctx context.Context, claim string, delay time.Duration)
 	return append([]client.Op{remove}, delayedItemOps(renamed, item.Data, delay, acl)...), nil
 }
 
-// itemACL returns the ACL for a copy of the item at path. It is empty but not nil if the item has
-// none, so that a [client.Client.Protected] consumer does not add its own.
+// itemACL returns the ACL for a copy of the item at path. If the item has no ACL, the result is
+// empty but not nil, because nil would make a [client.Client.Protected] client apply its default
+// ACL to the copy.
 func (q *Queue) itemACL(ctx context.Context, path string) (access.List, error) {
 	acl, _, err := q.c.ACL(ctx, path, local)
 	if errors.Is(err, client.ErrUnimplemented) { // the cluster has no ACLs
@@ -188,7 +191,8 @@ func attemptOf(path string, item client.Stat) int64 {
 	children := (item.Cversion + 1) / 2 // number of children ever created
 	id, earlier := splitRetry(path)
 	if id != path || strings.Contains(nodepath.Name(path), delayedInfix) {
-		// One child was the delay node, unless the item was exported after it became due.
+		// Do not count the delay node as a delivery. An item that was exported and imported after
+		// it became due has had no delay node, so keep the count at 1 or more.
 		children = max(children-1, 1)
 	}
 	return earlier + children

@@ -6,18 +6,20 @@ import (
 	"time"
 )
 
-// A job that crashes its process also interrupts the other jobs running there. They are all
-// redelivered together, so they would keep crashing until all had used up their attempts. To
-// prevent that, a previously interrupted job is treated as a suspect: while it runs, the worker
-// takes no other job, for at most suspectPause.
+// A job that crashes its process also interrupts the other jobs running there. If all those jobs
+// were redelivered and run together again, the faulty job would keep interrupting the others until
+// all had used up their attempts. To prevent that, a previously interrupted job is treated as a
+// suspect: while it runs, the worker takes no other job, for at most suspectPause.
 //
-// Every claim uses up an attempt, so a worker never keeps a claimed job waiting, and avoids
-// claiming several suspects at once. It limits concurrent Take calls to a window that starts at one
-// and grows by one with each ordinary job. A suspect or an empty queue resets the window to one. A
-// Take blocks on an empty queue only while the window is one.
+// Every claim uses up one of a job's attempts. A worker therefore never keeps a claimed job
+// waiting, and avoids claiming several suspects at once, since it could run only one of them. To
+// that end it limits the number of concurrent Take calls. That limit, the window, starts at one and
+// grows by one with each job that is not a suspect. A suspect or an empty queue resets the window
+// to one. A Take blocks on an empty queue only while the window is one.
 
-// isSuspect reports whether a job may have crashed its worker. An ordinary kill also interrupts
-// jobs, so the first interruption counts only if the job has at most two attempts left.
+// isSuspect reports whether a job may have crashed its worker. Jobs are also interrupted when a
+// worker is killed for unrelated reasons. A job is therefore a suspect after two interruptions, or
+// after one if it has at most two attempts left.
 func isSuspect(job *Delivery, maxAttempts int64) bool {
 	_, beforeRetry := splitRetry(job.item.path)
 	interruptions := job.attempt - 1 - beforeRetry
@@ -68,8 +70,9 @@ func (g *jobGate) enter(ctx context.Context) (mayWait bool, _ error) {
 }
 
 // admit records the result of a Take, which is nil if no job was claimed, and reports whether to
-// run the job. While one suspect runs, a second must be released instead, unless this is its last
-// attempt.
+// run the job. If the job is a suspect and another suspect is already running, admit returns false
+// and the caller must release the job. The exception is a job on its last attempt, which is always
+// run.
 func (g *jobGate) admit(job *Delivery) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -9,8 +9,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// An Item is a queue item that a session has claimed. Unlike a [Delivery], and like a [Ticket], it
-// runs no goroutine and does not detect the loss of its claim. Deleting Claim requeues it.
+// An Item is a queue item that a session has claimed. It is to a [Delivery] what a [Ticket] is to a
+// [Hold]: it runs no goroutine and does not detect the loss of its claim. Deleting the node at
+// Claim requeues the item.
 type Item struct {
 	Path    string      // see [Delivery.ItemPath]
 	Claim   string      // the path of the ephemeral node
@@ -25,9 +26,10 @@ func (i Item) ID() string {
 	return id
 }
 
-// TakeFor is like [Queue.Take], or like [Queue.TryTake] if wait is false, but claims the item
-// through commit, for another session. The nodes that are needed only during the call belong to the
-// queue's own client, so they do not outlive this process.
+// TakeFor is like [Queue.Take], or like [Queue.TryTake] if wait is false, but claims the item on
+// behalf of another session by writing the claim through commit. The consumer and ticket nodes,
+// which are needed only during the call, belong to the session of q's client, so they do not
+// outlive this process.
 func (q *Queue) TakeFor(ctx context.Context, wait bool, commit CommitFunc) (Item, error) {
 	through := &Queue{c: q.c, path: q.path, commit: &commit}
 	take := through.TryTake
@@ -65,8 +67,8 @@ func (q *Queue) Claimed(ctx context.Context, fence client.Zxid) (Item, error) {
 	return Item{}, failed("take", q.path, ErrLost)
 }
 
-// AckOp returns the operation that removes the item with the given [Item.Claim]. Its transaction
-// must first check that claim's czxid.
+// AckOp returns the operation that removes the item with the given [Item.Claim]. The caller must
+// put a check of the claim node's czxid before this operation in the transaction.
 func (q *Queue) AckOp(claim string) (client.Op, error) {
 	if err := q.checkClaim("ack", claim); err != nil {
 		return client.Op{}, err

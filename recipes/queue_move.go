@@ -13,8 +13,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// Move atomically removes the item and adds it to the queue at the path to, and returns its new ID.
-// It keeps its data, priority and ACL, and its count of deliveries starts over.
+// Move atomically removes the item from its queue and adds it to the queue whose path is to. It
+// returns the item's new ID. The item keeps its data, priority and ACL, and its delivery count
+// starts over.
 //
 // Move ends the delivery and fails as [Delivery.Ack] does. It fails with [client.ErrNoAuth] if the
 // item's ACL has digest entries that the caller may not read.

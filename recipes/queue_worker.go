@@ -33,8 +33,8 @@ type WorkerOptions struct {
 	RetryDelay    time.Duration
 	MaxRetryDelay time.Duration
 
-	// StopTimeout is how long running jobs may take after the worker was stopped. The default is 25
-	// s.
+	// StopTimeout is how long running jobs may continue after the context passed to Consume is
+	// done. The default is 25 s.
 	StopTimeout time.Duration
 }
 
@@ -77,8 +77,8 @@ func (o WorkerOptions) delayAfter(attempt int64) time.Duration {
 // instead. Deliveries interrupted by a crash count as attempts. While running a job that may have
 // caused a crash, Consume takes no other job, for at most ten seconds.
 //
-// The handler's context has the values of ctx. It is canceled if the job is lost, and then the job
-// is not acknowledged.
+// The handler's context has the values of ctx. It is canceled if the worker loses its claim on the
+// job, in which case the job is not acknowledged.
 //
 // Once ctx is done, Consume takes no more jobs, and returns nil when the running ones have
 // finished. After StopTimeout it cancels their contexts, releases them and returns without waiting

@@ -13,30 +13,33 @@ import (
 )
 
 // A RateLimiter enforces a rate across processes, such as API calls per second. It behaves like one
-// golang.org/x/time/rate.Limiter that they all share: a bucket refills at the given rate up to burst
-// tokens, and each action takes one or more. In any interval, at most burst + rate × interval tokens
-// are taken. A token counts as taken at some time during its call.
+// golang.org/x/time/rate.Limiter that they all share: a bucket refills at the given rate up to
+// burst tokens, and each action takes one or more. In any interval, at most burst + rate × interval
+// tokens are taken. For this bound, a token counts as taken at some instant during the Allow or
+// Wait call that obtains it.
 //
 // The bucket is a persistent node, created with its parents. The first process stores its limit with
 // a full bucket, and only [RateLimiter.SetLimit] changes it. A process that was given another limit
 // uses the stored one, and logs a warning to [log/slog.Default].
 //
 // The cluster refills the bucket. A caller that must wait reserves its tokens and sleeps until they
-// have refilled, so one that hangs or dies wastes only its own. There are two differences from
-// x/time/rate:
+// have refilled, so a caller that hangs or dies wastes only the tokens it reserved. There are two
+// differences from x/time/rate:
 //
 //   - The tokens of a canceled call go to the next call, in this process or another.
-//   - A Wait for several tokens lets them accumulate before it reserves them, so that other
-//     processes' small calls succeed meanwhile. If those use most of the rate, that delays it by about
-//     two seconds, or by a quarter of the time to its deadline if that is less.
+//   - A Wait for several tokens first lets them accumulate in the bucket and only then reserves
+//     them, so that other processes' small calls succeed in the meantime. If those small calls use
+//     most of the rate, the tokens do not accumulate. The Wait is then delayed by about two
+//     seconds, or by a quarter of the time to its deadline if that is less.
 //
 // Client wall clocks do not matter. A server whose clock is wrong can add about one second's tokens.
 // The bucket does not refill while the cluster is down.
 //
 // Taking tokens costs one write, which concurrent calls share. A denial usually costs a read.
 //
-// This describes feature level 14. At lower levels, and beside clients older than 0.9.0, the limit
-// holds too; see docs/older-releases.md for the differences.
+// The description above applies at feature level 14. The rate limit is also enforced at lower
+// levels, and when clients older than 0.9.0 use the same bucket; see docs/older-releases.md for the
+// differences.
 //
 // A RateLimiter is safe for concurrent use, and serves its calls in order. It runs a goroutine until
 // shortly after the last call completes or is canceled.
@@ -49,11 +52,11 @@ type RateLimiter struct {
 	mu      sync.Mutex
 	line    []*tokenRequest // in the order of the calls
 	served  chan struct{}   // closed when the serving goroutine exits; nil if it is not running
-	short   bool            // it waits until there are enough tokens for the first request
-	holding bool            // it holds a reservation
+	short   bool            // the serving goroutine is waiting for tokens for the first request
+	holding bool            // the serving goroutine holds a reservation
 	wake    chan struct{}
 
-	// Owned by that goroutine.
+	// Owned by the serving goroutine.
 	reserver    reserver
 	legacy      legacyLimiter
 	legacyUntil time.Time // when to try reserver again
@@ -103,9 +106,9 @@ func NewRateLimiter(c *client.Client, path string, rate float64, burst int) *Rat
 	return l
 }
 
-// Allow takes n tokens if they are available now and reports whether it did. Reserved tokens are not
-// available, nor are those that an earlier call on l waits for. If ctx is done first, the tokens may
-// still be taken.
+// Allow takes n tokens if they are available now and reports whether it did. Tokens that are
+// reserved, or that an earlier call on l is waiting for, do not count as available. If ctx is done
+// first, the tokens may still be taken.
 //
 // Allow fails with [client.ErrBadArguments] if n exceeds the burst or the limit is invalid,
 // [ErrInvalid] if another program overwrote the node, or an error from [client.Client.Get],
@@ -125,10 +128,11 @@ func (l *RateLimiter) Wait(ctx context.Context, n int) error {
 	return failedWaiting(l.node.c, "wait", l.node.path, l.submit(ctx, n, true))
 }
 
-// SetLimit changes the rate and burst for all processes, effective at their next request or within
-// ten seconds for waiters. Tokens are kept up to the new burst, and so are reservations. A bucket that
-// another program overwrote restarts empty. SetLimit fails with [client.ErrBadArguments] or an error
-// from [client.Client.Get], [client.Client.Set] or [client.Client.Create].
+// SetLimit changes the rate and burst for all processes. A process sees the change at its next
+// request, or within ten seconds if it is already waiting. The bucket keeps its tokens, up to the
+// new burst, and existing reservations remain valid. A bucket that another program overwrote
+// restarts empty. SetLimit fails with [client.ErrBadArguments] or an error from
+// [client.Client.Get], [client.Client.Set] or [client.Client.Create].
 func (l *RateLimiter) SetLimit(ctx context.Context, rate float64, burst int) error {
 	return failed("limit", l.node.path, l.setLimit(ctx, bucketState{Rate: rate, Burst: burst, DrawsMS: 1}))
 }

@@ -13,12 +13,14 @@ import (
 )
 
 // legacyLimiter is the algorithm of 0.8.0, in which clients refill the bucket. A [RateLimiter] runs
-// it below feature level 14, and while an older client uses the bucket. It must behave like those
-// clients, so do not tune it. docs/older-releases.md lists its weaknesses.
+// it below feature level 14, and while an older client uses the bucket. It must behave like the
+// older clients that it shares the bucket with, so do not tune it. docs/older-releases.md lists its
+// weaknesses.
 //
-// Each process credits locally measured time, minus 1% for clock drift, and subtracts the tokens
-// taken by others. A new or infrequent caller that finds too few tokens spends one write to measure
-// the bucket's idle time from server timestamps. Processes that compete queue in a [tokenLine].
+// Each process estimates the bucket's level. It adds the refill for the time elapsed on its own
+// clock, minus 1% for clock drift, and subtracts the tokens taken by other processes. A new or
+// infrequent caller that finds too few tokens spends one write to measure the bucket's idle time
+// from server timestamps. Processes that compete queue in a [tokenLine].
 type legacyLimiter struct {
 	node atomicNode
 	new  bucketState
@@ -36,13 +38,15 @@ type legacyLimiter struct {
 	reported     client.Zxid // the mzxid for which observe last returned errClusterRefills
 }
 
-// errClusterRefills means that other processes use [client.ReserveOp] on the bucket. It is returned
-// only once per version of the node, because the bucket may have been copied from a cluster with a
-// higher feature level.
+// errClusterRefills means that other processes use [client.ReserveOp] on the bucket. The caller
+// then switches to the [reserver]. The error is returned only once per version of the node, because
+// the bucket may have been copied from a cluster with a higher feature level. This cluster would
+// then reject ReserveOp, and the limiter would switch back and forth forever.
 var errClusterRefills = errors.New("the cluster refills the bucket")
 
 // takeTokens takes tokens for all satisfiable requests in one write and returns how long the first
-// remaining request must wait. It rejects a request only on the basis of freshly read state.
+// remaining request must wait. The cached state may be stale, so a request is rejected only after
+// the bucket has been reread or written.
 func (l *legacyLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error) {
 	ctx := detach(batch[0].ctx) // one caller's cancellation must not abort the whole batch
 	// A new or infrequent caller cannot tell how long ago others took their tokens.
@@ -67,7 +71,9 @@ func (l *legacyLimiter) takeTokens(batch []*tokenRequest) (time.Duration, error)
 		}
 		l.bucket.refill(time.Now())
 		if infrequent && l.bucket.level >= float64(l.bucket.state.Burst) {
-			l.others.ahead = 0 // ignore the waiters; a single call cannot tell if they are dead
+			// The bucket is full, so the waiters may be dead. One call is too short to detect that,
+			// so ignore them.
+			l.others.ahead = 0
 		}
 		total, pause := l.bucket.allot(batch, l.others.reserved(), lost >= drawsMax)
 		rejects := slices.ContainsFunc(batch, func(r *tokenRequest) bool { return r.err != nil })
@@ -126,8 +132,9 @@ func (l *legacyLimiter) look(ctx context.Context) error {
 	return l.others.read(ctx, l.node, &l.bucket)
 }
 
-// canDraw reports whether tokens can be taken with [client.DrawOp]. That is not possible before
-// DrawsMS. If the node is missing or was edited by hand, a conditional write must repair it first.
+// canDraw reports whether tokens can be taken with [client.DrawOp]. DrawOp may not be used before
+// the server time in the bucket's DrawsMS field. If the node is missing or was edited by hand, a
+// conditional write must repair it first.
 func (l *legacyLimiter) canDraw() bool {
 	state, err := decodeBucket(l.seen.data)
 	agreed := err == nil && state.DrawsMS != 0 && state.DrawsMS <= l.seen.mtimeMS
@@ -170,8 +177,9 @@ func (l *legacyLimiter) take(ctx context.Context, n int, draws bool) error {
 }
 
 // hasWaitedEnough reports whether r has waited long enough to join the wait queue. Serving a queued
-// process takes about two writes, during which a small bucket overflows and wastes tokens, so a
-// slow process must not queue for every token.
+// process takes about two writes, during which a small bucket overflows and wastes tokens. A
+// process with slow writes must therefore not queue for every token, or it would lower the rate for
+// all processes.
 func (l *legacyLimiter) hasWaitedEnough(r *tokenRequest) bool {
 	unused := 2*l.latency.Seconds() - float64(l.bucket.state.Burst-r.n)/l.bucket.state.Rate
 	return time.Since(r.began).Seconds() >= tokenPatience*unused
@@ -195,7 +203,8 @@ func spread(batch []*tokenRequest, pause time.Duration) time.Duration {
 	return rand.N(max(min(waited/2, most), 1))
 }
 
-// probe rewrites the node without taking tokens. The new mtime shows how long the bucket was idle.
+// probe rewrites the node without taking tokens. The difference between the node's new and previous
+// mtime shows how long the bucket was idle.
 func (l *legacyLimiter) probe(ctx context.Context) error {
 	state, err := decodeBucket(l.seen.data)
 	if err != nil {
@@ -232,8 +241,8 @@ func (l *legacyLimiter) observe(now content) error {
 
 // allot grants tokens to requests in order, and returns the total granted and the delay for the
 // first waiting request. It rejects requests that cannot be served in time. No request overtakes a
-// waiting one, and reserved tokens are left for other processes. If scarce is set, only requests
-// that may wait are served.
+// waiting one. The reserved argument is the number of tokens to leave for other processes. If
+// scarce is set, only Wait requests are granted tokens, and Allow requests are rejected.
 func (b *bucket) allot(batch []*tokenRequest, reserved int, scarce bool) (total int, pause time.Duration) {
 	asked := 0 // tokens needed by the granted and waiting requests so far
 	for _, r := range batch {

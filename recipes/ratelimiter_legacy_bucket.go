@@ -16,8 +16,9 @@ type bucketState struct {
 	Limit int     `json:"limit"` // counts the changes of rate and burst
 
 	// DrawsMS is the server time at which processes switch from compare-and-set to [client.DrawOp].
-	// Older clients do not support DrawOp and would lose every race against it. They drop this
-	// field, so each of their writes postpones the switch.
+	// Older clients do not support DrawOp, and their compare-and-set writes would lose every race
+	// against it. An older client omits this field when it writes. Newer clients then set it to
+	// olderClientMemory after that write, which postpones the switch.
 	DrawsMS int64 `json:"draws_ms,omitempty"`
 
 	Tokens float64 `json:"tokens"` // lower bound on the tokens left after the last take
@@ -25,12 +26,14 @@ type bucketState struct {
 
 	// ClockMS is the highest server timestamp seen on the node, so no interval is credited twice
 	// when a clock steps back. Idle means that nothing was taken between ClockMS and the node's
-	// mtime. Older clients drop both fields when they write, which only forfeits credit.
+	// mtime. Older clients drop both fields when they write, which is safe: the bucket merely gets
+	// no refill for the idle time.
 	ClockMS int64 `json:"clock_ms,omitempty"`
 	Idle    bool  `json:"idle,omitempty"`
 }
 
-// probe returns the state to write over s, last modified at mtimeMS, to measure its idle time.
+// probe returns the state to write in order to measure how long the bucket has been idle. s is the
+// stored state, and mtimeMS is the time of the node's last modification.
 func (s bucketState) probe(mtimeMS int64) bucketState {
 	if !s.Idle {
 		s.Idle, s.ClockMS = true, max(s.ClockMS, mtimeMS)
@@ -38,7 +41,8 @@ func (s bucketState) probe(mtimeMS int64) bucketState {
 	return s
 }
 
-// credited returns s, last modified at mtimeMS, with the tokens earned during its idle time.
+// credited returns s with the tokens added that refilled while the bucket was idle. mtimeMS is the
+// time of the node's last modification.
 func (s bucketState) credited(mtimeMS int64) bucketState {
 	if idle := time.UnixMilli(mtimeMS).Sub(time.UnixMilli(s.ClockMS)); s.Idle && idle > bucketSkew {
 		s.Tokens = min(float64(s.Burst), s.Tokens+(idle-bucketSkew).Seconds()*s.fillRate())
@@ -53,9 +57,9 @@ func (s bucketState) credited(mtimeMS int64) bucketState {
 // bucket is one process's conservative view of a shared token bucket. Processes share no clock, so
 // none knows when the others took tokens. Each knows only a lower bound on the level at its last
 // read, the time elapsed since, and, from Taken, how many tokens others have taken in between. In
-// the worst case they were taken just now, from a bucket that had long been full. The new lower
-// bound is therefore the old level plus the refill, capped at the burst, minus the tokens others
-// took.
+// the worst case, the other processes took those tokens just now, from a bucket that had long been
+// full. The new lower bound is therefore the old level plus the refill, capped at the burst, minus
+// the tokens others took.
 //
 // A process thus never assumes more tokens than a centralized bucket would hold.
 type bucket struct {

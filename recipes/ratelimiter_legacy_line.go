@@ -17,8 +17,8 @@ import (
 // child of the bucket containing the number of tokens it needs, and other processes leave that many
 // in the bucket. The queue provides only fairness; the rate limit does not depend on it.
 type tokenLine struct {
-	// marks gives this process's node version 1, so that the cluster does not take it for an older
-	// client's. Only feature level 14 allows that.
+	// marks makes join create this process's queue node with version 1 instead of 0. The cluster
+	// uses the version to tell the node from an older client's. Set marks only at feature level 14.
 	marks bool
 
 	place    *contender // this process's node, or nil
@@ -68,7 +68,8 @@ func (t *tokenLine) read(ctx context.Context, x atomicNode, b *bucket) error {
 		t.ahead += int(unlisted) // an estimate
 		t.previous = ""
 	}
-	// The first waiter may be dead, as may any behind it, so ignore all waiters ahead.
+	// A first waiter that leaves its tokens untaken may be dead, and so may the waiters behind it.
+	// Ignore all waiters ahead of this process rather than timing out on each in turn.
 	if t.isStalled(first, hasTurn) {
 		t.stalled, t.ahead = own, 0
 	}
@@ -99,8 +100,9 @@ func turnNumber(name string) int64 {
 }
 
 // adjust returns the delay before rereading the wait queue, given that tokens are expected after
-// pause. It rereads early, because a process that is late to see another take tokens loses the
-// refill for the time in between.
+// pause. The delay is usually shorter than pause. A process counts refill only from when it sees
+// that another process took tokens, so seeing that late would lose the refill for the time in
+// between.
 func (t *tokenLine) adjust(pause time.Duration) time.Duration {
 	switch {
 	case pause == 0 || t.ahead == 0:
@@ -124,8 +126,9 @@ func (t *tokenLine) watchPrevious(x atomicNode) (w *client.Watch, gone bool) {
 	return w, err == nil && !there
 }
 
-// reserved returns the number of tokens to leave for other processes. A process that bypasses the
-// wait queue must also allow for others that bypass it concurrently.
+// reserved returns the number of tokens to leave for other processes. That is what the waiters
+// ahead need. A process that is not queued also leaves t.unseen tokens, because other unqueued
+// processes may take that many while its write is in flight.
 func (t *tokenLine) reserved() int {
 	if t.place == nil && t.ahead > 0 {
 		return t.ahead + t.unseen

@@ -10,11 +10,13 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
-// limitWarningsMax is the most buckets per client whose different limit is logged.
+// limitWarningsMax limits the number of buckets per client for which checkLimit logs that the
+// stored limit differs from the configured one.
 const limitWarningsMax = 1000
 
-// limiterNotes is what the rate limiters of one client share. Some programs create a limiter per
-// call, and must not pay for a rejected write or log a warning each time.
+// limiterNotes is what the rate limiters of one client share. Some programs create a new limiter
+// for each call. Without shared state, each new limiter would repeat the write that a cluster below
+// feature level 14 rejects, and log the same warning again.
 type limiterNotes struct {
 	mu       sync.Mutex
 	lowLevel time.Time       // until then, the cluster is assumed to be below feature level 14

@@ -66,7 +66,8 @@ func (l *RateLimiter) abandon(r *tokenRequest) {
 }
 
 // lookAgain makes the serving goroutine reevaluate the queue, since the outcome for its head may
-// have changed. No request is rejected until it has. The caller must hold mu.
+// have changed. It clears short, so that submit does not reject Allow calls based on the outdated
+// outcome. The caller must hold mu.
 func (l *RateLimiter) lookAgain() {
 	l.short = false
 	signal(l.wake)
@@ -77,7 +78,7 @@ func (l *RateLimiter) serve() {
 	for {
 		l.mu.Lock()
 		select {
-		case <-l.wake: // it is for a request that is read now
+		case <-l.wake: // drop the signal, since the batch below includes its request
 		default:
 		}
 		batch := slices.Clone(l.line)
@@ -93,7 +94,9 @@ func (l *RateLimiter) serve() {
 		case len(batch) == 0:
 			l.leaveLegacyLine()
 			l.reserver.refund()
-		case offline && l.reserver.held.tokens == 0: // a write would be applied even if all callers gave up
+		// Wait for a connection. A write started now would be applied on reconnect, even if all
+		// callers had given up by then.
+		case offline && l.reserver.held.tokens == 0:
 			select {
 			case <-changed:
 			case <-l.wake:
@@ -160,7 +163,8 @@ func (l *RateLimiter) takeByLegacy(batch []*tokenRequest) (time.Duration, error)
 		l.checkLimit(l.legacy.bucket.state.Rate, int64(l.legacy.bucket.state.Burst))
 	}
 	for _, r := range batch {
-		r.decided = r.decided && err == nil // its decisions precede its write
+		// takeTokens marks requests as decided before it writes, so an error voids the decisions.
+		r.decided = r.decided && err == nil
 		if r.decided {
 			r.finish(r.err)
 		}
@@ -179,7 +183,8 @@ func (l *RateLimiter) leaveLegacyLine() {
 	}
 }
 
-// sleep waits until there can be enough tokens, the line has changed, or the client has ended.
+// sleep waits until pause has elapsed, the queue of requests has changed, the preceding waiter in
+// the bucket's wait queue has left, or the client has terminated. It waits at most bucketPauseMax.
 func (l *RateLimiter) sleep(pause time.Duration) {
 	timer := time.NewTimer(min(max(pause, time.Millisecond), bucketPauseMax))
 	defer timer.Stop()

@@ -20,7 +20,7 @@ type reservation struct {
 	earliest, due time.Time
 
 	czxid client.Zxid // identifies the bucket
-	end   int64       // the number after that of the last token
+	end   int64       // one past the last reserved token; the bucket numbers its tokens
 }
 
 // timeUntil returns the time until the first n tokens are due.
@@ -28,8 +28,9 @@ func (v *reservation) timeUntil(n int) time.Duration {
 	return time.Until(v.due) - refillTime(float64(v.tokens-n), v.rate)
 }
 
-// usableBy returns how many of the tokens remain if r is served next. Those that would have
-// overflowed the bucket before r began are lost.
+// usableBy returns how many of the reserved tokens are still usable if r is served next. Tokens
+// that became due before r began cannot be saved up without limit, or callers could exceed the
+// burst. Those that would have overflowed the bucket by then are lost.
 func (v *reservation) usableBy(r *tokenRequest) int {
 	if !r.began.After(v.sent) {
 		return v.tokens
@@ -38,8 +39,9 @@ func (v *reservation) usableBy(r *tokenRequest) int {
 	return int(max(0, min(float64(v.tokens), float64(v.burst)+behind)))
 }
 
-// deliver gives the tokens that are due to the requests in order, whichever they were reserved for.
-// It returns the time until the next delivery, or zero if no request can use the remaining tokens.
+// deliver gives the tokens that are due to the requests in order, even if the tokens were reserved
+// for other requests. It returns the time until the next delivery, or zero if no request can use
+// the remaining tokens.
 func (v *reservation) deliver(batch []*tokenRequest) time.Duration {
 	for _, r := range batch {
 		if v.tokens == 0 {

@@ -10,7 +10,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/tokenbucket"
 )
 
-// rereadTimeout bounds the read with which a long sleeper checks for a new limit.
+// rereadTimeout is the timeout for rereading the bucket during a long wait for reserved tokens.
+// That read checks whether the limit has changed.
 const rereadTimeout = time.Second
 
 // A reserver takes tokens from a bucket that the cluster refills. It holds one reservation at a
@@ -31,23 +32,24 @@ func newReserver(node atomicNode, full bucketState, checkLimit func(float64, int
 	return v
 }
 
-// forget drops the reservation and assumes a new bucket, so that the next request is sent.
+// forget drops the reservation and resets the view to a new, full bucket. The next request is then
+// sent to the cluster rather than decided from the old view.
 func (v *reserver) forget() {
 	v.view = bucketView{Bucket: tokenbucket.Bucket{Rate: v.new.Rate, Burst: int64(v.new.Burst), Level: v.new.Tokens}}
 	v.held = reservation{}
 }
 
-// takeTokens finishes the requests that can be decided now, and returns how long to sleep before the
-// next call. It rejects a request only on the basis of a current bucket.
+// takeTokens finishes the requests that can be decided now, and returns how long to sleep before
+// the next call. It does not reject a request on an outdated view of the bucket alone.
 func (v *reserver) takeTokens(batch []*tokenRequest) (time.Duration, error) {
-	ctx := detach(batch[0].ctx) // a caller's context ends its wait, not the write for all
+	ctx := detach(batch[0].ctx) // one caller's cancellation must not abort the whole batch
 	for _, r := range batch {
 		if r.ctx.Err() != nil {
 			r.finish(contextError(r.ctx))
 		}
 	}
 	if state, _ := v.node.c.State(); state.Final() {
-		v.forget() // the next write reports why
+		v.forget() // the next write fails with the client's error
 	}
 	if v.held.tokens > 0 {
 		return v.useReservation(ctx, batch)
@@ -76,7 +78,8 @@ func (v *reserver) readsFirst(viable, hopeless []*tokenRequest) bool {
 		return len(hopeless) > 0
 	}
 	if pause := v.view.pauseBefore(viable[0]); pause > 0 {
-		return len(hopeless) > 0 || pause > v.view.latency // it may be deferring in vain
+		// If others have taken the accumulated tokens, a long deferral would be in vain.
+		return len(hopeless) > 0 || pause > v.view.latency
 	}
 	return !viable[0].waits && v.scarce // a likely denial is not worth a write
 }
@@ -101,13 +104,14 @@ func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (t
 	}
 	waiting := pendingOf(batch)
 	if viable := v.reject(waiting, v.view.highestLevel()); len(viable) < len(waiting) {
-		return 0, nil // the next delivery may be another one
+		return 0, nil // pause may have been computed for a rejected request
 	}
 	return pause, nil
 }
 
-// triage separates the requests that the reservation and a bucket at level could serve in time from
-// the others, whose err it sets.
+// triage splits the pending requests in batch. A request is viable if the current reservation, plus
+// a bucket that holds level tokens, could serve it in time. The other requests are hopeless; triage
+// sets their err but does not finish them.
 func (v *reserver) triage(batch []*tokenRequest, level float64) (viable, hopeless []*tokenRequest) {
 	b, ahead := v.view.Bucket, 0
 	b.Level = level
@@ -142,7 +146,9 @@ func (v *reserver) reject(batch []*tokenRequest, level float64) []*tokenRequest 
 	return viable
 }
 
-// reserve asks for the tokens of viable, which is a part of batch, and acts on the response.
+// reserve asks the cluster to reserve tokens for viable, a subset of batch. It then delivers the
+// tokens that are already due, rejects the requests that cannot be served in time, and returns the
+// time until the next delivery.
 func (v *reserver) reserve(ctx context.Context, batch, viable []*tokenRequest) (time.Duration, error) {
 	result, err := v.sendCalls(ctx, viable)
 	if errors.Is(err, client.ErrNoNode) {

@@ -9,22 +9,27 @@ import (
 
 // These values affect only fairness and cost. The cluster enforces the limit.
 const (
-	// A Wait for several tokens defers its reservation for deferRefills times their refill time, up
-	// to deferMax. That lets a few batch workers take turns without debt.
+	// A Wait for several tokens does not reserve them at once, because reserving tokens that have
+	// not refilled yet puts the bucket in debt. It first lets the tokens accumulate, for
+	// deferRefills times their refill time and up to deferMax. That is long enough for a few
+	// processes with large requests to take turns without causing debt.
 	deferRefills = 4
 	deferMax     = 2 * time.Second
 
-	// Meanwhile it accepts a debt of 1/deferredDebtDivisor of its tokens. Allow fails while there
-	// is debt, so that is the share of its calls that batch workers deny.
+	// While a Wait defers its reservation, it may still reserve once only 1/deferredDebtDivisor of
+	// its tokens are missing, which causes a small debt. Allow fails while the bucket is in debt,
+	// so this fraction is also the share of Allow calls that large requests cause to be denied.
 	deferredDebtDivisor = 16
 
-	// One reservation for several calls covers at least shareMin of refill, which saves writes, and
-	// at most shareMax, which leaves turns for other processes.
+	// A process's share is the amount of refill time that one reservation for several calls may
+	// cover. The share is at least shareMin, which saves writes, and at most shareMax, which lets
+	// other processes take their turns.
 	shareMin = 10 * time.Millisecond
 	shareMax = time.Second
 
-	// shareOverflows is how many times longer a reservation lasts than a small bucket overflows
-	// between two of them. A lone process then gets 95% of the rate.
+	// A small bucket can fill up and lose refill during the round trip between two reservations. A
+	// process's share is extended by shareOverflows times that lost time, so that a lone process
+	// still gets 95% of the rate.
 	shareOverflows = 20
 )
 
@@ -34,16 +39,19 @@ type bucketView struct {
 	tokenbucket.Bucket
 	czxid client.Zxid
 
-	// The process's latest write relates the bucket's clock to its own.
+	// sent and sentMS give the time of the process's latest write on the local clock and on the
+	// bucket's clock. Together they convert between the two clocks.
 	sent    time.Time
 	sentMS  int64 // RefilledMS after that write
 	latency time.Duration
 }
 
-// isRecent reports whether the clocks were related recently enough to estimate the level.
+// isRecent reports whether the latest write, which maps the bucket's clock to the local clock, is
+// recent enough for estimating the bucket's level.
 func (b *bucketView) isRecent() bool { return time.Since(b.sent) < bucketPauseMax }
 
-// refilled returns the earliest local time at which the bucket can have had its Level.
+// refilled converts RefilledMS, the time at which the bucket held Level tokens, to the local clock.
+// The conversion is uncertain by one round trip, and refilled returns the earliest possible time.
 func (b *bucketView) refilled() time.Time {
 	return b.sent.Add(time.Duration(b.RefilledMS-b.sentMS) * time.Millisecond)
 }
@@ -53,13 +61,15 @@ func (b *bucketView) highestLevel() float64 {
 	return b.LevelAfter(max(time.Since(b.refilled()), 0).Seconds())
 }
 
-// overflow returns for how much of a round trip the bucket would be full, starting from n tokens.
+// overflow returns how long a bucket that holds n tokens would spend full, and thus lose refill,
+// during one round trip.
 func (b *bucketView) overflow(n int) time.Duration {
 	return max(min(b.latency, shareMax)-refillTime(float64(b.Burst)-float64(n), b.Rate), 0)
 }
 
-// deferral returns for how long after its start r lets its tokens accumulate instead of reserving
-// them. It lasts longer while at least half of the refill accumulates.
+// deferral returns how long r lets its tokens accumulate before it reserves them, measured from the
+// start of the call. The deferral is extended as long as tokens accumulate at half the refill rate
+// or faster.
 func (b *bucketView) deferral(r *tokenRequest) time.Duration {
 	if !r.waits || r.n == 1 {
 		return 0
@@ -75,13 +85,14 @@ func (b *bucketView) deferral(r *tokenRequest) time.Duration {
 	return deferral
 }
 
-// deferredDebt returns how far ahead r reserves during its deferral.
+// deferredDebt returns the debt, expressed as refill time, that r may cause by reserving during its
+// deferral.
 func (b *bucketView) deferredDebt(r *tokenRequest) time.Duration {
 	return refillTime(float64(r.n)/deferredDebtDivisor, b.Rate)
 }
 
-// pauseBefore returns how long to wait before asking for r's tokens. An older request asks slightly
-// earlier, so that batch workers take turns.
+// pauseBefore returns how long to wait before asking for r's tokens. The longer a request has
+// waited, the earlier it asks, so that processes with large requests take turns.
 func (b *bucketView) pauseBefore(r *tokenRequest) time.Duration {
 	age, deferral := time.Since(r.began), b.deferral(r)
 	if age >= deferral {
@@ -91,8 +102,9 @@ func (b *bucketView) pauseBefore(r *tokenRequest) time.Duration {
 	return min(refillTime(float64(r.n)-b.highestLevel(), b.Rate)-lead, deferral-age)
 }
 
-// callsFor returns what to ask for. Requests beyond the process's share get only tokens that are
-// available at once.
+// callsFor returns the calls of a ReserveOp for requests: how many tokens each needs and how long
+// it can wait for them. Once the earlier requests have used up the process's share (see shareMin),
+// the remaining requests ask only for tokens that are available immediately.
 func (b *bucketView) callsFor(requests []*tokenRequest) []tokenbucket.Call {
 	share := min(max(b.latency+shareOverflows*b.overflow(0), shareMin), shareMax)
 	calls := make([]tokenbucket.Call, min(len(requests), tokenbucket.CallsMax))

@@ -11,8 +11,8 @@ import (
 //
 // Because Go has no thread identity, the context identifies the holder. If ctx derives from
 // [ReentrantHold.With] or [ReentrantHold.Context] for the same ReentrantLock, Acquire reenters
-// immediately without contacting the service. Any other context queues as a new caller, which
-// deadlocks in the holder's goroutine.
+// immediately without contacting the service. With any other context, Acquire queues as a new
+// caller. If the holder's own goroutine does that, it deadlocks.
 //
 //	func transfer(ctx context.Context) error {
 //		h, err := lock.Acquire(ctx)
@@ -170,8 +170,9 @@ func (h *ReentrantHold) Commit(ctx context.Context, ops ...client.Op) ([]client.
 
 // Release releases h and cancels its context. The last outstanding hold frees the lock and can fail
 // like [Hold.Release]; the others return nil without contacting the service. Release may be called
-// repeatedly. If ctx derives from this lock without context.WithoutCancel, it waits up to half a
-// second.
+// repeatedly. If ctx is cancelable and derives from this acquisition's context, releasing may
+// cancel ctx itself. Release then ignores ctx and waits up to half a second; wrap ctx in
+// context.WithoutCancel to wait longer.
 func (h *ReentrantHold) Release(ctx context.Context) error {
 	own := ctx.Value(entriesKey{h.of.lock}) == h.of && ctx.Done() != nil
 	last := h.leave()

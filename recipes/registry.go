@@ -28,8 +28,9 @@ import (
 //
 // It provides these guarantees:
 //
-//   - If a process crashes or freezes, its instances are removed with its session. If only the
-//     service stalls, the instance becomes critical after its TTL ([WithTTL]).
+//   - If a process crashes or freezes, its instances are removed with its session. If the process
+//     stays alive but stops calling [Instance.Pass], the instance becomes critical after its TTL
+//     ([WithTTL]).
 //   - Heartbeats ([Instance.Pass]) are tracked locally; only health changes are written.
 //   - With [client.Config].Renew an instance is restored in the new session with its current
 //     health.

@@ -98,7 +98,8 @@ func (r *Registry) Register(ctx context.Context, s Service, options ...RegisterO
 }
 
 // register creates an instance's node. It rejects an ID that this registry still has open, because
-// the client would adopt the existing node.
+// [client.Client.Register] would adopt the session's existing node instead of failing, and two
+// Instances would share that node.
 func (r *Registry) register(ctx context.Context, at string, data []byte) (*client.Registration, error) {
 	r.mu.Lock()
 	maps.DeleteFunc(r.own, func(_ string, node *client.Registration) bool {

@@ -23,8 +23,9 @@ var (
 	ErrNotRegistered = errors.New("this session has not registered this instance")
 )
 
-// healthFailing replaces HealthCritical, without a note, when the record must not grow. It has the
-// same length as HealthPassing, and all releases treat an unknown health as critical.
+// healthFailing is written instead of HealthCritical, and without a note, when a full quota or
+// cluster rejects a write that enlarges the record. It has the same length as HealthPassing, so the
+// record does not grow. All releases treat an unknown health value as critical.
 const healthFailing Health = "failing"
 
 // isFull reports whether a write was rejected because it needs space.

@@ -46,8 +46,8 @@ type RWLock struct {
 	lock *Lock
 }
 
-// NewRWLock returns the lock at path, which need not exist. It does not contact the service. Labels
-// also apply to readers.
+// NewRWLock returns the lock at path, which need not exist. It does not contact the service.
+// [WithLabel] applies to readers as well as writers.
 func NewRWLock(c *client.Client, path string, options ...LockOption) *RWLock {
 	return &RWLock{NewLock(c, path, options...)}
 }
@@ -132,8 +132,9 @@ func (l *RWLock) writing(ctx context.Context) error {
 
 var errWriting = fmt.Errorf("%w: a writer is ahead", ErrHeld)
 
-// waitForWriter picks the nearest writer ahead. If that writer has downgraded, earlier contenders
-// can be ignored, because it held the lock exclusively.
+// waitForWriter picks the nearest writer ahead. It is the only contender that a reader needs to
+// check. If that writer has downgraded, it held the lock exclusively before, so no earlier writer
+// can remain.
 func waitForWriter(ahead lineSample) (string, error) {
 	for _, name := range slices.Backward(ahead.names) {
 		if !isReader(name) {
@@ -191,7 +192,8 @@ type WriteHold struct {
 // label cannot grow by seven bytes. If ctx is done first, it returns ctx's cause with the outcome
 // unknown, and may be retried.
 func (h *WriteHold) Downgrade(ctx context.Context) error {
-	// Keep the node, because a new one would have a higher fencing token than the waiting writers.
+	// Mark the existing node instead of replacing it. A new node would have a higher fencing token
+	// than the writers already waiting, so tokens would no longer increase from holder to holder.
 	share := client.SetOp(h.Path(), append([]byte(sharedMark), h.label...))
 	var err error
 	if len(h.marked) > 0 { // delete the LockDelay marker, since losing a reader causes no delay

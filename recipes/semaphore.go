@@ -20,8 +20,8 @@ const (
 )
 
 // A Semaphore is a distributed counting semaphore. Permits are held until released and are never
-// granted beyond the limit. A request is granted only if all earlier ones fit too, so small
-// requests cannot starve large ones.
+// granted beyond the limit. A request is granted only if there are also enough permits for all
+// requests queued before it, so small requests cannot starve large ones.
 //
 //	/pool                            persistent; data "5" is the limit
 //	/pool/queue/wait-0000000007      first waiter; data "2" requests two permits
@@ -29,9 +29,9 @@ const (
 //	/pool/permits/permit-0000000003  holder; data is its permit count
 //	/pool/permits/permit-0000000005
 //
-// Requests that fit together proceed in parallel. Each leaves the queue and takes its permits in
-// one transaction, which fails if the limit has changed. A release wakes only the first waiter,
-// which wakes those behind it that now fit.
+// If there are enough permits for several requests, they proceed in parallel. Each leaves the queue
+// and takes its permits in one transaction, which fails if the limit has changed. A release wakes
+// only the first waiter, which then wakes the waiters behind it that can also be granted.
 //
 // The first user stores the limit in the service. A process configured with a different limit gets
 // a [PermitsError]. [Semaphore.SetPermits] can change the limit at any time.
@@ -40,8 +40,9 @@ const (
 // expires. Fencing tokens increase with each grant, but cannot identify stale holders because
 // several are valid at once; use [Hold.Commit].
 //
-// Acquiring any number of permits costs two writes, and releasing costs one. Counting reads every
-// holder's node from the connected server, so a semaphore suits up to a few thousand holders.
+// Acquiring any number of permits costs two writes, and releasing costs one. To count the permits
+// in use, a request reads every holder's node from the connected server, so a semaphore suits up to
+// a few thousand holders.
 //
 // A Semaphore is safe for concurrent use. Each Acquire call queues separately, so a process can
 // deadlock on its own permits.
@@ -175,9 +176,10 @@ func (s *Semaphore) enter(ctx context.Context, n int, commit CommitFunc) (*permi
 	}
 }
 
-// reconcilePermits handles enter finding a different permit count, or no node if asked is 0. It
-// returns nil if enter should retry, because it stored the count in an empty node or another
-// process changed it.
+// reconcilePermits is called when enter's guard has failed: the stored limit differs from asked, or
+// asked is 0 and the semaphore's node does not exist. It returns nil if enter should retry. That is
+// the case if the node was empty and reconcilePermits stored the limit in it, or if another process
+// has just changed the node.
 func (s *Semaphore) reconcilePermits(ctx context.Context, asked int) error {
 	n, err := s.c.Get(ctx, s.path, linearizable)
 	if errors.Is(err, client.ErrNoNode) && asked == 0 {

@@ -92,8 +92,9 @@ func (r *permitRequest) awaitFit(ctx context.Context, c *client.Client, wait boo
 			fitting = front.from(r.contender)
 		}
 	}
-	// If this request never blocked, the grantable requests behind it do not block either. If
-	// another request woke it (Version > 0), the same write woke them too.
+	// Decide whether to wake the grantable requests behind this one. If this request never blocked,
+	// they did not block either. If another request woke this one by rewriting its node (Version >
+	// 0), the same write woke them too.
 	if len(fitting) == 0 || !r.waited || fitting[0].Stat.Version > 0 {
 		return nil, err
 	}

@@ -36,8 +36,9 @@ func (t Ticket) Path() string { return t.me.path }
 // Fence returns the ticket's fencing token, which is valid once it is granted. See [Hold.Fence].
 func (t Ticket) Fence() client.Zxid { return t.me.czxid }
 
-// Via returns a copy of t that sends its requests through c, so that waiting does not renew the
-// session that owns the ticket.
+// Via returns a copy of t that sends its requests through c instead of the client that owns the
+// ticket. Every request renews the session that sends it, so use Via to wait for a ticket without
+// keeping the owner's session alive.
 func (t Ticket) Via(c *client.Client) Ticket {
 	t.c = c
 	return t
@@ -160,7 +161,8 @@ func (l *Lock) enter(ctx context.Context, purpose Purpose, prefix string, queue 
 }
 
 // checkLastReadable fails if the last contender in the queue is unreadable. A ticket queued behind
-// it could neither watch it nor withdraw.
+// an unreadable contender could not watch that contender. Nor could it withdraw, because
+// [Ticket.Withdraw] checks that the predecessor still exists.
 func (l *Lock) checkLastReadable(ctx context.Context) error {
 	line, err := sampleLine(ctx, l.c, l.name(), "", local)
 	if last := line.last(); err == nil && last != "" {
@@ -188,7 +190,8 @@ func (t Ticket) predecessor(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// Names repeat after the queue's node is recreated, so compare the czxid after listing.
+	// If the queue's node was deleted and recreated, another contender may have this ticket's name.
+	// Check the czxid after the listing, to confirm that the listing was of this ticket's queue.
 	stat, _, err := t.c.Exists(ctx, t.me.path, local)
 	if err != nil {
 		return "", err
@@ -205,7 +208,9 @@ func (t Ticket) Wait(ctx context.Context) error {
 		if held, err := t.Held(ctx); held || err != nil {
 			return err
 		}
-		// After Via, an expired session may be the waiting client's rather than the ticket's.
+		// If t came from [Ticket.Via], t.c has a different session than the one that owns the
+		// ticket. An expiry of t.c's session then says nothing about the ticket, so retry and let
+		// Held check the ticket's node.
 		if err := t.me.wait(ctx, t.c, waitForPrevious); err != nil && !readAgain(ctx, t.c, err) {
 			return failedWaiting(t.c, "wait", t.me.line, err)
 		}
@@ -213,8 +218,9 @@ func (t Ticket) Wait(ctx context.Context) error {
 }
 
 // Withdraw removes an exclusive ticket from the queue unless it has been granted, and reports
-// whether it was granted. The delete is conditional, so even if it is applied late it never
-// releases a granted lock. After an error other than [ErrLost], the ticket may still be queued.
+// whether it was granted. The delete is conditional on the ticket's predecessor still existing, so
+// even if it is applied late it never releases a granted lock. After an error other than [ErrLost],
+// the ticket may still be queued.
 func (t Ticket) Withdraw(ctx context.Context) (held bool, err error) {
 	for {
 		ahead, err := t.predecessor(ctx)

@@ -80,7 +80,9 @@ func FindTicket(ctx context.Context, c *client.Client, path, node string, fence 
 // exists. After any other error the ticket stays queued.
 func (t Ticket) Await(ctx context.Context, wait bool, commit CommitFunc) (Ticket, error) {
 	granted, err := t.await(ctx, wait, commit)
-	// After Via, the client does not own the node, and so reports its deletion as an expiry.
+	// If t came from [Ticket.Via], t.c's session does not own the ticket's node. lossError takes
+	// that mismatch for a session expiry whenever the node is deleted. Check the node, so that a
+	// deletion is reported as ErrLost.
 	if errors.Is(err, client.ErrSessionExpired) {
 		err = cmp.Or(t.check(ctx, linearizable), err)
 	}
@@ -99,7 +101,8 @@ func (t Ticket) await(ctx context.Context, wait bool, commit CommitFunc) (_ Tick
 	case t.Purpose == PurposeSemaphore && !isPermit:
 		return t.awaitPermits(ctx, wait, commit)
 	case t.alone || isPermit:
-		// The join's result may have been replayed, so check that the node still exists.
+		// There is nothing to wait for, but the node may be gone: the result of the transaction
+		// that created it may have been a replay of an earlier, recorded result.
 		return t, t.check(ctx, local)
 	case t.Shared && !wait:
 		w := waiter{c: t.c, me: t.me} // sets no watch, so it needs no close

@@ -40,16 +40,17 @@ import (
 //
 // Voting has no built-in timeout; call [TwoPhase.Abort] to stop waiting. A participant that voted
 // yes is blocked until it can read the decision. Applying the decision must be idempotent, because
-// the participant may crash before Done. If it never recovers, another process must apply the
-// decision and call Done on its behalf.
+// the participant may crash before Done. If a participant never recovers, another process must
+// apply the decision and call Done on its behalf.
 //
 // Every step is safe to retry. Never reuse an ID, or a delayed message may be attributed to the new
 // transaction.
 //
 // Begin and the decision cost one write each, Vote a read and a write, and Done two reads and a
 // write. Await uses one watch and wakes once; Decide reads the missing votes together, and wakes
-// about log n times for n participants. At a watch limit they poll once a second.
-// Begin reserves the space for the decision.
+// about log n times for n participants. If the watch limit is reached, Await and Decide poll once a
+// second instead. Begin reserves the space for the decision, so recording the decision needs no
+// additional space.
 //
 // A TwoPhase is stateless and safe for concurrent use. Unlike the recipe in ZooKeeper's
 // documentation, it includes recovery.
@@ -207,8 +208,9 @@ func (t *TwoPhase) Await(ctx context.Context, id string) (Decision, error) {
 }
 
 // awaitDecision returns the decision for the transaction at path. While it is undecided,
-// awaitDecision calls step, which returns when another read is worthwhile. If the watch on the
-// transaction ends with its session, the next read reports the state.
+// awaitDecision calls step, which returns when another read is worthwhile. If the session expires,
+// the watch on the transaction ends and step returns. The next read then returns the current state
+// or an error.
 func (t *TwoPhase) awaitDecision(
 	ctx context.Context, path string, step func(context.Context, transactionRecord, wakeup) error,
 ) (Decision, error) {
@@ -309,8 +311,9 @@ func (t *TwoPhase) awaitVote(ctx context.Context, path string, changed wakeup) (
 		}
 		select {
 		case <-voted.events:
-			// This channel is nil if the vote was deleted. That participant is then done, so the
-			// transaction has changed and a case below fires.
+			// This channel is nil if the vote's node was deleted, because no watch was set. Only
+			// Done deletes a vote, and only after the decision is recorded. The transaction's node
+			// has therefore changed, and one of the cases on changed fires.
 			continue
 		case <-voted.poll:
 			continue
@@ -413,8 +416,10 @@ func (t *TwoPhase) removeParticipant(ctx context.Context, p transactionRecord, p
 		_, err := t.c.DeleteTree(ctx, p.path, client.IfCzxid(p.czxid))
 		return true, err
 	}
-	// This participant is not the last as long as any other remains. Check a random one, because
-	// many may finish at once.
+	// Delete only this vote, provided that another participant's vote remains; otherwise this
+	// participant is the last and must delete the whole transaction. Check a randomly chosen vote.
+	// Many participants may finish at once, and if all checked the same vote, its deletion would
+	// make all of them retry.
 	done, err := t.c.Txn(ctx, client.If(client.CheckOp(nodepath.Join(p.path, others[rand.N(len(others))]))).
 		Then(p.check(), client.DeleteOp(vote(p.path, participant))))
 	return done.Held, err

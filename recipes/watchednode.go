@@ -8,10 +8,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
-// readAfterEvents calls read with the latest event of each burst until the watch ends. An event
-// precedes any read that reflects its change, so the read after the last event sees the last
-// change. A failed read is retried after a delay, unless ctx or the watch has ended, since the
-// session may be renewing or the service temporarily rejecting requests.
+// readAfterEvents calls read with the latest event of each burst until the watch ends. The server
+// applies a change before it sends the event, so the read after the last event sees the last
+// change. A failed read is retried after a delay, because the client may be renewing its session or
+// the service may be rejecting requests temporarily. Retries stop once ctx or the watch has ended.
 func readAfterEvents(ctx context.Context, path string, watch *client.PersistentWatch, read func(newest client.Event) error) {
 	for event := range watch.C() {
 		var failures retrylog.Streak
