@@ -49,7 +49,8 @@ func (t *Table) Adopt(id ID, timeoutMS int64, s Server) Code {
 // adoptedName stands in for the client's address, which ZooKeeper does not store.
 const adoptedName = "taken over from ZooKeeper"
 
-// NameAdopted names a session that came from [Table.Adopt], unless it has been named before.
+// NameAdopted sets the name of a session that was added by [Table.Adopt]. It does nothing unless
+// the session still has the placeholder name.
 func (t *Table) NameAdopted(id ID, name string) {
 	if e := t.sessions[id]; e != nil && e.name == adoptedName {
 		e.name = name
@@ -57,8 +58,10 @@ func (t *Table) NameAdopted(id ID, name string) {
 	}
 }
 
-// GrantGrace restarts the timeouts of all sessions, which must have come from [Table.Adopt], and
-// extends them by up to [MaxTimeoutMS]. Clients back off for about as long as an outage has lasted.
+// GrantGrace restarts the timeouts of all sessions, which must have been added by [Table.Adopt]. It
+// also extends each deadline by outageMS, up to [MaxTimeoutMS]. After an outage, a client's
+// reconnect backoff is about as long as the outage was, so the client may need that much extra time
+// to reattach.
 func (t *Table) GrantGrace(outageMS int64) {
 	t.deadlines.Clear()
 	t.order.Scan(func(e *entry) bool {
@@ -67,7 +70,8 @@ func (t *Table) GrantGrace(outageMS int64) {
 	})
 }
 
-// graceMax returns the longest extension that r's deadline can have.
+// graceMax returns the most that [Table.GrantGrace] can have added to r's deadline. Only sessions
+// adopted from ZooKeeper, which are recognized by their secret, get an extension.
 func (r *Record) graceMax() Clock {
 	if r.Secret == ZooKeeperSecret(r.ID) {
 		return MaxTimeoutMS
@@ -75,8 +79,8 @@ func (r *Record) graceMax() Clock {
 	return 0
 }
 
-// Detach is like [Table.Expire], but only detaches the session, which then has one more timeout on
-// the cluster clock in which to reattach.
+// Detach is like [Table.Expire], but detaches the session instead of removing it. The client then
+// has one more session timeout, measured on the cluster clock, in which to reattach.
 func (t *Table) Detach(id ID, a Attempt) {
 	if e := t.sessions[id]; e != nil && e.attached && e.attempt == a {
 		t.unlink(e)

@@ -53,11 +53,11 @@ func (t *Table) OpenLimited(id ID, o Open, overLimit bool) Code {
 // Attach attaches a session to a server as the client's attempt a. It returns [CodeExpired] if the
 // session is unknown or the secret is wrong, without revealing which (Z-5), and [CodeNoLease] if
 // the server has no live lease for that boot. It returns [CodeLateAttempt] if a later attempt was
-// applied or this one has since been detached, so that a delayed attempt cannot take the session
-// back.
+// applied, or if attempt a was applied and the session has since been detached. A delayed attempt
+// therefore cannot move the session back to a connection that the client has abandoned.
 //
 // If this attempt has already attached the session, Attach returns [CodeOK] and changes nothing.
-// That does not count as a heartbeat.
+// Such a repeated Attach does not count as a heartbeat.
 func (t *Table) Attach(id ID, secret Secret, a Attempt, s Server, b Boot) Code {
 	e := t.sessions[id]
 	if e == nil || !e.secret.Equal(secret) {
@@ -98,8 +98,8 @@ func (t *Table) Expire(id ID, a Attempt) bool {
 }
 
 // Kill removes a session immediately, on an operator's request, and reports whether it existed. The
-// client may keep relying on the session for up to its timeout; only fencing protects against its
-// actions during that time.
+// client may keep relying on the session for up to its timeout; during that time, only fencing
+// tokens protect against the client's actions.
 func (t *Table) Kill(id ID) bool {
 	e := t.sessions[id]
 	if e == nil {
@@ -111,8 +111,8 @@ func (t *Table) Kill(id ID) bool {
 }
 
 // Close removes a session at its client's request (Z-12) and reports whether it existed. The reply
-// to the close must already be recorded. If other replies are also unacknowledged, the client may
-// not have received them, so Close leaves a tombstone.
+// to the close must already be recorded. If replies to earlier writes are still unacknowledged, the
+// client may not have received them, so Close keeps them in a tombstone.
 func (t *Table) Close(id ID) bool {
 	e := t.sessions[id]
 	if e == nil {

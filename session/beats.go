@@ -17,8 +17,9 @@ func (b *beats) propose(now Mono) uint64 {
 
 func (b *beats) dueAt(now Mono) bool { return b.last == 0 || now-b.lastAt >= BeatEveryMS }
 
-// apply marks a Beat as applied and returns when it was proposed. It reports false if this or a
-// later Beat was already applied, this server did not propose it, or its time has been overwritten.
+// apply marks a Beat as applied and returns when it was proposed. It reports false if this Beat or
+// a later one was already applied, if this server did not propose it, or if newer Beats have
+// overwritten its proposal time in the ring buffer.
 func (b *beats) apply(number uint64) (Mono, bool) {
 	if number <= b.applied || number > b.last {
 		return 0, false

@@ -12,8 +12,9 @@ type Belief struct {
 	validUntil Mono
 	valid      bool // validUntil is set
 
-	// marks holds the first send times of outstanding requests, oldest first. Each mark also covers
-	// the slightly later requests up to the next mark.
+	// marks is a ring buffer of the times at which outstanding requests were first sent, oldest
+	// first. Not every request gets a mark. A request sent shortly after the newest mark uses that
+	// mark's time, which is earlier and therefore safe.
 	marks [marksMax]mark
 	head  int
 	count int
@@ -46,9 +47,9 @@ func (b *Belief) Welcomed(a Attempt, timeoutMS int64) bool {
 }
 
 // Sent records that a request is being sent on the current connection. Request numbers increase
-// across all of a session's connections. A resent request keeps its number, and thus its first send
-// time; it may be renumbered only on a new connection. When several requests share one write, read
-// the clock once, before the write.
+// across all of a session's connections. A resent request keeps its number, and thus the time at
+// which it was first sent. A request may be given a new number only when it is resent on a new
+// connection. When several requests share one write, read the clock once, before the write.
 func (b *Belief) Sent(request uint64, now Mono) {
 	if request <= b.sent {
 		return
@@ -62,7 +63,7 @@ func (b *Belief) Sent(request uint64, now Mono) {
 		}
 	}
 	if b.count == marksMax {
-		b.dropMark() // too old for its response to extend validity
+		b.dropMark() // a response to the oldest mark could no longer extend validity
 	}
 	b.marks[(b.head+b.count)%marksMax] = mark{request, now}
 	b.count++

@@ -9,16 +9,18 @@ type Advanced struct {
 	Expired     []ID     // removed, in (deadline, id) order; at most ExpirePerAdvance
 }
 
-// Slack returns the maximum amount of already elapsed time that later Advances may still add to the
-// clock. It is added to every deadline and limits the next step. The sum of the clock and its slack
-// never decreases.
+// Slack returns the maximum amount of time that has already elapsed but that later Advances may
+// still add to the clock. The slack is added to every deadline, so that this catching up cannot
+// make anything expire early. It also limits how far the next Advance moves the clock. The sum of
+// the clock and its slack never decreases.
 func (t *Table) Slack() Clock { return MaxStepMS + t.extraSlack }
 
-// Advance moves the cluster clock forward by to-from, capped at [Table.Slack] (the clock rule). It
-// does nothing unless from is the current value. to-from is time that has elapsed on the proposer's
-// monotonic clock and is not counted yet; underestimating it is always safe. Advance then ends
-// expired leases and detaches those servers' sessions, removes detached sessions that are past
-// their deadline, and drops old tombstones.
+// Advance moves the cluster clock forward by to-from, capped at [Table.Slack] (see the clock rule
+// in the package documentation). It does nothing unless from equals the clock's current value. The
+// difference to-from must be time that has elapsed on the proposer's monotonic clock and that no
+// earlier Advance has added. Underestimating that time is always safe. Advance then ends expired
+// leases and detaches those servers' sessions, removes detached sessions that are past their
+// deadline, and drops old tombstones.
 func (t *Table) Advance(from, to Clock) Advanced { return t.AdvanceWithin(from, to, nil) }
 
 // NodeCount returns the number of a session's ephemeral nodes. A nil NodeCount counts none.
@@ -38,7 +40,8 @@ func (t *Table) AdvanceWithin(from, to Clock, count NodeCount) Advanced {
 }
 
 // AdvanceWithSlack is like AdvanceWithin, but also sets [Table.Slack] to slack, clamped to the
-// allowed range. It retains tombstones for an extra [SlackMaxMS], so that none is dropped early.
+// allowed range. The clock may catch up by as much as [SlackMaxMS], so tombstones are retained for
+// that much longer to keep them from being dropped early.
 func (t *Table) AdvanceWithSlack(from, to, slack Clock, count NodeCount) Advanced {
 	return t.advance(from, to, slack, GraveKeepMS+SlackMaxMS, count)
 }
@@ -83,9 +86,10 @@ type Beat struct {
 	LowDisk bool   // the server is low on disk space or memory
 }
 
-// Beat extends b.Server's lease to LeaseMS plus the slack from now and reports whether it did. It
-// ignores duplicates and Beats superseded by a later Beat or boot. The first Beat of a new boot
-// detaches the previous boot's sessions, because that process has exited.
+// Beat renews b.Server's lease and reports whether it did. The lease then ends at the current
+// cluster clock plus LeaseMS plus [Table.Slack]. It ignores duplicates and Beats superseded by a
+// later Beat or boot. The first Beat of a new boot detaches the previous boot's sessions, because
+// that process has exited.
 func (t *Table) Beat(b Beat) bool {
 	h := t.servers[b.Server]
 	switch {
@@ -136,7 +140,8 @@ func (t *Table) detachAll(h *replica) {
 	h.attached.Clear()
 }
 
-// detach gives a session a deadline. The caller unlinks it.
+// detach marks a session as detached and sets its deadline. The caller must remove the session from
+// its server's attached set or, if it was already detached, from the deadline index.
 func (t *Table) detach(e *entry, grace Clock) {
 	e.attached = false
 	e.deadline = t.clock + Clock(e.timeoutMS) + t.slack + t.extraSlack + grace

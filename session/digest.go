@@ -16,7 +16,8 @@ func (t *Table) Digest() uint64 {
 	return xxhash.Sum64(b[:])
 }
 
-// seal updates the table's sum after a session was changed.
+// seal recomputes a session's hash and updates t.sum, from which the digest is derived. It must be
+// called after every change to the session.
 func (t *Table) seal(e *entry) {
 	t.sum -= e.hash
 	e.hash = hashEntry(e)

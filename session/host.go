@@ -1,7 +1,8 @@
 package session
 
-// Host is one server boot's view of its lease and its attached sessions. The server reports the
-// entries that it applies in log order. Times are on the server's monotonic clock.
+// Host is a server's view of its lease and its attached sessions, for one run (boot) of the server.
+// As the server applies log entries, it must report their effects to the Host in log order. Times
+// are on the server's monotonic clock.
 type Host struct {
 	server Server
 	boot   Boot
@@ -10,12 +11,12 @@ type Host struct {
 	silence  silence // sessions whose expiry has not been proposed
 
 	beats      beats
-	coverUntil Mono // the newest applied Beat covers [proposed, coverUntil)
+	coverUntil Mono // lease coverage from the newest applied Beat ends at this time
 	covered    bool // coverUntil is set
 
 	tickedAt  Mono
 	ticked    bool
-	resumedAt Mono // see CheckStall
+	resumedAt Mono // when the server's latest pause ended; see CheckStall
 	freshAt   Mono // timeouts start no earlier than this
 	fresh     bool
 
@@ -70,9 +71,9 @@ func (h *Host) BeatApplied(number uint64) {
 func (h *Host) Covered(now Mono) bool { return h.covered && now < h.coverUntil }
 
 // Attached records that an applied Open or Attach attached the session to this server as attempt a.
-// heardAt is when the client's request arrived, or the current time if the client is not waiting.
-// Every attachment must be recorded, because only this server can expire the session when it times
-// out. Repeated calls for the same attempt have no effect.
+// heardAt is when the client's request to open or attach arrived. If no client is waiting for the
+// result, heardAt is the current time. Every attachment must be recorded, because only this server
+// can expire the session when it times out. Repeated calls for the same attempt have no effect.
 func (h *Host) Attached(id ID, a Attempt, timeoutMS int64, heardAt Mono) {
 	s := h.sessions[id]
 	if s != nil && a <= s.attempt {
@@ -86,8 +87,9 @@ func (h *Host) Attached(id ID, a Attempt, timeoutMS int64, heardAt Mono) {
 	h.silence.push(s)
 }
 
-// Outlast stops time without lease coverage from counting toward the session's timeout while it is
-// attached by attempt a. It can only delay expiry.
+// Outlast exempts a session from timing out while this server's lease is not covered (see
+// [Host.Covered]): such time no longer counts toward the session's timeout. The exemption lasts
+// while the session is attached by attempt a. It can only delay expiry.
 func (h *Host) Outlast(id ID, a Attempt) {
 	if s := h.sessions[id]; s != nil && s.attempt == a {
 		s.outlasts = true
@@ -112,15 +114,16 @@ func (h *Host) LeaseEnded() {
 }
 
 // Hear records a request from the session on the connection of attempt a, and reports whether the
-// server may reply. That requires that the session be attached here by that attempt, that its
-// expiry not have been proposed, and that the lease be covered. Otherwise the request must not be
-// executed, and the client must reattach. now must be read after the request arrives.
+// server may reply. The server may reply if the session is attached here by attempt a, its expiry
+// has not been proposed, and the lease is covered. Otherwise the request must not be executed, and
+// the client must reattach. The caller must read now from the clock after the request has arrived.
 func (h *Host) Hear(id ID, a Attempt, now Mono) bool {
 	s := h.sessions[id]
 	if s == nil || s.attempt != a || s.expiring {
 		return false
 	}
-	// This is safe even without lease coverage, because it can only delay expiry.
+	// Recording the heartbeat is safe even without lease coverage, because it can only delay
+	// expiry.
 	s.heardAt, s.lapsed = max(s.heardAt, now), h.lapsed
 	return h.Covered(now)
 }

@@ -34,7 +34,8 @@ func (t *Table) SetLedger(l Ledger) {
 }
 
 // Excess returns the bytes by which a session's unacknowledged replies exceed [WindowShareBytes].
-// Smaller amounts are not counted, because an idle client leaves them unacknowledged.
+// The first WindowShareBytes are not charged, because even a well-behaved client leaves its last
+// few replies unacknowledged while it is idle.
 func (t *Table) Excess(id ID) int64 {
 	if e := t.sessions[id]; e != nil {
 		return e.replies.excess()

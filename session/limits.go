@@ -12,8 +12,8 @@ const (
 	WindowBytes = 1 << 20
 
 	// WindowsBytes is the total size of all sessions' unacknowledged replies at which sessions
-	// holding WindowShareBytes or more have their writes rejected. Without it, a million sessions
-	// could consume a terabyte.
+	// holding WindowShareBytes or more have their writes rejected. Without this limit, a million
+	// sessions holding WindowBytes each could consume a terabyte.
 	WindowsBytes = 256 << 20
 
 	// WindowShareBytes is the size of unacknowledged replies that each session may hold regardless
@@ -28,23 +28,25 @@ const (
 	// long.
 	MaxTimeoutMS = 600_000
 
-	// LeaseMS is the duration of a server's lease. At six Beat intervals it survives a leader
-	// change or a slow disk. When a server dies, its sessions take that much longer to expire.
+	// LeaseMS is the duration of a server's lease. It spans six Beat intervals, so a lease survives
+	// a leader change or a slow disk. When a server dies, its sessions take an extra LeaseMS to
+	// expire.
 	LeaseMS = 3_000
 
 	// MaxStepMS is the default and minimum [Table.Slack], twice the usual Advance interval.
 	MaxStepMS = 1_000
 
-	// SlackMaxMS is the maximum [Table.Slack]. It allows for two commits at a latency at which
-	// servers can no longer renew their leases in time.
+	// SlackMaxMS is the maximum [Table.Slack]. It is enough for two consecutive commits, even when
+	// commits are so slow that servers can no longer renew their leases in time.
 	SlackMaxMS = 4_000
 
 	// ExpirePerAdvance limits the sessions removed by one Advance, because their ephemeral nodes
 	// are deleted under the state lock. Later Advances remove the rest.
 	ExpirePerAdvance = 1_000
 
-	// ExpireNodes makes an Advance or Tick stop expiring sessions once they own this many ephemeral
-	// nodes in total, which take about 50 ms to delete. It is part of feature level 12.
+	// ExpireNodes limits the ephemeral nodes deleted by one Advance or Tick, which stops expiring
+	// sessions once those it has expired own this many nodes in total. Deleting that many takes
+	// about 50 ms. The limit is part of feature level 12.
 	ExpireNodes = 5_000
 
 	// SessionsMax is the maximum number of sessions in a cluster. Each takes 240 bytes plus its
@@ -73,7 +75,8 @@ const (
 	GravesPerAdvance = 2 * ExpirePerAdvance
 
 	// ServersMax is the maximum number of servers over a cluster's lifetime. Their 210-byte records
-	// are never removed, because a server that reuses an ID with an empty disk must be detected.
+	// are never removed, because the record is how the cluster detects a server that starts with an
+	// empty disk under an ID that has been used before.
 	ServersMax = 1 << 16
 
 	// ClockMax is the maximum cluster clock value, in milliseconds. It is 146 million years and
@@ -93,20 +96,24 @@ const (
 	// ExpirePerTick limits the expiries proposed at once, which bounds the size of the log entry.
 	ExpirePerTick = 1_000
 
-	// ClockMarginDivisor sets the clock drift margin. The interval that must end first (the
-	// client's belief or the server's lease coverage) is shortened by 1/8, which is safe as long as
-	// the fastest clock runs at most 8/7 as fast as the slowest. Crystals differ by less than
-	// 1/5,000, but time daemons also slew the monotonic clock to correct an offset: ntpd by
-	// 1/2,000, and chrony by up to 1/12 by default, a ratio of 12/11. A margin of 1/8 covers that
-	// plus millisecond rounding (at most 3 of the 125 ms at the shortest timeout).
+	// ClockMarginDivisor sets the clock drift margin. Two intervals must end before their
+	// counterparts on another machine's clock: the time for which a client relies on its session
+	// ([Belief]), and the time for which a server relies on its lease ([Host.Covered]). Both are
+	// shortened by 1/8, which is safe as long as the fastest clock runs at most 8/7 as fast as the
+	// slowest. Crystals differ by less than 1/5,000, but time daemons also slew the monotonic clock
+	// to correct an offset: ntpd by 1/2,000, and chrony by up to 1/12 by default, a ratio of 12/11.
+	// A margin of 1/8 covers that ratio plus rounding to milliseconds. At the shortest timeout the
+	// margin is 125 ms, of which rounding uses at most 3 ms.
 	ClockMarginDivisor = 8
 
-	// beatsRemembered is the number of Beat proposal times that a server keeps. A lease normally
-	// spans six; the rest allow for extra Beats.
+	// beatsRemembered is the number of Beat proposal times that a server keeps. A server normally
+	// proposes six Beats per lease duration; the remaining slots allow for Beats proposed in
+	// addition to those.
 	beatsRemembered = 16
 
-	// marksMax is the number of send times that a client keeps. They are at least 1/marksMax of the
-	// timeout apart, so the oldest is dropped only when its response could not extend the belief.
+	// marksMax is the number of send times that a client keeps. The times are at least 1/marksMax
+	// of the session timeout apart, so a full set spans a whole timeout. The oldest is therefore
+	// dropped only when a response to its request could no longer extend [Belief.ValidUntil].
 	marksMax = 128
 
 	// tombstoneReplyBytes is the overhead per reply, in a tombstone or a session: a 24-byte slice

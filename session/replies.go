@@ -14,8 +14,8 @@ type kept struct {
 	hash  uint64
 }
 
-// full reports whether further writes must be rejected. bytes therefore overshoots WindowBytes by
-// at most one reply.
+// full reports whether further writes must be rejected. The check precedes each write, when the
+// size of its reply is not known yet, so r.bytes can exceed WindowBytes by at most one reply.
 func (r *replies) full() bool { return r.count >= Window || r.bytes >= WindowBytes }
 
 // footprint estimates the memory of the replies.

@@ -23,8 +23,10 @@ func (v Verdict) String() string {
 	return "refuse"
 }
 
-// Admit applies the sequence rule to write seq of a session. Whatever the verdict, it first
-// discards the replies through ack. The reply returned with Replay is shared and immutable.
+// Admit decides whether write seq of a session is applied, replayed or refused, following the
+// sequence rule in the package documentation. Whatever the verdict, it first discards the replies
+// to writes through ack, which the client has acknowledged. The reply returned with Replay is
+// shared and immutable.
 //
 // Admit refuses the write with [CodeExpired] if the session is unknown, [CodeGap] if seq skips a
 // number, and [CodeForgotten] if its reply was already acknowledged. It returns [CodeWindowFull] if

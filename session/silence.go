@@ -40,9 +40,10 @@ func (h *Host) TickWithin(now Mono, count NodeCount) []Expiry {
 			heardAt = max(heardAt, h.freshAt)
 		}
 		if s.outlasts && h.uncovered {
-			// A gap in lease coverage restarts the timeout, so that the client has time to
-			// reconnect. Repeated gaps must not keep a dead client's locks alive, so the restarts
-			// add at most one timeout in total.
+			// Restart the timeout at the end of the latest gap in lease coverage, so that the
+			// client has time to reconnect. Repeated gaps must not keep a dead client's locks
+			// alive. The total delay is therefore capped at the time spent without coverage since
+			// the last heartbeat, plus one timeout.
 			heardAt = max(heardAt, min(h.uncoveredAt, heardAt+h.lapsed-s.lapsed+Mono(s.timeoutMS)))
 		}
 		if due := heardAt + Mono(s.timeoutMS); due > now {
@@ -58,8 +59,10 @@ func (h *Host) TickWithin(now Mono, count NodeCount) []Expiry {
 	return silent
 }
 
-// CheckStall detects a pause as Tick does, for callers that may run before the next Tick. It
-// returns when the latest pause ended, or 0.
+// CheckStall checks whether the server was paused, which shows as more than StallMS since the last
+// Tick, and if so restarts all session timeouts. Tick makes the same check; CheckStall is for
+// callers that may run after a pause but before the next Tick. It returns the time at which the
+// latest pause ended, or 0 if there has been none.
 func (h *Host) CheckStall(now Mono) (resumedAt Mono) {
 	if h.ticked && now-h.tickedAt > StallMS {
 		h.Refresh(now)

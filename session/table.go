@@ -25,10 +25,13 @@ type Table struct {
 
 	// sum is the sum of the hashes of all sessions, servers and tombstones.
 	sum uint64
-	// slack is MaxStepMS: the first Advance after an event may count that much time from before it.
-	// It is a field so that a test can show that it is needed.
+	// slack is the fixed part of [Table.Slack], always MaxStepMS outside tests. It is added to
+	// every lease end and session deadline. The first Advance after a deadline is set may include
+	// up to this much time that elapsed before the deadline was set, so without the slack the
+	// deadline could be reached early. It is a field so that a test can show that the slack is
+	// needed.
 	slack Clock
-	// extraSlack is added while commits are slow.
+	// extraSlack is the variable part of [Table.Slack]. It is raised while commits are slow.
 	extraSlack Clock
 
 	replyBytes    int // total size of all sessions' unacknowledged replies

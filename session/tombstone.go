@@ -28,10 +28,10 @@ type Tomb struct {
 	Last  Seq  // the last write applied or permanently rejected
 }
 
-// Outcomes calls visit for each recorded reply of a live or tombstoned session, in order from write
-// from, until visit returns false. It reports false, without revealing why, if the session is
-// unknown, its tombstone was removed (see [GraveKeepMS]) or the secret is wrong. The replies are
-// shared and immutable. visit must not modify the table.
+// Outcomes calls visit for each recorded reply of a live or tombstoned session, in order, starting
+// at the write numbered from, until visit returns false. It reports false, without revealing why,
+// if the session is unknown, its tombstone was removed (see [GraveKeepMS]) or the secret is wrong.
+// The replies are shared and immutable. visit must not modify the table.
 //
 // If the session has ended, writes through Last were applied or permanently rejected, and later
 // ones never will be applied.
@@ -65,7 +65,8 @@ func (t *Table) Graves() int { return len(t.tombstones) }
 // keepTombstone adds a tombstone for a session that was just removed, if the ledger allows it. It
 // evicts the oldest tombstones without a payer to stay within the limits.
 func (t *Table) keepTombstone(e *entry) {
-	// The B-trees can retain stale pointers to removed items, which must not keep replies alive.
+	// Clear the entry's replies on return. The B-trees can retain a stale pointer to a removed
+	// entry, which would otherwise keep the replies from being garbage collected.
 	defer func() { e.replies = replies{} }()
 	payer, keep := t.ledger.Payer(e.id, int64(tombstoneOverheadBytes+e.replies.footprint()))
 	if !keep {
