@@ -78,8 +78,9 @@ type Identity struct {
 	Others        []access.ID // address and certificate identities, also usable in ACLs
 	LoginRequired bool        // whether the cluster rejects anonymous clients
 
-	// Roles are the user's roles, and Namespaces those in which a role grants anything. Namespaces
-	// is empty for administrators, and both are empty if the server's release predates them.
+	// Roles lists the user's roles. Namespaces lists the namespaces in which one of those roles
+	// grants a permission, and is empty for administrators. Both fields are empty if the server is
+	// too old to report them.
 	Roles, Namespaces []string
 }
 

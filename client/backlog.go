@@ -2,9 +2,10 @@ package client
 
 import "sync"
 
-// backlog queues the events of a persistent watch that do not fit in its channel. On overflow the
-// newest events collapse into one gap, which keeps growing until it is next to be sent. The reader
-// rereads the data after receiving the gap, so no change is lost.
+// backlog queues the events of a persistent watch that do not fit in its channel. When the backlog
+// is full, further events are merged into one trailing [EventGap]. That gap keeps absorbing events
+// until it reaches the front of the backlog. The consumer rereads the data after receiving the gap,
+// so it misses no change.
 type backlog struct {
 	events []Event
 	bytes  int
@@ -48,7 +49,8 @@ func (w *PersistentWatch) put(e Event) {
 	}
 }
 
-// mark records that e was sent on the channel. The caller must hold mu.
+// mark records that e was sent on the channel, and saves the watch's position just before e. The
+// caller must hold mu.
 func (w *PersistentWatch) mark(e *Event) {
 	w.marks[w.sent%eventsBuffer] = before(e)
 	w.sent++
@@ -90,9 +92,10 @@ func (w *PersistentWatch) shift() {
 	}
 }
 
-// offer moves as many events as fit into the channel and prepares the next for the sender. When
-// none are left it reports false and, if the watch has ended, closes the channel. Only the sender
-// calls it, with mu held.
+// offer moves as many backlogged events as fit into the channel, and stores the next one in
+// w.offered for the sender to send. If the backlog is then empty, offer reports false and also
+// closes the channel if the watch has ended. Only the watch's [backlogSender] calls offer, with mu
+// held.
 func (w *PersistentWatch) offer() bool {
 	b := &w.backlog
 	if w.dropping && len(b.events) > 0 {
@@ -120,7 +123,8 @@ func (w *PersistentWatch) offer() bool {
 	return false
 }
 
-// before returns the zxid through which all transactions are fully delivered when e is next.
+// before returns a watch's position just before e is delivered: the highest zxid through which the
+// events of all transactions have been delivered.
 func before(e *Event) Zxid {
 	switch {
 	case e.Type == EventGap:

@@ -8,8 +8,8 @@ import (
 
 // A backlogSender is a goroutine that drains the backlogs of persistent watches into their
 // channels, so that a slow consumer blocks neither other watches nor the connection. Senders run
-// only while events are queued. Each serves at most senderWatchesMax watches, because the cost of a
-// round grows with the number of watches.
+// only while events are queued. Each serves at most senderWatchesMax watches, because every send
+// selects on the channels of all of the sender's watches.
 type backlogSender struct {
 	client *core
 	wake   chan struct{} // signaled when a watch is added or needs to be rechecked
@@ -51,8 +51,8 @@ func (p *backlogSender) run() {
 	}
 }
 
-// next prepares one event per watch and reports whether there is anything to send. If not, the
-// goroutine exits.
+// next removes the event that was just sent from its backlog, and prepares the next event of each
+// watch. It reports false if all backlogs are empty, in which case the sender's goroutine exits.
 func (p *backlogSender) next() bool {
 	c := p.client
 	c.mu.Lock()
@@ -96,8 +96,8 @@ func (p *backlogSender) send() {
 	}
 }
 
-// stopSenders drops the backlogs and waits for their goroutines. The session has ended permanently,
-// so no more events can arrive.
+// stopSenders discards all backlogs and waits for the sender goroutines to exit. It is called after
+// the session has ended permanently, so no more events can arrive.
 func (c *core) stopSenders() {
 	c.mu.Lock()
 	for _, p := range c.backlogs.senders {

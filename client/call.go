@@ -76,8 +76,9 @@ func (c *Client) carryOut(ctx context.Context, cl *machine.Call, op, path string
 	return c.awaitAcrossLogins(ctx, cl, op, path)
 }
 
-// awaitAcrossLogins is like await for a new call, but retries a write that may have been denied
-// because its password or token was replaced in flight.
+// awaitAcrossLogins is like await for a call that was just submitted for the first time. It
+// resubmits a write that may have been denied only because the client's password or token was
+// replaced while the write was in flight.
 func (c *Client) awaitAcrossLogins(ctx context.Context, cl *machine.Call, op, path string) error {
 	for sent := 0; ; {
 		err := c.await(ctx, cl, op, path)
@@ -93,9 +94,10 @@ func (c *Client) awaitAcrossLogins(ctx context.Context, cl *machine.Call, op, pa
 }
 
 // deniedToOldSecret reports whether err may be due to a password or token that was replaced while
-// the write cl was in flight. The cluster records that denial, and replays it after the client has
-// logged in with the new secret. The write had no effect, so it is safe to repeat. sent is
-// cl.Sendings() before the attempt.
+// the write cl was in flight. The cluster records such a denial as the write's result. When the
+// client logs in with the new secret and resends the write, it receives the recorded denial. The
+// denied write had no effect, so it is safe to submit it as a new write. sent is the value of
+// cl.Sendings() before this attempt, and is used to detect that the write was resent.
 func (c *core) deniedToOldSecret(cl *machine.Call, sent int, err error) bool {
 	denied, ok := err.(*serviceError)
 	return ok && denied.code == wire.CodeNoAuth && cl.Kind.Write() && c.cfg.secret != nil && cl.Sendings() > sent+1
@@ -107,7 +109,8 @@ func WithRetryFor(ctx context.Context, d time.Duration) context.Context {
 	return patience.With(ctx, max(0, d))
 }
 
-// retry performs a call, subject to [Config].RetryFor and p.
+// retry performs a call, waiting for a reachable server and retrying a throttled write with
+// backoff. [Config].RetryFor limits both, unless p, the call's own waiting policy, overrides it.
 func (c *Client) retry(ctx context.Context, cl *machine.Call, op, path string, p patience.Patience) error {
 	began, retryFor, caller := time.Now(), p.RetryFor(c.cfg.RetryFor), ctx
 	if p.Caller != nil {
@@ -148,8 +151,9 @@ func (c *Client) retry(ctx context.Context, cl *machine.Call, op, path string, p
 	}
 }
 
-// withdrawUnnumbered waits until cl completes or ctx is done. In the latter case it abandons cl and
-// returns an error if cl is still waiting for the write window.
+// withdrawUnnumbered waits until cl completes or ctx is done. If ctx is done first and cl has not
+// been assigned a sequence number, it abandons cl and returns an error. A write has no sequence
+// number while it waits for space in the session's window of unacknowledged writes.
 func (c *core) withdrawUnnumbered(ctx context.Context, cl *machine.Call, op, path string) error {
 	select {
 	case <-cl.Done:
@@ -166,8 +170,9 @@ func (c *core) withdrawUnnumbered(ctx context.Context, cl *machine.Call, op, pat
 	return c.waitError(ctx, cl, op, path)
 }
 
-// submitReached submits cl once a server is reachable, so that a call canceled before then is never
-// numbered and has no effect. It fails if the session ends while it waits.
+// submitReached submits cl once a server is reachable, so that a call canceled during an outage is
+// never assigned a sequence number and has no effect. submitReached fails if the session ends
+// during the wait.
 func (c *core) submitReached(ctx context.Context, cl *machine.Call, op, path string, p patience.Patience) error {
 	endless := p.Endless && p.Caller == nil // apply the write even if its caller stops waiting
 	c.mu.Lock()

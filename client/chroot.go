@@ -35,8 +35,8 @@ func (r chroot) path(path string) (string, *znode.Error) {
 	return real, err
 }
 
-// inOp converts the paths in op to service paths. The path of a sequential create is a prefix, so
-// "/" keeps its trailing slash.
+// inOp converts the paths in op to service paths. The path of a sequential create is a prefix for
+// the node's name, so in a view rooted at /app the path "/" becomes "/app/" rather than "/app".
 func (r chroot) inOp(op znode.Op) znode.Op {
 	switch {
 	case r == "":
@@ -51,8 +51,9 @@ func (r chroot) inOp(op znode.Op) znode.Op {
 	return op
 }
 
-// check validates op and converts its paths to service paths. Errors refer to view paths, but rules
-// for special paths such as the root apply to service paths.
+// check validates op and converts its paths to service paths. Errors refer to view paths. Rules for
+// special paths, such as the rule that the root cannot be deleted, are checked against the service
+// paths.
 func (r chroot) check(op *Op) (znode.Op, *znode.Error) {
 	if op.err != nil {
 		return op.op, op.err

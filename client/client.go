@@ -145,12 +145,12 @@ func dial(ctx context.Context, cfg Config, d *conn.Dialer) (*Client, error) {
 //
 // If ctx is done first, Close returns an error, closes the client anyway and leaves the session to
 // time out. If no server is reachable, it returns [ErrSuspect] once the session may have expired.
-// Close therefore returns within the session timeout, or in about two seconds if that has already
-// elapsed.
+// Close therefore returns within the session timeout. If the session may already have expired when
+// Close is called, it returns in about two seconds.
 //
 // Close returns nil if the session has expired or was handed over. In the [Renewing] state it fails
-// pending calls immediately. Subsequent calls wait for the first call's result, or fail if their
-// own ctx is done sooner.
+// pending calls immediately. If Close is called more than once, the later calls wait for the first
+// and return its result, or fail if their own ctx is done sooner.
 func (c *Client) Close(ctx context.Context) error {
 	c.mu.Lock()
 	first := !c.status.closing

@@ -21,15 +21,16 @@ import (
 
 // A Config configures a [Client]. The zero value connects to a local server.
 type Config struct {
-	// Servers lists the host:port addresses of one cluster. They are tried in random order; one
-	// that is silent delays the next by 250 ms. Names are resolved on each dial, and the previous
-	// result is used while the name servers fail.
+	// Servers lists the host:port addresses of one cluster. They are tried in random order. If a
+	// server has not responded after 250 ms, the client also tries the next one. Host names are
+	// resolved on each dial. If DNS resolution fails, the previously resolved addresses are used.
 	//
 	// If empty, it defaults to the comma-separated COXSWAIN_SERVERS environment variable, which cox
 	// sets for child processes, or else 127.0.0.1:7181. A path suffix in the variable, as in
-	// HOST:PORT/app, applies [Client.Chroot]. The client ignores COX_NAMESPACE and
-	// COXSWAIN_NAMESPACE, and also that suffix if Servers is set. It logs a warning if its first
-	// request is outside their namespace, unless [Client.Namespace] was called.
+	// HOST:PORT/app, applies [Client.Chroot]. The client ignores the variables COX_NAMESPACE and
+	// COXSWAIN_NAMESPACE. If Servers is set, it also ignores the path suffix in COXSWAIN_SERVERS.
+	// If an ignored setting selects a namespace and the client's first request is made outside that
+	// namespace, the client logs a warning, unless [Client.Namespace] was called.
 	Servers []string
 
 	// Preferred optionally lists the Servers to try first, such as those in the local zone. A
@@ -38,20 +39,22 @@ type Config struct {
 
 	// Relocate moves a client without Preferred servers to the nearest server, if that saves more
 	// than 5 ms per round trip. Setting the environment variable COXSWAIN_RELOCATE to 1 or true has
-	// the same effect. That server's limits must allow for all clients that are near it.
+	// the same effect. Each server's limits must then be high enough for all clients to which it is
+	// the nearest.
 	//
-	// The client checks within about ten seconds and then about once a minute. It does not move to
-	// a server for five minutes after losing it, and for up to 80 after repeated failures. A move
-	// keeps the session, its watches and pending calls, and the state stays [Connected]. Sessions
-	// with a timeout below four seconds do not move.
+	// The client looks for a better server within about ten seconds of connecting, and then about
+	// once a minute. After losing its connection to a server, the client does not move back to that
+	// server for five minutes, or for up to 80 minutes after repeated failures. A move keeps the
+	// session, its watches and pending calls, and the state stays [Connected]. Sessions with a
+	// timeout below four seconds do not move.
 	Relocate bool
 
 	// DisableRelocation keeps the client on its server for as long as that works, regardless of
 	// Preferred, Relocate and COXSWAIN_RELOCATE.
 	DisableRelocation bool
 
-	// SessionTimeout is how long the session survives without contacting the service, which may
-	// grant a different value; see [SessionInfo]. The default is 10 seconds.
+	// SessionTimeout is how long the session survives without contacting the service. The service
+	// may grant a different timeout; see [SessionInfo]. The default is 10 seconds.
 	SessionTimeout time.Duration
 
 	// Name identifies the client in server logs and session lists. It is limited to 128 bytes and
@@ -99,8 +102,8 @@ type Config struct {
 
 	// PasswordFile, TokenFile and CAFile supply Password, Token and TLS.RootCAs. They are reread
 	// for each connection, so they can be replaced while the client runs. While a file is
-	// unreadable or slow to read, the previous value is used. If a changed secret is rejected, the
-	// client tries the last accepted one. CAFile enables TLS.
+	// unreadable or slow to read, the previous value is used. If a server rejects a new password or
+	// token from a file, the client tries the last one that was accepted. CAFile enables TLS.
 	PasswordFile, TokenFile, CAFile string
 
 	// InsecureLogin allows sending Password or Token in plaintext to a remote host, exposing it to
@@ -115,9 +118,9 @@ type Config struct {
 	Observe func(ctx context.Context, kind, path string) (Trace, func(CallEnd))
 
 	// DialContext optionally replaces the TCP dialer, for proxies and tests. It receives the
-	// address as written in Servers and must honor ctx. While a server is slow to respond, it is
-	// called concurrently for others. With Preferred or Relocate, it is also called while
-	// the client is connected. TLS is layered over the returned connection.
+	// address as written in Servers and must honor ctx. While one server is slow to respond,
+	// DialContext is called concurrently for other servers. With Preferred or Relocate, it is also
+	// called while the client is connected. TLS is layered over the returned connection.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	root   chroot                // from COXSWAIN_SERVERS

@@ -15,8 +15,9 @@ import (
 // client presents no certificate. Without any file it returns nil, which means plaintext.
 //
 // Each handshake rereads cert and key, and keeps the previous pair if they are unusable or slow to
-// read. To reread ca as well, set [Config].CAFile. In the last third of its certificate's lifetime,
-// a client reconnects once the files contain a successor; its state remains [Connected].
+// read. To reread ca as well, set [Config].CAFile. Once its certificate is in the last third of its
+// lifetime, a client reconnects as soon as the files contain a renewed certificate. The client's
+// state remains [Connected] meanwhile.
 func LoadTLS(ca, cert, key string) (*tls.Config, error) {
 	if ca == "" && cert == "" && key == "" {
 		return nil, nil

@@ -12,8 +12,8 @@
 //	defer c.Close(context.WithoutCancel(ctx)) // deletes the session's ephemeral nodes
 //
 // A context argument bounds only the call. The resulting session, watch or registration lasts until
-// it is closed. Cleanup during shutdown needs an uncanceled context, hence WithoutCancel; it still
-// returns within the session timeout.
+// it is closed. Cleanup during shutdown needs an uncanceled context, which is why the example uses
+// WithoutCancel. Even with such a context, Close returns within the session timeout.
 //
 // # Session states
 //
@@ -41,8 +41,8 @@
 //
 //   - Pending calls fail with [ErrSessionExpired] and are never replayed in the new session. For
 //     writes already sent, the client looks up the outcome and returns the original result or a
-//     [NotApplied] error. The outcome is [Unknown] only if the service has discarded it or no
-//     session can be opened within 30 seconds.
+//     [NotApplied] error. The outcome is [Unknown] only if the service has discarded the write's
+//     result or no new session can be opened within 30 seconds.
 //   - Calls made while Renewing wait for the new session.
 //   - Only ephemeral nodes created by [Client.Register] are recreated.
 //   - One-shot watches terminate with [ErrSessionExpired]. Persistent watches continue.
@@ -68,9 +68,10 @@
 // duration.
 //
 // A write's outcome is [Unknown] only if its session ended before the response arrived. [WriteOf]
-// identifies an unknown or abandoned write, and [Client.Outcome] resolves it from any process until
-// a few minutes after the session ends. Any other failure is a rejection without effect, reported
-// as an [Error] with a code, path and reason.
+// returns the ID of such a write, or of a write whose caller stopped waiting. With that ID, any
+// process can call [Client.Outcome] to learn whether the write was applied, until a few minutes
+// after the session ends. Any other failure is a rejection without effect, reported as an [Error]
+// with a code, path and reason.
 //
 // # Transactions
 //
@@ -107,11 +108,11 @@
 //	                 │                 ▲
 //	                 └───▶ backlog ────┘ drained by an on-demand goroutine
 //
-// It resumes after the last received event following a reconnect or session renewal. If that
-// history was compacted or the backlog overflows (4096 events or 4 MiB per watch, 64 MiB in total),
-// an [EventGap] identifies the missing range and the consumer must reread the data. A slow consumer
-// blocks nothing else. An event reaches C or its backlog before any read on the client returns the
-// change.
+// It resumes after the last received event following a reconnect or session renewal. If the
+// server's history does not reach back to that event, or if the backlog overflows (4096 events or
+// 4 MiB per watch, 64 MiB in total), an [EventGap] identifies the missing range and the consumer
+// must reread the data. A slow consumer blocks nothing else. An event reaches C or its backlog
+// before any read on the client returns the change.
 //
 // To resume in another process, pass [PersistentWatch.Zxid] to [Since]. [Client.WatchTransactions]
 // groups events by transaction, for programs that must not expose partial updates.
@@ -128,22 +129,24 @@
 // A Client is safe for concurrent use. Data passed to a call is copied before the call blocks or
 // returns.
 //
-// A client runs one goroutine, plus one while connected, one while registrations exist, and one per
-// 256 backlogged persistent watches, and a few while it connects. There are none per call, watch or
-// context, and [Client.Close] waits for all to exit. They run no user code except
-// [Config].DialContext and the connections it returns.
+// A client always runs one goroutine. It runs one more while connected, one while registrations
+// exist, one per 256 persistent watches that have a backlog, and a few while it connects. There are
+// no goroutines per call, watch or context, and [Client.Close] waits for all of them to exit. These
+// goroutines run no user code except [Config].DialContext and the connections it returns.
 //
 // # Failure detection
 //
 // An idle client pings three times per session timeout. It also pings when a request has been
-// outstanding for 500 ms (a sixth of a short timeout). If the server is then silent for two seconds
-// (a third of a short timeout), the client fails over with most of the session timeout remaining.
-// Large uploads are allowed more time. After every server has failed, it backs off exponentially
-// from 20 ms to one second, with jitter.
+// outstanding for 500 ms, or for a sixth of the session timeout if that is shorter. If the server
+// is then silent for two seconds, or for a third of the session timeout (at least 300 ms) if that
+// is shorter, the client fails over with most of the session timeout remaining. Large uploads are
+// allowed more time. After every server has failed, the client backs off exponentially from 20 ms
+// to one second, with jitter.
 //
-// A server that accepts a connection but is slow to complete the handshake is probed, and so are
-// the others after 500 ms and three round trips. The client fails over if another responds first. A
-// server that only waits for its quorum or disk responds to the probe. The handshake timeout
+// If a server accepts a connection but is slow to complete the handshake, the client probes that
+// server. After 500 ms and three round trips it also probes the other servers, and fails over if
+// one of them responds first. A server whose handshake is slow only because it is waiting for its
+// quorum or disk still responds to the probe, so the client stays with it. The handshake timeout
 // doubles after each attempt that times out.
 //
 // # Limitations
@@ -167,7 +170,8 @@
 // frames. Package client/internal/conn selects a server, dials and transfers frames. This package
 // encodes requests, decodes responses and executes the state machine's output.
 //
-// A lone caller writes directly to a plain TCP socket if it has buffer space; concurrent requests
-// are batched into one write. A single mutex guards all state. It is held to encode or handle a
-// frame or write one small frame, but never while blocking.
+// If a request is the only one in flight, the calling goroutine writes it directly to the socket,
+// provided that the connection is plain TCP and has buffer space. Concurrent requests are batched
+// into one write. A single mutex guards all state. It is held to encode or handle a frame or write
+// one small frame, but never while blocking.
 package client

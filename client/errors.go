@@ -45,9 +45,9 @@ var (
 	ErrSessionExpired          error = wire.CodeSessionExpired
 
 	// ErrAuthFailed terminates a client whose credentials are rejected, or missing when the cluster
-	// requires login. An expired certificate does so only once the session has expired too, and
-	// never with Config.Renew. Until then, the error of a call that stops waiting matches
-	// ErrAuthFailed.
+	// requires login. An expired client certificate terminates the client only once the session has
+	// expired too, and never if Config.Renew is set. Until then the client keeps trying to
+	// reconnect, and the [WaitError] of a call that stops waiting matches ErrAuthFailed.
 	ErrAuthFailed error = wire.CodeAuthFailed
 
 	// ErrKeyReused rejects a write whose idempotency key was used for a different request.
@@ -173,10 +173,11 @@ func (e *WaitError) Error() string {
 	return text + ")"
 }
 
-// Unwrap returns the context's error, Cause and Last. It omits errors that could be mistaken for
-// this call's result: a Cause that is another call's [Error], and the previous session's expiry
-// during renewal. Both remain available in the fields. It adds [ErrAuthFailed] if the client
-// cannot reconnect because its certificate has expired.
+// Unwrap returns the context's error, Cause and Last. It omits two errors that could be mistaken
+// for this call's result: a Cause that is another call's [Error], and Last while the session is
+// being renewed, when Last includes the previous session's expiry. Both remain available in the
+// fields. Unwrap also returns [ErrAuthFailed] if the client cannot reconnect because its
+// certificate has expired.
 func (e *WaitError) Unwrap() []error {
 	var all []error
 	if e.ctx != nil {
@@ -265,7 +266,8 @@ func (e *serviceError) of(op, path string, guard znode.Guard) *Error {
 	err.Path = nodepath.Printable(cmp.Or(err.Path, path))
 	err.Expected, err.expects = guard.Version()
 	err.unknown = e.code == wire.CodeForgotten
-	// Matching on the text is safe, because messages recorded by Apply never change.
+	// Matching on the text is safe, because the message is part of the replicated state and
+	// therefore never changes.
 	if e.code == wire.CodeMismatch && strings.HasPrefix(f.Detail, "its data, ") {
 		err.Detail = "its data differs from the expected data; read it again"
 	}

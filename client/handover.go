@@ -107,16 +107,20 @@ func (h *Handover) UnmarshalText(text []byte) error {
 const anySeq = ^session.Seq(0)
 
 // Lasting returns a reusable token for a session that is not tied to one process. Any number of
-// processes may resume it in turn and leave with [Client.Detach]. A takeover terminates any
-// attached client; [NotApplied] identifies its calls that are safe to retry. Only calls keep the
-// session alive, so it expires after an idle timeout. The token records no read position, so a
-// successor may read older state; see [AtLeast].
+// processes may resume the session in turn, each leaving it with [Client.Detach]. Resuming the
+// session terminates any client that is still attached to it; [NotApplied] reports which of that
+// client's failed calls are safe to retry. Only calls keep the session alive, so it expires once no
+// process has made a call for the session timeout. The token does not record the last zxid seen, so
+// a process may read older state than its predecessor did; see [AtLeast].
 //
-// A client on a server that is cut off learns of a takeover up to three seconds late, and may
-// overestimate the session's validity by as much. Count the timeout from a [Client.Ping] instead.
+// If a client's server is partitioned from the cluster, the client learns up to three seconds late
+// that another process has taken over the session. It may therefore overestimate the session's
+// validity by up to three seconds. To avoid that, count the session timeout from the start of a
+// successful [Client.Ping] instead.
 //
-// Lasting requires feature level 3, which new clusters support. At lower levels a previous owner's
-// write may be applied after the takeover and its response matched to the new owner's write.
+// Lasting requires feature level 3, which new clusters support. At lower levels, a write by the
+// previous owner may be applied after the takeover, and the new owner may receive that write's
+// response for one of its own writes.
 func (h Handover) Lasting() Handover {
 	h.attempt, h.lastZxid, h.lastSeq = 0, 0, anySeq
 	return h
@@ -140,11 +144,12 @@ func (c *Client) Detach() {
 // position. Registered nodes remain and can be adopted by calling [Client.Register] with the same
 // path.
 //
-// Only one process may use the token, though it may retry Dial. If two do, the later by its own
-// clock wins (either, within the same millisecond) and the other is permanently rejected. If the
-// loser has already written, responses could be matched to the wrong writes, so the session ends
-// for both and the winner gets [ErrSessionExpired]. For the same reason, the loser's writes are
-// [Unknown] and [WriteOf] cannot identify them.
+// Only one process may use the token, though it may retry Dial. If two processes use it, the one
+// that dials later, judged by each process's own clock, wins the session, and the other is
+// permanently rejected. Within the same millisecond, either may win. If the loser has already
+// written, its sequence numbers collide with the winner's, and responses could be matched to the
+// wrong writes. The session then ends for both, and the winner gets [ErrSessionExpired]. For the
+// same reason, the loser's writes are [Unknown] and [WriteOf] cannot identify them.
 //
 // If ctx is done before calls drain, Export returns a [WaitError] and the client remains usable. It
 // can also fail with [ErrSessionExpired] or [ErrClosed].
@@ -197,10 +202,12 @@ func handoverOf(t machine.Takeover) Handover {
 	return Handover{t.ID, secretOf(t.Password), t.Timeout, t.Attempt, t.LastZxid, t.LastSeq}
 }
 
-// attemptJump is the size of the attempt number range for takeovers within one millisecond. Each
-// process starts at a random point in the range, and later milliseconds get higher ranges. This
-// keeps a Dial whose welcome was lost from causing a second Dial with the same token to be
-// rejected. At 2^20 per millisecond the numbers last until the year 2527.
+// attemptJump is how many attach attempt numbers are set aside for each millisecond of wall-clock
+// time. A process that takes over a session starts at a random number in the current millisecond's
+// range, so a later takeover uses higher numbers. This matters because servers reject an attempt
+// number below the latest they have seen. If a Dial attached the session but its Welcome was lost,
+// a second Dial with the same token must still outnumber the first. At 2^20 per millisecond the
+// numbers last until the year 2527.
 const attemptJump = 1 << 20
 
 // attemptBaseAt returns the base attempt number for a process that takes over a session at time

@@ -26,9 +26,10 @@ func Health(ctx context.Context, cfg Config) (*health.Cluster, error) {
 	return askAnyServer[health.Cluster](ctx, cfg, 0)
 }
 
-// Watchers returns the clients that have watches, by server ID. It shows the same clients as
-// [Client.Sessions], and the result may be a second old. Servers that do not respond or are too old
-// are omitted; without a quorum, all servers are omitted. It fails like [Health].
+// Watchers returns the clients that have watches, by server ID. It includes only clients whose
+// sessions the caller could list with [Client.Sessions], and the result may be a second old.
+// Servers that do not respond or are too old are omitted; without a quorum, all servers are
+// omitted. It fails like [Health].
 func Watchers(ctx context.Context, cfg Config) (map[uint64]health.Watchers, error) {
 	report, err := askAnyServer[struct{ Watchers map[uint64]health.Watchers }](ctx, cfg, wire.CanListWatchers)
 	if err != nil {

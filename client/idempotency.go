@@ -14,10 +14,10 @@ import (
 // WithIdempotencyKey returns a context for one write that may be retried from another session or
 // process. Within a session, writes apply exactly once without a key.
 //
-// For at least ten minutes, repeating the write with the same key as the same user has no effect
-// and returns the first result, including any error that is not [Retryable]. A different write
-// fails with [ErrKeyReused], as does creating the same ephemeral node from another session. Reads,
-// Close and ImportPart ignore the key.
+// For at least ten minutes, if the same user repeats the write with the same key, the repeat has no
+// effect and returns the first result, including any error that is not [Retryable]. A different
+// write with that key fails with [ErrKeyReused]. So does a repeated create of an ephemeral node, if
+// it comes from another session. Reads, Close, ImportPart, RotateToken and Mirror ignore the key.
 //
 // The write fails with [ErrBadArguments] unless the key is 1 to 255 bytes, with [ErrThrottled] if
 // the cluster holds too many keys, and with [ErrUnimplemented] below feature level 7.
@@ -25,11 +25,12 @@ func WithIdempotencyKey(ctx context.Context, key string) context.Context {
 	return writekey.With(ctx, wire.Idempotency{Key: key})
 }
 
-// WithKeySequence numbers the write that is made with [WithIdempotencyKey] or [Client.Once] under
-// the returned context. A sender that makes one write at a time can then use a single key with
-// increasing numbers, starting at 1, and is not limited by the memory for keys: the cluster keeps
-// only the latest result. A write with a lower number fails with [ErrKeyReused], and below feature
-// level 9 any numbered write fails with [ErrUnimplemented].
+// WithKeySequence returns a context that adds the number n to the idempotency key of
+// [WithIdempotencyKey] or [Client.Once]. A sender that makes one write at a time can then reuse a
+// single key with increasing numbers, starting at 1. The cluster keeps only the latest result for
+// that key, so such a sender does not exhaust the memory reserved for keys. A write with a lower
+// number fails with [ErrKeyReused], and below feature level 9 any numbered write fails with
+// [ErrUnimplemented].
 func WithKeySequence(ctx context.Context, n uint64) context.Context {
 	return writekey.WithSequence(ctx, n)
 }
@@ -51,8 +52,9 @@ func (c *Client) Once(ctx context.Context, key string, request []byte, operation
 	}
 	verdict := err
 	if !errors.Is(err, wire.CodeAlreadyApplied) {
-		// The operation may have given up without writing, after reading its own earlier result.
-		// An empty write looks up the key.
+		// An earlier call may have applied the operation. This attempt may then have read the
+		// effects of that call and failed before writing, so the service never checked the key.
+		// Send an empty write with the key to find out.
 		const name = "once"
 		cl := c.newCall(&wire.Request{Kind: wire.Multi})
 		verdict = c.ask(ctx, cl, name, "", &readOptions{})

@@ -8,7 +8,7 @@ import (
 
 const (
 	// dialReportAfter is how long [Dial] retries before logging when its context has no deadline.
-	// It is longer than an election.
+	// It is longer than a leader election, so that an ordinary election causes no warning.
 	dialReportAfter = 5 * time.Second
 
 	// healthPatience is the timeout for a health request. The server itself waits up to two seconds
@@ -22,13 +22,13 @@ const (
 	lateAnswerMax = 500 * time.Millisecond
 
 	// eventsBuffer is the channel capacity of a persistent watch. Longer bursts spill into the
-	// backlog, which needs a goroutine until it drains. The channel costs 3 KB for the life of the
-	// watch, or 300 MB at the per-connection watch limit.
+	// backlog, which needs a goroutine until it drains. The channel uses 3 KB for the life of the
+	// watch, which adds up to 300 MB for a connection with the maximum number of watches.
 	eventsBuffer = 16
 
 	// backlogEventsMax and backlogBytesMax limit the events that a persistent watch buffers for a
-	// slow reader, excluding its channel. Further events collapse into one gap. The limits cover
-	// about a second of frequent small changes, or a few of the largest.
+	// slow reader, excluding its channel. Further events collapse into one gap. The limits allow
+	// for about a second of frequent small changes, or for a few events with maximum-size data.
 	backlogEventsMax = 4096
 	backlogBytesMax  = 4 << 20
 
@@ -45,16 +45,18 @@ const (
 	senderWatchesMax = 256
 
 	// leaseCheckMax is the longest a SessionContext timer sleeps. Timers stop during system
-	// suspend, so this bounds how long an expired session's context outlives a resume.
+	// suspend, and the session may expire meanwhile. This limit bounds how long the context stays
+	// uncanceled after the system wakes.
 	leaseCheckMax = time.Second
 
 	// giveBackGrace is the minimum time that [Client.Close] and [Registration.Close] keep trying if
-	// the session is uncertain when they are called. An outage may have just ended, with the next
-	// connection attempt still a full backoff away.
+	// the session may already have expired when they are called. The outage may have just ended
+	// while the client is still backing off, so the grace period outlasts the longest backoff.
 	giveBackGrace = conn.BackoffMax + 500*time.Millisecond
 
-	// registerRetry is the retry delay after a registration is rejected for a condition that clears
-	// without an event, such as a missing parent or a full disk.
+	// registerRetry is the retry delay after a registration is rejected, for example because of a
+	// missing parent or a full disk. No watch event reports the end of such a condition, so the
+	// client has to poll.
 	registerRetry = time.Second
 
 	// callKeepMax is the largest combined request and reply size, in bytes, whose buffers are
@@ -67,13 +69,14 @@ const (
 	// serverDefault is the address of a server on the same machine with default settings.
 	serverDefault = "127.0.0.1:7181"
 
-	// loginRejectionsMax limits consecutive rejected logins. It allows trying a changed secret, the
-	// previous one, and the changed one again, which may have become valid between the first two
-	// logins.
+	// loginRejectionsMax limits consecutive rejected logins. It allows three tries: the new secret,
+	// the previous secret, and the new secret again. The third is needed if the cluster switched to
+	// the new secret between the first two logins.
 	loginRejectionsMax = 3
 
-	// rereadWait is how long a new connection waits for a credential file before it uses the
-	// previous contents. rereadWaitMax applies instead if those have expired or were rejected.
+	// rereadWait is how long a new connection waits for a credential file to be reread before it
+	// falls back on the previous credentials. rereadWaitMax applies instead to the first
+	// connection, and if the previous credentials have expired or were rejected.
 	rereadWait, rereadWaitMax = 100 * time.Millisecond, 30 * time.Second
 
 	// expiryMargin is the time allowed for an election, and for committing a session's expiry.

@@ -37,9 +37,10 @@ func (c *Client) List(ctx context.Context, path string, opts ...ReadOption) iter
 }
 
 // Find is like [Client.List] but returns only the selected nodes, at a cost that does not grow with
-// the number of persistent nodes. It requires only that a role grants read permission somewhere
-// below path. Entries include stats, which are zero for unreadable nodes and for a new cluster's
-// root. Package wire describes the result.
+// the number of persistent nodes. The client need not be able to read path itself, as long as one
+// of its roles grants read permission somewhere below path. Entries include stats. The stat is zero
+// for an unreadable node, and also for the root of a new cluster. Package wire describes the
+// result.
 //
 // Find also fails with [ErrTooMany], or with [ErrUnimplemented] if the server's release predates
 // it.

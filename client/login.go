@@ -147,9 +147,10 @@ type logins struct {
 	expiredSince time.Time // when a majority of servers began rejecting the expired certificate
 }
 
-// choose returns the configured secret or, if that was just rejected, the last accepted one. A
-// client moving to another server always uses the accepted secret, which was valid until the client
-// closed its connection.
+// choose returns the secret for the next login: the configured secret or, if that was just
+// rejected, the last accepted one. A client that is moving to a better server always uses the last
+// accepted secret, which is known to have been valid until the client closed its previous
+// connection.
 func (l *logins) choose(configured Secret, moving bool) Secret {
 	l.sent = configured
 	if moving || configured == l.rejected {
@@ -181,8 +182,8 @@ func (c *core) logIn(hello *wire.Hello, nc net.Conn, secret Secret) error {
 	return nil
 }
 
-// loginFailed handles a rejected login. Other servers would reject it too, so it terminates the
-// client unless there is another secret to try.
+// loginFailed handles a rejected login. Other servers would reject the same credentials, so
+// loginFailed terminates the client unless there is another secret to try.
 func (c *core) loginFailed(err error) {
 	if c.cfg.secret != nil && c.logins.sent == c.logins.accepted {
 		// There is no older secret to fall back on, so wait longer for the file to supply a new
@@ -195,8 +196,9 @@ func (c *core) loginFailed(err error) {
 }
 
 // checkCertificate terminates the client once an expired certificate has kept it disconnected long
-// enough for its session to expire; a new certificate would no longer help. Sessions do not expire
-// without a quorum, so a majority of servers must have rejected the certificate.
+// enough for its session to expire. After that, a renewed certificate could not save the session.
+// Sessions do not expire while the cluster has no quorum, so the time counts only while a majority
+// of servers are reachable and reject the certificate.
 func (c *core) checkCertificate() {
 	if c.cfg.Renew || c.cfg.Level == Stale || c.cfg.Handover.takeover(time.Now()).Lasting {
 		return // these clients can continue however late the certificate is renewed
@@ -219,7 +221,8 @@ func (c *core) checkCertificate() {
 	c.mu.Lock()
 	timeout := c.session.Timeout()
 	c.mu.Unlock()
-	// A new leader grants every session a full timeout.
+	// Wait for two timeouts, because a leader elected in the meantime grants every session a full
+	// timeout again.
 	if time.Since(c.logins.expiredSince) >= 2*timeout+expiryMargin {
 		c.endRejected(&machine.Rejection{Code: wire.CodeAuthFailed, Detail: rejection.Error()})
 	}

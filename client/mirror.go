@@ -7,8 +7,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// MirrorBatch returns the batch that advances a mirror of the subtree at path beyond a checkpoint.
-// It is the source side of cox mirror; applications should use [Client.WatchTransactions].
+// MirrorBatch returns the next batch of changes for a mirror of the subtree at path, starting at
+// the mirror's checkpoint from. It is the source side of cox mirror; applications should use
+// [Client.WatchTransactions].
 //
 // It fails with [ErrMismatch] if source is neither zero nor this cluster's identity, and with
 // [ErrNoAuth] if the batch would contain an unreadable node.
@@ -16,8 +17,9 @@ func (c *Client) MirrorBatch(ctx context.Context, path string, source wire.Clust
 	return c.changes(ctx, &wire.Request{Kind: wire.Changes, Path: path, Source: source, Since: from.Zxid, After: from.Next})
 }
 
-// MirrorStamps is like [Client.MirrorBatch], but lists a [znode.DeltaStamp] for each node, starting
-// at next. Only a batch whose Level is at least 13 is known to consist of stamps.
+// MirrorStamps is like [Client.MirrorBatch], but returns each node's zxids and age, as a
+// [znode.DeltaStamp], starting at the path next. Below feature level 13 a server returns ordinary
+// changes instead, so rely on the stamps only if the batch's Level is at least 13.
 func (c *Client) MirrorStamps(ctx context.Context, path string, source wire.Cluster, next string) (wire.MirrorBatch, error) {
 	return c.changes(ctx, &wire.Request{Kind: wire.Changes, Path: path, Source: source, After: next, Stamps: true})
 }
@@ -33,9 +35,9 @@ func (c *Client) changes(ctx context.Context, req *wire.Request) (wire.MirrorBat
 	return b, c.decoded(cl, name, path, err)
 }
 
-// Mirror changes a standby subtree or its mirror's record. It is the target side of cox mirror, and
-// requires admin permission on command.Path and feature level 9. See [Client.Create] for write
-// semantics.
+// Mirror applies command to a standby subtree, or to the cluster's record of that subtree
+// ([wire.MirrorState]). It is the target side of cox mirror, and requires admin permission on
+// command.Path and feature level 9. See [Client.Create] for write semantics.
 func (c *Client) Mirror(ctx context.Context, command wire.MirrorCommand) error {
 	const name = "mirror"
 	path := command.Path
@@ -51,9 +53,9 @@ func (c *Client) Mirror(ctx context.Context, command wire.MirrorCommand) error {
 	return c.decoded(cl, name, path, wire.DecodeEmpty(cl.Result))
 }
 
-// Mirrors returns the records of the mirrored subtrees that overlap the subtree at path and whose
-// roots the client may read. The returned paths are relative to the cluster's root, even in a view.
-// A path other than the cluster's root requires read permission.
+// Mirrors returns the record of each mirrored subtree that overlaps the subtree at path. It omits
+// subtrees whose root the client may not read. The returned paths are relative to the cluster's
+// root, even in a view. A path other than the cluster's root requires read permission.
 func (c *Client) Mirrors(ctx context.Context, path string, opts ...ReadOption) (all []wire.MirrorState, _ error) {
 	const name = "mirrors"
 	o := c.readOptions(opts)

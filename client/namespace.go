@@ -47,7 +47,8 @@ func (c *Client) Namespace(ctx context.Context, name string) (*Client, error) {
 }
 
 // warnOfIgnoredNamespace logs a warning if the session's first request is outside a namespace that
-// the environment selects for other clients. Dial is too early, because Namespace may follow.
+// the environment selects for other clients. The check cannot run in Dial, because the program may
+// still select the namespace with [Client.Namespace].
 func (c *Client) warnOfIgnoredNamespace(ctx context.Context) {
 	if c.namespaceChosen.Load() || c.namespaceChosen.Swap(true) {
 		return
@@ -86,8 +87,9 @@ func (c *Client) namespaces(ctx context.Context, path string, opts []ReadOption)
 type UsageReport = wire.UsageReport
 
 // Usage returns the 100 fullest readable quotas in c's view, and the last five minutes of traffic
-// on the connected server. In a namespace, the traffic is that of its members. It is omitted if the
-// client may not read the namespace root or, outside namespaces, the cluster's root.
+// on the connected server. If the view is in a namespace, only the traffic of that namespace's
+// members is counted. Traffic is omitted if the client may not read the namespace's root or, for a
+// view outside any namespace, the cluster's root.
 func (c *Client) Usage(ctx context.Context, opts ...ReadOption) (UsageReport, error) {
 	const name = "usage"
 	o := c.readOptions(opts)

@@ -93,7 +93,8 @@ func Container() CreateOption { return shaped(shapeContainer) }
 
 // TTL creates a node that expires when it has no children and has not been set for d, at
 // millisecond resolution (M-9). The service's clock does not count downtime. Deletion is never
-// early. It is at most two seconds and six commits late, plus any election or write stall.
+// early. It can be late by up to two seconds plus the time for six commits, and by the duration of
+// any leader election or write stall.
 func TTL(d time.Duration) CreateOption {
 	return createOption(func(o *createOptions) { o.shape, o.lifetime = o.shape|shapeTTL, d })
 }
@@ -255,9 +256,10 @@ func WithStats() ReadOption { return readOption(func(o *readOptions) { o.withSta
 // WithData includes each node's data in ChildrenPage, ChildrenSeq, List and ListPage results.
 func WithData() ReadOption { return readOption(func(o *readOptions) { o.withData = true }) }
 
-// PreferLeaves lets the server omit children that have children from Children, ChildrenPage and
-// ChildrenSeq results. It only saves bytes: the server may include any of them, as older ones do,
-// so check each child's stat. Other reads ignore it.
+// PreferLeaves lets the server list only childless children in Children, ChildrenPage and
+// ChildrenSeq results. It is only a hint that reduces the response size. The server may still
+// include children that have children of their own, and older servers always do, so check each
+// child's stat. Other reads ignore this option.
 func PreferLeaves() ReadOption { return readOption(func(o *readOptions) { o.leaves = true }) }
 
 // PreferReadyItems makes ChildrenPage return the next items of a recipes.Queue, in the order of

@@ -134,8 +134,8 @@ type Outcome struct {
 	Failed  int      // for Txn; index of the first false condition, or -1
 }
 
-// Outcome looks up a write from any session, including for a few minutes after that session ends.
-// Paths are relative to c's root.
+// Outcome looks up the outcome of the write w, which may have been made by any session. The lookup
+// works until a few minutes after that session ends. Paths are relative to c's root.
 //
 // Besides the usual read errors, it returns [ErrNoSession] if the session's record has been
 // discarded, and [ErrForgotten] if the result was discarded because the writer had received it.

@@ -36,14 +36,15 @@ func WithNode() WatchOption {
 // WithNodeStat includes the node's resulting stat in each event.
 func WithNodeStat() WatchOption { return func(o *watchOptions) { o.bring |= wire.WithStat } }
 
-// ReportHidden delivers an [EventGap] when a node changes that the client may not read, provided it
-// may read the node's parent. By default, and on older servers, such changes are omitted.
+// ReportHidden delivers an [EventGap] for a change to a node that the client may not read, provided
+// that the client may read the node's parent. By default, and on older servers, such changes are
+// omitted.
 func ReportHidden() WatchOption { return func(o *watchOptions) { o.bring |= wire.ReportHidden } }
 
-// WithBacklog lets the watch queue any number of events, up to the given total size, before they
-// are replaced by an [EventGap]. Use it if one transaction may change more than 4096 watched nodes;
-// an event takes about 200 bytes besides its path and data. The client's total of 64 MiB still
-// applies.
+// WithBacklog replaces the watch's default backlog limits with a single limit on the total size of
+// the queued events, in bytes. Events beyond that limit are replaced by an [EventGap]. Use it if
+// one transaction may change more than 4096 watched nodes; an event takes about 200 bytes besides
+// its path and data. The client's total of 64 MiB still applies.
 func WithBacklog(bytes int) WatchOption { return func(o *watchOptions) { o.backlogBytes = bytes } }
 
 // Since starts the watch after transaction z, replaying past changes. Pass a read's zxid to receive
@@ -58,8 +59,8 @@ type PersistentWatch struct {
 	// immutable
 	client *core
 	root   chroot
-	// Written by the sender if there is one, and otherwise under Client.mu. Closed when the watch
-	// stops.
+	// While the watch has a [backlogSender], only that goroutine sends on events. Otherwise events
+	// are sent with Client.mu held. The channel is closed when the watch stops.
 	events  chan Event
 	settled chan struct{} // closed when the service first confirms the watch, or the watch stops
 
@@ -155,12 +156,14 @@ func (w *PersistentWatch) Err() error {
 // even when the watched nodes are idle. Save it after handling events, and pass it to [Since] to
 // resume without loss in any process. A partly received transaction is redelivered in full.
 //
-// The position is exact while C is empty, so a caller waiting for a zxid has either reached it or
-// will see an event or a later position. Otherwise it may briefly lag by one event.
+// While C is empty, the position is exact. A caller that is waiting for the watch to reach some
+// zxid, and finds that it has not, will therefore see another event or a later position. While C
+// holds events, the position may briefly lag by one event.
 func (w *PersistentWatch) Zxid() Zxid {
 	w.client.mu.Lock()
 	defer w.client.mu.Unlock()
-	// Only the sender knows whether the offered event has been received.
+	// The sender sends w.offered without holding mu, so the consumer may have received that event
+	// although it is still in the backlog. Wait for the sender to update the backlog.
 	for w.sender != nil && len(w.events) == 0 {
 		w.sender.signal()
 		w.sender.round.Wait()

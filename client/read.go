@@ -64,9 +64,10 @@ func (c *Client) Exists(ctx context.Context, path string, opts ...ReadOption) (S
 	return stat, err == nil, c.decoded(cl, name, path, err)
 }
 
-// Children returns a node's child names, sorted bytewise, and its stat. Long lists are paginated,
-// so a concurrent change may or may not appear; it fires the call's watch either way. Children can
-// fail with [ErrNoNode] or [ErrBadArguments].
+// Children returns a node's child names, sorted bytewise, and its stat. Long lists are fetched in
+// several pages, so a concurrent change may or may not appear in the result. In both cases the
+// change fires a watch set with [WithWatch]. Children can fail with [ErrNoNode] or
+// [ErrBadArguments].
 func (c *Client) Children(ctx context.Context, path string, opts ...ReadOption) ([]string, Stat, error) {
 	o := c.readOptions(opts)
 	wanted := o.watch
@@ -135,8 +136,9 @@ func (c *Client) ChildrenSeq(ctx context.Context, path string, opts ...ReadOptio
 	}
 }
 
-// nextPage adjusts the options for pages after the first. The watch set with the first page covers
-// them all. Reads are monotonic, so any server can serve the remaining pages locally.
+// nextPage adjusts the options for pages after the first. They set no watch, because the watch set
+// with the first page covers all children. They also use level [Session]: reads are monotonic, so
+// later pages are at least as fresh as the first.
 func (o *readOptions) nextPage() { o.watch, o.level, o.atLeast = nil, Session, 0 }
 
 func (c *Client) page(ctx context.Context, path, after string, limit int, o *readOptions) (Page, error) {

@@ -65,14 +65,16 @@ type Registration struct {
 // node gets a new name each time. If another client deletes the node, the registration becomes
 // [RegistrationLost] instead.
 //
-// An existing node is adopted if this session owns it, including after [Config].Handover. Otherwise
-// Register waits for its deletion, even with [IfAbsent], so a restarted program waits for its
-// previous session to expire. Register returns any other error from [Client.Create], including
-// [ErrNodeExists] if a [Sequential] name is taken. After the first creation, rejections only delay
-// recreation and are reported by [Registration.Err].
+// If a node already exists at path and this session owns it, as it may after [Config].Handover,
+// Register adopts that node. If this session does not own it, Register waits for the node to be
+// deleted, even with [IfAbsent]. A restarted program therefore waits for its previous session to
+// expire. Register returns any other error from [Client.Create], including [ErrNodeExists] if a
+// [Sequential] name is taken. After the first creation, rejections only delay recreation and are
+// reported by [Registration.Err].
 //
 // If ctx is done first, Register returns a [WaitError] and deletes any node it created or is still
-// creating, so the error is not [NotApplied]. A preexisting node is left in place.
+// creating. The node may exist briefly, so [NotApplied] reports false for the error. A preexisting
+// node is left in place.
 func (c *Client) Register(ctx context.Context, path string, data []byte, opts ...CreateOption) (*Registration, error) {
 	const name = "register"
 	r := &Registration{
@@ -175,10 +177,10 @@ func (r *Registration) Err() error {
 	return r.err
 }
 
-// Set replaces the node's data in the current and future sessions. If the node is pending or the
-// session is renewed during the call, Set returns without waiting and the data is used at
-// recreation. It fails like [Client.Set], and rejected data is discarded. In a final state it
-// returns [Registration.Err].
+// Set replaces the node's data in the current and future sessions. If the state is
+// [RegistrationPending], or the session is renewed during the call, Set returns without waiting for
+// the node, and the data is stored when the node is recreated. It fails like [Client.Set], and
+// rejected data is discarded. In a final state it returns [Registration.Err].
 func (r *Registration) Set(ctx context.Context, data []byte) error {
 	const name = "set"
 	select {

@@ -54,8 +54,9 @@ func (r *Registration) begin() *registerCall {
 		s.cl = c.newCall(&wire.Request{Kind: wire.Kind(op.Kind), Ops: []znode.Op{c.root.inOp(op)}})
 	}
 	s.err = c.submit(context.Background(), s.cl, s.name, s.path)
-	// The session may have been renewed since r was read. Copy the count, because cl is recycled
-	// before conclude compares it.
+	// Record which session the request was submitted in; the session may have been renewed since r
+	// was read above. The count is copied because cl is recycled before conclude compares the count
+	// with the current one.
 	s.renewals = s.cl.Renewals
 	return s
 }
@@ -126,7 +127,8 @@ func (r *Registration) tried(err error, s *registerCall, path string, stat Stat)
 		r.path, r.czxid, r.stored = path, stat.Czxid, s.generation
 		r.next(stepExamine)
 	case errors.Is(err, ErrNodeExists) && !r.op.op.Mode.Sequential():
-		// A sequential create conflicts at a path other than r.path, so it is excluded.
+		// Find out who owns the existing node. This does not apply to a sequential create, whose
+		// conflicting node has a suffix and is therefore not at r.path.
 		r.next(stepExamine)
 	case errors.Is(err, ErrThrottled) && time.Since(r.began)+registerRetry <= r.retryFor:
 		r.refused(err)
@@ -202,8 +204,8 @@ func (r *Registration) removed(err error) {
 	r.client.registrations.finish(r, RegistrationClosed, ErrClosed)
 }
 
-// next sets the next step. A closing registration instead deletes its node, if it has one. The
-// caller must hold mu.
+// next sets the next step. If r is closing, the next step is instead to delete its node, or r is
+// finished if it has no node. The caller must hold mu.
 func (r *Registration) next(step registerStep) {
 	r.step, r.retryAt = step, (time.Time{})
 	if !r.closing {

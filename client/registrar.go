@@ -24,8 +24,8 @@ func (t *registrations) signal() {
 	}
 }
 
-// renew resets all registrations for the next session. err is why the current session ended. The
-// caller must hold mu.
+// renew resets all registrations so that their nodes are recreated in the next session. err is why
+// the current session ended. The caller must hold mu.
 func (t *registrations) renew(err error) {
 	for _, r := range slices.Clone(t.all) {
 		r.czxid, r.watch = 0, nil

@@ -27,8 +27,9 @@ func newRereader[T any](first T, files []string, read func() (T, bool)) *rereade
 	return r
 }
 
-// value returns the contents for a new connection. The first connection has no session to lose, and
-// fails for good if it is rejected, so it waits longer.
+// value returns the contents for a new connection. The first call waits longer for the files to be
+// read. At that point there is no session that could expire during the wait, and outdated
+// credentials would make Dial fail without a retry.
 func (r *rereader[T]) value() T {
 	if !r.used.Swap(true) {
 		return r.within(rereadWaitMax)

@@ -17,12 +17,13 @@ const (
 )
 
 // RotateToken replaces the secret of one of the user's own tokens and returns the new secret, which
-// is valid for lifetime, at most 90 days. An empty name selects the token that c logged in with; a
-// token can only rotate itself.
+// is valid for lifetime, at most 90 days. An empty name selects the token that c logged in with. A
+// client that logged in with a token can rotate only that token.
 //
-// Only members of a namespace can extend a token; for others it keeps its expiry. The previous
-// secret stays valid for grace, but not past its original expiry or that of the new secret, and
-// cannot rotate again. [Client.RotatedLifetime] reports how long the new secret will last.
+// Rotation extends a token's expiry only if the user is a member of a namespace. For other users
+// the token keeps its expiry. The previous secret stays valid for grace, but not past its original
+// expiry or the new secret's expiry. A client that logs in with the previous secret cannot rotate
+// the token again. [Client.RotatedLifetime] reports how long the new secret will last.
 //
 // It can fail with [ErrNoAuth], [ErrBadArguments], or [ErrUnimplemented] below feature level 8. If
 // the rotation may still take effect, the new secret is returned with the error; keep both secrets.
@@ -45,9 +46,9 @@ func (c *Client) RotateToken(ctx context.Context, name string, lifetime, grace t
 }
 
 // RotatedLifetime returns how long the secret from [Client.RotateToken] would last: lifetime, or
-// less if the user cannot extend the token. Call it first, because a rotation without a grace
-// period logs c out. It returns zero if there is no such token, or the server's release is older
-// than 0.8.0.
+// less if the user cannot extend the token. Call it before RotateToken, because a rotation without
+// a grace period logs c out. It returns zero if there is no such token, or the server's release is
+// older than 0.8.0.
 func (c *Client) RotatedLifetime(ctx context.Context, name string, lifetime time.Duration) (time.Duration, error) {
 	info, err := c.access(ctx, "rotated lifetime", &wire.Request{Path: "/"})
 	if err != nil {

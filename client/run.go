@@ -52,7 +52,8 @@ func (c *core) run(ctx context.Context) {
 			}
 		}
 		if err := c.elsewhere(); err != nil {
-			// A renewed session must not open on an address that was reassigned.
+			// The cached addresses now belong to another cluster. Discard them, so that
+			// Config.Renew does not open the next session in that cluster.
 			c.dialer.ForgetNames()
 			c.expire(err)
 			continue
@@ -69,9 +70,10 @@ func (c *core) run(ctx context.Context) {
 	}
 }
 
-// lastingRejection returns an error if a limit or an expired certificate keeps the client from
-// reconnecting or renewing its session, which stalls all its recipes. [Dial] reports on the first
-// connection.
+// lastingRejection returns an error if a server limit or an expired certificate keeps the client
+// from reconnecting or renewing its session. The caller logs the error, because such a rejection
+// stalls all of the client's recipes. It returns nil before the first connection, whose failures
+// [Dial] reports.
 func (c *core) lastingRejection() error {
 	err := dialError(c.dialer.Failures())
 	c.mu.Lock()
@@ -92,9 +94,10 @@ func (c *core) expire(err error) {
 	c.dialer.Forgive()
 }
 
-// elsewhere returns an error that ends the session if a full round of addresses reached only other
-// clusters. An unresponsive server prevents that for as long as the session is known to be valid,
-// since it may still hold the session.
+// elsewhere detects that the configured addresses now belong to another cluster. It returns an
+// error, with which the caller expires the session, if all addresses were tried and every server
+// that responded is in another cluster. If some server did not respond, elsewhere returns nil for
+// as long as the session is known to be valid, because that server may be in the session's cluster.
 func (c *core) elsewhere() error {
 	if !c.dialer.RoundFailed() {
 		return nil
@@ -166,8 +169,9 @@ func (c *core) serve(ctx context.Context, link *conn.Conn) error {
 	return link.Err()
 }
 
-// seekAndRenew gives up link when a better server or a renewed certificate is available. It pauses
-// the search for a server during a renewal, because the dialer is not safe for concurrent use.
+// seekAndRenew makes the session leave link when a better server or a renewed client certificate is
+// available. It pauses the search for a better server while it reconnects with a renewed
+// certificate, because the dialer is not safe for concurrent use.
 func (c *core) seekAndRenew(ctx context.Context, link *conn.Conn) {
 	for {
 		seeking, stop := context.WithCancel(ctx)
@@ -191,7 +195,8 @@ func (c *core) movable() bool {
 	return c.session.Movable()
 }
 
-// leave lets the session end its connection in favor of a better server.
+// leave asks the session to close its connection at a suitable moment, in order to move to a better
+// server. can holds that server's capabilities.
 func (c *core) leave(can wire.Capabilities) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -231,7 +236,8 @@ func (c *core) received(link *conn.Conn, f *wire.ServerFrame, at time.Time) erro
 	err := c.session.Step(f, at)
 	c.deliver()
 	if errors.Is(err, machine.ErrLeaving) {
-		// Disconnect now, before the caller just woken sends another request.
+		// deliver has just woken the caller of a completed call. Disconnect before releasing mu, so
+		// that the caller's next request is not sent on this connection.
 		c.disconnect(link, err)
 	}
 	return err
@@ -289,9 +295,9 @@ func (c *core) reportFailures() {
 	c.session.Unreached(dialError(c.dialer.Failures()))
 }
 
-// unreached records why there is no connection. A client that has never connected gives up if every
-// server has an invalid address or, when opening a new session, a protocol version mismatch or a
-// TLS error.
+// unreached records why there is no connection. A client that has never connected terminates if
+// every server has failed permanently. An invalid address is always a permanent failure. A protocol
+// version mismatch or a TLS error is permanent only if the client is opening a new session.
 func (c *core) unreached() {
 	err := dialError(c.dialer.Failures())
 	c.mu.Lock()
@@ -308,8 +314,10 @@ func (c *core) unreached() {
 	c.session.Unreached(err)
 }
 
-// deliver performs the actions in the session's Ready. It must be called after every step, before
-// mu is released, so that steps appear atomic.
+// deliver performs the actions that the session state machine has queued in its Ready: it delivers
+// events, publishes the state, sends output and completes calls. It must be called after every
+// input to the state machine, before mu is released, so that other goroutines never see an input
+// without its effects.
 func (c *core) deliver() {
 	r := c.session.Ready()
 	state, err := c.state()

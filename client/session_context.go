@@ -19,8 +19,8 @@ type lease struct {
 	end   context.CancelCauseFunc
 	timer *time.Timer // checks whether to cancel ctx; nil until the first ctx is created
 
-	// When [Client.WhileAlive] stops waiting for a server while the session may have expired. Zero
-	// until WhileAlive needs it.
+	// giveBackUntil is the end of the grace period in which [Client.WhileAlive] still waits for a
+	// server although the session may have expired. It is zero until a grace period starts.
 	giveBackUntil time.Time
 }
 
@@ -58,8 +58,8 @@ func (c *Client) SessionContext() context.Context {
 	return ctx
 }
 
-// watchLease schedules the next check of a session whose remaining validity is left. The caller
-// must hold mu.
+// watchLease schedules the next call of checkLease. left is how much longer the session is
+// guaranteed to be alive. The caller must hold mu.
 func (c *core) watchLease(left time.Duration) {
 	next := min(left, leaseCheckMax)
 	if c.lease.timer == nil {
@@ -90,11 +90,12 @@ func (l *lease) stop(cause error) {
 
 // WhileAlive returns a context for releasing session-owned resources, such as ephemeral nodes. It
 // is canceled with ctx, or with cause [ErrSuspect] once the session may have expired, since expiry
-// releases them anyway. [Client.Close] and the recipes use it to avoid hanging on shutdown during
-// an outage. [Config].RetryFor does not apply.
+// releases those resources anyway. [Client.Close] and the recipes use it to avoid hanging on
+// shutdown during an outage. [Config].RetryFor does not apply.
 //
-// If the session is already in doubt, all such contexts share a grace period of about two seconds
-// to reach a server. Call cancel to release the context's resources.
+// If the session may already have expired when WhileAlive is called, the context is not canceled at
+// once. The client gets a grace period of about two seconds to reach a server, which all such
+// contexts share. Call cancel to release the context's resources.
 func (c *Client) WhileAlive(ctx context.Context) (alive context.Context, cancel context.CancelFunc) {
 	alive, end := context.WithCancelCause(patience.Endless(ctx))
 	c.mu.Lock()

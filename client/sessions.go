@@ -26,8 +26,8 @@ type SessionEntry struct {
 // Pages are fetched on demand, so concurrently opened or closed sessions may or may not appear.
 // Each iteration starts a new listing and stops after yielding an error.
 //
-// If the cluster requires login, only administrators see other users' sessions. The sessions of a
-// namespace are visible to exactly those who may read its root.
+// If the cluster requires login, only administrators see other users' sessions. A namespace's
+// sessions are an exception: a client sees them if and only if it may read the namespace's root.
 func (c *Client) Sessions(ctx context.Context, opts ...ReadOption) iter.Seq2[SessionEntry, error] {
 	return c.SessionsAfter(ctx, 0, opts...)
 }

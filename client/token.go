@@ -29,10 +29,11 @@ const (
 // tokenRim is the number of bytes around the fields: version, kind, checksum.
 const tokenRim = 6
 
-// secret holds a session password in a token and hides it from fmt. fmt ignores the formatting
-// methods of unexported fields but prints a pointer as an address. With a verb that is invalid for
-// pointers it dereferences one level, hence the double indirection. Equal passwords share a handle,
-// so tokens are comparable. The zero value is the zero password.
+// secret holds a session password in a token and hides it from fmt. fmt does not call the
+// formatting methods of unexported fields, so a Format method would not hide the password. A
+// pointer does, because fmt prints it as an address. However, with a verb that is invalid for
+// pointers, fmt follows the pointer one level, so the password is stored behind two pointers. Equal
+// passwords share a handle, so tokens are comparable. The zero value is the zero password.
 type secret struct {
 	handle unique.Handle[unique.Handle[wire.Password]]
 }

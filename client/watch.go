@@ -28,8 +28,8 @@ type Event struct {
 	From Zxid
 
 	// First may be set when a [Watch] reports deletion of the head of a queue of sequential nodes.
-	// It is the new head's [Stat].Czxid, which saves its owner from listing the queue. If it is 0,
-	// list the queue.
+	// It is the [Stat].Czxid of the queue's new head. A waiter can compare it with the czxid of its
+	// own node instead of listing the queue. If First is 0, the waiter must list the queue.
 	First Zxid
 }
 
@@ -143,8 +143,9 @@ func (c *Client) WatchTransactions(ctx context.Context, path string, opts ...Wat
 // [EventGap] is returned alone and requires rereading the data. A transaction interrupted by a gap
 // is dropped entirely.
 //
-// A later transaction's event or any response proves a transaction complete. If neither has
-// arrived, Next spends one round trip on a small read from the connected server's memory.
+// Next knows that it has all events of a transaction once an event of a later transaction, or the
+// response to any request, has arrived. If neither has, Next forces a response with a small read
+// that the connected server serves from memory. That costs one round trip.
 //
 // If ctx is done first, Next returns a [WaitError] and retains the events for the next call. Once
 // the watch has stopped and all complete transactions are consumed, it returns
@@ -199,8 +200,9 @@ func (t *TransactionWatch) give(next ...Event) []Event {
 	return events
 }
 
-// hear forces a reply from the server. The reply follows all events of the transactions the server
-// has applied, including every transaction for which an event has already arrived.
+// hear forces a reply from the server. Before replying, the server sends all events of the
+// transactions it has applied. So once hear returns, no transaction whose first event had already
+// arrived is still incomplete.
 func (t *TransactionWatch) hear(ctx context.Context) error {
 	err := t.client.Ping(ctx, AtLevel(Session))
 	switch {
