@@ -17,8 +17,8 @@ type acl struct {
 	used int64 // number of current nodes with this ACL
 }
 
-// hash returns the ACL's contribution to the hash of the node at path. It is 0 for a nil ACL, which
-// preserves the digests of trees that predate ACLs.
+// hash returns the ACL's contribution to the hash of the node at path. It is 0 for a nil ACL, so
+// that a tree without ACLs has the same digest as in releases that predate ACLs.
 func (a *acl) hash(path string) uint64 {
 	if a == nil {
 		return 0
@@ -86,7 +86,9 @@ func permit(c *access.Caller, want access.Perms, n *Node) *Error {
 	return noAuth(want, n.at.path)
 }
 
-// grantCreates applies [access.Caller.GrantCreates] in a strict transaction.
+// grantCreates reports whether one of the caller's roles lets it create the node at path, on the
+// way to target, without permission on the parent; see [access.Caller.GrantCreates]. It always
+// reports false unless txn.Strict is set.
 func (txn *Txn) grantCreates(path, target string) bool {
 	return txn.Strict && txn.Caller.GrantCreates(path, target)
 }

@@ -42,8 +42,8 @@ import (
 //
 // Here path and guard stand for the CodeBadArguments and CodeTooLarge errors of [Op.Validate].
 // Permissions (CodeNoAuth) are checked as soon as the node, or the parent for a create, is found to
-// exist. A create reports CodeInvalidACL before that. A transaction with more than MaxOps
-// operations fails with CodeTooMany at the index of the first excess operation.
+// exist. A create reports CodeInvalidACL before it checks permissions. A transaction with more than
+// MaxOps operations fails with CodeTooMany at the index of the first excess operation.
 func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]Result, []Change, *Error) {
 	if limit := txn.maxOps(); len(ops) > limit {
 		return results, changes, &Error{Code: CodeTooMany, Path: clip(ops[limit].Path), Index: limit,
@@ -51,8 +51,8 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 				strconv.Itoa(limit) + "; split it"}
 	}
 	done, what, aclBytes := results, changes, t.aclBytes
-	// overQuota is the error of the operation that took a strict transaction over a quota. It is
-	// cleared if a later operation frees enough.
+	// With txn.Strict, quotas apply to the net effect of the transaction. overQuota is the error of
+	// the operation that exceeded a quota, and is cleared if a later operation frees enough space.
 	var overQuota *Error
 	for i := range ops {
 		result, more, err := t.apply(txn, &ops[i], what)
@@ -93,7 +93,9 @@ func (t *Tree) veto(txn *Txn, results []Result, changes []Change) *Error {
 			continue
 		}
 		if err := check(changes[i].Path); err != nil {
-			// A tree operation's result names only one of the nodes that it changes.
+			// Find the operation that made the vetoed change. An operation can change many nodes,
+			// but its result has only one path, so also match ancestors and descendants of that
+			// path.
 			err.Index = max(0, slices.IndexFunc(results, func(r Result) bool {
 				return r.Kind != OpCheck && r.Kind != OpRead && (nodepath.Within(err.Path, r.Path) || nodepath.Within(r.Path, err.Path))
 			}))

@@ -9,9 +9,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sorted"
 )
 
-// Contends reports whether n is named like a node that affects who holds a native, ZooKeeper or
-// etcd lock, election or semaphore. Only reads depend on it, so it may change without a feature
-// level.
+// Contends reports whether n's name marks it as part of a lock, election or semaphore, such as a
+// holder or a waiter. It recognizes the names that native, ZooKeeper and etcd clients use. Only
+// reads depend on the result, so these rules may change without a new feature level.
 func (n *Node) Contends() bool {
 	if n.Lease() != 0 {
 		return n.isNamedAfterLease()

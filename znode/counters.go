@@ -9,7 +9,8 @@ import (
 )
 
 // raisedCounterMax is the highest value to which a client can raise a counter. It is low enough
-// that later writes and counter gaps cannot cause an overflow; see [Record.hasHeadroom].
+// that the counter cannot overflow through later writes, or through the gap that a restore or
+// promotion adds to it; see [Record.hasHeadroom].
 const raisedCounterMax = 1 << 48
 
 // Counters holds a node's sequence counter and data version. A client that copies a node with
@@ -20,7 +21,8 @@ type Counters struct {
 }
 
 // SequenceOf returns the number that a sequential create may have appended to the name at path. It
-// ignores numbers without two leading zeros, which are more likely timestamps or telephone numbers.
+// reports false unless the last ten characters are digits that start with two zeros, because other
+// numbers are more likely timestamps or telephone numbers.
 func SequenceOf(path string) (sequence int64, ok bool) {
 	path = layout.WithoutDelay(path)
 	digits := path[max(len(path)-layout.SequenceDigits, 0):]
@@ -45,8 +47,9 @@ func (n *Node) raiseCounters(txn *Txn, op *Op) *Error {
 	return nil
 }
 
-// mayRaise checks that caller may create children of n if op raises n's sequence counter. Such a
-// caller could also consume the skipped numbers by creating nodes.
+// mayRaise checks the permission to raise n's sequence counter, if op does so. It requires
+// permission to create children of n, because a caller with that permission could advance the
+// counter anyway by creating nodes.
 func mayRaise(caller *access.Caller, op *Op, n *Node) *Error {
 	if op.Counters == nil || op.Counters.Sequence <= n.Created() {
 		return nil

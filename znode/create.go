@@ -117,7 +117,8 @@ func (t *Tree) makeParents(txn Txn, op *Op, above string, list *acl, changes []C
 		if denied != nil && !txn.grantCreates(absent[i], absent[i]) {
 			list = nil // an ACL above the grant would extend the caller's permissions
 		}
-		// Clone the path, because the ancestor may outlive the node that op creates.
+		// Clone the path, which is a substring of op.Path. Otherwise the ancestor would keep all of
+		// op.Path in memory after the node that op creates is deleted.
 		n := newNode(txn, strings.Clone(absent[i]), &made, list)
 		changes = append(changes, t.link(txn.Zxid, parent, n))
 		parent = n

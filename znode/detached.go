@@ -16,8 +16,8 @@ type Detacher struct {
 func NewDetacher(tree *Tree) *Detacher { return &Detacher{tree: tree, retired: acls{}} }
 
 // Version returns the node that r describes, and may retain r's Path and Data. later is a newer
-// version of the same node, or nil if this version was deleted. The result shares unchanged fields
-// with later.
+// version of the same node, or nil if r is the node's last version before it was deleted. The
+// result shares unchanged fields with later.
 func (d *Detacher) Version(r Record, later *Node) *Node {
 	n := nodeWithACL(&r, d.acl(&r, later))
 	if later == nil {

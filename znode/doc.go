@@ -46,20 +46,22 @@
 // each: parents are created first and deleted last. MaxTreeNodes and MaxTreeBytes
 // limit the nodes of one transaction.
 //
-// A copied or moved node is a new node, with new zxids and version 0. Otherwise a client that uses
-// its czxid as a fencing token, or requests the changes since a zxid, would see a moved node as
-// having always been at its new path. Data, kind and TTL are copied. The TTL restarts, as does the
-// time that a container waits for its first child. The count of children ever created is also
-// copied. The copy therefore never reuses the original's sequential names, and a copy of an emptied
-// container is reaped soon, like the original. An ephemeral node can be moved but not copied.
+// A copied or moved node is a new node, with new zxids and version 0. If a moved node kept its
+// zxids, it would seem to have always been at its new path. That would mislead a client that uses
+// the node's czxid as a fencing token, or that requests the changes since a zxid. Data, kind and
+// TTL are copied. The TTL restarts, as does the time that a container waits for its first child.
+// The count of children ever created is also copied. The copy therefore never reuses the original's
+// sequential names, and a copy of an emptied container is reaped soon, like the original. An
+// ephemeral node can be moved but not copied.
 //
 // # Headroom
 //
 // Freeing space can require space: a queue consumer creates a claim node before it deletes an item.
 // With [Txn].Headroom, each limit therefore has extra capacity, its headroom, that new data cannot
 // use. A transaction that exceeds a limit is ranked by the kind of writes that it makes, and its
-// rank determines how much of the headroom may be in use afterwards. Writes of one rank thus leave
-// a quarter of the headroom for each higher rank. In the table, a small node is at most 4 KiB.
+// rank determines how much of the headroom may be in use afterwards. There are five ranks, and each
+// may fill one more quarter of the headroom than the rank below it. The table lists them from
+// lowest to highest. In it, a small node is at most 4 KiB.
 //
 //	Share  Write
 //	none   new data, such as a queue item or a new Once key
@@ -71,15 +73,17 @@
 // The headroom in use is tracked as an [Overdraft], because it cannot be derived from usage: a disk
 // can fill at any tree size, and a quota can be set below its current usage. Freeing space that
 // counts toward a limit reduces that limit's overdraft. Usage therefore never exceeds the limit by
-// more than the headroom or, if it was already over the limit, never rises by more than the
-// headroom above its lowest value since then. A full cluster tracks one overdraft per namespace,
-// and clears them in the first transaction after space becomes available.
+// more than the headroom. If usage was already over the limit, it never rises by more than the
+// headroom above the lowest value that it has reached since. A cluster that is out of memory or
+// disk space tracks one overdraft per namespace, and clears these overdrafts in the first
+// transaction after space becomes available.
 //
-// The headroom of a quota, and of its allowance for paths and ACLs, is an eighth of the limit, and
-// at least 256 nodes and 64 KiB. When memory or disk is full, the headroom is 3% of the tree's
-// size, and at least 4 MiB. Each namespace may use half of the part that other namespaces are not
-// using. Outside this package, acquisitions may exceed a user's share of the idempotency keys by
-// about a fifth.
+// A quota limits nodes, data bytes, and the bytes of long paths and ACLs. The headroom of each of
+// these limits is an eighth of the limit, and at least 256 nodes or 64 KiB. When memory or disk is
+// full, the headroom is 3% of the tree's size, and at least 4 MiB. Each namespace may use half of
+// whatever part of that headroom other namespaces are not using. Idempotency keys, which are
+// managed outside this package, have headroom too: writes such as lock acquisitions may exceed a
+// user's share of the keys by about a fifth.
 //
 // # Concurrency
 //
@@ -103,9 +107,10 @@
 // collisions.
 //
 // An open snapshot retains the old version of each node that a write replaces, which spreads the
-// cost evenly over writes. Copying a whole shard on its first write would stall the first batch
-// after a snapshot, which touches every shard. The drawback is one map entry per replaced node
-// until its shard has been read.
+// cost evenly over writes. The alternative is to copy a whole shard of the index when it is first
+// written. That would stall the first batch of writes after a snapshot is opened, because a batch
+// touches every shard. The drawback is one map entry per replaced node until its shard has been
+// read.
 //
 // Small sets of children are sorted slices, and large ones are B-trees. Nearly all directories are
 // small, and a slice uses the least memory.

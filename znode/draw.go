@@ -10,7 +10,8 @@ import (
 //
 //	{"rate":10,"burst":20,"limit":0,"tokens":3.5,"taken":1042,"clock_ms":1767225600000}
 //
-// Clients refill it by their own clocks, so the tree interprets only two fields.
+// Clients refill the bucket by their own clocks, so the tree interprets only the tokens and taken
+// fields.
 type bucket struct {
 	settings string  // the JSON text before the tokens field
 	tokens   float64 // a lower bound on the tokens left after the latest draw
@@ -45,7 +46,8 @@ func (b bucket) encode() []byte {
 }
 
 // draw applies an OpDraw to n. op.Data is the bucket that the client would store if no other client
-// had drawn since its read. draw subtracts the tokens that others took, as a retrying client would.
+// had taken tokens since it read the node. draw subtracts the tokens that other clients did take,
+// which saves the client from rereading the node and retrying.
 func (t *Tree) draw(txn Txn, op *Op, n *Node, changes []Change) (Result, []Change, *Error) {
 	fail := func(code Code, detail string) (Result, []Change, *Error) {
 		return Result{}, nil, &Error{Code: code, Path: op.Path, Detail: detail}

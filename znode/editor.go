@@ -14,8 +14,9 @@ type Editor struct {
 	last    string // the path of the latest operation
 }
 
-// Edit is like [Tree.Apply] for a transaction that reads the tree between its operations. run must
-// return the first error of the editor. The caller bounds the number of operations.
+// Edit is like [Tree.Apply] for a transaction that reads the tree between its operations. If an
+// [Editor] method fails, run must stop and return that error. Edit does not limit the number of
+// operations, so the caller must.
 func (t *Tree) Edit(txn Txn, changes []Change, run func(*Editor) *Error) ([]Change, *Error) {
 	e, aclBytes := &Editor{tree: t, txn: txn, changes: changes}, t.aclBytes
 	err := run(e)
@@ -46,7 +47,8 @@ func (e *Editor) Do(op *Op) (err *Error) {
 }
 
 // Delete is equivalent to one OpDelete per node, but faster. The nodes must be distinct, in the
-// tree, and childless before the call. attempted counts the deletes, including one that failed.
+// tree, and childless before the call. On error no node is deleted, and attempted counts the nodes
+// up to and including the one that failed.
 func (e *Editor) Delete(nodes []*Node) (attempted int, err *Error) {
 	all := make([]*place, len(nodes))
 	op, permitted := Op{Kind: OpDelete}, ""

@@ -39,7 +39,8 @@ func deadlineOf(n *Node) deadline {
 	return d
 }
 
-// A Lane is a set of nodes that can be scanned for expiry without visiting those of other lanes.
+// A Lane is the set of expiring nodes of one kind in one namespace. Each lane can be scanned for
+// expired nodes without visiting the nodes of other lanes.
 type Lane struct {
 	Kind      Kind
 	Namespace string // empty outside namespaces
@@ -90,8 +91,9 @@ func (d deadlines) move(old, next *Node) {
 }
 
 // lastMS returns the last cluster time at which n is alive, and whether n can expire at all. A node
-// expires only once the clock has passed that time, because the clock may have been about to tick
-// when the node was written, and a TTL must never be cut short (rules M-8, M-9).
+// expires only once the clock has passed that time, not when the clock reaches it. The clock may
+// have been about to tick when the node was written, so expiring at that time could cut the TTL
+// short, which is not allowed (rules M-8, M-9).
 func lastMS(n *Node) (int64, bool) {
 	if n == nil || n.extra == nil || n.children() > 0 {
 		return 0, false

@@ -12,19 +12,22 @@ import (
 
 // These values are part of feature level 13. The package comment explains the headroom.
 const (
-	// A quota's headroom is its hard limit divided by quotaHeadroomDivisor. The minimums fit a
-	// hundred locks with their parents, and sixteen nodes of smallNodeBytes.
+	// A quota's headroom is its hard limit divided by quotaHeadroomDivisor. The minimum node count
+	// fits a hundred locks with their parents, and the minimum size fits sixteen nodes of
+	// smallNodeBytes.
 	quotaHeadroomDivisor  = 8
 	quotaHeadroomNodesMin = 256
 	quotaHeadroomBytesMin = 64 << 10
 
-	// A full cluster's headroom is the tree's footprint divided by clusterHeadroomDivisor, which is
-	// 2% of the memory limit. The minimum is a sixteenth of the lowest such limit.
+	// A full cluster's headroom is the tree's footprint divided by clusterHeadroomDivisor. When
+	// memory is full, that comes to about 2% of the server's memory limit. The minimum headroom is
+	// a sixteenth of the lowest memory limit that can be configured, 64 MiB.
 	clusterHeadroomDivisor  = 32
 	clusterHeadroomBytesMin = 4 << 20
 )
 
-// A limitKind is a limit that has headroom. The numbers are part of the snapshot format.
+// A limitKind identifies one of the limits that have headroom. The numbers are part of the snapshot
+// format.
 type limitKind = uint8
 
 const (
@@ -84,7 +87,9 @@ func (q *quota) gauges() [3]gauge {
 func (g gauge) headroom() int64 { return max(g.hard/quotaHeadroomDivisor, g.headroomMin) }
 
 // overdraft returns g's overdraft after its usage has changed by grown, which may be negative. The
-// overdraft equals the excess over the limit, or less if the limit was set below the usage.
+// overdraft normally equals the amount by which the usage exceeds the limit. It is smaller if the
+// limit was set below the usage, because usage from before that change does not count against the
+// headroom.
 func (t *Tree) overdraft(g gauge, grown int64) Overdraft {
 	o := Overdraft{Path: g.path, Limit: g.limit}
 	if g.hard > 0 {
@@ -120,8 +125,9 @@ func (t *Tree) checkLimits(txn *Txn, ops []Op, aclBytes int64, overQuota *Error)
 	return nil
 }
 
-// overdrawQuotas reports whether the transaction in progress fits into r's share of the headroom
-// of its quotas. If so, [Tree.keep] charges it.
+// overdrawQuotas reports whether the transaction in progress fits into the share of each quota's
+// headroom that rank r may fill. It collects the resulting overdrafts in t.overdrawn, and
+// [Tree.keep] stores them when the transaction commits.
 func (t *Tree) overdrawQuotas(r rank) bool {
 	for _, q := range t.quotas.charged {
 		for _, g := range q.gauges() {
@@ -139,7 +145,7 @@ func (t *Tree) overdrawQuotas(r rank) bool {
 }
 
 // overdrawCluster is like [Tree.overdrawQuotas] for a full cluster. A namespace may use half of the
-// headroom that other namespaces are not using, so that it cannot starve them.
+// headroom that other namespaces are not using, so that one namespace cannot starve the others.
 func (t *Tree) overdrawCluster(txn *Txn, r rank) bool {
 	if _, rewritten := t.growth(txn); r == rankData || rewritten > fullRewriteBytesMax {
 		return false
@@ -170,9 +176,11 @@ func (t *Tree) clusterHeadroomLeft() int64 {
 	return left
 }
 
-// checkRelease limits a transaction to its share of the headroom if it reuses the space of
-// ephemeral nodes that it deletes, even without net growth. Otherwise repeated queue claims and
-// acknowledgements could fill the headroom reserved for ephemeral nodes with persistent data.
+// checkRelease checks a transaction that deletes ephemeral nodes and reuses their space for other
+// data. Such a transaction must stay within its rank's share of the headroom even if it causes no
+// net growth. Otherwise a queue consumer could create an ephemeral claim, which may use all of the
+// headroom, and then replace the claim with a persistent result. Repeating that would fill the
+// headroom reserved for ephemeral nodes with persistent data.
 func (t *Tree) checkRelease(txn *Txn, ops []Op) *Error {
 	if len(t.overdrafts) == 0 || !slices.ContainsFunc(t.undo, step.releases) {
 		return nil

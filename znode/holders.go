@@ -7,8 +7,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// Holders returns one ephemeral node for each session and lease that owns any in the subtree at
-// root, in bytewise order of their paths. Its cost depends on the number of owners, not of nodes.
+// Holders finds the sessions and leases that own ephemeral nodes in the subtree at root, and
+// returns one such node for each owner, in bytewise order of the nodes' paths. Its cost depends on
+// the number of owners, not of nodes.
 func (t *Tree) Holders(root string) (nodes []*Node) {
 	if n := t.Get(root); n != nil && n.Kind() == Ephemeral {
 		return []*Node{n}

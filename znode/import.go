@@ -78,7 +78,8 @@ func (t *Tree) foreignNode(txn Txn, r Record) (*Node, *Error) {
 	return nodeWithACL(&r, list), nil
 }
 
-// linkForeign adds the result of foreignNode, and raises its parent's pzxid to at least zxid.
+// linkForeign adds n, a node returned by foreignNode, to the tree. It raises the pzxid of n's
+// parent to at least zxid.
 func (t *Tree) linkForeign(zxid Zxid, n *Node) (Change, *Error) {
 	above := nodepath.Parent(n.Path())
 	parent := t.Get(above)
@@ -90,7 +91,8 @@ func (t *Tree) linkForeign(zxid Zxid, n *Node) (Change, *Error) {
 	case parent.Kind() == Ephemeral:
 		return Change{}, &Error{Code: CodeNoChildrenForEphemerals, Path: above, Detail: "import into an empty tree"}
 	}
-	// The parent's creation count already includes this child, unless its record was wrong.
+	// The parent was imported with a creation count that already includes this child, so do not
+	// increment the count. Raise it only if it would be lower than the number of children.
 	after := parent.withChildren(zxid, max(parent.Created(), parent.children()+1), parent.children()+1)
 	t.do(step{in: parent.at, new: n})
 	t.do(step{old: parent, new: after})

@@ -60,8 +60,9 @@ func (t *Tree) Leased(path string) []*Node { return t.leased[path].nodes() }
 // HasLeased reports whether the lease at path owns any node.
 func (t *Tree) HasLeased(path string) bool { return t.leased[path] != nil && t.leased[path].len() > 0 }
 
-// EndLeases completes the transaction that made changes: it deletes the nodes whose lease the
-// transaction deleted, and returns all changes. It cannot fail.
+// EndLeases runs after a transaction, whose changes it is given. For each lease that the
+// transaction deleted, it deletes the nodes that the lease owns. It returns changes with these
+// deletions appended. It cannot fail.
 func (t *Tree) EndLeases(zxid Zxid, changes []Change) []Change {
 	if len(t.leased) == 0 {
 		return changes

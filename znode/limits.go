@@ -9,8 +9,8 @@ const (
 	// event. 1 MiB matches ZooKeeper's default. An etcd key can hold 1.5 times as much.
 	MaxDataBytes = nodepath.ValueBytesMax
 
-	// MaxLongPathBytes is the longest path, in bytes of UTF-8. Dubbo's node names
-	// are URLs that list every method of an interface.
+	// MaxLongPathBytes is the longest path, in bytes of UTF-8. The limit is this high because
+	// Apache Dubbo's node names are URLs that list every method of an interface.
 	MaxLongPathBytes = 32 << 10
 
 	// MaxPathBytes replaces MaxLongPathBytes in a transaction without [Txn].LongPaths.
@@ -35,9 +35,9 @@ const (
 	MaxTreeNodes = 50_000
 
 	// MaxTreeBytes is the maximum total size of the paths and data that one transaction may copy,
-	// including implicitly created parents. Even where copies share memory, each is hashed
-	// immediately and written to every later snapshot, so the disk space that a hundred-byte
-	// request can consume must be bounded.
+	// including implicitly created parents. A copied node may share memory with its original, but
+	// it is still hashed immediately and written to every later snapshot. Without this limit, a
+	// hundred-byte request could consume any amount of disk space.
 	MaxTreeBytes = 64 << 20
 
 	// MaxNodesWithCopies and MaxDataWithCopies limit the node count and data bytes that the whole
@@ -81,7 +81,8 @@ const (
 	// each one. It is a power of two, so that a hash selects a shard by masking.
 	shardCount = 256
 
-	// pinnedBytesMax is how many bytes of deleted nodes a B-tree may keep reachable per live item.
+	// pinnedBytesMax limits the memory of deleted nodes that stale entries in a B-tree keep from
+	// being garbage collected, in bytes per live item of the B-tree. See [pinned].
 	pinnedBytesMax = 512
 
 	// fewMax is the size above which a set of places switches from a sorted slice to a B-tree. At

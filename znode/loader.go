@@ -61,8 +61,10 @@ func (l *Loader) Add(r Record) *Error {
 	return nil
 }
 
-// shareExtra makes consecutive childless nodes share their extra if it is equal. This saves memory
-// after a restore or mirror promotion has advanced all their sequence counters to the same value.
+// shareExtra makes the childless node n share its [extra] with the previously loaded childless
+// node, if the two extras are equal. This saves memory after a restore or mirror promotion, which
+// advances the sequence counters of childless nodes to the same value and so gives each of them an
+// extra.
 func (l *Loader) shareExtra(n *Node) {
 	switch {
 	case n.extra == nil || n.children() > 0:

@@ -16,8 +16,9 @@ func (t *Tree) Prune(deleted []string) {
 }
 
 // Mirror updates a copy of another service's tree in one transaction. It is like [Tree.Import],
-// except that nodes may be ephemeral or already exist. A node that was recreated loses its
-// children. Mirror reports no changes, so nothing may be watching the tree.
+// except that nodes may be ephemeral or already exist. If the other service has recreated a node,
+// the old node's descendants are deleted. Mirror reports no changes, so nothing may be watching the
+// tree.
 func (t *Tree) Mirror(txn Txn, nodes []Record) *Error {
 	for _, r := range nodes {
 		if err := t.mirrorNode(txn, r); err != nil {

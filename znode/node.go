@@ -116,8 +116,8 @@ func (n *Node) ACL() access.List {
 }
 
 // Newest returns the node's current version, or its final version if it was deleted. The result may
-// be n itself, and its ACL also governs access to earlier versions. The caller must hold the tree's
-// lock.
+// be n itself. The ACL of the newest version also governs access to the node's earlier versions.
+// The caller must hold the tree's lock.
 func (n *Node) Newest() *Node { return n.at.node }
 
 // Kind returns the kind of the node.
@@ -235,8 +235,8 @@ func (n *Node) withChildren(zxid Zxid, created, children int64) *Node {
 }
 
 // Before reconstructs the version of n that preceded the given numbers of child creations and
-// deletions, assuming that nothing else has changed. pzxid is that version's pzxid. This saves a
-// change history from storing old versions of parents. Before needs no lock.
+// deletions, assuming that nothing else has changed. pzxid is that version's pzxid. A change
+// history uses Before so that it need not store old versions of parents. Before needs no lock.
 func (n *Node) Before(created, deleted int64, pzxid Zxid) *Node {
 	was := *n
 	was.setChildren(pzxid, n.Created()-created, n.children()+deleted-created)

@@ -1,7 +1,8 @@
 package znode
 
-// Outline returns a stub with n's path and current permissions. The stub does not keep the data of
-// n or its later versions in memory. The caller must hold the tree's lock.
+// Outline returns a stub of n for permission checks. It has n's path and ACL, and its [Node.Newest]
+// has the ACL of n's newest version. The stub does not keep the data of n or its later versions in
+// memory. The caller must hold the tree's lock.
 func (n *Node) Outline() *Node {
 	outline := &struct {
 		Node

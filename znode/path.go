@@ -94,9 +94,10 @@ func tooDeep(path string) *Error {
 	return nil
 }
 
-// fault describes the first rule that path violates, or returns "" if path is valid. The rules were
-// defined for UTF-16, where a code point above U+FFFF is a surrogate pair and malformed input
-// decodes as U+FFFD. Both are invalid.
+// fault describes the first rule that path violates, or returns "" if path is valid. ZooKeeper
+// defines the rules for UTF-16 and forbids surrogates and U+FFFD. A code point above U+FFFF is
+// therefore invalid, because UTF-16 encodes it as a surrogate pair. So is malformed UTF-8, because
+// it decodes as U+FFFD.
 func fault(path string, open bool) string {
 	if path == "" {
 		return "the path is empty; the root is \"/\""

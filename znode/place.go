@@ -135,12 +135,15 @@ func (s *places) remove(p *place) {
 	}
 }
 
-// pinned is the size of the deleted nodes that a B-tree may still keep alive. The halves of a split
-// B-tree node share one array, which retains stale items when one half outgrows it.
+// pinned is the size, in bytes, of the deleted nodes that a B-tree may still keep from being
+// garbage collected. When a B-tree node splits, its two halves share one array. If one half later
+// outgrows the array and is reallocated, its old items stay in the shared array, where they remain
+// reachable even after they are deleted from the B-tree.
 type pinned int64
 
-// unpin records that n was removed from set, and rebuilds the set once it may pin more than
-// pinnedBytesMax per item. That keeps the amortized cost proportional to the deleted bytes.
+// unpin records in gone that n was removed from set. Once the deleted nodes that set may keep
+// reachable exceed pinnedBytesMax per remaining item, unpin rebuilds set to release them. This
+// threshold keeps the amortized cost of rebuilding proportional to the deleted bytes.
 func unpin[T any](set sorted.Set[T], gone *pinned, n *Node) {
 	*gone += pinned(max(n.data.len()+n.metadata()-pinnedBytesMax, 0))
 	if *gone <= pinned(set.Len()*pinnedBytesMax) {

@@ -29,9 +29,11 @@ func (n *Node) availableSince() Zxid {
 	return max(n.czxid, n.rare().dueZxid)
 }
 
-// keepPlace prepares n for a new child and returns the version to use as the parent. A delayed
-// item's queue position depends on its pzxid, which a claim overwrites. keepPlace saves the pzxid
-// in dueZxid so that the item keeps its position if the claim is released.
+// keepPlace prepares n for a new child and returns the version of n to use as the parent. It
+// changes only a delayed queue item that has become due. Such an item is ordered in its queue by
+// its pzxid, the zxid at which its delay node was deleted. Creating a claim below the item
+// overwrites the pzxid, so keepPlace first saves it in dueZxid. The item then keeps its position if
+// the claim is released.
 func (t *Tree) keepPlace(txn *Txn, n *Node) *Node {
 	if !txn.KeepsPlaces || !n.hasBecomeDue() {
 		return n

@@ -117,7 +117,8 @@ func (t *quotas) settle(path string) *Error {
 	return exceeded
 }
 
-// check returns the error that settle would return now. For metadata, see [Txn].Metadata.
+// check returns the error that settle would return now. If metadata is set, it also enforces each
+// quota's allowance for long paths and ACLs; see [Txn].Metadata.
 func (t *quotas) check(path string, metadata bool) *Error {
 	for _, q := range t.charged {
 		if exceeded := q.exceeded(path, metadata); exceeded != nil {

@@ -25,7 +25,8 @@ const (
 )
 
 // A rank is the number of quarters of the headroom that a transaction may fill. Clients do not
-// declare a write's purpose, so the more it looks like adding new data, the lower its rank.
+// declare a write's purpose, so the rank is inferred from the transaction's effects. The more a
+// transaction looks like adding new data, the lower its rank.
 type rank int64
 
 const (
@@ -74,8 +75,8 @@ func (t *Tree) traits(txn *Txn, ops []Op) traits {
 }
 
 // rank returns the rank of the current transaction, which consists of ops. This is the lowest rank
-// among the steps that add memory, raised if the transaction is fenced or deletes an ephemeral
-// node.
+// among the steps that add memory. However, a fenced transaction has at least rankRecord, and one
+// that deletes an earlier transaction's ephemeral node has at least rankOutcome.
 func (t *Tree) rank(txn *Txn, ops []Op) rank {
 	if t.startsOnce() != "" {
 		return rankData
@@ -116,7 +117,8 @@ func (tr *traits) rank(s step) rank {
 	return rankData
 }
 
-// isHold reports whether n belongs to a session, or is the key of an etcd lock or election.
+// isHold reports whether n is a session's ephemeral node, or is the key of an etcd lock or
+// election.
 func (n *Node) isHold() bool {
 	return n.Kind() == Ephemeral && (n.Lease() == 0 || n.isNamedAfterLease())
 }
@@ -133,15 +135,18 @@ func (n *Node) isSessionLease() bool {
 		nodepath.Name(nodepath.Parent(n.at.path)) == LeasesName
 }
 
-// marksHold reports whether n is the marker that the holder of a lock with a lock-delay creates.
+// marksHold reports whether n is the marker node that a client creates after acquiring a lock with
+// a lock-delay. The marker must be a sibling of an ephemeral node that the transaction checks.
 func (tr *traits) marksHold(n *Node) bool {
 	_, inLine := slices.BinarySearch(tr.lines, nodepath.Parent(n.at.path))
 	return inLine && n.Name() == layout.MarkName
 }
 
-// startsOnce returns the lock's path if the current transaction starts a step of the Once recipe,
-// and "" otherwise. The lock is ranked as new data, like the result that follows it. A step must
-// not start unless its result can be stored, because existing client releases would run it again.
+// startsOnce detects a transaction that takes the lock of the Once recipe, which a client does just
+// before it runs the action that the recipe guards. It returns the lock's path, or "" for any other
+// transaction. Taking this lock is ranked as new data, like storing the action's result afterwards,
+// so that the action does not start unless its result can be stored. If the result were rejected,
+// released clients would run the action again.
 func (t *Tree) startsOnce() (lock string) {
 	for _, s := range t.undo {
 		if s.old != nil || s.new.Kind() != Container || !strings.HasPrefix(s.new.Name(), layout.OnceKeyPrefix) {
@@ -159,8 +164,8 @@ func (t *Tree) startsOnce() (lock string) {
 	return lock
 }
 
-// checkOnce rejects the start of a Once step (see [Tree.startsOnce]) if a byte quota is full. The
-// lock has no data, so the ordinary quota check would allow it.
+// checkOnce rejects a transaction that takes the lock of the Once recipe (see [Tree.startsOnce]) if
+// a byte quota is full. The lock has no data, so the ordinary quota check would allow it.
 func (t *Tree) checkOnce() *Error {
 	for _, q := range t.quotas.charged {
 		if q.Bytes.Hard == 0 || q.UsedBytes < q.Bytes.Hard {

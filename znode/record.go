@@ -71,8 +71,9 @@ func nodeWithACL(r *Record, list *acl) *Node {
 	return n
 }
 
-// hasHeadroom reports whether r's counters stay loadable however often the node is written. Records
-// that clients supply must be checked, or one write could make every later snapshot invalid.
+// hasHeadroom reports whether r's counters are so far below maxCounter that later writes cannot
+// reach it. A snapshot with a counter above maxCounter fails to load. Records that clients supply
+// must therefore be checked, or a single write could make every later snapshot invalid.
 func (r *Record) hasHeadroom() bool { return max(r.Version, r.Aversion, r.Created) <= maxCounter/2 }
 
 // fault describes why r is invalid regardless of other records, or returns "" if r is valid. It

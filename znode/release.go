@@ -4,19 +4,21 @@ import "github.com/coxswain-io/coxswain/internal/layout"
 
 // These values are part of feature level 9.
 const (
-	// releaseNodesMax bounds the nodes that one [Tree.Release] rewrites, to about 20 ms.
+	// releaseNodesMax limits the nodes that one [Tree.Release] call rewrites, so that the call
+	// takes at most about 20 ms.
 	releaseNodesMax = 10_000
 )
 
-// Release turns the replicated nodes in the subtree at root into ordinary nodes, starting at the
-// path from. Their lifetimes restart, and their counters advance by gap. With txn.Breaks their
-// zxids are also set to txn.Zxid, because the source cluster may have used their old zxids for
-// other transactions.
+// Release is the tree's part of promoting a standby. It turns the nodes that [Tree.Replicate] wrote
+// in the subtree at root into ordinary nodes, starting at the path from. Their lifetimes restart,
+// and their counters advance by gap. With txn.Breaks their zxids are also set to txn.Zxid, because
+// the source cluster may have used their old zxids for other transactions.
 func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
 	return t.ReleaseStamped(txn, root, from, gap, Stamps{})
 }
 
-// Stamps holds the zxids and ages for a range of nodes.
+// Stamps holds the zxids and TTL ages that [Tree.ReleaseStamped] assigns to a range of nodes. Each
+// node's entry, its stamp, is a [DeltaStamp] derived from the node in the source cluster.
 type Stamps struct {
 	ByPath map[string]*Delta // zxids are local to this cluster; nil if there are no stamps
 	To     string            // the first path after the range, or "" for the end of the subtree
@@ -76,8 +78,8 @@ func (t *Tree) SkipCounters(root string, gap int64, selected func(path string) b
 	t.rewrite(root, func(n *Node) bool { return selected(n.at.path) }, func(n *Node) { rules.skipCounters(n, gap) })
 }
 
-// skipCounters advances n's counters by gap, past any values that lost writes may have used (H-4).
-// n must not be in the tree yet.
+// skipCounters advances n's counters by gap, past any values that were issued by writes lost in a
+// restore, recovery or promotion (H-4). n must not be in the tree yet.
 func (txn *Txn) skipCounters(n *Node, gap int64) {
 	x := *n.rare()
 	if txn.skipsSequence(n) {
@@ -94,9 +96,10 @@ func (txn *Txn) skipCounters(n *Node, gap int64) {
 	}
 }
 
-// skipsSequence reports whether skipCounters may raise n's child counter. It must not if the
-// counter has another meaning: a nonzero value makes an unused container expire, and a queue item's
-// counter records its deliveries.
+// skipsSequence reports whether skipCounters may raise n's child counter. The counter must stay
+// unchanged where it has a second meaning. In a container that has never had a child, a nonzero
+// counter would make the container expire at once. In a queue item, the counter records the item's
+// deliveries.
 func (txn *Txn) skipsSequence(n *Node) bool {
 	switch n.Kind() {
 	case Ephemeral:

@@ -12,13 +12,14 @@ import (
 
 // These values are part of feature level 9.
 const (
-	// replicateDeletesMax bounds the nodes that one [Tree.Replicate] deletes. It exceeds what one
-	// source transaction and the rest of its batch can delete. It must also exceed the depth of any
-	// tree, because the way down to the first leaf counts against it.
+	// replicateDeletesMax bounds the nodes that one [Tree.Replicate] deletes. It exceeds the number
+	// of nodes that one source transaction can delete, together with the other changes in the same
+	// batch. It must also exceed the depth of any tree: every node on the way down to the first
+	// leaf counts against the limit, so with a lower limit no leaf would ever be deleted.
 	replicateDeletesMax = 2 * MaxTreeNodes
 
-	// replicatedMS is the touch time of a replicated container or TTL node. Only its source may
-	// expire it.
+	// replicatedMS is the touchMS of a container or TTL node that [Tree.Replicate] wrote. This
+	// value keeps the node from expiring here, because only the source cluster may expire it.
 	replicatedMS = math.MaxInt64
 )
 
@@ -61,7 +62,8 @@ type Replication struct {
 	// in that range are deleted. An empty To is the end of the subtree.
 	From, To string
 
-	// Shrink skips the deltas that would not make an existing node smaller, and all counters.
+	// Shrink applies only the changes that free space: deletions, and deltas that make an existing
+	// node smaller. Sequence counters are not updated.
 	Shrink bool
 
 	// Pinned reports whether a node must be kept even if the source deletes it. Its descendants are
@@ -123,7 +125,8 @@ func (t *Tree) Replicate(txn Txn, r *Replication) (Replicated, *Error) {
 	return p.finish(), nil
 }
 
-// finish ends the transaction.
+// finish commits the transaction and returns its result, after collecting in Before the earlier
+// versions of the nodes whose metadata changed.
 func (p *replicator) finish() Replicated {
 	seen := map[*place]bool{}
 	for _, s := range p.undo {
@@ -272,7 +275,8 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 	return nil
 }
 
-// insert links a new node. Only the root's ancestors are created on demand.
+// insert adds the new node n to the tree. If n is root, the top of the replicated subtree, its
+// missing ancestors are created too. Any other node's parent must exist.
 func (p *replicator) insert(root string, n *Node) (err *Error) {
 	path := n.at.path
 	above := nodepath.Parent(path)

@@ -27,13 +27,14 @@ func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Ch
 		append(changes, Change{Type: DataChanged, Path: n.at.path, Old: n, New: next}), nil
 }
 
-// waitersScanMax is how many of a bucket's children a reservation inspects. Current clients leave
-// the queue once they can reserve, so an older one further back is found soon. It is part of feature
-// level 14.
+// waitersScanMax is how many of a bucket's children hasOlderWaiter inspects. Clients that support
+// OpReserve leave the queue of waiters as soon as they can reserve tokens, so an older client
+// further back soon moves within this range. The value is part of feature level 14.
 const waitersScanMax = 64
 
-// hasOlderWaiter reports whether a client that cannot reserve is queued below the bucket n. Clients
-// that can reserve create their queue nodes with version 1.
+// hasOlderWaiter reports whether a client too old to support OpReserve is waiting in the queue
+// below the bucket n. Such a client's queue node has version 0, whereas newer clients create theirs
+// with version 1.
 func (t *Tree) hasOlderWaiter(n *Node) (found bool) {
 	scanned := 0
 	t.Children(n.Path(), "", func(_ string, child *Node) bool {

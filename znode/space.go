@@ -11,8 +11,9 @@ const (
 	// nodeOverheadBytes estimates the memory of a node besides its path and data.
 	nodeOverheadBytes = 250
 
-	// fullRewriteBytesMax is how much non-ephemeral data a transaction that frees nothing may
-	// replace in a full cluster. A snapshot in progress retains the old values.
+	// fullRewriteBytesMax is how much non-ephemeral data a transaction may overwrite in a full
+	// cluster, unless the transaction frees space overall. Overwriting needs memory even without
+	// growth, because a snapshot in progress retains the old values.
 	fullRewriteBytesMax = 64 << 10
 )
 
@@ -46,7 +47,8 @@ func (t *Tree) Footprint() int64 { return t.dataBytes + t.pathBytes + t.count*no
 // ACLFootprint estimates the memory of the tree's ACLs. Nodes with equal ACLs share one.
 func (t *Tree) ACLFootprint() int64 { return t.aclBytes }
 
-// ACLFootprint estimates the memory of n's ACL, which holds each name twice. n may be nil.
+// ACLFootprint estimates the memory of n's ACL. Each name is stored twice, in the list and in its
+// text form. n may be nil.
 func (n *Node) ACLFootprint() int64 {
 	if n.acl() == nil {
 		return 0
@@ -54,8 +56,8 @@ func (n *Node) ACLFootprint() int64 {
 	return aclOverheadBytes + 2*n.aclSize()
 }
 
-// aclSize returns the size of n's ACL in bytes. Each node is charged in full, because snapshots do
-// not share ACLs.
+// aclSize returns the size of n's ACL in bytes. Nodes with equal ACLs share them in memory, but
+// each node is charged the full size, because a snapshot stores the ACL once per node.
 func (n *Node) aclSize() int64 {
 	a := n.acl()
 	if a == nil {

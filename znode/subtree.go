@@ -68,7 +68,8 @@ func (t *Tree) copyTree(txn Txn, op *Op, top *Node, changes []Change) (Result, [
 	for _, p := range from {
 		n := p.node.copied(txn, op.copyOf(p))
 		if op.Kind == OpCopyTree && txn.Capacity > 0 {
-			// Shared data would hide memory that the copy needs after a restart.
+			// Give the copy its own data. Loading a snapshot does not share data between nodes, so
+			// sharing it now would hide memory that the server needs after a restart.
 			n.data = valueOf(slices.Clone(n.Data()), n.Null())
 		}
 		changes = append(changes, t.link(txn.Zxid, t.Get(nodepath.Parent(n.at.path)), n))
@@ -131,8 +132,9 @@ func (t *Tree) planCopy(txn Txn, op *Op, top *Node) ([]*place, *Error) {
 	return from, nil
 }
 
-// checkHashesStayHidden rejects a copy or move that would let c read digest hashes which are hidden
-// from it in the source ACL.
+// checkHashesStayHidden rejects a copy or move that would reveal the password hashes in a node's
+// digest ACL entries. Only a caller with admin permission on a node may see those hashes. So if c
+// would have admin permission at the destination, it must also have it on the source node.
 func checkHashesStayHidden(c *access.Caller, op *Op, from []*place) *Error {
 	for _, p := range from {
 		list := p.node.ACL()

@@ -25,9 +25,10 @@ type Txn struct {
 	// bits of a version, and it may contain up to MaxOpsZooKeeper operations.
 	ZooKeeper bool
 
-	// Strict enables the rules of feature level 7: a grant can create its own path, a copy cannot
-	// reveal digest hashes, a move cannot merge fencing tokens, and quotas limit the net growth of
-	// the transaction rather than each operation.
+	// Strict enables four rules of feature level 7. A role that grants create permission on a path
+	// lets the caller create the node at that path itself. A copy cannot reveal the password hashes
+	// in digest ACL entries. A move cannot give several contenders for a lock the same fencing
+	// token. Quotas limit the net growth of the transaction rather than each operation.
 	Strict bool
 
 	// Full rejects the transaction with CodeNoSpace if it adds nodes or data overall.
@@ -39,24 +40,25 @@ type Txn struct {
 	// Headroom lets coordination writes, such as acquiring a lock, exceed Full, Capacity and quotas
 	// by a bounded amount (feature level 13). See the package comment.
 	Headroom bool
-	// Conditional indicates that the caller has already checked a guard. For headroom, every set
-	// then counts as guarded.
+	// Conditional indicates that the caller has checked a precondition itself, rather than through
+	// an Op's Guard. When the transaction is ranked for Headroom, every set then counts as guarded.
 	Conditional bool
 
-	// Fenced indicates that the caller has already checked a node's czxid. For headroom, this
-	// counts as an OpCheck.
+	// Fenced indicates that the caller has already checked a node's czxid. When the transaction is
+	// ranked for Headroom, this counts as an OpCheck of the czxid.
 	Fenced bool
 
 	// Metadata enables the rules of feature level 9: paths and ACLs count as growth for Full and
 	// Capacity, and against the [access.Quota.Allowance] of quotas with a hard byte limit. Imported
-	// counters must leave headroom for later writes.
+	// counters must be low enough that later writes cannot make them too large.
 	Metadata bool
 	// ResultBytesMax, if not zero, rejects the transaction with CodeThrottled if its encoded results
 	// may be larger.
 	ResultBytesMax int64
 
-	// Breaks enables the rules of feature level 11: [Tree.Replicate] and [Tree.Release] follow rules
-	// H-3 and H-4, and etcd keys can exceed [MaxDataBytes].
+	// Breaks enables the rules of feature level 11. [Tree.Replicate] and [Tree.Release] give
+	// recreated and promoted nodes new zxids (rule H-3), and Release leaves the sequence counters
+	// of queue items unchanged (rule H-4). Also, etcd keys can exceed [MaxDataBytes].
 	Breaks bool
 
 	// LimitReserved applies Full and Capacity to reserved nodes too, which are otherwise exempt.
@@ -76,10 +78,12 @@ type Txn struct {
 	// its claim is released (feature level 13).
 	KeepsPlaces bool
 
-	// MarksWaiters lets a rate limiter's queue node start at version 1, as feature level 14 does.
+	// MarksWaiters lets a client that waits for a rate limiter create its ephemeral queue node with
+	// version 1, which signals that the client supports OpReserve (feature level 14).
 	MarksWaiters bool
 
-	// Items numbers queue items independently of their parents, as feature level 14 does.
+	// Items, if not zero, makes queue items take their sequence numbers from a tree-wide counter
+	// rather than from their parent's counter (feature level 14).
 	Items ItemNumbering
 
 	// SparesReleases exempts the deletion of an ephemeral node, or of a lease that owns nodes, from
@@ -91,9 +95,9 @@ type Txn struct {
 	// rest have it as both OldParent and NewParent. The resulting tree is the same.
 	SharesParents bool
 
-	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with the
-	// path of each node that is created, deleted, set or given an ACL. A func would make Txn
-	// incomparable.
+	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with
+	// the path of each node that is created, deleted, set or given an ACL. Veto is an interface
+	// because a func field would make Txn incomparable.
 	Veto interface{ Veto(path string) *Error }
 }
 
