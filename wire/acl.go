@@ -10,12 +10,14 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// aclEntriesMax limits the entries decoded from an ACL. It exceeds the limit for a valid ACL, so
-// that the tree reports that error itself.
+// aclEntriesMax limits the entries decoded from an ACL. It is higher than the limit for a valid
+// ACL, so that a somewhat longer ACL still decodes and is rejected by the tree with InvalidACL,
+// rather than being treated as a malformed message.
 const aclEntriesMax = 1 << 10
 
-// storedACLEntriesMax covers any ACL in a snapshot. Below feature level 7, expanding "auth" can
-// turn a request's 128 entries into more than aclEntriesMax.
+// storedACLEntriesMax replaces aclEntriesMax for an ACL in a snapshot, which can be longer. A
+// request may have 128 entries, and each entry with the scheme "auth" expands to one entry per
+// identity of the client. Below feature level 7, the expanded ACL can exceed aclEntriesMax.
 const storedACLEntriesMax = 128 * identitiesMax
 
 // Secret is a password or token. Like [Password], it is redacted when printed.
@@ -97,8 +99,9 @@ func AppendIdentity(dst []byte, i *access.Identity) []byte {
 	return dst
 }
 
-// credentialScheme encodes an identity's credential as one of its IDs. Older releases would treat
-// it as a real ID, so it appears only in logs and snapshots since feature level 7.
+// credentialScheme is the scheme of a pseudo-ID that stores [access.Identity].Credential among an
+// encoded identity's IDs. Older releases would treat it as a real ID, so it is written to logs and
+// snapshots only at feature level 7 and above.
 const credentialScheme = "credential"
 
 // pooledScheme encodes [access.Identity].Pooled in the same way, since feature level 13.

@@ -27,9 +27,10 @@ func (m *Malformed) Error() string {
 // allocated, and array lengths also against a limit. [Decoder.String] and [Decoder.BytesCopy]
 // allocate their results; nothing else allocates unless it fails.
 //
-// Only the type codes come from github.com/vmihailenco/msgpack/v5. Its decoder accepts more than
-// this protocol allows and trusts lengths, and both its decoder and encoder need a stream, which
-// makes them slower. The tests compare both directions with the library.
+// Only the type codes come from github.com/vmihailenco/msgpack/v5. That library's decoder accepts
+// more than this protocol allows, and trusts the lengths in its input. Its decoder and encoder also
+// work only on streams, which makes them slower. The tests compare this package's encoding and
+// decoding with the library's.
 type Decoder struct {
 	in  []byte // cleared on error, so fast paths need only one check
 	off int    // next byte to read; 0 <= off <= len(in)

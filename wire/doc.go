@@ -35,9 +35,10 @@
 // up to 16 deep. Missing trailing fields take their zero value: 0, false, the empty string, the
 // empty list or nil. The same rules apply to arrays within a message, other than lists.
 //
-// The following fields are required: the magic and version of a Hello; the first four fields of a
-// request; and, in the body of a request, operation or part, all fields through the first path, or
-// through the IDs and password.
+// The following fields are required: the magic and version of a Hello, and the first four fields of
+// a request. In the body of a request, an operation or a MultiRead part, all fields up to and
+// including the first path are required. A body without a path requires all fields up to and
+// including its IDs and password.
 //
 // In the layouts below, u is an unsigned integer of up to 64 bits, i a signed integer, s a string,
 // b binary data, b16 exactly 16 bytes of binary data and t a boolean. x? is x or nil, and [x…] is a
@@ -63,28 +64,29 @@
 // attempt numbers a session's Hellos. It is 1 for the Hello that opens the session and increases by
 // one with each later Hello, whether or not the previous one got a response. The server rejects an
 // attempt lower than the latest it knows of (LateAttempt), so that a delayed Hello cannot take the
-// session back. Repeating an attempt on another connection to the same server attaches the session
-// to that connection. With attempt 0 the server assigns the next number, which supports sessions
-// that are handed from one process to another.
+// session back. A Hello that repeats the latest attempt number on another connection to the same
+// server attaches the session to that connection. With attempt 0 the server assigns the next
+// number, which supports sessions that are handed from one process to another.
 //
-// last zxid is the highest zxid that the client has received. A server that is behind it either
-// waits or rejects the client (ZxidAhead), so the client never sees state go backwards. name
-// describes the client to operators and is limited to 128 bytes. user and secret, a password or
-// token, log the client in. Without them the client is the user named in its certificate, or
+// last zxid is the highest zxid that the client has received. A server that has not reached that
+// zxid either waits or rejects the client (ZxidAhead), so the client never sees state go backwards.
+// name describes the client to operators and is limited to 128 bytes. user and secret, a password
+// or token, log the client in. Without them the client is the user named in its certificate, or
 // anonymous. Only a session's user can attach it.
 //
 // version is 1 or StaleVersion, and must fit in 32 bits. A server that does not support the version
 // ignores the remaining fields and responds with VersionMismatch and its own version. capabilities
 // is a bit set of optional features. A feature is enabled if both sides set its bit, and unknown
-// bits are ignored. A session can use 1, CanReportHidden. The value 4 is reserved, and only
-// servers set 8, CanReplayOneShots.
+// bits are ignored. The only feature that a client with a session can request is CanReportHidden
+// (value 1). The value 4 is reserved. CanReplayOneShots (value 8) is set only by servers.
 //
 // A nonzero code rejects the client, and the server closes the connection. The code's class tells
 // the client what to do, and detail explains why. zxid is the zxid of the attachment, and is at
 // least as high as any that the client has seen. last seq is the sequence number of the session's
 // last write that was applied or permanently rejected. cluster is the cluster's identity, if it has
-// one. If it differs from that in an earlier Welcome for the session, the client has reached the
-// wrong cluster, and the session may still be alive regardless of the code.
+// one. If the identity differs from the one in an earlier Welcome for the session, the client has
+// reached the wrong cluster. The session may then still be alive in its own cluster, regardless of
+// the code.
 //
 // The client must observe the limits. In order, they are the maximum request size and node data
 // size in bytes, operations per multi or transaction, writes with unacknowledged replies, watches
@@ -157,7 +159,7 @@
 // acl is the access control list of the new node and of any parents created with it. It is nil for
 // none, or an array of [u permissions, s scheme, s name] as defined by package access. SetACL
 // replaces a node's ACL; its guard is nil or the ACL version. Clusters below the feature level that
-// introduced access control reject both with Unimplemented.
+// introduced access control reject SetACL, and a Create with an ACL, with Unimplemented.
 //
 // A guard is a precondition on the node being written. Even with a nil guard the node must exist.
 //
@@ -202,13 +204,13 @@
 // fails if an operation in the chosen branch fails, or if a condition can never hold, for example
 // because its path is invalid. The conditions and both branches may total at most 1000 entries.
 //
-// DeleteTree deletes a node and all its descendants. CopyTree copies a subtree to the path to,
-// which must not exist (NodeExists) and whose parent must. MoveTree also deletes the source. The
-// guard applies to the root of the source. The copies are new nodes whose czxid is the zxid of this
-// write. Ephemeral nodes can be moved, keeping their owner, but not copied (BadArguments). Within
-// one transaction, the operations that create parents or delete, copy or move trees may together
-// create and delete at most 50,000 nodes (TooMany; a move counts each node twice) and create at
-// most 64 MiB of paths and data (TooLarge).
+// DeleteTree deletes a node and all its descendants. CopyTree copies the subtree at "from" to "to".
+// The destination must not exist (NodeExists), and its parent must exist. MoveTree also deletes the
+// source. The guard applies to the root of the source. The copies are new nodes whose czxid is the
+// zxid of this write. Ephemeral nodes can be moved, keeping their owner, but not copied
+// (BadArguments). Within one transaction, the operations that create parents or delete, copy or
+// move trees may together create and delete at most 50,000 nodes (TooMany; a move counts each node
+// twice) and create at most 64 MiB of paths and data (TooLarge).
 //
 // If a Create or Set has a sequence and version, the node's counters are raised to at least those
 // values. Raising the sequence of an existing node needs permission to create its children.
@@ -226,9 +228,10 @@
 // also has a count. Package internal/tokenbucket defines the request and the count.
 //
 // KillSession ends another session as if it had expired. Its ephemeral nodes are deleted before the
-// reply is sent, and its client is sent SessionExpired. A client that misses this goodbye keeps
-// relying on its session until its timeout, and only guards protect against its writes elsewhere. A
-// session cannot kill itself (BadArguments). An unknown session fails with NoSession.
+// reply is sent, and its client is sent SessionExpired. If that client misses the goodbye, it
+// assumes that its session is alive until the timeout passes. During that time only guards, such as
+// a fencing token, protect against writes that it makes outside the killed session. A session
+// cannot kill itself (BadArguments). An unknown session fails with NoSession.
 //
 // # Reads
 //
@@ -241,9 +244,9 @@
 // Reads are monotonic: none returns older state than the client has already seen. A read waits for
 // its session's earlier writes and therefore sees them. A level 2 read is served immediately if the
 // server has reached the zxid, and otherwise as a linearizable read; if the cluster has not reached
-// it either, the read fails with NotReached. Other levels ignore the "at least" field. Outcomes is
-// always linearizable. Sync returns once the server has applied every write acknowledged before the
-// Sync was sent; linearizable reads do not need it.
+// the zxid either, the read fails with NotReached. Other levels ignore the "at least" field.
+// Outcomes is always linearizable. Sync returns once the server has applied every write
+// acknowledged before the Sync was sent; linearizable reads do not need it.
 //
 // Lists are paginated in bytewise order of names or paths. A page starts after the entry named by
 // after, which need not still exist, and holds at most limit entries (0 means the maximum, 10,000).
@@ -261,11 +264,12 @@
 // that the node did not exist at that zxid. Level 1 is sufficient for later pages.
 //
 // Find is paginated like List and has the same result, but returns only a [Selection] of the
-// subtree, whose root need not be readable. Selections 0 and 1 include each node's ancestors within
-// the subtree. Entries have a stat, and data if the node is ephemeral or has at most 32 bytes. An
-// unreadable node has neither, and is omitted unless it is the root or its parent is readable. An
-// unknown selection fails with Unimplemented. Below an unreadable root, only the subtrees of
-// [FindRoots] are searched.
+// subtree, whose root need not be readable. Selections 0 (FindTransient) and 1 (FindContenders)
+// also return each selected node's ancestors within the subtree. An entry has a stat. It also has
+// the node's data if the node is ephemeral or the data is at most 32 bytes. An unreadable node is
+// listed only if it is the subtree's root or its parent is readable, and its entry has neither stat
+// nor data. An unknown selection fails with Unimplemented. If the subtree's root is unreadable, the
+// server searches only below the nodes that [FindRoots] would select.
 //
 // # Replies
 //
@@ -326,9 +330,10 @@
 //
 // path is the node that caused the failure: the missing parent if a create fails with NoNode, and
 // empty if the request is rejected as a whole. index identifies the failed operation of a multi; in
-// a Txn it counts across the conditions, then and else. actual is the node's version for
-// BadVersion, and the last consumed sequence number for Gap. detail names the rule or limit that
-// was violated and what to do. Exists on a missing node fails with NoNode but still sets its watch.
+// a Txn it counts through the conditions, the then branch and the else branch, in that order.
+// actual is the node's version for BadVersion, and the last consumed sequence number for Gap.
+// detail names the rule or limit that was violated and what to do. Exists on a missing node fails
+// with NoNode but still sets its watch.
 //
 // # Numbered writes
 //
@@ -358,8 +363,9 @@
 //
 // A session may end before its client receives the replies to its last writes. Given that session's
 // password, Outcomes retrieves the recorded replies over another session's connection, in order and
-// in pages, starting at "from seq". Replies through acked were acknowledged and discarded. Writes
-// through last were applied or permanently rejected. Thus write n
+// in pages, starting at "from seq". In the result, acked is the sequence number through which
+// replies were acknowledged and discarded, and last is the sequence number through which writes
+// were applied or permanently rejected. Thus write n
 //
 //   - was applied or rejected, and its reply is in the result, if acked < n ≤ last;
 //   - was applied or rejected, and its reply was acknowledged, if n ≤ acked;
@@ -388,9 +394,9 @@
 // deletion fires both watches on a path, the client receives a single event. RemoveWatch with kind
 // 1 or 2 removes that watch from a path.
 //
-// When the head of a queue of sequential nodes is deleted, first is the czxid of the new head,
-// which saves that node's client from listing the queue. A server may omit the field, and does so
-// if the queue's nodes have different name prefixes.
+// When the head of a queue of sequential nodes is deleted, the event's field first is the czxid of
+// the new head. The client that owns the new head then need not list the queue. A server may omit
+// the field, and does so if the queue's nodes have different name prefixes.
 //
 // AddWatches sets persistent watches. The client chooses their IDs, which must be nonzero and
 // unique on the connection (BadArguments). The node need not exist. mode selects the events:
@@ -411,16 +417,16 @@
 // If since is nil, the watch starts now. Otherwise since is a zxid that the cluster must have
 // reached (NotReached), and the server replays the events for all later changes before it replies.
 // Events for active watches may be interleaved with them. During the replay the server responds
-// only to Ping, and not even to a Ping that follows a write. The watches become active with the
-// reply. An AddWatches resent after Gap or WindowFull finds its watches already active and gets the
-// same reply.
+// only to Ping. Even a Ping gets no reply until the replay ends if the client sent it after a
+// write. The watches become active with the reply. An AddWatches resent after Gap or WindowFull
+// finds its watches already active and gets the same reply.
 //
 // A server keeps a bounded history of recent changes. If the history does not go back to since, the
-// watch receives a gap event, whose path is the watch's path. The events after from and through
-// zxid are then missing, except possibly the leading events of the first transaction after from.
-// The watch continues after zxid, and the client should reread whatever it needs. Active watches
-// also receive a gap when the server catches up from a snapshot; one-shot watches then fire as they
-// would after SetWatches without a history.
+// watch receives a gap event, whose path is the watch's path. The events in the zxid range (from,
+// zxid] are then missing, although the watch may have received the leading events of the first
+// transaction in that range. The watch continues after zxid, and the client should reread whatever
+// it needs. Active watches also receive a gap when the server catches up from a snapshot; one-shot
+// watches then fire as they would after SetWatches without a history.
 //
 // # Resuming watches
 //
@@ -441,29 +447,31 @@
 // No watch is active after a reconnect. The client restores its watches before sending any other
 // request.
 //
-// It restores one-shot watches with SetWatches. Data paths name nodes that existed when the watch
-// was set, and exist paths name nodes that did not. since is the highest zxid that was complete for
-// all of these watches or, if the previous connection broke with a SetWatches outstanding, the
-// since of that request. For each node that changed after since, the server sends the event before
-// the reply and drops the watch; it sets the remaining watches. The event is the first that the
-// watch missed. If the history does not reach back to since, it is derived from the node's stat,
-// and that of a deleted node has zxid since+1. A request may contain at most 4096 paths; further
-// watches go in additional requests with the same since.
+// The client restores one-shot watches with SetWatches. Data paths name nodes that existed when the
+// watch was set, and exist paths name nodes that did not. since is the highest zxid that was
+// complete for all of these watches. If the previous connection broke with a SetWatches
+// outstanding, the client reuses that request's since instead. For each node that changed after
+// since, the server sends the event before the reply and drops the watch; it sets the remaining
+// watches. The event is the first one that the watch missed. If the history does not reach back to
+// since, the server derives the event from the node's current stat. A deleted node has no stat, so
+// its event has zxid since+1. A request may contain at most 4096 paths; further watches go in
+// additional requests with the same since.
 //
-// It restores persistent watches with AddWatches, passing each watch's complete zxid so that no
-// event is lost. Only the newest transaction can be incomplete. Its events are redelivered, in the
-// same order on every server, so the client counts the events that it received for the newest zxid
-// and skips that many after resuming. It never skips a gap. Another process can also resume a watch
-// from its complete zxid.
+// The client restores persistent watches with AddWatches, passing each watch's complete zxid so
+// that no event is lost. Only the newest transaction can be incomplete. Its events are redelivered,
+// in the same order on every server, so the client counts the events that it received for the
+// newest zxid and skips that many after resuming. It never skips a gap. Another process can also
+// resume a watch from its complete zxid.
 //
 // # Heartbeats
 //
 // A session expires when its server receives no request from it for the session timeout, so an idle
 // client must send a Ping at least every third of the timeout. Only complete frames count: a large
 // request on a slow connection counts when its last byte arrives. A server that has lost contact
-// with the quorum stops replying, and the client then connects to another server. A client may rely
-// on its session for one timeout, on its own monotonic clock, from when it first sent the newest
-// request that got a reply on the current connection. When the reply arrived is irrelevant.
+// with the quorum stops replying, and the client then connects to another server. A client may
+// assume that its session is alive for one session timeout, measured on its own monotonic clock.
+// The timeout counts from when the client first sent the newest request that got a reply on the
+// current connection, not from when that reply arrived.
 //
 // # Goodbye
 //

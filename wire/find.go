@@ -10,15 +10,16 @@ const (
 	// FindContenders selects the holders and waiters of native, ZooKeeper and etcd locks, elections
 	// and semaphores. A page's cost does not depend on the size of the tree.
 	FindContenders Selection = 1
-	// FindRoots selects the requested node if the client may read it. Otherwise it selects the
-	// descendants that are roots of the client's read grants or readable standard folders, such as
-	// /locks.
+	// FindRoots selects the requested node if the client may read it. Otherwise it selects two
+	// kinds of descendants: the top nodes of the subtrees on which the client's roles grant read
+	// permission, and standard folders, such as /locks, that the client may read.
 	FindRoots Selection = 2
 )
 
 // FindTransientMax is the number of nodes that FindTransient may examine before failing with
-// TooMany. If the subtree is larger than this, the limit applies to all ephemeral and TTL nodes in
-// the cluster instead.
+// TooMany. The server normally examines the nodes of the subtree. If the subtree has more nodes
+// than this, it examines the whole cluster's ephemeral and TTL nodes instead, and the limit applies
+// to those.
 const FindTransientMax = 10_000
 
 func appendFind(dst []byte, r *Request) []byte {

@@ -23,9 +23,9 @@ func (e *FrameTooLarge) Error() string {
 const emptyReadsMax = 100
 
 // FrameReader reads frames from a stream through a buffer of [FrameBufferBytes]. A larger frame
-// gets a separate buffer that grows as data arrives, regardless of the declared length. That buffer
-// is retained only if it is at most [FrameBufferKeepMax] and the next frame also needs it. A
-// FrameReader is not safe for concurrent use.
+// gets a separate buffer, which grows only as data arrives, so that a false length prefix cannot
+// force a large allocation. That buffer is retained only if it is at most [FrameBufferKeepMax] and
+// the next frame also needs it. A FrameReader is not safe for concurrent use.
 type FrameReader struct {
 	src   io.Reader
 	limit int

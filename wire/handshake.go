@@ -51,13 +51,15 @@ const CanReportHidden Capabilities = 1
 const CanListWatchers Capabilities = 2
 
 // AsGuest formerly asked a server to accept the client only if it had spare capacity. The bit must
-// not be reused: some released clients move to any nearer server that sets it.
+// not be reused for another feature, because some released clients move to any nearer server that
+// sets the bit in its Welcome.
 //
 // Deprecated: Servers ignore it.
 const AsGuest Capabilities = 4
 
-// CanReplayOneShots means that [SetWatches] takes missed events from the history. A server sets it
-// regardless of the Hello, even in a [Welcome] that rejects the client.
+// CanReplayOneShots means that when [SetWatches] restores one-shot watches, the server finds the
+// events they missed in its change history, rather than inferring them from the current tree. A
+// server sets this bit regardless of the Hello, even in a [Welcome] that rejects the client.
 const CanReplayOneShots Capabilities = 8
 
 // Cluster is a cluster's random identity, or zero if it has none.

@@ -17,8 +17,9 @@ type Idempotency struct {
 	Key string // empty for a write without a key
 
 	// Operation, if set, is the digest of a read-modify-write operation whose attempts send
-	// different writes. It is compared instead of the write, only a write that changes state is
-	// recorded, and repeats fail with [CodeAlreadyApplied].
+	// different writes. The cluster then recognizes a repeat by this digest rather than by the
+	// contents of the write. It records the key only for a write that changes state, and repeats
+	// after that fail with [CodeAlreadyApplied].
 	Operation string
 
 	// Sequence, if positive, numbers a series of writes that share the key. The cluster keeps only

@@ -11,7 +11,8 @@ import (
 // 0. No other client may write nodes between parts. The source's versions, zxids and child creation
 // counts are preserved. The cluster also adopts the source's zxid and continues from there.
 //
-// Since feature level 10, a part with ID 0 and no nodes only advances the zxid, in any cluster.
+// Since feature level 10, a part with ID 0 and no nodes imports nothing and only advances the
+// cluster's zxid. The cluster need not be empty for that.
 //
 //	[u id, u part, t last, u zxid, [node…]]
 //	node [s path, b? data, u czxid, u mzxid, u pzxid, i ctime, i mtime, 0, i version, i created,

@@ -16,10 +16,10 @@ const (
 	FrameMax = 2 << 20
 
 	// ReplyFrameMax is the maximum body size, in bytes, of a server frame. It exceeds FrameMax
-	// because a multi's reply repeats every path, adds up to 150 bytes for each, and can include
-	// DataMax bytes of read data, for a total of 3.2 MiB. It also fits a page whose last entry
-	// overshoots PageBytesMax. A multi-read fails with [CodeTooLarge] if its reply would exceed
-	// FrameMax.
+	// because a multi's reply can reach 3.2 MiB: it repeats every path of the request, adds up to
+	// 150 bytes per operation, and can include DataMax bytes of read data. The limit also fits a
+	// page whose last entry overshoots PageBytesMax. A multi-read fails with [CodeTooLarge] if its
+	// reply would exceed FrameMax.
 	ReplyFrameMax = 4 << 20
 
 	// DiscardMax is the largest frame body, in bytes, that a reader discards to keep the connection

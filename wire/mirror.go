@@ -17,7 +17,8 @@ const (
 	// the node limit for subtree operations.
 	MirrorDeltasMax = znode.MaxTreeNodes
 
-	// MirrorKeysMax bounds the idempotency keys, which then take at most 450 KiB.
+	// MirrorKeysMax limits the number of idempotency keys in a batch, so that they take at most 450
+	// KiB.
 	MirrorKeysMax = 16_384
 
 	// MirrorUpstreamMax bounds the length of a chain of mirrors.
@@ -63,7 +64,8 @@ func (m *MirrorState) ReadOnlyDetail() string {
 	return readOnlyPrefix + "copy; its data has moved to " + m.Successor.Address
 }
 
-// A Successor is the subtree in another cluster that replaces a mirror's source in a switch-over.
+// A Successor identifies the standby subtree, in another cluster, that takes over from a mirror's
+// source in a switch-over, which is a planned failover that loses no writes.
 //
 //	successor [b16 cluster, s path, s address, u zxid]
 type Successor struct {
@@ -73,8 +75,8 @@ type Successor struct {
 	Zxid    znode.Zxid // Cluster's latest known zxid
 }
 
-// A Checkpoint states how much of its source a mirrored subtree holds: all nodes before Next, as of
-// the source's transaction Zxid.
+// A Checkpoint records a mirror's progress. The mirrored subtree holds all source nodes whose paths
+// sort before Next, as they were after the source's transaction Zxid.
 //
 //	checkpoint [u zxid, s next]
 type Checkpoint struct {
@@ -129,8 +131,9 @@ const (
 	// MirrorPromote starts or continues a promotion. It uses Force, SequenceGap and KeepVersions.
 	MirrorPromote MirrorAction = 5
 	MirrorForget  MirrorAction = 6 // removes the record of a promoted mirror
-	// MirrorShrink applies only the changes in Batch's listed range that free space. The range is
-	// then copied again.
+	// MirrorShrink makes space in a standby that is too full to continue copying. It applies only
+	// those changes in Batch that delete or shrink nodes. The batch's range of paths must be copied
+	// again afterward.
 	MirrorShrink MirrorAction = 7
 
 	// MirrorFreeze, MirrorThaw and MirrorSupersede need feature level 12, and apply to the source
@@ -141,19 +144,20 @@ const (
 	MirrorFreeze MirrorAction = 8
 	// MirrorThaw undoes a freeze. It uses Settled.
 	MirrorThaw MirrorAction = 9
-	// MirrorSupersede makes a freeze final, or fails with NotEmpty. It uses Settled, WaitMS and
-	// Force.
+	// MirrorSupersede makes a freeze final. It fails with NotEmpty while the subtree still has
+	// ephemeral nodes whose owner would expire within WaitMS. It uses Settled, WaitMS and Force.
 	MirrorSupersede MirrorAction = 10
 
 	// MirrorClaimAccess sets [MirrorState].Access. It needs feature level 12 and an administrator.
 	MirrorClaimAccess MirrorAction = 11
 
-	// MirrorReportSplit sets or clears the Problem of a promoted subtree, whose source may be
-	// writable too. It needs feature level 12.
+	// MirrorReportSplit sets or clears [MirrorState].Problem on a promoted subtree. It is used to
+	// report a split brain, in which the former source may still be writable too. It needs feature
+	// level 12.
 	MirrorReportSplit MirrorAction = 12
 
-	// MirrorConfirm removes Problem from [MirrorState].Revoked. It needs feature level 13 and an
-	// administrator.
+	// MirrorConfirm removes one entry from [MirrorState].Revoked. The command's Problem field names
+	// the entry. It needs feature level 13 and an administrator.
 	MirrorConfirm MirrorAction = 13
 )
 
@@ -178,9 +182,10 @@ type MirrorCommand struct {
 	RequestedMS int64  // when Batch was requested from the source, in milliseconds since 1970
 	Problem     string
 
-	// Force promotes even an incomplete copy or a former source. In a switch-over, it lets
-	// MirrorFreeze proceed even if a lock holder's timeout or TTL exceeds WaitMS, and makes
-	// MirrorSupersede disconnect the holders.
+	// Force lets MirrorPromote promote even an incomplete copy or a former source. In a
+	// switch-over, it lets MirrorFreeze proceed even if the owner of an ephemeral node, such as a
+	// lock holder, has a timeout or TTL above WaitMS. It also makes MirrorSupersede disconnect the
+	// sessions that own ephemeral nodes in the subtree.
 	Force bool
 
 	SequenceGap int64
@@ -188,28 +193,32 @@ type MirrorCommand struct {
 
 	// The following fields are absent below feature level 12.
 
-	// Settled must equal [MirrorState].Settled, or a switch-over step fails with Mismatch. It is 0
-	// for a subtree without a MirrorState, and for a reset or promotion outside a switch-over.
+	// Settled keeps a delayed switch-over step from being applied to a newer record than its sender
+	// read. It must equal [MirrorState].Settled, or the step fails with Mismatch. It is 0 for a
+	// subtree without a MirrorState, and for a reset or promotion outside a switch-over.
 	Settled   znode.Zxid
 	Successor Successor
 	WaitMS    int64 // the longest timeout or TTL of a holder that the switch-over waits for
 
-	// KeepVersions applies SequenceGap only to sequence counters. Feature level 12 ignores it, and
-	// lower levels always keep versions.
+	// KeepVersions makes a promotion add SequenceGap only to sequence counters, and not to
+	// versions. Feature level 12 ignores this field and always advances versions. Lower levels
+	// never advance them.
 	KeepVersions bool
 
-	// Order, if nonzero, indicates that a switch-over's MirrorPromote carries [znode.DeltaStamp]
-	// deltas for the paths from Batch.From.Next up to Batch.To.Next. Their zxids are replaced by
-	// ranks from 1 to Batch.Fence, and Order identifies that ranking. The promotion restarts if
-	// Order changes. Feature level 12 ignores this field.
+	// Order is nonzero if a switch-over's MirrorPromote preserves the relative order of the
+	// source's zxids. Batch then carries a [znode.DeltaStamp] for each path from Batch.From.Next up
+	// to Batch.To.Next. In place of each source zxid, a stamp holds that zxid's position in sorted
+	// order, from 1 to Batch.Fence. Order identifies this numbering, and the promotion restarts if
+	// Order changes between steps. Feature level 12 ignores this field.
 	Order uint64
 }
 
 // MirrorPhase is the phase of a mirrored subtree. The values are stored.
 type MirrorPhase uint8
 
-// Mirror phases, in order. The subtree is writable only in MirrorPromoted. A source without a
-// [MirrorState] starts at MirrorFrozen, and a superseded source becomes a standby again.
+// Mirror phases, in order. The subtree is writable only in MirrorPromoted. A source that was never
+// a standby has no [MirrorState] until a switch-over freezes it, so its first phase is
+// MirrorFrozen. A superseded source can be reset to MirrorStandby.
 const (
 	MirrorStandby    MirrorPhase = 1
 	MirrorPromoting  MirrorPhase = 2 // accepts no more batches

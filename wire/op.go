@@ -121,8 +121,9 @@ func appendOptionalZxid(dst []byte, get func() (znode.Zxid, bool)) []byte {
 }
 
 // Minimum encoded sizes, in bytes, of an operation (two array headers, kind and path) and of a
-// condition (array header and path). They allow for an empty path, which the tree rejects later. A
-// list that declares more elements than the remaining input can hold is rejected before allocating.
+// condition (array header and path). They allow for an empty path, which the tree rejects later.
+// The decoder uses these sizes to reject a list that declares more elements than the remaining
+// input can hold, before it allocates the list.
 const (
 	opBytesMin        = 4
 	conditionBytesMin = 2

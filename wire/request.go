@@ -173,8 +173,8 @@ func (w *WatchSpec) Same(o *WatchSpec) bool {
 	return w.ID == o.ID && w.Mode == o.Mode && w.Options == o.Options && w.Path == o.Path
 }
 
-// requestKeepMax is the largest slice capacity that Reset retains. A multi of 1000 operations takes
-// 140 KB.
+// requestKeepMax is the largest slice capacity that Reset retains. Larger slices are released,
+// because the operations of one large multi would otherwise pin 140 KB per Request.
 const requestKeepMax = 64
 
 // Reset clears r for reuse. It retains the capacity of short slices but no references to data.

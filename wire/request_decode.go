@@ -22,8 +22,9 @@ func PeekHeader(head []byte) (kind Kind, xid Xid, seq, ack session.Seq, ok bool)
 	return r.Kind, r.Xid, r.Seq, r.Ack, d.Err() == nil
 }
 
-// AppendBareHeader appends a request without a body. A server proposes such a request in place of a
-// write whose outcome is already decided.
+// AppendBareHeader appends a request without a body. When a server already knows a write's outcome,
+// for example because the write is too large, it proposes only this header to the log. Applying the
+// header consumes the write's sequence number.
 func AppendBareHeader(dst []byte, kind Kind, xid Xid, seq, ack session.Seq) []byte {
 	dst = AppendArray(dst, 4)
 	for _, field := range []uint64{uint64(kind), uint64(xid), uint64(seq), uint64(ack)} {
@@ -93,8 +94,8 @@ func decodeHeader(d *Decoder, f *Fields, r *Request) {
 	}
 }
 
-// needsBody reports whether kind k requires a body. It does if the zero value would be an empty
-// path or session 0.
+// needsBody reports whether kind k requires a body. An omitted body decodes as all zeros, so a body
+// is required if it contains a path or session ID, for which zero is invalid.
 func needsBody(k Kind) bool {
 	switch k {
 	case CloseSession, Sync, Ping, Multi, Txn, MultiRead, SetWatches, Sessions, AddWatches:

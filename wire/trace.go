@@ -29,7 +29,7 @@ func AppendTracedRequest(dst []byte, kind Kind, xid Xid, seq, ack session.Seq, b
 }
 
 // TraceOf returns the trace in a request frame body, or the zero Trace if there is no valid one.
-// [Request.Decode] skips the trace so that it cannot affect what is applied.
+// [Request.Decode] skips the trace, so that tracing cannot affect how a write is applied.
 func TraceOf(frame []byte) (t Trace) {
 	d := NewDecoder(frame)
 	f := d.Fields(headerFieldsMin)
