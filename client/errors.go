@@ -145,9 +145,9 @@ type WaitError struct {
 	Last  error // latest connection error; nil while connected
 
 	ctx     error    // the context's Err; nil if the caller's context is not done
-	queued  bool     // the write has a sequence number and will be sent, unless unknown is set
+	queued  bool     // the write or registration will still be sent, unless unknown is set
 	unknown bool     // the write was sent and its session has since ended
-	write   *WriteID // set if queued; a pointer, so that fmt never prints its secret
+	write   *WriteID // nil unless the write has a sequence number; a pointer, so fmt hides its secret
 }
 
 // gaveUp returns the error for a call that stopped waiting because ctx is done.

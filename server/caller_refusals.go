@@ -47,7 +47,7 @@ func limitTitle(scope, label string) string {
 	return scope + strings.ReplaceAll(label, "_", " ") + " limit"
 }
 
-// reportWriteRefusal reports e if Apply rejected c's write at a limit.
+// reportWriteRefusal counts and reports c's write if Apply rejected it for exceeding a limit.
 func (c *caller) reportWriteRefusal(e *state.Effect) {
 	if e.Replayed {
 		return

@@ -1,3 +1,3 @@
-// Package latency records the minimum, average and maximum request durations that ZooKeeper's four-
-// letter words report.
+// Package latency records the minimum, average and maximum request durations that ZooKeeper's
+// four-letter words report.
 package latency
