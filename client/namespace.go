@@ -50,7 +50,11 @@ func (c *Client) Namespace(ctx context.Context, name string) (*Client, error) {
 // the environment selects for other clients. The check cannot run in Dial, because the program may
 // still select the namespace with [Client.Namespace].
 func (c *Client) warnOfIgnoredNamespace(ctx context.Context) {
-	if c.namespaceChosen.Load() || c.namespaceChosen.Swap(true) {
+	if c.namespaceChosen.Load() {
+		return
+	}
+	chosenMeanwhile := c.namespaceChosen.Swap(true)
+	if chosenMeanwhile {
 		return
 	}
 	clientenv.WarnOnce(string(c.root), c.cfg.ownServers, func(warning string) {

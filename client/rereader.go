@@ -31,7 +31,8 @@ func newRereader[T any](first T, files []string, read func() (T, bool)) *rereade
 // read. At that point there is no session that could expire during the wait, and outdated
 // credentials would make Dial fail without a retry.
 func (r *rereader[T]) value() T {
-	if !r.used.Swap(true) {
+	used := r.used.Swap(true)
+	if !used {
 		return r.within(rereadWaitMax)
 	}
 	return r.within(rereadWait)
