@@ -169,7 +169,7 @@ race: ## run the full in-process tests and the contract suite's servers under th
 
 # The packages in which goroutines share the most state. make race covers all others.
 CONCURRENT = $(addprefix ./,server/consensus server client server/consensus/transport \
-	server/internal/proposer server/internal/tenant internal/budget)
+	server/internal/proposer server/internal/tenant server/internal/lease server/internal/treeloader internal/budget)
 
 race-short: ## run the short tests of the concurrent packages under the race detector
 	$(RACE_TEST) -p 4 -short $(CONCURRENT)
