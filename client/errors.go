@@ -80,7 +80,7 @@ type Error struct {
 	unknown bool     // the request was a write and may have been applied
 	closed  bool     // the session ended because its user closed the client
 	ended   bool     // the session ended, for the reason in Code
-	write   *WriteID // set if unknown; a pointer, so that fmt never prints its secret
+	write   *WriteID // set only if unknown; a pointer, so that fmt never prints its secret
 }
 
 // Error returns a one-line message, such as "no node: /x" or "then: operation 1: not empty: /x".
@@ -145,7 +145,7 @@ type WaitError struct {
 	Last  error // latest connection error; nil while connected
 
 	ctx     error    // the context's Err; nil if the caller's context is not done
-	queued  bool     // the write or registration will still be sent, unless unknown is set
+	queued  bool     // the write or registration may have taken effect, or may still do so
 	unknown bool     // the write was sent and its session has since ended
 	write   *WriteID // nil unless the write has a sequence number; a pointer, so fmt hides its secret
 }

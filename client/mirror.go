@@ -18,8 +18,8 @@ func (c *Client) MirrorBatch(ctx context.Context, path string, source wire.Clust
 }
 
 // MirrorStamps is like [Client.MirrorBatch], but returns each node's zxids and age, as a
-// [znode.DeltaStamp], starting at the path next. Below feature level 13 a server returns ordinary
-// changes instead, so rely on the stamps only if the batch's Level is at least 13.
+// [znode.DeltaStamp], starting at the path next. A server whose release predates feature level 13
+// returns ordinary changes instead, so rely on the stamps only if the batch's Level is at least 13.
 func (c *Client) MirrorStamps(ctx context.Context, path string, source wire.Cluster, next string) (wire.MirrorBatch, error) {
 	return c.changes(ctx, &wire.Request{Kind: wire.Changes, Path: path, Source: source, After: next, Stamps: true})
 }
@@ -54,8 +54,9 @@ func (c *Client) Mirror(ctx context.Context, command wire.MirrorCommand) error {
 }
 
 // Mirrors returns the record of each mirrored subtree that overlaps the subtree at path. It omits
-// subtrees whose root the client may not read. The returned paths are relative to the cluster's
-// root, even in a view. A path other than the cluster's root requires read permission.
+// subtrees whose root the client may not read, unless the subtree has a [wire.Successor] and the
+// client may read part of it. The returned paths are relative to the cluster's root, even in a
+// view. A path other than the cluster's root requires read permission.
 func (c *Client) Mirrors(ctx context.Context, path string, opts ...ReadOption) (all []wire.MirrorState, _ error) {
 	const name = "mirrors"
 	o := c.readOptions(opts)

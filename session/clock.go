@@ -40,8 +40,9 @@ func (t *Table) AdvanceWithin(from, to Clock, count NodeCount) Advanced {
 }
 
 // AdvanceWithSlack is like AdvanceWithin, but also sets [Table.Slack] to slack, clamped to the
-// allowed range. The clock may catch up by as much as [SlackMaxMS], so tombstones are retained for
-// that much longer to keep them from being dropped early.
+// range [MaxStepMS] to [SlackMaxMS]. The slack falls by no more than the clock advances. The clock
+// may catch up by as much as SlackMaxMS, so tombstones are retained for that much longer to keep
+// them from being dropped early.
 func (t *Table) AdvanceWithSlack(from, to, slack Clock, count NodeCount) Advanced {
 	return t.advance(from, to, slack, GraveKeepMS+SlackMaxMS, count)
 }

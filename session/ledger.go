@@ -33,9 +33,9 @@ func (t *Table) SetLedger(l Ledger) {
 	}
 }
 
-// Excess returns the bytes by which a session's unacknowledged replies exceed [WindowShareBytes].
-// The first WindowShareBytes are not charged, because even a well-behaved client leaves its last
-// few replies unacknowledged while it is idle.
+// Excess returns the bytes by which the memory for a session's unacknowledged replies, including
+// the overhead per reply, exceeds [WindowShareBytes]. The first WindowShareBytes are not charged,
+// because even a well-behaved client leaves its last few replies unacknowledged while it is idle.
 func (t *Table) Excess(id ID) int64 {
 	if e := t.sessions[id]; e != nil {
 		return e.replies.excess()

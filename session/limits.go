@@ -36,8 +36,8 @@ const (
 	// MaxStepMS is the default and minimum [Table.Slack], twice the usual Advance interval.
 	MaxStepMS = 1_000
 
-	// SlackMaxMS is the maximum [Table.Slack]. It is enough for two consecutive commits, even when
-	// commits are so slow that servers can no longer renew their leases in time.
+	// SlackMaxMS is the maximum [Table.Slack]. It covers two consecutive commits at the latency at
+	// which servers start to lose their leases.
 	SlackMaxMS = 4_000
 
 	// ExpirePerAdvance limits the sessions removed by one Advance, because their ephemeral nodes

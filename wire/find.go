@@ -16,10 +16,10 @@ const (
 	FindRoots Selection = 2
 )
 
-// FindTransientMax is the number of nodes that FindTransient may examine before failing with
-// TooMany. The server normally examines the nodes of the subtree. If the subtree has more nodes
-// than this, it examines the whole cluster's ephemeral and TTL nodes instead, and the limit applies
-// to those.
+// FindTransientMax is the number of ephemeral nodes, TTL nodes and contenders that FindTransient
+// may examine before failing with TooMany. The server normally examines only the subtree. If the
+// subtree has more nodes than this, all of the cluster's ephemeral and TTL nodes count toward the
+// limit, in addition to the subtree's other contenders.
 const FindTransientMax = 10_000
 
 func appendFind(dst []byte, r *Request) []byte {

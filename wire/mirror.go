@@ -132,8 +132,8 @@ const (
 	MirrorPromote MirrorAction = 5
 	MirrorForget  MirrorAction = 6 // removes the record of a promoted mirror
 	// MirrorShrink makes space in a standby that is too full to continue copying. It applies only
-	// those changes in Batch that delete or shrink nodes. The batch's range of paths must be copied
-	// again afterward.
+	// those changes in Batch's listing (see [MirrorBatch].Listed) that delete or shrink nodes. The
+	// listed range of paths is copied again afterward.
 	MirrorShrink MirrorAction = 7
 
 	// MirrorFreeze, MirrorThaw and MirrorSupersede need feature level 12, and apply to the source

@@ -95,7 +95,7 @@ func decodeHeader(d *Decoder, f *Fields, r *Request) {
 }
 
 // needsBody reports whether kind k requires a body. An omitted body decodes as all zeros, so a body
-// is required if it contains a path or session ID, for which zero is invalid.
+// is required if that would give the request an empty path or session ID 0.
 func needsBody(k Kind) bool {
 	switch k {
 	case CloseSession, Sync, Ping, Multi, Txn, MultiRead, SetWatches, Sessions, AddWatches:
