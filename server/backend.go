@@ -47,8 +47,8 @@ type reporter interface {
 }
 
 // largeWriteGrace is the minimum result of [backend.leaseGrace] while a large write is being
-// replicated. Together, the lease duration and this grace period cover the 6.7 s that a ZooKeeper
-// client with a 10 s session waits for a response.
+// replicated and a leader is known. Together, the lease duration and this grace period cover the
+// 6.7 s that a ZooKeeper client with a 10 s session waits for a response.
 const largeWriteGrace = 4 * time.Second
 
 // leaseGrace is how long clients stay connected, unserved, after the server's lease has lapsed. It

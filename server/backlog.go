@@ -33,7 +33,7 @@ const (
 	backlogBytesMax = 128 << 20
 
 	// spillBytesMax limits the bytes that one Apply copies into connections' outboxes to shrink the
-	// backlog.
+	// backlog. It does not apply if only one connection needs a copy.
 	spillBytesMax = 4 << 20
 )
 

@@ -37,7 +37,7 @@ type caller struct {
 	fixedBytes int // memory charged to the budget, excluding watches
 
 	chargedWatches  int         // in bytes; guarded by the watch table's lock
-	admittedWatches int         // peak watch count within the limits; guarded by the same lock
+	admittedWatches int         // peak watch count without headroom; guarded by the same lock
 	sessionEnded    atomic.Bool // if set, no memory stays reserved for restoring its watches
 
 	// Owned by the goroutine that logs in.

@@ -13,7 +13,8 @@ const (
 	recheckEvery = 100 * time.Millisecond
 
 	// drainHeldMax is how long after a client disconnects its held writes may still be proposed;
-	// see hangUpGrace. The first megabyte of large writes is not delayed.
+	// see hangUpGrace. After the disconnect, writes skip the gate's queue while the server has at
+	// most about a megabyte in flight, unless the links are slow; see [bulk.Ticket.Hurry].
 	drainHeldMax = 2 * time.Second
 )
 

@@ -10,7 +10,7 @@ import (
 
 // Watch headroom lets a client replace a fired watch or wait in a lock queue even at --max-watches,
 // its namespace's watch limit or the memory limit. The headroom is per client, on top of the
-// highest watch count that the client reached within the limits. If all clients shared the
+// highest watch count that the client reached without using headroom. If all clients shared the
 // headroom, one client that leaks watches would use all of it when restoring them after a failover.
 const (
 	// watchesPerContender is the headroom for each ephemeral node that a session owns. It is enough

@@ -31,8 +31,8 @@ const (
 
 // connections is the registry of client connections. It enforces the connection limits, whose rules
 // are in package connlimit. A client is "returning" if its session was last attached to this server
-// or, for etcd, if its address renews leases here. Returning clients can exceed a limit by 32
-// connections, and lock and lease holders can reach twice the limit.
+// or, for etcd, if its address renews leases here. Returning clients can exceed a limit by up to 32
+// connections, and lock and lease holders by that margin plus the whole limit.
 type connections struct {
 	*env
 	unaudited atomic.Bool // the required audit log is not writable

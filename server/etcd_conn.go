@@ -50,7 +50,7 @@ type etcdConn struct {
 	copies   int // in-memory copies of each response; set before the first request
 
 	uploads, downloads budget.Progress
-	sentAt             atomic.Int64 // when a large response last made progress, from [env.now]
+	sentAt             atomic.Int64 // when a large response last began or advanced, from [env.now]
 
 	closing context.Context
 	cancel  context.CancelFunc

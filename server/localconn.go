@@ -139,8 +139,9 @@ func (r *revokedWrites) contains(seq session.Seq) bool {
 	return slices.Contains(r.seqs, seq)
 }
 
-// Revoke cancels the write numbered seq without closing the connection, which other HTTP requests
-// share. acked is the sequence number up to which the client has received responses.
+// Revoke stops sending the write numbered seq to the leader, without closing the connection, which
+// other HTTP requests share. A write that was already sent may still be applied. acked is the
+// sequence number up to which the client has received responses.
 func (l *localConn) Revoke(seq, acked session.Seq) {
 	r := &l.conn.revoked
 	r.mu.Lock()

@@ -44,10 +44,10 @@ func (r *replica) paceLog(before int64) {
 // shrinkBacklog reduces the backlog to before, its size in bytes when Apply began. It runs only if
 // the backlog was already over its limit then, so a single burst of any size is allowed.
 //
-// It removes the events of the connections that are furthest behind. If few bytes need copying and
-// a connection's budget account has memory left, the events move to that connection's outbox even
-// though its event window is full. That keeps a fast client connected during a burst. Otherwise the
-// connection is closed.
+// It removes the events of the connections that are furthest behind. If there is only one such
+// connection or few bytes need copying, and a connection's budget account has memory left, the
+// events move to that connection's outbox even though its event window is full. That keeps a fast
+// client connected during a burst. Otherwise the connection is closed.
 func (r *replica) shrinkBacklog(before int64) {
 	b := r.watches.backlog
 	for excess := int(b.bytes.Load() - before); excess > 0; excess = int(b.bytes.Load() - before) {

@@ -21,8 +21,8 @@ type turn func(*store)
 type turnClass int
 
 const (
-	// urgentTurn is for a watcher that has few postponed events, or that has responses waiting
-	// behind its events.
+	// urgentTurn is for an etcd watch stream that is not far behind, and for a connection that has
+	// responses waiting behind its postponed events.
 	urgentTurn turnClass = iota
 	bulkTurn
 
