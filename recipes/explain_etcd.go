@@ -11,8 +11,9 @@ import (
 )
 
 // explainEtcdLocks explains the etcd locks and elections in tree, and returns the remaining nodes.
-// All etcd keys are stored as sibling nodes, so an unreadable key could be a contender for any
-// lock. If there is such a key, no lock's holder is known and no locks are returned.
+// The keys of an etcd keyspace are stored as sibling nodes, so an unreadable key could be a
+// contender for any lock in that keyspace. If there is such a key, the holders are unknown and that
+// keyspace's locks are not returned.
 func explainEtcdLocks(tree []client.Entry, missing missingChildren, zxid client.Zxid) (locks []Explanation, rest []client.Entry) {
 	var keys []client.Entry
 	paths := map[string]bool{}

@@ -70,9 +70,9 @@ func (g *jobGate) enter(ctx context.Context) (mayWait bool, _ error) {
 }
 
 // admit records the result of a Take, which is nil if no job was claimed, and reports whether to
-// run the job. If the job is a suspect and another suspect is already running, admit returns false
-// and the caller must release the job. The exception is a job on its last attempt, which is always
-// run.
+// run the job. If the job is a suspect and another suspect has been running for less than
+// suspectPause, admit returns false and the caller must release the job. The exception is a job on
+// its last attempt, which is always run.
 func (g *jobGate) admit(job *Delivery) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

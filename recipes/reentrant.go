@@ -170,9 +170,9 @@ func (h *ReentrantHold) Commit(ctx context.Context, ops ...client.Op) ([]client.
 
 // Release releases h and cancels its context. The last outstanding hold frees the lock and can fail
 // like [Hold.Release]; the others return nil without contacting the service. Release may be called
-// repeatedly. If ctx is cancelable and derives from this acquisition's context, releasing may
-// cancel ctx itself. Release then ignores ctx and waits up to half a second; wrap ctx in
-// context.WithoutCancel to wait longer.
+// repeatedly. If ctx is cancelable and derives from h or from another hold that shares the lock
+// with h through reentry, releasing may cancel ctx itself. Release then ignores ctx and waits up to
+// half a second; wrap ctx in context.WithoutCancel to wait longer.
 func (h *ReentrantHold) Release(ctx context.Context) error {
 	own := ctx.Value(entriesKey{h.of.lock}) == h.of && ctx.Done() != nil
 	last := h.leave()

@@ -22,7 +22,8 @@ type Counters struct {
 
 // SequenceOf returns the number that a sequential create may have appended to the name at path. It
 // reports false unless the last ten characters are digits that start with two zeros, because other
-// numbers are more likely timestamps or telephone numbers.
+// numbers are more likely timestamps or telephone numbers. A queue item's delay or retry suffix is
+// removed first.
 func SequenceOf(path string) (sequence int64, ok bool) {
 	path = layout.WithoutDelay(path)
 	digits := path[max(len(path)-layout.SequenceDigits, 0):]

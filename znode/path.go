@@ -11,7 +11,7 @@ import (
 )
 
 // reserved lists the subtrees reserved for the service (rules ). They contain only the
-// nodes of [access.Root], which administrators may write.
+// nodes of [access.Root] and [access.QuotaRoot], which administrators may write.
 var reserved = [...]string{"/zookeeper", "/coxswain"}
 
 // ValidatePath checks path against rules P-1 to P-12 and the length and depth limits. It applies to

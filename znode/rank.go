@@ -76,7 +76,8 @@ func (t *Tree) traits(txn *Txn, ops []Op) traits {
 
 // rank returns the rank of the current transaction, which consists of ops. This is the lowest rank
 // among the steps that add memory. However, a fenced transaction has at least rankRecord, and one
-// that deletes an earlier transaction's ephemeral node has at least rankOutcome.
+// that deletes an earlier transaction's ephemeral node has at least rankOutcome. A transaction that
+// [Tree.startsOnce] detects always has rankData.
 func (t *Tree) rank(txn *Txn, ops []Op) rank {
 	if t.startsOnce() != "" {
 		return rankData
@@ -143,10 +144,11 @@ func (tr *traits) marksHold(n *Node) bool {
 }
 
 // startsOnce detects a transaction that takes the lock of the Once recipe, which a client does just
-// before it runs the action that the recipe guards. It returns the lock's path, or "" for any other
-// transaction. Taking this lock is ranked as new data, like storing the action's result afterwards,
-// so that the action does not start unless its result can be stored. If the result were rejected,
-// released clients would run the action again.
+// before it runs the action that the recipe guards. It returns the lock's path if the transaction
+// creates the lock's container and the Once retains an earlier result, and otherwise "". Taking
+// this lock is ranked as new data, below the fenced write that stores the action's result, so that
+// the action does not start unless its result can be stored. If the result were rejected, released
+// clients would run the action again.
 func (t *Tree) startsOnce() (lock string) {
 	for _, s := range t.undo {
 		if s.old != nil || s.new.Kind() != Container || !strings.HasPrefix(s.new.Name(), layout.OnceKeyPrefix) {
