@@ -173,10 +173,13 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 	if op.Kind == OpIncr && n == nil && op.Flags&CreateIfAbsent != 0 && op.Guard == (Guard{}) {
 		return t.createNumber(txn, op, changes)
 	}
+	result := Result{Path: op.Path, Kind: op.Kind}
+	if n == nil && txn.deletesReaped(op) {
+		return result, changes, nil
+	}
 	if err := op.Guard.holds(&txn, op.Path, n); err != nil {
 		return Result{}, nil, err
 	}
-	result := Result{Path: op.Path, Kind: op.Kind}
 	switch op.Kind {
 	case OpDelete:
 		if err := checkEmpty(n); err != nil {
@@ -206,6 +209,12 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 		return t.copyTree(txn, op, n, changes)
 	}
 	return result, changes, nil // OpCheck
+}
+
+// deletesReaped reports whether op is an unguarded delete of a path in txn.Reaped.
+func (txn *Txn) deletesReaped(op *Op) bool {
+	deletes := op.Kind == OpDelete || op.Kind == OpDeleteTree
+	return deletes && op.Guard == (Guard{}) && txn.Reaped != nil && txn.Reaped.Contains(op.Path)
 }
 
 // read applies an OpRead to n, which is nil if the node does not exist.

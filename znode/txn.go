@@ -86,6 +86,10 @@ type Txn struct {
 	// rather than from their parent's counter (feature level 14).
 	Items ItemNumbering
 
+	// Reaped, if not nil, contains the paths of absent nodes that an unguarded delete treats as
+	// already deleted, instead of failing with CodeNoNode (feature level 14).
+	Reaped interface{ Contains(path string) bool }
+
 	// SparesReleases exempts the deletion of an ephemeral node, or of a lease that owns nodes, from
 	// Veto (feature level 12).
 	SparesReleases bool
@@ -276,8 +280,9 @@ func (c ChangeType) String() string {
 // change, even if later operations of the transaction change the nodes again; but see
 // [Txn].SharesParents.
 type Change struct {
-	Type ChangeType
-	Path string
+	Type     ChangeType
+	Implicit bool // Created: the node is a missing parent that a create has added
+	Path     string
 
 	Old, New             *Node // the node before and after; nil if there was none
 	OldParent, NewParent *Node // Created, Deleted: the parent before and after; nil for DataChanged

@@ -46,13 +46,14 @@ func (q *reapedQueues) add(path string) {
 	q.insert(0, xxhash.Sum64String(path))
 }
 
-func (q *reapedQueues) contains(path string) bool {
+// Contains reports whether path is remembered.
+func (q *reapedQueues) Contains(path string) bool {
 	hash := xxhash.Sum64String(path)
 	return q.generations[0][hash] || q.generations[1][hash]
 }
 
 func (q *reapedQueues) remove(path string) {
-	if q.contains(path) {
+	if q.Contains(path) {
 		hash := xxhash.Sum64String(path)
 		delete(q.generations[0], hash)
 		delete(q.generations[1], hash)
@@ -94,25 +95,18 @@ func (s *State) recordReaped(n *znode.Node) {
 	}
 }
 
-// deleteReaped is called when ops have failed with CodeNoNode. If they are all unguarded deletes, it
-// applies them again without those of reaped queues. It returns the error that remains.
+// deleteReaped is called when ops have failed with CodeNoNode. If a reaped queue was missing, it
+// applies them again, and lets them delete such queues. It returns the error that remains.
 func (s *State) deleteReaped(txn znode.Txn, ops []znode.Op, failed *znode.Error) *znode.Error {
-	if txn.ZooKeeper || !s.reapedQueues.contains(failed.Path) {
+	if txn.ZooKeeper || !s.reapedQueues.Contains(failed.Path) {
 		return failed
 	}
-	rest := slices.Clone(ops)
-	for i, op := range ops {
-		if op.Kind != znode.OpDelete && op.Kind != znode.OpDeleteTree || op.Guard != (znode.Guard{}) {
-			return failed
+	txn.Reaped = &s.reapedQueues
+	s.results, s.changes, failed = s.tree.Apply(txn, ops, s.results[:0], s.changes)
+	for _, r := range s.results {
+		if r.Kind == znode.OpDelete || r.Kind == znode.OpDeleteTree {
+			s.reapedQueues.remove(r.Path)
 		}
-		if s.tree.Get(op.Path) == nil && s.reapedQueues.contains(op.Path) {
-			rest[i].Kind = znode.OpRead // which accepts an absent node, and keeps the results in place
-		}
-	}
-	s.results, s.changes, failed = s.tree.Apply(txn, rest, s.results[:0], s.changes)
-	for i := range s.results {
-		s.results[i].Kind = ops[i].Kind
-		s.reapedQueues.remove(ops[i].Path)
 	}
 	return failed
 }

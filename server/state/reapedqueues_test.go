@@ -20,7 +20,8 @@ func TestDeleteOfReapedQueueSucceedsOnce(t *testing.T) {
 		"tree":          {LevelRecipes, []znode.Op{{Kind: znode.OpDeleteTree, Path: "/q"}}, wire.CodeOK},
 		"another queue": {LevelRecipes, []znode.Op{remove("/q/items"), remove("/other/items")}, wire.CodeNoNode},
 		"guarded":       {LevelRecipes, []znode.Op{{Kind: znode.OpDelete, Path: "/q", Guard: znode.IfVersion(0)}}, wire.CodeNoNode},
-		"with a create": {LevelRecipes, []znode.Op{remove("/q"), {Kind: znode.OpCreate, Path: "/done"}}, wire.CodeNoNode},
+		"with an ack":   {LevelRecipes, []znode.Op{{Kind: znode.OpCreate, Path: "/job"}, remove("/job"), remove("/q")}, wire.CodeOK},
+		"with a check":  {LevelRecipes, []znode.Op{remove("/q/items"), {Kind: znode.OpCheck, Path: "/q"}}, wire.CodeNoNode},
 		"lower level":   {LevelRecipes - 1, []znode.Op{remove("/q/items")}, wire.CodeNoNode},
 	} {
 		p := &producer{replica: newReplica(t)}
@@ -39,13 +40,26 @@ func TestDeleteOfReapedQueueSucceedsOnce(t *testing.T) {
 	}
 }
 
+func TestDeleteOfReapedQueueRemovesItsNewItems(t *testing.T) {
+	p := &producer{replica: newReplica(t)}
+	p.found(LevelRecipes, ClusterID{1})
+	p.commit(znode.Op{Kind: znode.OpDelete, Path: "/q/items/500-" + p.commit(putItem("/q/items/500-"))[0]})
+	for _, path := range []string{"/q/items", "/q"} {
+		p.do(func(b *Batch) { b.Reap(p.s.Tree().Get(path).Expiry()) })
+	}
+	p.commit(znode.Op{Kind: znode.OpDelete, Path: "/q/items"}, putItem("/q/items/500-"), znode.Op{Kind: znode.OpDeleteTree, Path: "/q"})
+	if got := wire.OutcomeCode(p.s.outcome); got != wire.CodeOK || p.s.Tree().Len() != 0 {
+		t.Errorf("got %v with %d nodes", got, p.s.Tree().Len())
+	}
+}
+
 func TestReapedQueueIncludesOnlyContainersAboveIt(t *testing.T) {
 	p := &producer{replica: newReplica(t)}
 	p.found(LevelRecipes, ClusterID{1})
 	number := p.commit(znode.Op{Kind: znode.OpCreate, Path: "/app"}, putItem("/app/7/q/items/500-"))[0]
 	p.commit(znode.Op{Kind: znode.OpDelete, Path: "/app/7/q/items/500-" + number})
 	p.do(func(b *Batch) { b.Reap(p.s.Tree().Get("/app/7/q/items").Expiry()) })
-	if q := &p.s.reapedQueues; !q.contains("/app/7") || q.contains("/app") {
+	if q := &p.s.reapedQueues; !q.Contains("/app/7") || q.Contains("/app") {
 		t.Error("want the container /app/7, but not the persistent node /app")
 	}
 }
@@ -57,7 +71,7 @@ func TestReapedQueuesAreBounded(t *testing.T) {
 		q.add(fmt.Sprint(i))
 	}
 	for i := range paths {
-		if q.contains(fmt.Sprint(i)) != (i >= reapedPathsMax) {
+		if q.Contains(fmt.Sprint(i)) != (i >= reapedPathsMax) {
 			t.Fatalf("path %d is wrongly kept or dropped", i)
 		}
 		q.remove(fmt.Sprint(i))
