@@ -20,14 +20,29 @@ func (r *Reaper) isQueue(n *znode.Node) bool {
 }
 
 // isConfigured reports whether reaping a queue's items would lose data, or an ACL that the next put
-// would not recreate.
-func isConfigured(tree *znode.Tree, items *znode.Node) bool {
+// would not recreate. An ACL whose origin this server has not seen is kept. The caller holds r.mu.
+func (r *Reaper) isConfigured(tree *znode.Tree, items *znode.Node) bool {
 	for _, n := range []*znode.Node{items, tree.Get(nodepath.Parent(items.Path()))} {
-		if n.Kind() == znode.Container && (len(n.Data()) > 0 || n.Stat().Aversion > 0) {
+		stat := n.Stat()
+		ownACL := stat.Aversion > 0 || n.ACL() != nil && r.implicitACLs[n.Path()] != stat.Czxid
+		if n.Kind() == znode.Container && (len(n.Data()) > 0 || ownACL) {
 			return true
 		}
 	}
 	return false
+}
+
+// parentCreated records that n was created as the missing parent of another node.
+func (r *Reaper) parentCreated(n *znode.Node) {
+	if n.Kind() != znode.Container || n.ACL() == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.implicitACLs == nil {
+		r.implicitACLs = map[string]znode.Zxid{}
+	}
+	r.implicitACLs[n.Path()] = n.Stat().Czxid
 }
 
 // childDeleted records whether the parent of a deleted node only shares its name with a queue's.
