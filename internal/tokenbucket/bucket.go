@@ -10,7 +10,7 @@ import (
 )
 
 // bytesMax is more than a bucket with the longest numbers needs.
-const bytesMax = 4 << 10
+const bytesMax = 24 << 10
 
 // A Bucket is the data of a rate limiter's node. It is stored as JSON that older clients can read,
 // so a negative level appears as "debt" beside "tokens":0.

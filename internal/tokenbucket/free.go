@@ -9,8 +9,9 @@ import (
 	"strings"
 )
 
-// freeMax is the most spans that a bucket stores. The tokens of further ones go unused.
-const freeMax = 64
+// freeMax is the most spans that a bucket stores. The tokens of further ones go unused. It suffices
+// for about 2,000 reservations that are canceled in random order.
+const freeMax = 512
 
 // A Span is the tokens with numbers in [From, To).
 type Span struct{ From, To int64 }

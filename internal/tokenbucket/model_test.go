@@ -165,7 +165,7 @@ func TestBucketDeliversRateWithWrongClock(t *testing.T) {
 }
 
 func TestBucketReusesCanceledTokens(t *testing.T) {
-	const callers = 2 * freeMax
+	const callers = 1800
 	w := newWorld(t, 1, 1)
 	w.apply(Reserve(slices.Repeat([]Call{{1, foreverMS}}, callers)...))
 	w.apply(Refund(Span{2, 3}))
