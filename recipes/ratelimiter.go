@@ -23,7 +23,7 @@ import (
 // uses the stored one, and logs a warning to [log/slog.Default].
 //
 // The cluster refills the bucket. A caller that must wait reserves its tokens and sleeps until they
-// have refilled, so a caller that hangs or dies wastes only the tokens it reserved. There are two
+// have refilled, so a caller that hangs or dies wastes only the tokens it reserved. There are three
 // differences from x/time/rate:
 //
 //   - The tokens of a canceled call go to the next call, in this process or another.
@@ -31,6 +31,10 @@ import (
 //     them, so that other processes' small calls succeed in the meantime. If those small calls use
 //     most of the rate, the tokens do not accumulate. The Wait is then delayed by about two
 //     seconds, or by a quarter of the time to its deadline if that is less.
+//   - A Wait reserves at most 30 seconds ahead, plus a tenth of the time that it has waited. That
+//     bounds how long killed processes delay the others. In a longer queue, calls from different
+//     processes are served only roughly in order, and a Wait may notice only later that it cannot
+//     meet its deadline.
 //
 // Client wall clocks do not matter. A server whose clock is wrong can add about one second's tokens.
 // The bucket does not refill while the cluster is down.

@@ -81,7 +81,8 @@ func (v *reserver) readsFirst(viable, hopeless []*tokenRequest) bool {
 		// If others have taken the accumulated tokens, a long deferral would be in vain.
 		return len(hopeless) > 0 || pause > v.view.latency
 	}
-	return !viable[0].waits && v.scarce // a likely denial is not worth a write
+	mayBeDenied := !viable[0].waits || v.view.debtBefore(viable[0], v.view.Level) > horizonMin
+	return mayBeDenied && v.scarce // a likely denial is not worth a write
 }
 
 func pendingOf(batch []*tokenRequest) []*tokenRequest {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/tokenbucket"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -79,6 +81,39 @@ func TestRateLimiterRefundsCanceledWaitBeforeExit(t *testing.T) {
 		}
 		must(t, c.Close(within(t)))
 		d.takes(4*time.Second, 5*time.Second, waitingForTokens(0.1, 1, 1)(d.dial()))
+	})
+}
+
+func TestRateLimiterBoundsDebtOfKilledWaiters(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		killed := d.dial()
+		ctx, stop := context.WithCancel(t.Context())
+		var waiters sync.WaitGroup
+		for range 200 {
+			waiters.Go(func() { _ = recipes.NewRateLimiter(killed, "/r", 1, 1).Wait(ctx, 1) })
+		}
+		time.Sleep(3 * time.Second)
+		d.HoldSession(killed.Session().ID) // so that no refund arrives
+		stop()
+		waiters.Wait()
+		began := time.Now()
+		err := recipes.NewRateLimiter(d.dial(), "/r", 1, 1).Wait(t.Context(), 1)
+		if took := time.Since(began); err != nil || took < 25*time.Second || took > 35*time.Second {
+			t.Errorf("the next call took %v: %v", took, err)
+		}
+		d.ReleaseSession(killed.Session().ID)
+	})
+}
+
+// Each call waits for 80 s, so most have no reservation yet.
+func TestRateLimiterIsFairBeyondHorizon(t *testing.T) {
+	slow.Skip(t)
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		const processes, rounds, limit = 40, 5, 0.5
+		counts := d.compete(processes, waitingForTokens(limit, 1, 1), sleeping(processes*rounds/limit*time.Second))
+		if sumOf(counts) < processes*rounds-1 || slices.Min(counts) < rounds-1 || slices.Max(counts) > rounds+1 {
+			t.Errorf("the processes took %v tokens, want %d each", counts, rounds)
+		}
 	})
 }
 

@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"math/rand/v2"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -31,6 +32,15 @@ const (
 	// process's share is extended by shareOverflows times that lost time, so that a lone process
 	// still gets 95% of the rate.
 	shareOverflows = 20
+
+	// A killed process cannot refund its reservation. To bound that waste, a Wait reserves only if
+	// the existing debt is paid within its horizon: horizonMin, plus 1/horizonAgeDivisor of the time
+	// that it has waited. Calls that have waited longer thus still reserve first.
+	horizonMin        = 30 * time.Second
+	horizonAgeDivisor = 10
+
+	// horizonJitter keeps calls that started together from all competing for the next token.
+	horizonJitter = time.Second
 )
 
 // A bucketView is what a process knows of a bucket that the cluster refills. It decides when to
@@ -91,9 +101,25 @@ func (b *bucketView) deferredDebt(r *tokenRequest) time.Duration {
 	return refillTime(float64(r.n)/deferredDebtDivisor, b.Rate)
 }
 
+// horizon returns the most debt, expressed as refill time, behind which r may reserve.
+func (r *tokenRequest) horizon() time.Duration {
+	return horizonMin + time.Since(r.began)/horizonAgeDivisor
+}
+
+// debtBefore returns how long it takes until the tokens ahead of r are due, if the bucket is at level.
+func (b *bucketView) debtBefore(r *tokenRequest, level float64) time.Duration {
+	now := b.Bucket
+	now.Level = level
+	return refillTime(now.Missing(int64(r.n))-float64(r.n), b.Rate)
+}
+
 // pauseBefore returns how long to wait before asking for r's tokens. The longer a request has
 // waited, the earlier it asks, so that processes with large requests take turns.
 func (b *bucketView) pauseBefore(r *tokenRequest) time.Duration {
+	if beyond := b.debtBefore(r, b.highestLevel()) - r.horizon(); beyond > 0 {
+		beyond -= beyond / (horizonAgeDivisor + 1) // the horizon grows meanwhile
+		return beyond + rand.N(horizonJitter)
+	}
 	age, deferral := time.Since(r.began), b.deferral(r)
 	if age >= deferral {
 		return 0
@@ -110,7 +136,7 @@ func (b *bucketView) callsFor(requests []*tokenRequest) []tokenbucket.Call {
 	calls := make([]tokenbucket.Call, min(len(requests), tokenbucket.CallsMax))
 	ahead := 0.0
 	for i, r := range requests[:len(calls)] {
-		patience := max(r.timeLeft()-b.latency, 0)
+		patience := min(max(r.timeLeft()-b.latency, 0), r.horizon()+refillTime(float64(r.n), b.Rate))
 		if time.Since(r.began) < b.deferral(r) {
 			patience = min(patience, max(b.deferredDebt(r), b.overflow(r.n)))
 		}
