@@ -27,6 +27,10 @@ import (
 // clientsMax is the largest number of callers that have a client at the same time. Each has a session in the cluster.
 const clientsMax = 4096
 
+// aloneFor is how long a caller uses one client for all requests after a limit has refused its second.
+// Trying again for each request would delay them all.
+const aloneFor = time.Minute
+
 // caller is who makes a request.
 type caller struct {
 	user, secret string // with a password or a token; empty: nobody, or whom the certificate names
@@ -143,6 +147,7 @@ type shared struct {
 	idle  *time.Timer // closes it, while it has no users
 	since time.Time   // when it became idle
 	lost  bool        // another server has taken the session while it was in use
+	alone time.Time   // until when it also replaces its caller's other client: see [clients.share]
 }
 
 func (c *clients) init(s Server, closing context.Context) {
@@ -184,9 +189,44 @@ func (c *clients) checksLogins() bool {
 	return !ok || s.ChecksLogins()
 }
 
-// share is acquire for a caller whose login was already checked.
+// share is acquire for a caller whose login was already checked. A caller has one client for uploads and one for its other
+// requests. If a limit refuses the second of them, the first serves both kinds.
 func (c *clients) share(ctx context.Context, who caller) (s *shared, release func(), err error) {
-	k := c.keyOf(who)
+	other := who
+	other.uploads = !who.uploads
+	otherKey := c.keyOf(other)
+	if c.isAlone(otherKey) {
+		return c.use(ctx, otherKey, other)
+	}
+	s, release, err = c.use(ctx, c.keyOf(who), who)
+	if (errors.Is(err, wire.CodeBusy) || errors.Is(err, wire.CodeTooMany)) && c.markAlone(otherKey) {
+		return c.use(ctx, otherKey, other)
+	}
+	return s, release, err
+}
+
+// isAlone reports whether the client with that key serves both kinds of its caller's requests.
+func (c *clients) isAlone(k key) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.open[k]
+	return s != nil && time.Now().Before(s.alone) && !s.ended()
+}
+
+// markAlone makes the client with that key serve both kinds of requests. It reports false if there is no usable one.
+func (c *clients) markAlone(k key) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.open[k]
+	if s == nil || s.ended() {
+		return false
+	}
+	s.alone = time.Now().Add(aloneFor)
+	return true
+}
+
+// use joins the client with that key, and waits until it is open.
+func (c *clients) use(ctx context.Context, k key, who caller) (s *shared, release func(), err error) {
 	s, err = c.join(k, who)
 	if err != nil {
 		return nil, nil, err

@@ -16,6 +16,8 @@ import (
 	"github.com/coxswain-io/coxswain/gateway"
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // dialRaw opens a connection and sends the start of a request.
@@ -105,6 +107,21 @@ func TestLargeResponseOutwaitsSlowReaders(t *testing.T) {
 			s.run(t, []step{read})
 		}
 	})
+}
+
+func TestOneConnectionServesUploadsAndSmallRequests(t *testing.T) {
+	small, large := "x", strings.Repeat("x", 5000)
+	for name, bodies := range map[string][2]string{"small first": {small, large}, "upload first": {large, small}} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := serve(t, servertest.StartVirtual(t, 1, func(c *server.Config) { c.ConnectionsMax = 1 }), 0)
+				s.expect(t, 201, "PUT /v1/nodes/a", bodies[0])
+				s.expect(t, 200, "PUT /v1/nodes/a", bodies[1])
+				s.expect(t, 200, "PUT /v1/nodes/a", bodies[0])
+				s.expect(t, 200, "PUT /v1/nodes/a", bodies[1])
+			})
+		})
+	}
 }
 
 func TestMemoryIsChargedToTheCallersNamespace(t *testing.T) {
