@@ -1,7 +1,7 @@
 // The options of consume, and what they mean for one job.
 
+import { warnOnce } from "./settings.js";
 import { recipeResource } from "./transport.js";
-import { checkOptions } from "./values.js";
 
 export interface WorkerOptions {
   /** How many jobs run at a time; by default one. */
@@ -37,9 +37,12 @@ export class Policy {
   readonly #retryDelayMs: number;
   readonly #maxRetryDelayMs: number;
 
-  constructor(queue: string, options: WorkerOptions) {
+  constructor(queue: string, options: WorkerOptions, warn: (message: string) => void) {
     this.plain = names.every((name) => options[name] === undefined);
-    if (!this.plain) checkOptions(options, [...names, "signal"].join(" ")); // earlier releases ignore others
+    const known: string[] = [...names, "signal"];
+    for (const name of this.plain ? [] : Object.keys(options)) {
+      if (!known.includes(name)) warnOnce(warn, `consume ignores the unknown option ${name}; want ${known.join(", ")}`);
+    }
     const { maxAttempts, failedQueue, stop } = options;
     if ((maxAttempts === undefined) !== (failedQueue === undefined)) throw new TypeError("maxAttempts and failedQueue must be given together");
     if (failedQueue !== undefined) {

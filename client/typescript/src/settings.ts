@@ -55,7 +55,8 @@ function variable(name: string): string | undefined {
 
 const warnings = new Set<string>();
 
-function warnOnce(warn: (message: string) => void, message: string): void {
+/** @internal */
+export function warnOnce(warn: (message: string) => void, message: string): void {
   if (warnings.has(message)) return;
   warnings.add(message);
   warn(message);

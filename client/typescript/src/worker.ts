@@ -52,7 +52,7 @@ export class Worker {
     if (typeof handle !== "function") throw new TypeError("the handler must be a function");
     if (/GeneratorFunction/.test(Object.prototype.toString.call(handle))) throw new TypeError("the handler must not be a generator function");
     this.#path = queueResource(queue);
-    this.#policy = new Policy(queue, options);
+    this.#policy = new Policy(queue, options, (message) => this.#warn(message));
     this.#gate = new Gate(this.#policy);
     this.#aborted = new Scope(options.signal);
     this.#stopping = new Scope(this.#aborted.signal, options.stop);

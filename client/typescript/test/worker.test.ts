@@ -15,7 +15,6 @@ test("bad options are rejected", async () => {
     { concurrency: 0 },
     { concurrency: 1.5 },
     { concurrency: "2" },
-    { concurrency: 2, maxAttemps: 3 },
     { maxAttempts: 3 },
     { failedQueue: "failed" },
     { maxAttempts: 0, failedQueue: "failed" },
@@ -30,6 +29,15 @@ test("bad options are rejected", async () => {
     await assert.rejects(client.consume("q", () => {}, options as WorkerOptions), /^(Type|Range)Error/, JSON.stringify(options));
   }
   await assert.rejects(client.consume("q", async function* () {}), /generator/);
+});
+
+test("an unknown option is reported once", async () => {
+  const warnings: string[] = [];
+  await using client = connect((message) => warnings.push(message));
+  const options = { stop: AbortSignal.abort(), maxAttemps: 3 };
+  for (let i = 0; i < 2; i++) await client.consume("q", () => {}, options);
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0]!, /unknown option maxAttemps/);
 });
 
 test("an ack that the handler did not await is not overtaken", async () => {
