@@ -166,7 +166,8 @@ class Contender:
         """
         operation = op.check if self.query.get("compatible") else op.delete
         body = json.dumps({"then": [operation(grant.node, czxid=grant.fence).body]}).encode()
-        request = Request("POST", "/v1/transactions", body=body, persistent=True, has_fallback=True)
+        request = Request("POST", "/v1/transactions", body=body, has_fallback=True)
+        request.persistent = request.releases = True
         done = session.transport.number(request)
         try:
             await session.call(request)
@@ -190,7 +191,7 @@ class Contender:
             request = Request("POST", self.path + "/release", headers={"Coxswain-Hold": self.state["hold"]})
         else:
             request = Request("DELETE", self.path, {"ticket": self.state["ticket"]})
-        request.persistent = True
+        request.persistent = request.releases = True
         try:
             await session.call(request)
         except Error as e:
@@ -213,7 +214,8 @@ class Contender:
         """Learn what an interrupted request did. If the server rejects it, it did nothing."""
         try:
             if self._unsettled:
-                await self._settle(session, replace(self._unsettled[0], wait=0, replays_wait=True))
+                replay = replace(self._unsettled[0], wait=0, replays_wait=True, releases=True)
+                await self._settle(session, replay)
         except Error as e:
             if isinstance(e, SessionExpired) or e.code == "AuthFailed":
                 raise

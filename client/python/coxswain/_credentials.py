@@ -12,7 +12,7 @@ from ._runtime import in_thread
 from ._settings import Settings
 from ._state import log
 
-REJECTION_PATIENCE = 3.0  # for a renewal that arrives just after the expiry
+REJECTION_PATIENCE = 30.0  # for a late renewal; the default timeout of a call
 REJECTION_FRESH = 1.0  # for which a rejection also speaks for the requests that it has aborted
 
 Spawn = Callable[[Coroutine[Any, Any, None]], "asyncio.Task[None]"]
@@ -65,8 +65,9 @@ async def _logging_errors(reload: Callable[[], Coroutine[Any, Any, None]]) -> No
 class Rejections:
     """How the servers have treated the client's certificate since any of them last responded.
 
-    Retrying is futile once it has expired, because servers that are down will reject it too. Any other
-    rejection may be a mistake in the servers' settings, which the client outlasts.
+    An expiry counts as an outage at first, because the renewal may be late. It is final once it has also
+    outlasted the session's TTL, even if some servers are down. Any other rejection may be a mistake in
+    the servers' settings, which the client outlasts.
     """
 
     def __init__(self, settings: Settings) -> None:
@@ -75,14 +76,14 @@ class Rejections:
         self._failed: set[str] = set()
         self.clear()
 
-    def clear(self, patience: float = REJECTION_PATIENCE) -> None:
-        self._tls, self._patience = self._settings.tls, patience
+    def clear(self) -> None:
+        self._tls = self._settings.tls
         self._failed.clear()
         self._first, self._last = math.inf, -math.inf
 
     def note(self, url: str, failure: Failure) -> None:
         if self._tls is not self._settings.tls:
-            self.clear(self._settings.timeout)  # by a server's clock, a new one may not be valid yet
+            self.clear()  # by a server's clock, a new one may not be valid yet
         if failure.cause in ("unreachable", "untrusted", "broken", "silent"):
             self._failed.add(url)
         if "ALERT_CERTIFICATE_EXPIRED" in str(failure):
@@ -90,8 +91,10 @@ class Rejections:
             self._first = min(self._first, self._last)
             self.reason = f"{url} rejects this client's certificate; renew it: {failure}"
 
-    def are_final(self, give_up: float) -> bool:
-        """Report whether a request that would be retried until give_up should fail now."""
+    def are_final(self, give_up: float, allowed: float) -> bool:
+        """Report whether a request that is retried for allowed seconds, until give_up, should fail now."""
         now = time.monotonic()
-        is_due = now >= min(self._first + self._patience, give_up - REJECTION_FRESH)
-        return is_due and now < self._last + REJECTION_FRESH and self._failed.issuperset(self._settings.urls)
+        due = self._first + max(REJECTION_PATIENCE, self._settings.ttl)
+        if allowed >= REJECTION_PATIENCE:
+            due = min(due, give_up - REJECTION_FRESH)
+        return due <= now < self._last + REJECTION_FRESH and self._failed.issuperset(self._settings.urls)

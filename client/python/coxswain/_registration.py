@@ -159,7 +159,7 @@ class Registration:
             await asyncio.wait([transport.spawn(self._deregister(session))], timeout=RELEASE_WAIT)
 
     async def _deregister(self, session: Session) -> None:
-        request = Request("DELETE", self._path, persistent=True)
+        request = Request("DELETE", self._path, persistent=True, releases=True)
         done = session.transport.number(request)
         try:
             async with self._writing:  # an update that arrived later would register it again

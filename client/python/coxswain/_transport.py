@@ -63,6 +63,8 @@ class Request:
     """It repeats the request of a waiter that has given up."""
     persistent: bool = False
     """Retry without a time limit, once any server has been reached."""
+    releases: bool = False
+    """Outlast an expired certificate, because the session may survive it and would keep the node."""
     lane: Lane = Lane.SHORT
     attempt_timeout: float | None = None
     """A fixed timeout, for renewals."""
@@ -415,7 +417,8 @@ class Transport:
             self._reloader.start(login=False)
         self._rejections.note(link.url, failure)
         if self._reached:
-            is_final, reason = self._rejections.are_final(self._give_up(request)), self._rejections.reason
+            is_due = self._rejections.are_final(self._give_up(request), self._allowed(request))
+            is_final, reason = is_due and not request.releases, self._rejections.reason
         else:
             is_final = cause == "untrusted" and failures + 1 >= len(self.settings.urls)
             reason = self.last_failure

@@ -26,7 +26,7 @@ FAILURES = {
 
 @pytest.mark.parametrize("case", CASES, ids=lambda c: c["name"])
 def test_rejections(case: dict[str, Any]) -> None:
-    settings = Settings("a,b", {})
+    settings = Settings("a,b", {"ttl": case.get("ttl", 10)})
     rejections = Rejections(settings)
     if case.get("renewed"):
         settings.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -35,9 +35,10 @@ def test_rejections(case: dict[str, Any]) -> None:
             clock.monotonic.return_value = seconds
             for url, server in zip(settings.urls, "ab", strict=True):
                 rejections.note(url, FAILURES[case[server]])
-        assert rejections.are_final(case["seconds"] + case.get("left", math.inf)) == case["final"]
+        give_up = case["seconds"] + case.get("left", math.inf)
+        assert rejections.are_final(give_up, case.get("timeout", settings.timeout)) == case["final"]
         rejections.clear()
-        assert not rejections.are_final(0)
+        assert not rejections.are_final(0, settings.timeout)
 
 
 @in_loop

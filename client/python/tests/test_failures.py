@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, nullcontext, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from conftest import free_addresses
@@ -34,7 +35,7 @@ def scripted(respond: Callable[[str, bytes], Reply]) -> Iterator[str]:
             with suppress(ConnectionError):  # the client has closed
                 self.send_response(status)
                 self.end_headers()
-                self.wfile.write(json.dumps(body).encode())
+                self.wfile.write(body if isinstance(body, bytes) else json.dumps(body).encode())
 
         do_GET = do_PUT = do_DELETE = do_POST
 
@@ -228,6 +229,31 @@ def test_release_when_idempotency_keys_are_scarce(replies: list[Reply], lost: bo
     with scripted(respond) as address, Client(address) as client, ending, client.lock("a"):
         pass
     assert len(releases) == len(replies) and releases[-1].startswith("DELETE")
+
+
+def test_releases_outlast_an_expired_certificate() -> None:
+    rejected: Reply = 200, b"stands for a failed handshake"
+    waiting: Reply = 200, {"ticket": "t"}
+    replies: dict[str, list[Reply]] = {
+        "POST /v1/locks/outer": [(200, {"ticket": "t", "hold": "/outer@0x1"})],
+        "POST /v1/locks/inner": [(200, {"ticket": "t", "hold": "/inner@0x2"})],
+        "POST /v1/transactions": [rejected, (200, {}), (200, {})],
+        "POST /v1/locks/busy": [rejected, rejected, waiting],
+        "DELETE /v1/locks/busy": [rejected, (200, {})],
+    }
+
+    def respond(request: str, _: bytes) -> Reply:
+        script = replies.get(request.partition("?")[0])
+        return script.pop(0) if script else SESSION
+
+    overdue = mock.patch("coxswain._credentials.Rejections.are_final", return_value=True)
+    with overdue, scripted(respond) as address, Client(address) as client, client.lock("outer") as outer:
+        with client.lock("inner"):
+            pass
+        with pytest.raises(coxswain.AuthFailed):
+            client.lock("busy").acquire()
+        assert outer.valid
+    assert not any(replies.values())
 
 
 @pytest.mark.parametrize("kind", [TimeoutError, ConnectionError, KeyboardInterrupt, coxswain.HoldLost])

@@ -176,7 +176,7 @@ export class Contender {
     const operation = this.target.query?.compatible ? op.check : op.delete;
     const body = JSON.stringify({ then: [operation(grant.node, { czxid: grant.fence }).body] });
     let uncertain = false;
-    const request: Request = { method: "POST", path: "/v1/transactions", body, persistent: true, hasFallback: true };
+    const request: Request = { method: "POST", path: "/v1/transactions", body, persistent: true, releases: true, hasFallback: true };
     request.onUncertain = () => (uncertain = true);
     const done = session.transport.number(request);
     try {
@@ -204,7 +204,7 @@ export class Contender {
       : { method: "DELETE", path, query: { ticket: this.state.ticket } };
     let uncertain = false;
     try {
-      await session.call({ ...request, persistent: true, onUncertain: () => (uncertain = true) });
+      await session.call({ ...request, persistent: true, releases: true, onUncertain: () => (uncertain = true) });
     } catch (error) {
       if (!uncertain && hasCode(error, "NotHeld", "HoldLost", "SessionExpired")) unchecked?.refute("its node was deleted");
       throw error;
@@ -214,7 +214,7 @@ export class Contender {
   /** Learns what an interrupted request did. If the server rejects it, it did nothing. */
   async #resolve(session: Session): Promise<void> {
     try {
-      if (this.#unsettled) await this.#settle(session, { ...this.#unsettled.request, replaysWait: true });
+      if (this.#unsettled) await this.#settle(session, { ...this.#unsettled.request, replaysWait: true, releases: true });
     } catch (error) {
       if (error instanceof SessionExpiredError || error instanceof AuthFailedError) throw error;
       this.#settled();

@@ -6,7 +6,7 @@ import type { Failure } from "./exchange.js";
 import type { Credentials, Settings } from "./settings.js";
 import { Scope, sleep } from "./signals.js";
 
-const rejectionPatience = 3000; // for a renewal that arrives just after the expiry
+const rejectionPatience = 30_000; // for a late renewal; the default timeout of a call
 const rejectionFresh = 1000; // for which a rejection also speaks for the requests that it has aborted
 
 /** Reads in progress, by file. Each occupies one of the four threads that Node has for files and lookups. */
@@ -54,15 +54,15 @@ export class Reloader {
 }
 
 /**
- * How the servers have treated the client's certificate since any of them last responded. Retrying is
- * futile once it has expired, because servers that are down will reject it too. Any other rejection may
- * be a mistake in the servers' settings, which the client outlasts.
+ * How the servers have treated the client's certificate since any of them last responded. An expiry
+ * counts as an outage at first, because the renewal may be late. It is final once it has also outlasted
+ * the session's TTL, even if some servers are down. Any other rejection may be a mistake in the servers'
+ * settings, which the client outlasts.
  */
 export class Rejections {
   reason = "";
   readonly #failed = new Set<string>();
   #tls: Credentials["tls"];
-  #patience = rejectionPatience;
   #first = Infinity;
   #last = -Infinity;
 
@@ -70,9 +70,8 @@ export class Rejections {
     this.#tls = settings.credentials.tls;
   }
 
-  clear(patience = rejectionPatience): void {
+  clear(): void {
     this.#tls = this.settings.credentials.tls;
-    this.#patience = patience;
     this.#failed.clear();
     this.#first = Infinity;
     this.#last = -Infinity;
@@ -80,7 +79,7 @@ export class Rejections {
 
   note(url: string, { cause, message }: Failure): void {
     // By a server's clock, a new certificate may not be valid yet.
-    if (this.#tls !== this.settings.credentials.tls) this.clear(this.settings.timeoutMs);
+    if (this.#tls !== this.settings.credentials.tls) this.clear();
     if (["unreachable", "untrusted", "broken", "silent"].includes(cause)) this.#failed.add(url);
     if (!message.includes("alert certificate expired")) return;
     this.#last = performance.now();
@@ -88,10 +87,11 @@ export class Rejections {
     this.reason = `${url} rejects this client's certificate; renew it: certificate expired`;
   }
 
-  /** Reports whether a request that would be retried until giveUp should fail now. */
-  areFinal(giveUp: number): boolean {
+  /** Reports whether a request that is retried for allowedMs, until giveUp, should fail now. */
+  areFinal(giveUp: number, allowedMs: number): boolean {
     const now = performance.now();
-    const isDue = now >= Math.min(this.#first + this.#patience, giveUp - rejectionFresh);
-    return isDue && now < this.#last + rejectionFresh && this.settings.urls.every((url) => this.#failed.has(url));
+    let due = this.#first + Math.max(rejectionPatience, this.settings.ttlMs);
+    if (allowedMs >= rejectionPatience) due = Math.min(due, giveUp - rejectionFresh);
+    return now >= due && now < this.#last + rejectionFresh && this.settings.urls.every((url) => this.#failed.has(url));
   }
 }

@@ -83,7 +83,7 @@ export class Registration {
     const session = this.#session;
     this.#session = undefined;
     if (!session) return;
-    const deleted = this.#write(session, { method: "DELETE", path: this.#record.path, persistent: true }).catch((error: unknown) => {
+    const deleted = this.#write(session, { method: "DELETE", path: this.#record.path, persistent: true, releases: true }).catch((error: unknown) => {
       if (session.ended.aborted || hasCode(error, "NotRegistered")) return;
       session.transport.settings.warn(`cannot deregister ${this.#record.path}: ${error}`);
     });

@@ -48,6 +48,8 @@ export interface Request {
   replaysWait?: boolean;
   /** Retry without a time limit, once any server has been reached. */
   persistent?: boolean;
+  /** Outlast an expired certificate, because the session may survive it and would keep the node. */
+  releases?: boolean;
   /** By default short. Waits and streams are always long. */
   lane?: Lane;
   /** A fixed timeout for each attempt, for renewals. */
@@ -314,7 +316,8 @@ export class Transport {
     if (["untrusted", "unreachable", "broken"].includes(cause)) this.#reloader.start(false);
     this.#rejections.note(link.url, failure);
     const triedAll = call.failures + 1 >= this.settings.urls.length;
-    const isFinal = this.#reached ? this.#rejections.areFinal(this.#giveUp(call)) : cause === "untrusted" && triedAll;
+    const isDue = this.#rejections.areFinal(this.#giveUp(call), this.#allowed(call.request));
+    const isFinal = this.#reached ? isDue && !call.request.releases : cause === "untrusted" && triedAll;
     const reason = this.#reached ? this.#rejections.reason : this.lastFailure;
     if (isFinal && !(await this.#mayRetry(call, credentials, false))) throw final(call, new AuthFailedError(reason));
     if (action === "switch") this.#failOver(link, cause === "silent");

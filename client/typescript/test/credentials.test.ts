@@ -13,9 +13,9 @@ const failures: Record<string, Failure> = {
   aborted: { cause: "aborted", message: "another request to this server failed" },
 };
 
-for (const { name, a, b, renewed, seconds, left = Infinity, final } of shared("rejections.json")) {
+for (const { name, a, b, renewed, ttl = 10, timeout = 30, seconds, left = Infinity, final } of shared("rejections.json")) {
   test(`rejections: ${name}`, (t) => {
-    const settings = new Settings({ servers: "a,b" });
+    const settings = new Settings({ servers: "a,b", ttlMs: ttl * 1000 });
     const rejections = new Rejections(settings);
     if (renewed) settings.adoptTLS({ cert: "renewed" });
     let now = 0;
@@ -24,8 +24,8 @@ for (const { name, a, b, renewed, seconds, left = Infinity, final } of shared("r
       rejections.note(settings.urls[0]!, failures[a]!);
       rejections.note(settings.urls[1]!, failures[b]!);
     }
-    assert.equal(rejections.areFinal(now + left * 1000), final);
+    assert.equal(rejections.areFinal(now + left * 1000, timeout * 1000), final);
     rejections.clear();
-    assert.equal(rejections.areFinal(0), false);
+    assert.equal(rejections.areFinal(0, timeout * 1000), false);
   });
 }

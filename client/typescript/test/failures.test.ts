@@ -12,9 +12,10 @@ import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { Client, type Options, op } from "coxswain";
+import { Rejections } from "../dist/credentials.js";
 import { freeAddresses } from "./cluster.js";
 
-type Reply = [status: number, body: object];
+type Reply = [status: number, body?: object];
 const unknown: Reply = [504, { code: "NoQuorum", detail: "", outcome: "unknown" }];
 const session: Reply = [201, { session: "s", ttl_ms: 10_000 }];
 const held: Reply = [200, { ticket: "t", hold: "/a@0x1" }];
@@ -96,6 +97,25 @@ test("an expiry that interrupts a release is a loss", async (t) => {
     return request.includes("/sessions") ? [201, { session: "s", ttl_ms: 3000 }] : held;
   });
   await assert.rejects(client.lock("a", () => {}), { name: "HoldLostError" });
+});
+
+test("releases outlast an expired certificate", async (t) => {
+  const rejected: Reply = [200]; // stands for a failed handshake
+  const replies: Record<string, Reply[]> = {
+    "POST /v1/locks/outer": [held],
+    "POST /v1/locks/inner": [[200, { ticket: "t", hold: "/inner@0x2" }]],
+    "POST /v1/transactions": [rejected, [200, {}], [200, {}]],
+    "POST /v1/locks/busy": [rejected, rejected, [200, { ticket: "t" }]],
+    "DELETE /v1/locks/busy": [rejected, [200, {}]],
+  };
+  t.mock.method(Rejections.prototype, "areFinal", () => true);
+  const client = await scripted(t, (request) => replies[request.split("?")[0]!]?.shift() ?? session);
+  await client.lock("outer", async ({ signal }) => {
+    await client.lock("inner", () => {});
+    await assert.rejects(client.acquire("busy"), { name: "AuthFailedError" });
+    signal.throwIfAborted();
+  });
+  assert.deepEqual(Object.values(replies).flat(), []);
 });
 
 test("a release when idempotency keys are scarce", async (t) => {

@@ -82,7 +82,6 @@ func TestEveryCallOutlastsAWrongAuthority(t *testing.T) {
 
 	s.install("ca.pem", original)
 	s.restartServers()
-	// That is longer than Python and TypeScript tolerate an expired certificate.
 	if err := s.getWithin(c, 5*time.Second); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, client.ErrAuthFailed) {
 		t.Errorf("got %v, want only a timeout", err)
 	}
