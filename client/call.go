@@ -320,7 +320,7 @@ func (c *core) abandon(ctx context.Context, cl *machine.Call, op, path string) e
 // not created yet. The caller must hold mu.
 func (c *core) waitError(ctx context.Context, cl *machine.Call, op, path string) error {
 	err := gaveUp(ctx, op, path)
-	err.State = c.status.state
+	err.State, err.overdue = c.status.state, c.renewalOverdue()
 	_, err.Last = c.session.State()
 	if cl != nil && cl.Numbered() {
 		err.queued = true

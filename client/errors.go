@@ -47,7 +47,8 @@ var (
 	// ErrAuthFailed terminates a client whose credentials are rejected, or missing when the cluster
 	// requires login. An expired client certificate terminates the client only once the session has
 	// expired too, and never if Config.Renew is set. Until then the client keeps trying to
-	// reconnect, and the [WaitError] of a call that stops waiting matches ErrAuthFailed.
+	// reconnect. A [WaitError] matches ErrAuthFailed once servers have rejected the certificate for
+	// 30 seconds, or for the session timeout if that is longer.
 	ErrAuthFailed error = wire.CodeAuthFailed
 
 	// ErrKeyReused rejects a write whose idempotency key was used for a different request.
@@ -147,6 +148,7 @@ type WaitError struct {
 	ctx     error    // the context's Err; nil if the caller's context is not done
 	queued  bool     // the write or registration may have taken effect, or may still do so
 	unknown bool     // the write was sent and its session has since ended
+	overdue bool     // the client's certificate has expired, and its renewal is overdue
 	write   *WriteID // nil unless the write has a sequence number; a pointer, so fmt hides its secret
 }
 
@@ -177,7 +179,7 @@ func (e *WaitError) Error() string {
 // for this call's result: a Cause that is another call's [Error], and Last while the session is
 // being renewed, when Last includes the previous session's expiry. Both remain available in the
 // fields. Unwrap also returns [ErrAuthFailed] if the client cannot reconnect because its
-// certificate has expired.
+// certificate has expired and was not renewed in time.
 func (e *WaitError) Unwrap() []error {
 	var all []error
 	if e.ctx != nil {
@@ -189,7 +191,7 @@ func (e *WaitError) Unwrap() []error {
 	if e.Last != nil && e.State != Renewing {
 		all = append(all, e.Last)
 	}
-	if e.State != Connecting && errors.Is(e.Last, conn.ErrCertificateExpired) {
+	if e.overdue && errors.Is(e.Last, conn.ErrCertificateExpired) {
 		all = append(all, ErrAuthFailed)
 	}
 	return all

@@ -79,6 +79,10 @@ const (
 	// connection, and if the previous credentials have expired or were rejected.
 	rereadWait, rereadWaitMax = 100 * time.Millisecond, 30 * time.Second
 
+	// renewalPatience is the minimum time for which an expired certificate counts as an outage,
+	// because its renewal may be late. The Python and TypeScript clients wait as long.
+	renewalPatience = 30 * time.Second
+
 	// expiryMargin is the time allowed for an election, and for committing a session's expiry.
 	expiryMargin = 20 * time.Second
 

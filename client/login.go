@@ -228,6 +228,13 @@ func (c *core) checkCertificate() {
 	}
 }
 
+// renewalOverdue reports whether servers have rejected the expired certificate for too long to
+// treat it as an outage. The caller must hold mu.
+func (c *core) renewalOverdue() bool {
+	since := c.status.expiredAt
+	return !since.IsZero() && time.Since(since) >= max(renewalPatience, c.session.Timeout())
+}
+
 // endRejected ends the client with err, a rejection of its credentials.
 func (c *core) endRejected(err error) {
 	if c.cfg.User != "" {

@@ -13,8 +13,10 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client/internal/conn"
 )
 
 // hunter is the password of alice, the only user.
@@ -134,6 +136,42 @@ func TestPasswordsAreNotSentInPlaintextToOtherMachines(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAnExpiredCertificateIsAnOutageAtFirst(t *testing.T) {
+	for _, tc := range []struct {
+		renew             bool
+		timeout, patience time.Duration
+	}{
+		{true, 10 * time.Second, 30 * time.Second},
+		{true, time.Minute, time.Minute},
+		{false, 20 * time.Second, 30 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newService("one:1")
+			c := connectWith(t, s, func(cfg *Config) { cfg.Renew, cfg.SessionTimeout = tc.renew, tc.timeout })
+			getWithin := func(d time.Duration) error {
+				ctx, cancel := context.WithTimeout(t.Context(), d)
+				defer cancel()
+				_, err := c.Get(ctx, "/")
+				return err
+			}
+			for range 2 { // the next certificate gets as long
+				s.script(func() { s.onDial = func(string) error { return conn.ErrCertificateExpired } })
+				s.cut()
+				if err := getWithin(tc.patience - time.Second); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrAuthFailed) {
+					t.Errorf("%+v: got %v, want only a timeout", tc, err)
+				}
+				if err := getWithin(3 * time.Second); !errors.Is(err, ErrAuthFailed) {
+					t.Errorf("%+v: got %v, want ErrAuthFailed", tc, err)
+				}
+				s.script(func() { s.onDial = nil })
+				if err := getWithin(10 * time.Second); err != nil {
+					t.Errorf("%+v: after the renewal: %v", tc, err)
+				}
+			}
+		})
+	}
 }
 
 func TestSecretsAreNotPrinted(t *testing.T) {

@@ -108,7 +108,7 @@ func (c *Client) Register(ctx context.Context, path string, data []byte, opts ..
 			c.mu.Lock()
 			err := gaveUp(ctx, name, path)
 			err.State, err.queued = c.status.state, true // the create may be in flight
-			err.Last = r.err
+			err.Last, err.overdue = r.err, c.renewalOverdue()
 			if err.Last == nil {
 				_, err.Last = c.session.State()
 			}
@@ -251,8 +251,8 @@ func (r *Registration) Close(ctx context.Context) error {
 		case <-changed:
 		case <-alive.Done():
 			err := gaveUp(alive, "close", r.Path())
-			err.Last, err.queued = c.Err(), true
-			err.State, _ = c.State()
+			c.addState(err)
+			err.queued = true
 			if ctx.Err() == nil {
 				err.ctx = nil // the caller's context is not done
 				if err.State == Renewing {

@@ -311,6 +311,9 @@ func (c *core) unreached() {
 		c.end(err)
 		return
 	}
+	if c.status.state != Connecting && c.status.expiredAt.IsZero() && errors.Is(err, conn.ErrCertificateExpired) {
+		c.status.expiredAt = time.Now()
+	}
 	c.session.Unreached(err)
 }
 

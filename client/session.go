@@ -28,6 +28,7 @@ type status struct {
 	state     State
 	changed   chan struct{} // closed at the next change
 	lostAt    time.Time     // when the newest connection was lost
+	expiredAt time.Time     // when a server first rejected the expired certificate since then
 	closing   bool          // Close was called
 	exporting bool          // Export was called
 	moving    bool          // the session has left its server for a better one
@@ -35,7 +36,7 @@ type status struct {
 
 func (s *status) set(state State) {
 	if s.state == Connected {
-		s.lostAt = time.Now()
+		s.lostAt, s.expiredAt = time.Now(), time.Time{}
 	}
 	s.state = state
 	close(s.changed)
@@ -58,6 +59,14 @@ func (c *Client) Err() error {
 	defer c.mu.Unlock()
 	_, err := c.state()
 	return err
+}
+
+// addState records in e the state of the session and the reason for it.
+func (c *Client) addState(e *WaitError) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e.State, e.overdue = c.status.state, c.renewalOverdue()
+	_, e.Last = c.state()
 }
 
 // SessionInfo is a client-side snapshot of the session.

@@ -230,7 +230,6 @@ func (t *TransactionWatch) Close() { t.watch.Close() }
 
 func (t *TransactionWatch) gaveUp(ctx context.Context) error {
 	err := gaveUp(ctx, "next", t.path)
-	err.State, _ = t.client.State()
-	err.Last = t.client.Err()
+	t.client.addState(err)
 	return err
 }
