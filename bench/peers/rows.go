@@ -24,7 +24,7 @@ type row struct {
 	client   string            // the peer whose client is used for our cluster too, if any
 	stall    *stall            // instead of a workload
 	recipe   *recipe           // likewise
-	fault    networkFault      // likewise
+	fault    *networkFault     // likewise
 	bars     []bar
 
 	profile profile  // zero: loopback and the real disk
