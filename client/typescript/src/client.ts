@@ -292,8 +292,7 @@ export class Client {
   /**
    * Calls handle for each job, and acknowledges the job if handle returns without calling `ack` or
    * `retry`. If such a call has failed, the job returns after a delay. A job whose signal has aborted
-   * is not acknowledged, unless there are no worker options and handle has itself aborted `signal`
-   * without ever reading the job's.
+   * is not acknowledged.
    *
    * Without {@link WorkerOptions}, an error from handle returns the job to the queue and rejects the
    * call. With any of them it is logged, and the job is retried after a delay or moved to `failedQueue`.

@@ -1,7 +1,6 @@
 // What consume does around each call of its handler. internal/test/clients/testdata/handlers.json has
 // the rule as a table.
 
-import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 import { Contender } from "./contender.js";
 import { HoldLostError, UnavailableError, WaitTimeoutError } from "./errors.js";
@@ -14,15 +13,6 @@ import { Scope, atMost, onAbort, sleep, until } from "./signals.js";
 
 const pause = 1000; // before a job that cannot be delayed is released, so that it does not spin
 const releaseWait = 1000; // after the deadline of a stop; the releases then continue in the background
-
-/** One call of a handler without worker options. */
-interface Call {
-  abortedConsumer: boolean;
-  readSignal: boolean;
-}
-
-/** The call that has started the current code. A signal's listeners run in the context that aborts it. */
-const currentCall = new AsyncLocalStorage<Call>();
 
 /** Wraps what was thrown, which may be undefined. */
 interface Failure {
@@ -41,7 +31,6 @@ export class Worker {
   readonly #aborted: Scope; // interrupts the running jobs
   readonly #stopping: Scope; // interrupts only the takes
   #failure?: Failure; // that has ended a slot
-  #latestCall?: Call; // only without worker options, when jobs run one at a time
 
   constructor(
     private readonly sessions: Sessions,
@@ -56,9 +45,6 @@ export class Worker {
     this.#gate = new Gate(this.#policy);
     this.#aborted = new Scope(options.signal);
     this.#stopping = new Scope(this.#aborted.signal, options.stop);
-    onAbort(this.#aborted.signal, () => {
-      if (this.#latestCall) this.#latestCall.abortedConsumer = this.#latestCall === currentCall.getStore();
-    });
   }
 
   async run(): Promise<void> {
@@ -141,9 +127,9 @@ export class Worker {
   }
 
   async #call(item: Item): Promise<Failure | undefined> {
-    this.#latestCall = undefined;
+    const { handle } = this;
     try {
-      if (item.attempt <= this.#policy.maxAttempts && item.valid && !item.signal.aborted) await this.#invoke(item);
+      if (item.attempt <= this.#policy.maxAttempts && item.valid && !item.signal.aborted) await handle(item);
       return undefined;
     } catch (error) {
       if (this.#policy.plain) throw error;
@@ -151,37 +137,12 @@ export class Worker {
     }
   }
 
-  /** Calls the handler, and records what {@link #disturbed} needs to know. */
-  #invoke(item: Item): unknown {
-    const { handle } = this;
-    if (!this.#policy.plain) return handle(item);
-    const call: Call = { abortedConsumer: false, readSignal: false };
-    this.#latestCall = call;
-    const { signal } = item;
-    Object.defineProperty(item, "signal", {
-      get() {
-        call.readSignal = true;
-        return signal;
-      },
-    });
-    return currentCall.run(call, handle, item);
-  }
-
-  /**
-   * Whether an abort may have cut the job short. A handler that aborts its own consumer means to stop
-   * after this job, unless it has read the job's signal, which may have made it return early.
-   */
-  get #disturbed(): boolean {
-    const call = this.#latestCall;
-    return this.#aborted.signal.aborted && (!call?.abortedConsumer || call.readSignal);
-  }
-
   /** Acknowledges, delays or moves a job whose handler has ended, or was not called. */
   async #finish(item: Item, failure: Failure | undefined): Promise<void> {
     await item.lastWrite?.catch(() => {}); // the handler may have left its ack or retry in flight
     const { id, attempt } = item;
     const { plain, maxAttempts } = this.#policy;
-    if (!failure && attempt <= maxAttempts && !item.lastWrite && !this.#disturbed) {
+    if (!failure && attempt <= maxAttempts && !item.lastWrite && !this.#aborted.signal.aborted) {
       try {
         await item.ack();
       } catch (error) {

@@ -1,6 +1,5 @@
 // @ts-check
 // Runs the cases of TestInteropHandlers, all at once.
-import { AsyncResource } from "node:async_hooks";
 import { json } from "node:stream/consumers";
 import { Client, op } from "coxswain";
 
@@ -13,7 +12,6 @@ const century = 100 * 365 * 86_400_000;
 async function run(test) {
   const [stopping, aborting] = [new AbortController(), new AbortController()];
   const tell = (/** @type {string} */ event) => fetch(test.control + encodeURIComponent(event));
-  const outside = new AsyncResource("outside the handler");
   /** @type {Record<string, (job: import("coxswain").Item) => unknown>} */
   const steps = {
     ack: (job) => job.ack(op.incr(test.result)),
@@ -24,9 +22,7 @@ async function run(test) {
     fail: () => Promise.reject(new Error("the handler has failed")),
     hang: () => new Promise(() => {}),
     stop: () => stopping.abort(),
-    abort: () => outside.runInAsyncScope(() => aborting.abort()),
-    "abort itself": () => aborting.abort(),
-    "read signal": (job) => job.signal.aborted,
+    abort: () => aborting.abort(),
   };
   const handle = async (/** @type {import("coxswain").Item} */ job) => {
     if (job.text === "next") await tell("continues").then(() => new Promise(() => {}));
