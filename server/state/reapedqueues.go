@@ -61,6 +61,19 @@ func (q *reapedQueues) remove(path string) {
 	}
 }
 
+// removeDeleted forgets the paths of the nodes that a transaction has deleted, so that a second
+// delete fails.
+func (q *reapedQueues) removeDeleted(changes []znode.Change) {
+	if len(q.generations[0]) == 0 && len(q.generations[1]) == 0 {
+		return
+	}
+	for i := range changes {
+		if changes[i].Type == znode.Deleted {
+			q.remove(changes[i].Path)
+		}
+	}
+}
+
 func (q *reapedQueues) clone() reapedQueues {
 	return reapedQueues{[2]map[uint64]bool{maps.Clone(q.generations[0]), maps.Clone(q.generations[1])}, q.digest}
 }

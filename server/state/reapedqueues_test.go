@@ -53,6 +53,19 @@ func TestDeleteOfReapedQueueRemovesItsNewItems(t *testing.T) {
 	}
 }
 
+func TestDeleteAboveReapedQueueSucceedsOnce(t *testing.T) {
+	p := &producer{replica: newReplica(t)}
+	p.found(LevelRecipes, ClusterID{1})
+	p.commit(znode.Op{Kind: znode.OpDelete, Path: "/job/q/items/500-" + p.commit(putItem("/job/q/items/500-"))[0]})
+	p.do(func(b *Batch) { b.Reap(p.s.Tree().Get("/job/q/items").Expiry()) })
+	for _, want := range []wire.Code{wire.CodeOK, wire.CodeNoNode} {
+		p.commit(znode.Op{Kind: znode.OpDeleteTree, Path: "/job"})
+		if got := wire.OutcomeCode(p.s.outcome); got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
+
 func TestReapedQueueIncludesOnlyContainersAboveIt(t *testing.T) {
 	p := &producer{replica: newReplica(t)}
 	p.found(LevelRecipes, ClusterID{1})

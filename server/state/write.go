@@ -191,6 +191,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 		s.commit(txn, s.changes)
 		s.recordMetadata(replaced)
 		s.trackRefills()
+		s.reapedQueues.removeDeleted(s.changes)
 		if guard != nil {
 			s.accessMirror().Revoked = guard.revoked
 		}
