@@ -31,10 +31,10 @@ import (
 //     them, so that other processes' small calls succeed in the meantime. If those small calls use
 //     most of the rate, the tokens do not accumulate. The Wait is then delayed by about two
 //     seconds, or by a quarter of the time to its deadline if that is less.
-//   - A Wait reserves at most 30 seconds ahead, plus a tenth of the time that it has waited. That
-//     bounds how long killed processes delay the others. In a longer queue, calls from different
-//     processes are served only roughly in order, and a Wait may notice only later that it cannot
-//     meet its deadline.
+//   - A Wait reserves only if earlier reservations are due within 30 seconds, plus a tenth of the
+//     time that it has waited. That bounds how long killed processes delay the others. In a longer
+//     queue, calls from different processes are served only roughly in order, and a Wait may notice
+//     only later that it cannot meet its deadline.
 //
 // Client wall clocks do not matter. A server whose clock is wrong can add about one second's tokens.
 // The bucket does not refill while the cluster is down.
