@@ -26,17 +26,20 @@ const (
 	largeAnsweredWithin = 90 * time.Second
 )
 
-// largeFaults interrupt transfers. They leave the bandwidth alone.
-var largeFaults = slices.DeleteFunc(slices.Concat(machineFaults, serverFaults), func(f fault) bool {
-	return !slices.Contains([]string{
+// largeFaults returns the faults that interrupt transfers. They leave the bandwidth alone.
+//
+// As a variable, its initializer would make every test binary refer to the deterministic runtime.
+func largeFaults() []fault {
+	names := []string{
 		"kill", "restart", "pause", "isolation", "peer reset", "stalled connection", "transfer", "duplicates", "client reset", "silent client",
-	}, f.name)
-})
+	}
+	return slices.DeleteFunc(slices.Concat(machineFaults, serverFaults), func(f fault) bool { return !slices.Contains(names, f.name) })
+}
 
 // RunLargeWrites is [RunServers] on narrow links, with clients that write large values.
 func RunLargeWrites(t *testing.T, cfg Config) *Result {
 	cfg.Extra += largeAnsweredWithin
-	return (&serverRun{cfg: cfg, faults: largeFaults, large: true}).run(t)
+	return (&serverRun{cfg: cfg, faults: largeFaults(), large: true}).run(t)
 }
 
 // largeWriter sets one node to large values. Each value begins with the index of its write.
