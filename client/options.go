@@ -84,7 +84,8 @@ func flagged(f znode.CreateFlags) CreateOption {
 func Ephemeral() CreateOption { return shaped(shapeEphemeral) }
 
 // Sequential appends a counter of at least ten digits to the name. The counter increases with every
-// child created under the parent (M-1). The path may end in "/".
+// child created under the parent (M-1). The path may end in "/". A queue's item gets a 19-digit
+// number from the cluster instead.
 func Sequential() CreateOption { return shaped(shapeSequential) }
 
 // Container creates a node that the service deletes after its last child is removed, or if it stays

@@ -187,7 +187,8 @@
 //
 // The path of a sequential node is a prefix. It may end in "/" and must leave space for 19 digits.
 // The server appends the parent's counter, padded to at least ten digits, as in
-// /queue/job-0000000007. The counter never decreases but may skip values.
+// /queue/job-0000000007. The counter never decreases but may skip values. Since feature level 14,
+// a queue's item gets a 19-digit number from the cluster instead (M-1).
 //
 // A container is deleted once its last child is deleted, or after five minutes without a child. A
 // TTL node is deleted once it has no children and has not been set for its TTL. Either deletion may
