@@ -130,6 +130,9 @@ func (c *comparison) onOneCluster(ctx context.Context, g group, steps []step) er
 			return c.failed(ctx, steps, err)
 		}
 		defer at.network.Close()
+		if err := at.useCommonTCP(ctx); err != nil {
+			return c.failed(ctx, steps, err)
+		}
 	}
 	cluster, err := s.start(ctx, at, g.servers)
 	if err != nil {

@@ -207,6 +207,7 @@ func longestPause(sorted []time.Duration) (longest time.Duration) {
 const networkFaultMethod = `
 Each fault lasts %v, on a fresh cluster in network namespaces with its data in memory. %d clients that know all
 servers each write every %v, and give a write %v. A pause as long as the fault means that writes did not resume.
+Links between servers have an MTU of 1,500 bytes and use CUBIC.
 etcd's client has keep-alives turned on. It spreads calls over all servers that it can reach, even one without a leader.
 With a lossy leader, one writer's longest pause varies too much between rounds to rank the systems.
 The large write has random bytes, and goes through a follower. If it fails, it is not repeated, and counts as long as the fault.

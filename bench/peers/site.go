@@ -1,10 +1,12 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
+	"os/exec"
 
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
@@ -40,6 +42,25 @@ func (s *site) impose(p profile) error {
 		}
 	}
 	return chaos.DelaySyncs(p.fsync)
+}
+
+// useCommonTCP gives the connections between servers Ethernet's MTU and Linux's default congestion
+// control. Both determine what packet loss costs: with the network's own MTU of 9,000 bytes, or on a
+// machine that uses BBR, a large write is several times faster. It must precede the servers' start.
+func (s *site) useCommonTCP(ctx context.Context) error {
+	for from := range s.network.Servers() {
+		for to := range s.network.Servers() {
+			if from == to {
+				continue
+			}
+			peer := s.network.Addr(to).String()
+			argv := s.command(from, "ip", "route", "add", peer, "via", peer, "mtu", "1500", "congctl", "cubic")
+			if output, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err != nil {
+				return fmt.Errorf("adding a route with iproute2: %w: %s", err, output)
+			}
+		}
+	}
+	return nil
 }
 
 // addrs returns each free addresses for each of n servers. Address i belongs to server i%n.
