@@ -120,9 +120,7 @@ func (t *Tree) makeParents(txn Txn, op *Op, above string, list *acl, changes []C
 		// Clone the path, which is a substring of op.Path. Otherwise the ancestor would keep all of
 		// op.Path in memory after the node that op creates is deleted.
 		n := newNode(txn, strings.Clone(absent[i]), &made, list)
-		change := t.link(txn.Zxid, parent, n)
-		change.Implicit = true
-		changes = append(changes, change)
+		changes = append(changes, t.link(txn.Zxid, parent, n))
 		parent = n
 	}
 	return parent, changes, nil

@@ -280,9 +280,8 @@ func (c ChangeType) String() string {
 // change, even if later operations of the transaction change the nodes again; but see
 // [Txn].SharesParents.
 type Change struct {
-	Type     ChangeType
-	Implicit bool // Created: the node is a missing parent that a create has added
-	Path     string
+	Type ChangeType
+	Path string
 
 	Old, New             *Node // the node before and after; nil if there was none
 	OldParent, NewParent *Node // Created, Deleted: the parent before and after; nil for DataChanged

@@ -52,9 +52,6 @@ func (r *Reaper) changed(tree *znode.Tree, change *znode.Change, foreign bool) {
 	if n := change.New; change.Old == nil && (n.Kind() == znode.Container || n.Kind() == znode.TTL) {
 		r.created(n)
 	}
-	if change.Implicit {
-		r.parentCreated(change.New)
-	}
 	if change.New == nil {
 		r.childDeleted(tree, change.Path)
 	}
@@ -63,7 +60,6 @@ func (r *Reaper) changed(tree *znode.Tree, change *znode.Change, foreign bool) {
 		r.mu.Lock()
 		delete(r.uses, change.Path)
 		delete(r.notQueues, change.Path)
-		delete(r.implicitACLs, change.Path)
 		r.mu.Unlock()
 	case !foreign || change.Old != nil:
 	case change.New.Kind() == znode.Container:
@@ -101,9 +97,7 @@ func (r *Reaper) Restored(st *state.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.restored, r.marks = st.Zxid(), nil
-	isGone := func(path string, _ znode.Zxid) bool { return st.Tree().Get(path) == nil }
-	maps.DeleteFunc(r.notQueues, isGone)
-	maps.DeleteFunc(r.implicitACLs, isGone)
+	maps.DeleteFunc(r.notQueues, func(path string, _ znode.Zxid) bool { return st.Tree().Get(path) == nil })
 	maps.DeleteFunc(r.uses, func(path string, _ use) bool {
 		n := st.Tree().Get(path)
 		return n == nil || n.Kind() != znode.Container
@@ -120,7 +114,7 @@ func (r *Reaper) isNative(n *znode.Node) bool {
 func (r *round) isDue(l *lane, n *znode.Node) bool {
 	e, delayMS := n.Expiry(), r.Timing.GraceMS
 	switch {
-	case r.isQueue(n) && (r.st.Level() < state.LevelRecipes || r.isConfigured(r.st.Tree(), n)):
+	case r.isQueue(n) && (r.st.Level() < state.LevelRecipes || isConfigured(r.st.Tree(), n)):
 		return false
 	case r.isQueue(n) && r.isNative(n):
 		delayMS = queueGraceMS

@@ -19,30 +19,15 @@ func (r *Reaper) isQueue(n *znode.Node) bool {
 	return layout.MayHoldItems(n.Path()) && n.Created() > 0 && r.notQueues[n.Path()] != n.Stat().Czxid
 }
 
-// isConfigured reports whether reaping a queue's items would lose data, or an ACL that the next put
-// would not recreate. An ACL whose origin this server has not seen is kept. The caller holds r.mu.
-func (r *Reaper) isConfigured(tree *znode.Tree, items *znode.Node) bool {
+// isConfigured reports whether reaping a queue's items would lose data or an ACL. That includes the
+// ACL from a Protected put, because the next put may come from someone else.
+func isConfigured(tree *znode.Tree, items *znode.Node) bool {
 	for _, n := range []*znode.Node{items, tree.Get(nodepath.Parent(items.Path()))} {
-		stat := n.Stat()
-		ownACL := stat.Aversion > 0 || n.ACL() != nil && r.implicitACLs[n.Path()] != stat.Czxid
-		if n.Kind() == znode.Container && (len(n.Data()) > 0 || ownACL) {
+		if n.Kind() == znode.Container && (len(n.Data()) > 0 || n.ACL() != nil || n.Stat().Aversion > 0) {
 			return true
 		}
 	}
 	return false
-}
-
-// parentCreated records that n was created as the missing parent of another node.
-func (r *Reaper) parentCreated(n *znode.Node) {
-	if n.Kind() != znode.Container || n.ACL() == nil {
-		return
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.implicitACLs == nil {
-		r.implicitACLs = map[string]znode.Zxid{}
-	}
-	r.implicitACLs[n.Path()] = n.Stat().Czxid
 }
 
 // childDeleted records whether the parent of a deleted node only shares its name with a queue's.

@@ -38,10 +38,6 @@ type Reaper struct {
 	// notQueues has the czxids of the containers named "items" that held something else, by path.
 	notQueues map[string]znode.Zxid
 
-	// implicitACLs has the czxids of the containers that got their ACL as the missing parents of a
-	// new node, by path. The next such create restores that ACL.
-	implicitACLs map[string]znode.Zxid
-
 	// Only on the leader.
 	lanes   map[znode.Lane]*lane // those with expired nodes
 	marks   marks

@@ -357,22 +357,21 @@ func TestConfiguredQueueStays(t *testing.T) {
 	}
 }
 
-func TestQueueKeepsACLUnlessPutCreatedIt(t *testing.T) {
+func TestQueueKeepsACLFromItsCreation(t *testing.T) {
 	const item = "/q/items/500-0000000000"
 	readOnly := access.List{{Perms: access.Read, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
-	for first, want := range map[string]int{"/q": 2, "/q/items": 2, "/q/consumers/take-1": 0, item: 0} {
+	for _, first := range []string{"/q", "/q/items", ""} {
 		l := newLeader(t, state.LevelRecipes)
-		create := znode.Op{Kind: znode.OpCreate, Path: first, Flags: znode.CreateContainers, ACL: readOnly}
-		if want > 0 {
-			create.Mode = znode.ModeContainer
-			l.write(0, create)
+		put := znode.Op{Kind: znode.OpCreate, Path: item, Flags: znode.CreateContainers}
+		if first == "" {
+			put.ACL = readOnly
 		} else {
-			l.write(0, create, znode.Op{Kind: znode.OpDelete, Path: first})
+			l.write(0, znode.Op{Kind: znode.OpCreate, Path: first, Mode: znode.ModeContainer, Flags: znode.CreateContainers, ACL: readOnly})
 		}
-		l.write(0, znode.Op{Kind: znode.OpCreate, Path: item, Flags: znode.CreateContainers, ACL: readOnly}, znode.Op{Kind: znode.OpDelete, Path: item})
+		l.write(0, put, znode.Op{Kind: znode.OpDelete, Path: item})
 		l.run(3000)
-		if left := l.st.Tree().Len(); int(left) != want || want == 0 && len(l.implicitACLs) > 0 {
-			t.Errorf("starting with %s: %d nodes and %d records remain, want %d nodes", first, left, len(l.implicitACLs), want)
+		if left := l.st.Tree().Len(); left != 2 {
+			t.Errorf("after creating %q first: %d nodes remain, want 2", first, left)
 		}
 	}
 }
