@@ -55,11 +55,21 @@ async def run_tasks(
 ) -> None:
     """Run the slots as tasks, so that a handler cannot swallow the cancellation of consume."""
 
+    # Only a program that cancels all its tasks, as asyncio.run does at exit, can cancel this one.
+    stopper = asyncio.create_task((stop or asyncio.Event()).wait())
+
+    async def run(work: Awaitable[object]) -> None:
+        try:
+            await work
+        finally:
+            if stopper.cancelling():  # the handler may wake before consume does
+                worker.aborted = True
+
     async def call(item: Item) -> BaseException | None:
         try:
             work = handle(item)
             if inspect.isawaitable(work):
-                await work
+                await run(work)
                 return None
         except (Exception, SystemExit, asyncio.CancelledError) as e:
             interrupted = worker.aborted or item._grant.was_lost
@@ -89,7 +99,7 @@ async def run_tasks(
     for task in slots:
         _slot_tasks.add(task)
         task.add_done_callback(_slot_tasks.discard)
-    tasks = [*slots, asyncio.create_task((stop or asyncio.Event()).wait())]
+    tasks = [*slots, stopper]
     # A single slot acts for the caller, and so may reenter the caller's locks.
     caller = asyncio.current_task()
     lent = [each for each in _made_here.get() if each.runner is caller and len(slots) == 1]
@@ -98,6 +108,8 @@ async def run_tasks(
     overdue: set[asyncio.Task[None]] = set()
     try:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        if stopper.cancelling():
+            raise asyncio.CancelledError
         await worker.stop()
         _, overdue = await asyncio.wait(slots, timeout=worker.policy.stop_timeout)
         await worker.report_unfinished()

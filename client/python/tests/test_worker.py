@@ -121,6 +121,30 @@ async def test_cancellations_inside_a_handler_do_not_stop_the_worker(cluster: Cl
         assert await client.queue_length("cancelling") == 0
 
 
+@pytest.mark.parametrize("spares_consume", [False, True])
+@in_loop
+async def test_cancelling_all_tasks_returns_the_job(cluster: Cluster, spares_consume: bool) -> None:
+    async def handle(_: aio.Item) -> None:
+        with suppress(asyncio.CancelledError):
+            running.set_result(asyncio.current_task())
+            await asyncio.Event().wait()
+
+    queue = f"all-cancelled-{spares_consume}"
+    running = asyncio.get_running_loop().create_future()
+    async with aio.Client(cluster.addresses) as client:
+        await client.enqueue(queue, "")
+        spared = asyncio.all_tasks()
+        consume = asyncio.create_task(client.consume(queue, handle))
+        handler = await running
+        if spares_consume:
+            spared.add(consume)
+        for task in [handler, *asyncio.all_tasks() - spared - {handler}]:  # so that the handler wakes first
+            task.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await consume
+        assert await client.queue_length(queue) == 1
+
+
 @in_loop
 async def test_plain_handler_reenters_the_callers_lock(cluster: Cluster) -> None:
     async def handle(_: aio.Item) -> None:
