@@ -54,11 +54,14 @@ func retryFrozen[T any](ctx context.Context, op, path string, wait bool, step fu
 	err = retryWhile(ctx, op, path, func() (err error) {
 		result, err = step()
 		return err
-	}, func(err error) bool {
-		e, ok := errors.AsType[*client.Error](err)
-		return wait && ok && e.Code == wire.CodeThrottled && wire.IsReadOnly(e.Detail)
-	})
+	}, func(err error) bool { return wait && isFrozen(err) })
 	return result, err
+}
+
+// isFrozen reports whether a write failed because the cluster is read-only for a switch-over.
+func isFrozen(err error) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	return ok && e.Code == wire.CodeThrottled && wire.IsReadOnly(e.Detail)
 }
 
 func retryWhile(ctx context.Context, op, path string, step func() error, temporary func(error) bool) error {

@@ -58,10 +58,10 @@ type Queue struct {
 	path   string
 	commit *CommitFunc // writes the claims of [Queue.TakeFor]; a pointer keeps Queue comparable
 
-	// keepsClaim changes what Take does if it is canceled while its claim is in flight: it returns
-	// the item to the caller instead of releasing it. Releasing the item would use up one of its
-	// delivery attempts.
-	keepsClaim bool
+	// savesAttempts keeps a worker from using up an item's delivery attempts through no fault of the
+	// item. A Take that is canceled while its claim is in flight returns the item instead of
+	// releasing it, and a throttled Ack, Retry or Move is retried.
+	savesAttempts bool
 }
 
 const (
@@ -313,8 +313,16 @@ func (d *Delivery) Ack(ctx context.Context, ops ...client.Op) ([]client.Result, 
 }
 
 // end commits operations that delete the claim.
-func (d *Delivery) end(ctx context.Context, ops []client.Op) ([]client.Result, error) {
-	results, err := d.commitAndEnd(ctx, ops...)
+func (d *Delivery) end(ctx context.Context, ops []client.Op) (results []client.Result, err error) {
+	began := time.Now()
+	err = retryWhile(ctx, "commit", d.queue.path, func() (err error) {
+		results, err = d.commitAndEnd(ctx, ops...)
+		return err
+	}, func(err error) bool {
+		// A switch-over waits for the claim, so the worker must not wait for the switch-over.
+		throttled := errors.Is(err, client.ErrThrottled) && !isFrozen(err)
+		return d.queue.savesAttempts && throttled && time.Since(began) < workerThrottleMax
+	})
 	if err == nil {
 		d.endedByWrite.Store(true)
 	}

@@ -190,7 +190,7 @@ func (q *Queue) claim(ctx context.Context, item node, also ...client.Op) (*Deliv
 		}
 		return d, nil
 	}
-	if q.keepsClaim && ctx.Err() == nil {
+	if q.savesAttempts && ctx.Err() == nil {
 		return acquire(patience.Committed(ctx))
 	}
 	return acquireOrUndo(ctx, acquire, func(ctx context.Context, d *Delivery) error { return d.Release(ctx) })

@@ -77,6 +77,8 @@ func (o WorkerOptions) delayAfter(attempt int64) time.Duration {
 // instead. Deliveries interrupted by a crash count as attempts. While running a job that may have
 // caused a crash, Consume takes no other job, for at most ten seconds.
 //
+// If the service throttles one of those calls, it is retried for ten seconds before it fails.
+//
 // The handler's context has the values of ctx. It is canceled if the worker loses its claim on the
 // job, in which case the job is not acknowledged.
 //
@@ -93,7 +95,7 @@ func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Deliv
 	if handle == nil {
 		return &Error{Op: "consume", Path: q.path, Err: client.ErrBadArguments, Detail: "the handler is nil"}
 	}
-	w := &worker{WorkerOptions: options, queue: &Queue{c: q.c, path: q.path, keepsClaim: true}, handle: handle, gate: newJobGate(options)}
+	w := &worker{WorkerOptions: options, queue: &Queue{c: q.c, path: q.path, savesAttempts: true}, handle: handle, gate: newJobGate(options)}
 	taking, stop := context.WithCancel(patience.Endless(ctx))
 	defer stop()
 	running, abort := context.WithCancel(context.WithoutCancel(ctx))

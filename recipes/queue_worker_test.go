@@ -225,6 +225,33 @@ func TestConsumeKeepsAJobThatItCannotMove(t *testing.T) {
 	})
 }
 
+// The client has no RetryFor, so it does not retry throttled writes itself.
+func TestConsumeSpendsNoAttemptOnThrottling(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const healthy, bad = 60, 10
+		team := newLimitedTeam(t, 1)
+		q := recipes.NewQueue(team.producer, teamRoot+"/q")
+		for i := range healthy + bad {
+			put(t, q, strconv.FormatBool(i < healthy))
+		}
+		team.limit(admin.NamespaceSpec{Namespace: access.Namespace{WriteRate: 20}})
+		var runs atomic.Int32
+		options := recipes.WorkerOptions{Concurrency: 16, MaxAttempts: 2, FailedQueue: teamRoot + "/failed"}
+		stop := consume(t, q, options, func(ctx context.Context, job *recipes.Delivery) error {
+			runs.Add(1)
+			if string(job.Data()) == "false" {
+				return errors.New("the job fails")
+			}
+			return errorOf(job.Ack(ctx, client.CreateOp(teamRoot+"/result-", nil, client.Sequential())))
+		})
+		awaitLen(t, q, 0)
+		stop()
+		if failed, err := recipes.NewQueue(team.producer, options.FailedQueue).Len(t.Context()); failed != bad || runs.Load() != healthy+2*bad {
+			t.Errorf("%d jobs failed in %d runs: %v", failed, runs.Load(), err)
+		}
+	})
+}
+
 func TestQueueMoveKeepsPriorityDelayAndACL(t *testing.T) {
 	c := view(t, tree(t))
 	acl := access.List{{Perms: access.All &^ access.Write, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
