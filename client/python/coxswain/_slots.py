@@ -55,14 +55,15 @@ async def run_tasks(
 ) -> None:
     """Run the slots as tasks, so that a handler cannot swallow the cancellation of consume."""
 
-    # Only a program that cancels all its tasks, as asyncio.run does at exit, can cancel this one.
-    stopper = asyncio.create_task((stop or asyncio.Event()).wait())
+    # This task detects that the program cancels all its tasks, as asyncio.run does at exit. A slot's own
+    # cancelling() cannot tell, because a TaskGroup in its handler can leave that set.
+    canary = asyncio.create_task(asyncio.Event().wait())
 
     async def run(work: Awaitable[object]) -> None:
         try:
             await work
         finally:
-            if stopper.cancelling():  # the handler may wake before consume does
+            if canary.cancelling():  # the handler may wake before consume does
                 worker.aborted = True
 
     async def call(item: Item) -> BaseException | None:
@@ -99,7 +100,7 @@ async def run_tasks(
     for task in slots:
         _slot_tasks.add(task)
         task.add_done_callback(_slot_tasks.discard)
-    tasks = [*slots, stopper]
+    tasks = [*slots, canary, asyncio.create_task((stop or asyncio.Event()).wait())]
     # A single slot acts for the caller, and so may reenter the caller's locks.
     caller = asyncio.current_task()
     lent = [each for each in _made_here.get() if each.runner is caller and len(slots) == 1]
@@ -108,7 +109,7 @@ async def run_tasks(
     overdue: set[asyncio.Task[None]] = set()
     try:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        if stopper.cancelling():
+        if canary.cancelling():
             raise asyncio.CancelledError
         await worker.stop()
         _, overdue = await asyncio.wait(slots, timeout=worker.policy.stop_timeout)
@@ -117,8 +118,10 @@ async def run_tasks(
         worker.aborted = True
         for each in lent:
             each.runner = each.runner and caller
+        all_cancelled = canary.cancelling()
         for each_task in tasks:
-            each_task.cancel()
+            if not (all_cancelled and each_task.cancelling()):  # cancelling again would interrupt its cleanup
+                each_task.cancel()
         if overdue:
             await worker.release_all()
         else:

@@ -121,28 +121,35 @@ async def test_cancellations_inside_a_handler_do_not_stop_the_worker(cluster: Cl
         assert await client.queue_length("cancelling") == 0
 
 
-@pytest.mark.parametrize("spares_consume", [False, True])
+@pytest.mark.parametrize("case", ["plain", "consume-is-spared", "stopping"])
 @in_loop
-async def test_cancelling_all_tasks_returns_the_job(cluster: Cluster, spares_consume: bool) -> None:
+async def test_cancelling_all_tasks_returns_the_job(cluster: Cluster, case: str) -> None:
     async def handle(_: aio.Item) -> None:
+        if stop:
+            stop.set()
+            await client.queue_length(queue)  # consume notices the stop meanwhile
         with suppress(asyncio.CancelledError):
             running.set_result(asyncio.current_task())
             await asyncio.Event().wait()
+        if case == "plain":
+            cleanups.append(await client.queue_length(queue))
 
-    queue = f"all-cancelled-{spares_consume}"
+    queue, stop = f"all-cancelled-{case}", asyncio.Event() if case == "stopping" else None
     running = asyncio.get_running_loop().create_future()
+    cleanups: list[int] = []
     async with aio.Client(cluster.addresses) as client:
         await client.enqueue(queue, "")
         spared = asyncio.all_tasks()
-        consume = asyncio.create_task(client.consume(queue, handle))
+        consume = asyncio.create_task(client.consume(queue, handle, stop=stop))
         handler = await running
-        if spares_consume:
+        if case != "plain":
             spared.add(consume)
         for task in [handler, *asyncio.all_tasks() - spared - {handler}]:  # so that the handler wakes first
             task.cancel()
-        with pytest.raises(asyncio.CancelledError):
-            await consume
+        await asyncio.wait([consume])
+        assert consume.cancelled() == (stop is None)
         assert await client.queue_length(queue) == 1
+        assert len(cleanups) == (case == "plain")
 
 
 @in_loop
