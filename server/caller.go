@@ -1,9 +1,11 @@
 package server
 
 import (
+	"cmp"
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/budget"
@@ -210,15 +212,27 @@ func (c *caller) lookup(path string) (n *znode.Node) {
 
 // loadOf describes a write to the scheduler. cost is its [proposer.Cost].
 func (c *caller) loadOf(req *wire.Request, size, cost int) tenant.Write {
-	return tenant.Write{Namespace: c.namespace(), Cost: tenant.Cost(operations(req), size+cost), Release: tenant.Releases(req, size)}
+	return tenant.Write{Namespace: c.namespace(), Cost: tenant.Cost(operations(req), size+cost), Bytes: size, Release: tenant.Releases(req, size)}
 }
 
-// schedule hands w to the scheduler, which proposes it now or later.
-func (c *caller) schedule(w tenant.Write) {
-	held := c.scheduler.Submit(&c.scheduled, w)
-	if held {
-		c.counters.Inc(metric.WritesHeld)
+// hold leaves it to the scheduler to propose w.
+func (c *caller) hold(client *tenant.Client, w *tenant.Write) {
+	c.scheduler.Hold(client, w)
+	c.counters.Inc(metric.WritesHeld)
+}
+
+// proposeWrite adds a write to the open batch, where encode appends its command. It returns false
+// if the writer or the proposer is closed.
+func (c *caller) proposeWrite(from *proposer.Writer, delay time.Duration, w waiter, encode func(*batch)) bool {
+	added := c.proposer.Write(from, delay, func(b *batch) {
+		encode(b)
+		w.proposed = cmp.Or(w.proposed, measure.Now())
+		b.Await(from, w)
+	})
+	if !added {
+		w.end(0)
 	}
+	return added
 }
 
 // attribute sets the client address, user and namespace in o.

@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/metric"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/watch"
 )
 
@@ -42,8 +43,8 @@ func TestCallerAppliesLimitsWithoutAConnection(t *testing.T) {
 
 		write, proposed := create("/a"), make(chan struct{})
 		load := c.loadOf(&write, 100, 0)
-		load.Propose = func() { close(proposed) }
-		c.schedule(load)
+		load.Propose = func(*bulk.Ticket) { close(proposed) }
+		c.hold(&c.scheduled, &load)
 		<-proposed
 	})
 }

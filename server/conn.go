@@ -33,8 +33,7 @@ type conn struct {
 	wake     chan struct{} // capacity 1: the writer has work
 	written  chan struct{} // closed when the writer exits
 
-	readerDone chan struct{}  // closed when the client sends no more requests
-	holding    sync.WaitGroup // tracks the [conn.proposeHeld] goroutine
+	heldClose atomic.Pointer[proposal] // a held request to close the session; see [conn.proposeHeldClose]
 
 	lingers       atomic.Bool // drain input before closing: see lingerTimeout
 	done          atomic.Bool // mirrors out.Closed, for use without mu
@@ -71,7 +70,6 @@ type conn struct {
 	attachTries     int
 	out             *outbox.Outbox
 	queue           queue
-	held            []*proposal // see [conn.hold]
 	barrier         barrierState
 	lag             lag
 	replay          *watch.Replay[*conn] // progress of a partly served AddWatches request
@@ -97,7 +95,7 @@ type conn struct {
 func newConn(b *backend, socket net.Conn, newProtocol func(*conn) protocol) *conn {
 	c := &conn{
 		socket: socket, request: new(wire.Request), queue: queue{work: b.work},
-		welcomed: make(chan struct{}), wake: make(chan struct{}, 1), written: make(chan struct{}), readerDone: make(chan struct{}),
+		welcomed: make(chan struct{}), wake: make(chan struct{}, 1), written: make(chan struct{}),
 	}
 	c.init(b, c, connectionBytes, c.evict)
 	c.out = outbox.New(postponedEvents{c}, c.holder)
@@ -139,11 +137,11 @@ func (c *conn) run() {
 	go c.writeLoop()
 	c.readLoop()
 	c.frames = nil // free the buffer: without a quorum, the open batch keeps c reachable
-	close(c.readerDone)
-	c.holding.Wait()
 	c.mu.Lock()
+	c.drainHeld()
 	c.closeLocked()
 	c.mu.Unlock()
+	c.proposeHeldClose()
 	c.wakeWriter()
 	<-c.written
 	if c.lingers.Load() {

@@ -127,9 +127,6 @@ func (q *queue) front() *pending {
 	return &q.items[q.head]
 }
 
-// at returns the queued request with the given position.
-func (q *queue) at(position uint64) *pending { return &q.items[len(q.items)-1-int(q.next-position)] }
-
 func (q *queue) pop() {
 	p := &q.items[q.head]
 	q.bytes -= p.bytes

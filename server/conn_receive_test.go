@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -37,12 +38,16 @@ func TestReadFlushesDeferredWrite(t *testing.T) {
 // The reader of a silent socket exits only seconds after the connection is closed.
 func TestClosingConnectionFreesSchedulerWindow(t *testing.T) {
 	b := notStarted()
-	c, write := newConn(b, nil, newNativeConn), tenant.Write{Namespace: "pay", Cost: 1, Propose: func() {}}
-	for !b.scheduler.Submit(&c.scheduled, write) {
+	c, write := newConn(b, nil, newNativeConn), &tenant.Write{Namespace: "pay", Cost: 1}
+	b.scheduler.Contention.Observe(0, 1, 1000, func(session.ID) string { return "" })
+	b.scheduler.Contention.Observe(0, 2, 1, func(session.ID) string { return "" })
+	for admitted := true; admitted; {
+		_, admitted = b.scheduler.Admit(&c.scheduled, write)
 	}
+	b.scheduler.Hold(&c.scheduled, write)
 	c.established = true
 	c.goodbye(wire.CodeSessionMoved, "")
-	if held := b.scheduler.Submit(new(tenant.Client), write); held {
+	if _, admitted := b.scheduler.Admit(new(tenant.Client), write); !admitted {
 		t.Error("a write waits behind those of a closed connection")
 	}
 }

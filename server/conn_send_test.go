@@ -24,7 +24,7 @@ import (
 // notStarted returns a backend that only supports sending.
 func notStarted() *backend {
 	e := testEnv(Config{})
-	return &backend{env: e, resources: &resources{env: e}, meter: newMeter(e), scheduler: tenant.NewScheduler(measure.Now), watches: newWatchTable(e.limits.Load(), &e.budget)}
+	return &backend{env: e, resources: &resources{env: e}, meter: newMeter(e), scheduler: tenant.NewScheduler(measure.Now, nil), watches: newWatchTable(e.limits.Load(), &e.budget)}
 }
 
 // put queues data for c. The caller holds c.mu.

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -9,8 +8,6 @@ import (
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
-	"github.com/coxswain-io/coxswain/server/internal/tenant"
-	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -34,13 +31,11 @@ type proposal struct {
 	audit    *audit.Write
 	cost     int           // see [proposer.Cost]
 	delay    time.Duration // see [proposer.LockQueueDelay]
-	load     tenant.Write  // set if the write is held or scheduled
+	readAt   time.Duration // set if the write is held; from [measure.Now]
 
-	// For large writes and those held behind them.
-	key      wire.Idempotency
-	repeat   []byte       // the reply that is recorded under key
-	ticket   *bulk.Ticket // nil if the write needs none
-	position uint64       // in the connection's queue
+	// For large writes.
+	key    wire.Idempotency
+	repeat []byte // the reply that is recorded under key
 }
 
 // handleWrite queues and proposes the write in c.request. Like the other handle methods, it returns
@@ -61,24 +56,24 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	if c.replica.hasAccess() {
 		w.attempt = c.attempt
 	}
-	p.subject, p.scheduled = c.subjectOf(c.request), c.scheduler.Applies(&c.scheduled)
-	w.position = c.queue.push(p)
+	p.subject, p.scheduled = c.subjectOf(c.request), c.scheduler.Applies(&c.scheduled, len(w.body))
+	c.queue.push(p)
 	c.queue.promised = c.queue.replies
 	c.settle()
-	held := c.hold(&w)
 	c.mu.Unlock()
-	switch {
-	case held:
-		return !c.done.Load()
-	case p.scheduled: // no batching delay: under contention, entries are proposed often anyway
-		c.scheduleWrite(c.retain(&w))
+	if p.scheduled { // no batching delay: under contention, entries are proposed often anyway
+		load := c.loadOf(c.request, len(w.body), w.cost)
+		if ticket, admitted := c.scheduler.Admit(&c.scheduled, &load); admitted {
+			return c.propose(&w, ticket)
+		}
+		c.holdWrite(w, load)
 		return !c.done.Load()
 	}
 	if proposer.MayJoinLockQueue(c.request.Ops) {
 		c.replica.read(func(st *store) { w.delay = proposer.LockQueueDelay(st.Tree(), c.request.Ops) })
 	}
 	c.writeDeferred = w.delay > 0
-	return c.propose(&w)
+	return c.propose(&w, nil)
 }
 
 // newProposal returns the proposal for the write in c.request, and sets p.bytes and p.dataBytes.
@@ -103,15 +98,6 @@ func (c *conn) newProposal(p *pending, body []byte) proposal {
 	return w
 }
 
-// retain returns a copy of w that stays valid after the reader has reused its buffer and c.request.
-// It also sets the copy's load field, which is computed from c.request. Only the reader calls it.
-func (c *conn) retain(w *proposal) *proposal {
-	kept := *w
-	kept.body = bytes.Clone(w.body)
-	kept.load = c.loadOf(c.request, len(w.body), w.cost)
-	return &kept
-}
-
 func (c *conn) isSmallTree(path string) (small bool) {
 	c.replica.read(func(st *store) {
 		below, exists := st.Tree().Descendants(path)
@@ -128,30 +114,27 @@ func (c *conn) canQueueWrite() bool {
 		(c.queue.replies < outKeepBytes || c.holder.Fits(budget.Output, c.queue.replies-c.queue.promised))
 }
 
-// scheduleWrite hands w to the scheduler, which may propose it after the reader has moved on.
-func (c *conn) scheduleWrite(w *proposal) {
-	w.load.Propose, w.load.Discard = func() { c.propose(w) }, w.ticket.Cancel
-	c.schedule(w.load)
+// propose adds w to the open batch. It returns false if c or the proposer is closed.
+func (c *conn) propose(w *proposal, ticket *bulk.Ticket) bool {
+	return c.proposeWrite(&c.writer, w.delay, c.waiterFor(w, ticket), func(b *batch) { c.encode(b, w) })
 }
 
-// propose adds w to the open batch. It returns false if c or the proposer is closed.
-func (c *conn) propose(w *proposal) bool {
-	added := c.proposer.Write(&c.writer, w.delay, func(b *batch) {
-		b.Cost += w.cost
-		switch {
-		case w.identity != nil:
-			b.Commands.Identify(w.session, w.attempt, w.seq, w.identity)
-		case !c.protocol.traits().resendsWrites:
-			b.Commands.WriteBrief(w.session, w.attempt, w.code, w.body)
-		default:
-			b.Commands.WriteBy(w.session, w.attempt, w.code, w.body)
-		}
-		b.Await(&c.writer, waiter{
-			conn: c, audit: w.audit, ticket: w.ticket, repeat: w.repeat, seq: w.seq, closes: w.closes, proposed: measure.Now(),
-		})
-	})
-	if !added {
-		w.ticket.Cancel()
+func (c *conn) waiterFor(w *proposal, ticket *bulk.Ticket) waiter {
+	return waiter{conn: c, audit: w.audit, ticket: ticket, repeat: w.repeat, seq: w.seq, closes: w.closes, proposed: w.readAt}
+}
+
+// encode appends the command for w. It runs under the proposer's lock.
+func (c *conn) encode(b *batch, w *proposal) {
+	b.Cost += w.cost
+	switch {
+	case w.identity != nil:
+		b.Commands.Identify(w.session, w.attempt, w.seq, w.identity)
+	case !c.protocol.traits().resendsWrites:
+		b.Commands.WriteBrief(w.session, w.attempt, w.code, w.body)
+	default:
+		b.Commands.WriteBy(w.session, w.attempt, w.code, w.body)
 	}
-	return added
+	if w.closes {
+		c.heldClose.Store(nil)
+	}
 }

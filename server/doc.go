@@ -22,9 +22,8 @@
 //   - turnScheduler lets lagging watchers fetch their events, one watcher at a time. Each such
 //     fetch is called a turn.
 //   - proposer batches commands into log entries.
-//   - gate admits large writes to the log only as fast as the network can replicate them (package
-//     bulk).
-//   - scheduler holds back busy tenants' writes, and tenants accounts for namespace usage.
+//   - gate limits the large writes in flight to what the network can replicate (package bulk).
+//   - scheduler decides whose write goes next, and tenants accounts for namespace usage.
 //   - authenticator verifies and revokes logins; loginPolicy decides when they need a read barrier.
 //   - resources tracks disk space and memory, and freshness the staleness of the state.
 //   - housekeeper renews the lease and expires sessions; monitor runs the health checks.
@@ -42,13 +41,14 @@
 // and responses to the outboxes. An entry that may have been lost is proposed again. Applying
 // it twice is harmless, because each session numbers its writes (see package session).
 //
-// A large write first needs a ticket from the gate. Until the ticket is granted, the connection
-// holds back that write and all later writes, but keeps serving heartbeats. A retried write whose
-// outcome is already recorded needs no ticket, because only its header is proposed.
+// The scheduler holds a write while its tenant has used its share, or while a large write has no
+// ticket from the gate. It then also holds the connection's later writes, but heartbeats are still
+// served. A ticket is issued only as its write is proposed, and [waiter.end] ends it. A retried write
+// whose outcome is already recorded needs no ticket, because only its header is proposed.
 //
 // A write is abandoned when its client stops waiting for it, for example by closing the connection
 // or canceling the etcd call. An abandoned write is not sent to a leader (C-4). As an exception, it
-// may still be sent once within hangUpGrace of being proposed, because some programs write
+// may still be sent once within hangUpGrace of being read, because some programs write
 // asynchronously and exit. If the server stalls for longer than [session.StallMS], it reads the
 // pending cancellations and hang-ups first when it resumes. The exception does not apply to writes
 // that waited during the stall.

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/server/audit"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/login"
 	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/state"
@@ -29,6 +30,9 @@ type etcdClient struct {
 	owner  *etcdConn
 	number session.ID // distinguishes this client from other writers; see [tenant.Contention]
 	home   atomic.Pointer[etcdHome]
+
+	// scheduledLarge is like caller.scheduled for large writes, which must not delay lease renewals.
+	scheduledLarge tenant.Client
 
 	submitting sync.Mutex    // serializes the submissions to the scheduler
 	watched    watch.Account // guarded by the watch table's lock
@@ -200,9 +204,13 @@ func (c *etcdClient) read(ctx context.Context, op *kv.Op, stale bool, deadline t
 type etcdWrite struct {
 	client    *etcdClient
 	number    uint64 // see [state.Batch.Etcd]
+	root      string
+	body      []byte // nil once it is encoded
 	bytes     int
-	scheduled bool
-	renews    bool // the write is a batch of lease renewals
+	cost      int            // see [proposer.Cost]
+	arrived   time.Duration  // from [measure.Now]
+	scheduled *tenant.Client // set once the scheduler has admitted the write
+	renews    bool           // the write is a batch of lease renewals
 
 	call     context.Context
 	timedOut atomic.Bool
@@ -236,41 +244,19 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 	if !c.opFitsObserver(op, root, outline) {
 		return nil, etcdError(wire.CodeNoSpace, observerFullDetail)
 	}
-	w := &etcdWrite{client: c, bytes: len(body), renews: op.Renews(), call: ctx, done: make(chan struct{})}
+	w := &etcdWrite{
+		client: c, root: root, body: body, bytes: len(body), cost: cost, arrived: measure.Now(), renews: op.Renews(),
+		call: ctx, done: make(chan struct{}),
+	}
 	if w.renews {
 		c.owner.renewer.Do(c.owner.expectReturn)
 	}
 	c.work.Add(1, w.bytes)
-	asked := time.Now()
-	ticket, err := c.awaitTicket(ctx, len(body))
+	held, err := w.submit(outline)
 	if err != nil {
-		w.finish(nil, nil)
 		return nil, err
 	}
-	deadline = deadline.Add(time.Since(asked))
-	arrived := measure.Now()
-	propose := func() {
-		added := c.proposer.Write(&c.writer, 0, func(b *batch) {
-			b.Cost += cost
-			w.number = c.owner.server.writes.Add(1)
-			b.Commands.Etcd(w.number, c.number, c.principal.Identity(), root, body)
-			b.Await(&c.writer, waiter{etcd: w, ticket: ticket, proposed: arrived})
-		})
-		if !added {
-			ticket.Cancel()
-			w.finish(nil, &znode.Error{Code: znode.Code(wire.CodeDraining), Detail: drainingDetail})
-		}
-	}
-	c.submitting.Lock()
-	w.scheduled = c.scheduler.Applies(&c.scheduled)
-	if w.scheduled {
-		load := c.loadOf(outline, len(body), cost)
-		load.Propose = propose
-		c.schedule(load)
-	} else {
-		propose()
-	}
-	c.submitting.Unlock()
+	deadline = deadline.Add(held)
 	var applied bool
 	if w.renews {
 		applied = c.awaitRenewal(ctx, w.done, quorumWait, deadline)
@@ -339,8 +325,8 @@ func (w *etcdWrite) applied(e *state.Effect) {
 func (w *etcdWrite) finish(result *kv.Result, failed *znode.Error) {
 	c := w.client
 	c.work.Add(-1, -w.bytes)
-	if w.scheduled {
-		c.scheduler.Done(&c.scheduled)
+	if w.scheduled != nil {
+		c.scheduler.Done(w.scheduled)
 	}
 	w.result, w.failed = result, failed
 	close(w.done)

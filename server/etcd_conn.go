@@ -87,6 +87,7 @@ func (c *etcdConn) expectReturn() {
 func (c *etcdConn) newClient() *etcdClient {
 	client := &etcdClient{owner: c, number: 1<<63 | session.ID(c.backend.me)<<32 | session.ID(c.server.clients.Add(1))}
 	client.init(c.backend, c, etcdLoginBytes, nil)
+	client.scheduledLarge.Unordered = true
 	client.writer = proposer.Writer{Closed: func() bool { return c.closing.Err() != nil }, Blocked: func(bool) {}}
 	return client
 }

@@ -124,6 +124,11 @@ func (l *raftLog) round() time.Duration {
 	return 0
 }
 
+func (l *raftLog) term() uint64 {
+	_, term, _ := l.Leader()
+	return term
+}
+
 // timing returns the log's measurements, or nil if it has none.
 func (l *raftLog) timing() *health.Timing {
 	if l.timed == nil {

@@ -51,7 +51,8 @@ func (r *replica) observeNotice(header state.Header, entry []byte) {
 		return
 	}
 	if notice, ok := state.NoticeOf(entry); ok {
-		r.gate.Observe(header, notice)
+		observer, _ := r.st.Observes(header.Server)
+		r.gate.Observe(header, observer, notice)
 	}
 }
 

@@ -50,9 +50,9 @@ func newServer(e *env, ports *listeners) *Server {
 	s.backend = backend{
 		env: e, cluster: s, raft: new(raftLog), lease: new(lease.Lease), proposer: proposer.New[waiter](),
 		conns: newConnections(e), watches: newWatchTable(e.limits.Load(), &e.budget), meter: newMeter(e),
-		scheduler: tenant.NewScheduler(measure.Now),
 	}
-	s.gate = bulk.NewGate(e.me, bulk.Log{Round: s.raft.round, Backlog: s.proposer.Backlog})
+	s.gate = bulk.NewGate(e.me, bulk.Log{Round: s.raft.round, Backlog: s.proposer.Backlog, Term: s.raft.term})
+	s.scheduler = tenant.NewScheduler(measure.Now, s.gate)
 	auth := newAuthenticator(login.Config{SuperUserFile: e.config.SuperUserFile, Log: e.log})
 	s.audit = &auditor{env: e, conns: s.conns}
 	s.replica = newReplica(e, applyTargets{

@@ -229,8 +229,7 @@ func TestLargeEtcdWriteWaitsWhileSmallOnesPass(t *testing.T) {
 			_, _, err := client.Do(ctx, &kv.Op{Kind: kv.Put, Span: kv.Span{Key: "k"}, Value: make([]byte, bytes)}, false, time.Second)
 			return err
 		}
-		ahead := s.gate.Request(1 << 20)
-		<-ahead.Granted()
+		endTurn := takeTurnElsewhere(t, s)
 		waited := make(chan error, 1)
 		go func() { waited <- put(t.Context(), 400_000) }()
 		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -242,7 +241,7 @@ func TestLargeEtcdWriteWaitsWhileSmallOnesPass(t *testing.T) {
 			t.Errorf("a small write: %v", err)
 		}
 		time.Sleep(etcd.RequestTimeout - time.Second/2) // with the other, beyond the request timeout
-		ahead.Cancel()
+		endTurn()
 		if err := <-waited; err != nil {
 			t.Errorf("the waiting write: %v", err)
 		}

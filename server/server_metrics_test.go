@@ -82,6 +82,7 @@ var constant = map[string]string{
 	"coxswain_build_info":                        "the release",
 	"coxswain_ready":                             "the servers serve all the time",
 	"coxswain_requests_in_flight":                "0 whenever nobody waits: TestRequestsInFlight",
+	"coxswain_large_write_bytes_in_flight":       "0 whenever nobody waits: TestServerIsIdleAfterHangUpAtEachStage",
 	"coxswain_bytes_in_flight":                   "the same",
 	"coxswain_connections_per_address":           "without loopback: package overload",
 	"coxswain_slow_clients_evicted_total":        "TestBudgetEvictsOnlyClientsThatStopReading",

@@ -24,7 +24,7 @@ type waiter struct {
 
 	seq      session.Seq
 	closes   bool          // the write closes the session
-	proposed time.Duration // when the write was proposed, from [measure.Now]
+	proposed time.Duration // when the write was proposed, or read if it was held; from [measure.Now]
 }
 
 type batch = proposer.Batch[waiter]
@@ -36,9 +36,13 @@ func (w waiter) isAuditedEtcdWrite() bool {
 	return w.etcd != nil && w.etcd.client.principal.Audit != nil
 }
 
+// end is the only place that ends a write's ticket. entryBytes is the size of the entry in which the
+// write was applied, or 0 if the proposer has refused it.
+func (w waiter) end(entryBytes int) { w.ticket.End(entryBytes) }
+
 // reached records that Apply has executed the command. before is the zxid that preceded it.
 func (w waiter) reached(before znode.Zxid, entryBytes int) {
-	w.ticket.Applied(entryBytes)
+	w.end(entryBytes)
 	if w.etcd != nil {
 		w.etcd.reached(before)
 	}

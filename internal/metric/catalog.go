@@ -2,13 +2,14 @@ package metric
 
 // Requests.
 var (
-	Requests               = declare("counter", "coxswain_requests_total", "Completed requests by kind and result code, excluding heartbeats")
-	RequestDurationSeconds = declare("histogram", "coxswain_request_duration_seconds", "Request latency in the server, by kind")
-	StageDurationSeconds   = declare("histogram", "coxswain_stage_duration_seconds", "Latency of each request stage")
-	RequestsInFlight       = declare("gauge", "coxswain_requests_in_flight", "Requests received but not yet completed")
-	BytesInFlight          = declare("gauge", "coxswain_bytes_in_flight", "Size of the requests in flight")
-	EntriesApplied         = counter("coxswain_entries_applied_total", "Log entries that this server has applied")
-	CommandsApplied        = counter("coxswain_commands_applied_total", "Commands applied from log entries")
+	Requests                = declare("counter", "coxswain_requests_total", "Completed requests by kind and result code, excluding heartbeats")
+	RequestDurationSeconds  = declare("histogram", "coxswain_request_duration_seconds", "Request latency in the server, by kind")
+	StageDurationSeconds    = declare("histogram", "coxswain_stage_duration_seconds", "Latency of each request stage")
+	RequestsInFlight        = declare("gauge", "coxswain_requests_in_flight", "Requests received but not yet completed")
+	BytesInFlight           = declare("gauge", "coxswain_bytes_in_flight", "Size of the requests in flight")
+	LargeWriteBytesInFlight = declare("gauge", "coxswain_large_write_bytes_in_flight", "Size of the writes over 8 KiB that are admitted to the log but not yet applied")
+	EntriesApplied          = counter("coxswain_entries_applied_total", "Log entries that this server has applied")
+	CommandsApplied         = counter("coxswain_commands_applied_total", "Commands applied from log entries")
 )
 
 // Cluster.

@@ -1,17 +1,18 @@
-// Package bulk decides when a large write may enter the log.
+// Package bulk limits the bytes of large writes in the log's pipeline.
 //
 // Entries are replicated in order, so a lease renewal or a lock waits for all the bytes ahead of it.
 // A [Gate] keeps those to about one large write in the whole cluster, or to half a second of
-// traffic if that is more. Writes of up to [SmallBytesMax] bypass it.
+// traffic if that is more. Writes of up to [SmallBytesMax] bypass it. The gate does not choose
+// among writes; they wait in the scheduler of package tenant.
 //
 // # Admission
 //
 // Each server has a window for its large writes in flight:
 //
 //	The write                    It enters the log
-//	is smaller than the window   in order of arrival, as soon as there is room
+//	is smaller than the window   as soon as the window has capacity
 //	exceeds the window           in one of the server's turns
-//	has lost its client          promptly or never; see [Ticket.Hurry]
+//	has just lost its client     promptly or never; see [Gate.Hurry]
 //
 // The window is a base plus the bytes that the server has committed in about the last half second.
 // Those parts of all windows add up to what the links carry in that time, without any coordination.
@@ -31,12 +32,23 @@
 // applying the log. While a follower uploads its write to the leader, its notices also renew its
 // lease, because its ordinary entries wait behind that write.
 //
+// An observer's turn includes the transfers over its own link, during which the log is free. Voters
+// therefore do not wait for observers, unless their own links have proved slow. Observers wait for
+// every server.
+//
 // A turn follows everything that was in the log before it. A server can therefore tell by then
 // whether a waiting write is the retry of one that has held up the log, or was sent in an earlier
 // turn.
 //
 // # Safety
 //
-// The gate only delays writes, so no guarantee depends on it. Two servers may take a turn at once
-// after one has installed a snapshot, and servers of earlier releases take none.
+// No guarantee depends on who has the turn. Two servers may take one at once if one is an observer
+// or has installed a snapshot, and servers before 0.9.0 take none. Three related things do matter:
+//
+//   - A notice may renew its server's lease. It then carries the same command as an ordinary
+//     renewal, and stops doing so after a bounded time, so a server that cannot upload loses its lease.
+//   - [Gate.Busy] keeps clients connected for longer after the lease has lapsed. They are not served
+//     meanwhile, but they fail over later.
+//   - The server strips the payload from a waiting write whose outcome is already recorded. A wrong
+//     decision there would lose a write that must be applied exactly once.
 package bulk

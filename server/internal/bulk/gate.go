@@ -1,7 +1,6 @@
 package bulk
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -13,151 +12,193 @@ import (
 // elections and registrations.
 const SmallBytesMax = 8 << 10
 
-// busyMax is how long a turn can explain that no notice is applied. A server may have died in the
-// queue, and only a server that joins it would notice.
-const busyMax = 8 * time.Second
+const (
+	// The log counts as stalled while a server is queued and no notice is applied for stalledAfter.
+	stalledAfter = 2 * noticeEvery
+
+	// stalledMax is how long a turn can explain a stall. A server may have died in the queue, and
+	// only a server that joins it would notice.
+	stalledMax = 8 * time.Second
+)
 
 // Log tells a gate how the server's log is doing. Its functions run under the gate's lock.
 type Log struct {
 	Round   func() time.Duration // the usual duration of a small commit at the leader
 	Backlog func() time.Duration // the age of the server's oldest entry in flight
+	Term    func() uint64
 }
 
-// Gate admits the large writes of one server. It is safe for concurrent use.
+// Gate limits the bytes of one server's large writes in flight. It keeps no waiting writes: the
+// caller asks again after entries were applied, and when [Gate.Opened] fires. It is safe for
+// concurrent use.
 type Gate struct {
-	log  Log
-	wake chan struct{} // capacity 1: Run must check what it waits for
+	log    Log
+	wake   chan struct{} // capacity 1: Run must check what it waits for
+	opened chan struct{} // capacity 1
 
 	mu       sync.Mutex
 	window   window
-	inFlight int       // bytes of the granted tickets
-	inTurn   int       // the part that was granted in turns, and does not count against the window
-	waiting  []*Ticket // oldest first
-	queue    queue
-	heardAt  time.Time // when the latest notice was applied
+	inWindow int     // bytes in flight, apart from turn's
+	turn     *Ticket // the write in flight that was admitted in a turn, or nil
+	wanted   bool    // a waiting write needs a turn
+	offered  bool    // it is this server's turn, and no write has taken it yet
+
+	queue     queue
+	heardAt   time.Time // when the latest notice was applied
+	resumedAt time.Time // when the latest stall ended
 }
 
-// Ticket is a request to send one large write. It must end with Applied or Cancel, which do nothing
-// for a nil ticket.
+// Ticket is the permission to propose one large write. Its holder must call End once.
 type Ticket struct {
-	gate    *Gate
-	bytes   int
-	granted chan struct{}
-
-	// Guarded by gate.mu.
-	grantedAt time.Time
-	state     ticketState
-	inTurn    bool
+	gate  *Gate
+	bytes int
+	began mark
 }
 
-type ticketState uint8
-
-const (
-	waiting ticketState = iota
-	inFlight
-	applied
-	canceled
-)
+// mark is the start of a commit.
+type mark struct {
+	at   time.Time
+	term uint64
+}
 
 // NewGate returns the gate of a server.
 func NewGate(self session.Server, log Log) *Gate {
-	return &Gate{log: log, wake: make(chan struct{}, 1), queue: queue{self: self, places: map[session.Server]place{}}}
+	return &Gate{
+		log: log, wake: make(chan struct{}, 1), opened: make(chan struct{}, 1),
+		queue: queue{self: self, places: map[session.Server]place{}},
+	}
 }
 
-// Request returns a ticket for a write of the given size. It does not block.
-func (g *Gate) Request(bytes int) *Ticket {
-	t := &Ticket{gate: g, bytes: bytes, granted: make(chan struct{})}
+// Window returns the size of the largest write that needs no turn.
+func (g *Gate) Window() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.waiting = append(g.waiting, t)
-	if g.fillWindow() {
-		g.signal()
-	}
-	return t
+	return g.size()
 }
 
-// Observe reports a notice that is being applied.
-func (g *Gate) Observe(from state.Header, n state.Notice) {
+// Admit returns a ticket if the window has capacity for a write, and otherwise nil.
+func (g *Gate) Admit(bytes int) *Ticket {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.queue.observe(from.Server, from.Boot, n)
-	g.heardAt = time.Now()
-	g.fillWindow() // a backlog may have ended
-	g.signal()
+	if g.inWindow+bytes > g.size() {
+		return nil
+	}
+	g.inWindow += bytes
+	return g.newTicket(bytes)
 }
 
-// Busy reports whether some server may be taking a turn, which would explain slow commits.
-func (g *Gate) Busy() bool {
+// Hurry is like Admit for a write whose client has just left, and which cannot wait for a turn. It
+// allows about one large write in flight, unless the links are slow.
+func (g *Gate) Hurry(bytes int) *Ticket {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return !g.queue.empty() && time.Since(g.heardAt) < busyMax
+	ahead := g.inFlight()
+	if g.window.slow(time.Now()) || g.size() == 0 || ahead > 0 && ahead+bytes > baseFast {
+		return nil
+	}
+	g.inWindow += bytes
+	return g.newTicket(bytes)
 }
 
-// Granted returns a channel that closes when the write may be proposed.
-func (t *Ticket) Granted() <-chan struct{} { return t.granted }
-
-// Hurry is for a write whose client has left, and which must be sent promptly or never. It grants t
-// out of turn if the server then has at most one large write's bytes in flight. It returns false if
-// the links are slow, in which case the write should be dropped.
-func (t *Ticket) Hurry() (worthWaiting bool) {
-	g := t.gate
+// Turn returns a ticket for a write that exceeds the window, if it is this server's turn. Otherwise
+// it returns nil, and the server queues for a turn until Turn is called with a size of 0.
+func (g *Gate) Turn(bytes int) *Ticket {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if t.state != waiting {
-		return true
+	if wanted := bytes > 0; wanted != g.wanted {
+		g.wanted = wanted
+		signal(g.wake)
 	}
-	if g.window.slow(time.Now()) || g.size() == 0 {
-		return false
+	if !g.wanted || !g.offered {
+		return nil
 	}
-	if g.inFlight == 0 || g.inFlight+t.bytes <= baseFast {
-		g.grant(slices.Index(g.waiting, t))
-	}
-	return true
+	g.turn, g.offered = g.newTicket(bytes), false
+	signal(g.wake)
+	return g.turn
 }
 
-// Applied reports that the write was applied, in an entry of the given size. The entry is smaller
-// than the write if that was withdrawn.
-func (t *Ticket) Applied(entryBytes int) {
-	if t == nil {
-		return
-	}
-	g := t.gate
+// Opened fires when a turn begins, and when a write is dropped with its ticket.
+func (g *Gate) Opened() <-chan struct{} { return g.opened }
+
+// InFlight returns the bytes of the tickets that have not ended.
+func (g *Gate) InFlight() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.inFlight()
+}
+
+// Observe reports a notice that is being applied, and whether its sender is an observer.
+func (g *Gate) Observe(from state.Header, observer bool, n state.Notice) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := time.Now()
-	g.window.commit(now, horizon(g.log.Round()), now.Sub(t.grantedAt), min(t.bytes, entryBytes))
-	g.end(t, applied)
+	if !g.queue.empty() && now.Sub(g.heardAt) > stalledAfter {
+		g.resumedAt = now
+	}
+	g.heardAt = now
+	g.queue.observe(from.Server, from.Boot, observer, n)
+	signal(g.wake)
 }
 
-// Cancel reports that the write will not be proposed, whether or not t has been granted.
-func (t *Ticket) Cancel() {
+// Busy reports whether a turn explains a late lease renewal: this server is sending its write, or
+// the log is stalled during any server's turn, or has only just resumed.
+func (g *Gate) Busy() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	silence := time.Since(g.heardAt)
+	if g.queue.empty() || silence >= stalledMax {
+		return false
+	}
+	return g.turn != nil || silence > stalledAfter || time.Since(g.resumedAt) < restMax
+}
+
+// End reports that the write was applied in an entry of the given size, which is smaller than the
+// write if that was withdrawn. The size is 0 if it was never proposed. t may be nil.
+func (t *Ticket) End(entryBytes int) {
 	if t == nil {
 		return
 	}
-	t.gate.mu.Lock()
-	defer t.gate.mu.Unlock()
-	t.gate.end(t, canceled)
+	g := t.gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if t == g.turn {
+		g.turn = nil
+		signal(g.wake)
+	} else {
+		g.inWindow -= t.bytes
+	}
+	if entryBytes == 0 {
+		signal(g.opened)
+		return
+	}
+	g.measure(t.began, min(t.bytes, entryBytes))
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }
 
 // The remaining methods require g.mu.
 
-func (g *Gate) end(t *Ticket, outcome ticketState) {
-	switch t.state {
-	case waiting:
-		g.waiting = slices.DeleteFunc(g.waiting, func(other *Ticket) bool { return other == t })
-	case inFlight:
-		g.inFlight -= t.bytes
-		if t.inTurn {
-			g.inTurn -= t.bytes
-			g.signal()
-		}
-	default:
-		return
+func (g *Gate) newTicket(bytes int) *Ticket { return &Ticket{gate: g, bytes: bytes, began: g.mark()} }
+
+func (g *Gate) mark() mark { return mark{time.Now(), g.log.Term()} }
+
+// measure records a commit, unless it spanned an election and so says nothing about the links.
+func (g *Gate) measure(began mark, bytes int) {
+	if now := g.mark(); now.term == began.term {
+		g.window.commit(now.at, g.log.Round(), now.at.Sub(began.at), bytes)
 	}
-	t.state = outcome
-	if g.fillWindow() {
-		g.signal()
+}
+
+func (g *Gate) inFlight() int {
+	if g.turn == nil {
+		return g.inWindow
 	}
+	return g.inWindow + g.turn.bytes
 }
 
 // size returns the size of the window, which is closed while commits are overdue.
@@ -169,45 +210,10 @@ func (g *Gate) size() int {
 	return g.window.size(time.Now(), h)
 }
 
-// fillWindow grants the oldest tickets while they fit. It passes over those that exceed the
-// window, and reports whether there are any.
-func (g *Gate) fillWindow() (exceeded bool) {
-	if len(g.waiting) == 0 {
-		return false
-	}
-	size := g.size()
-	for i := 0; i < len(g.waiting); {
-		switch bytes := g.waiting[i].bytes; {
-		case bytes > size:
-			exceeded = true
-			i++
-		case g.inFlight-g.inTurn+bytes <= size:
-			g.grant(i)
-		default:
-			return exceeded
-		}
-	}
-	return exceeded
-}
+// needsTurn reports whether the server should queue. A write that has outlasted its turn must
+// complete first.
+func (g *Gate) needsTurn() bool { return g.wanted && g.turn == nil }
 
-func (g *Gate) grant(i int) *Ticket {
-	t := g.waiting[i]
-	g.waiting = slices.Delete(g.waiting, i, i+1)
-	g.inFlight += t.bytes
-	t.state, t.grantedAt = inFlight, time.Now()
-	close(t.granted)
-	return t
-}
-
-// needsTurn reports whether a write waits that exceeds the window. A write that has outlasted its
-// turn must complete first.
-func (g *Gate) needsTurn() bool {
-	return g.inTurn == 0 && g.fillWindow()
-}
-
-func (g *Gate) signal() {
-	select {
-	case g.wake <- struct{}{}:
-	default:
-	}
-}
+// hasTurn reports whether the server is first in the queue. A voter passes observers, whose turns
+// include their own slow link, unless two writes at once would endanger leases.
+func (g *Gate) hasTurn() bool { return g.queue.first(!g.window.slow(time.Now())) }

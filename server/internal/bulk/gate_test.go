@@ -1,4 +1,4 @@
-package bulk
+package bulk_test
 
 import (
 	"context"
@@ -11,29 +11,34 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 )
 
 const megabyte = 1_000_000
 
-// model is a cluster of gates around a log that commits entries in order, at a limited rate.
+// model is a cluster of gates and schedulers around a log that commits entries in order, at a limited rate.
 type model struct {
-	t       *testing.T
-	ctx     context.Context
-	running sync.WaitGroup
-	gates   []*Gate
-	crash   []context.CancelFunc
-	rate    int // bytes per second
-	round   time.Duration
-	overdue atomic.Int64 // what the gates are told of their servers' backlog
-	lossy   atomic.Bool  // servers miss notices, as in a snapshot, and see old ones again
+	t        *testing.T
+	ctx      context.Context
+	running  sync.WaitGroup
+	gates    []*bulk.Gate
+	queues   []*tenant.Scheduler
+	crash    []context.CancelFunc
+	rate     int // bytes per second
+	round    time.Duration
+	overdue  atomic.Int64 // what the gates are told of their servers' backlog
+	term     atomic.Uint64
+	observer atomic.Int32 // the ID of an observer, or 0
+	lossy    atomic.Bool  // servers miss notices, as in a snapshot, and see old ones again
 
 	mu       sync.Mutex
 	rng      *rand.Rand
 	busy     time.Time     // until when the links are in use
 	backlog  time.Duration // the longest time that an entry has needed them for
-	notices  []func(*Gate)
+	notices  []func(*bulk.Gate)
 	renewals int
 }
 
@@ -44,15 +49,21 @@ func runModel(t *testing.T, seed uint64, servers, rate int, round time.Duration,
 		defer m.running.Wait()
 		defer cancel()
 		for i := range servers {
-			m.gates = append(m.gates, NewGate(session.Server(i+1), Log{
+			m.gates = append(m.gates, bulk.NewGate(session.Server(i+1), bulk.Log{
 				Round:   func() time.Duration { return round },
 				Backlog: func() time.Duration { return time.Duration(m.overdue.Load()) },
+				Term:    m.term.Load,
 			}))
+		}
+		began := time.Now()
+		for _, g := range m.gates {
+			m.queues = append(m.queues, tenant.NewScheduler(func() time.Duration { return time.Since(began) }, g))
 		}
 		for i, g := range m.gates {
 			alive, crash := context.WithCancel(ctx)
 			m.crash = append(m.crash, crash)
 			m.running.Go(func() { _ = g.Run(alive, m.announcer(i)) }) // it ends with the context
+			m.running.Go(func() { m.queues[i].Run(alive) })
 		}
 		test(m)
 	})
@@ -67,20 +78,23 @@ func (m *model) commit(ctx context.Context, bytes int) error {
 	return sleep.For(ctx, backlog+m.round)
 }
 
-func (m *model) announcer(from int) Announce {
+func (m *model) announcer(from int) bulk.Announce {
 	return func(ctx context.Context, n state.Notice, renew bool) error {
 		if err := m.commit(ctx, 0); err != nil {
 			return err
 		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		apply := func(g *Gate) { g.Observe(state.Header{Server: session.Server(from + 1), Boot: 1}, n) }
+		apply := func(g *bulk.Gate) {
+			g.Observe(state.Header{Server: session.Server(from + 1), Boot: 1}, int(m.observer.Load()) == from+1, n)
+		}
 		m.notices = append(m.notices, apply)
 		for i, g := range m.gates {
 			if !m.lossy.Load() || i == from || m.rng.IntN(2) == 0 {
 				apply(g)
 			}
 			m.notices[m.rng.IntN(len(m.notices))](g) // a duplicate
+			m.queues[i].Resume()
 		}
 		if renew {
 			m.renewals++
@@ -89,21 +103,42 @@ func (m *model) announcer(from int) Announce {
 	}
 }
 
+// request returns the ticket for a write from a new connection, or nil after patience.
+func (m *model) request(server int, namespace string, bytes int, patience time.Duration) (ticket *bulk.Ticket, done func()) {
+	s, c, granted := m.queues[server], new(tenant.Client), make(chan *bulk.Ticket, 1)
+	w := &tenant.Write{Namespace: namespace, Cost: tenant.Cost(1, bytes), Bytes: bytes, Propose: func(t *bulk.Ticket) { granted <- t }}
+	done = func() {
+		s.Done(c)
+		s.Resume()
+	}
+	if ticket, admitted := s.Admit(c, w); admitted {
+		return ticket, done
+	}
+	s.Hold(c, w)
+	select {
+	case ticket = <-granted:
+		return ticket, done
+	case <-time.After(patience):
+	case <-m.ctx.Done():
+	}
+	if s.Withdraw(c, w) {
+		return nil, nil
+	}
+	return <-granted, done
+}
+
 // write reports whether a write was admitted within patience, and applied.
 func (m *model) write(server, bytes int, patience time.Duration) bool {
-	ticket := m.gates[server].Request(bytes)
-	defer ticket.Cancel()
-	select {
-	case <-ticket.Granted():
-	case <-time.After(patience):
-		return false
-	case <-m.ctx.Done():
-		return false
-	}
-	if m.commit(m.ctx, bytes) != nil {
+	return m.writeIn(server, "", bytes, patience)
+}
+
+func (m *model) writeIn(server int, namespace string, bytes int, patience time.Duration) bool {
+	ticket, done := m.request(server, namespace, bytes, patience)
+	if ticket == nil || m.commit(m.ctx, bytes) != nil {
 		return false
 	}
-	ticket.Applied(bytes)
+	ticket.End(bytes)
+	done()
 	return true
 }
 
@@ -141,16 +176,16 @@ func TestGateModel(t *testing.T) {
 					largest = max(largest, bytes)
 					writers = append(writers, m.keepWriting(rng.IntN(servers), bytes, time.Hour))
 				}
-				// The oldest write of a server gets every other one of its turns.
-				time.Sleep(time.Duration(2*servers*len(writers)) * (transfer(largest) + restMax + time.Second))
+				// The first waiting write of a server gets every other one of its turns.
+				time.Sleep(time.Duration(2*servers*len(writers)) * (transfer(largest) + bulk.RestMax + time.Second))
 				for i, writes := range writers {
 					if writes.Load() == 0 {
 						m.t.Errorf("writer %d starves", i)
 					}
 				}
 				// A write counts in full when it commits, so the windows can exceed the horizon by one.
-				limit := 2*transfer(largest) + transfer(servers*baseUnknown) + horizon(round)
-				if transfer(largest) > 2*horizon(round) {
+				limit := 2*transfer(largest) + transfer(servers*bulk.BaseUnknown) + bulk.Horizon(round)
+				if transfer(largest) > 2*bulk.Horizon(round) {
 					limit -= transfer(largest)
 				}
 				if backlog, _, _ := m.counts(); backlog > limit {
@@ -181,12 +216,12 @@ func TestGateIsOpenOnFastLinks(t *testing.T) {
 
 func TestGateSkipsCrashedServer(t *testing.T) {
 	runModel(t, 1, 2, megabyte, time.Millisecond, func(m *model) {
-		<-m.gates[0].Request(megabyte).Granted()
+		m.request(0, "", megabyte, time.Hour)
 		if m.write(1, megabyte, time.Second) {
 			m.t.Error("a write was admitted during another server's turn")
 		}
 		m.crash[0]()
-		if !m.write(1, megabyte, (missedMax+1)*noticeEvery) {
+		if !m.write(1, megabyte, (bulk.MissedMax+1)*bulk.NoticeEvery) {
 			m.t.Error("the crashed server keeps its turn")
 		}
 	})
@@ -224,16 +259,16 @@ func TestGateServesImpatientWriter(t *testing.T) {
 
 func TestGateBoundsTheTurnOfAStuckUpload(t *testing.T) {
 	runModel(t, 1, 2, megabyte, time.Millisecond, func(m *model) {
-		<-m.gates[0].Request(megabyte).Granted() // it is never applied
+		m.request(0, "", megabyte, time.Hour) // it is never applied
 		m.keepWriting(0, megabyte, time.Hour)
 		if !m.write(1, 100_000, time.Millisecond) {
 			m.t.Error("a write that fits the window waits")
 		}
-		if !m.write(1, megabyte, megabyte/uploadRateMin*time.Second+2*noticeEvery) {
+		if !m.write(1, megabyte, megabyte/bulk.UploadRateMin*time.Second+2*bulk.NoticeEvery) {
 			m.t.Error("the other server gets no turn")
 		}
 		time.Sleep(time.Minute)
-		want := int(megabyte/uploadRateMin*time.Second/noticeEvery) - 1
+		want := int(megabyte/bulk.UploadRateMin*time.Second/bulk.NoticeEvery) - 1
 		if _, _, renewals := m.counts(); renewals < want || renewals > want+3 { // the other server has some too
 			m.t.Errorf("%d renewals, want about %d", renewals, want)
 		}
@@ -248,6 +283,7 @@ func TestGateSparesOccasionalWritesATurn(t *testing.T) {
 	}{
 		"distant servers": {250 * time.Millisecond, 200_000, 0},
 		"near servers":    {time.Millisecond, megabyte, 1},
+		"slow disks":      {200 * time.Millisecond, 400_000, 1},
 	} {
 		runModel(t, 1, 5, 100*megabyte, tc.round, func(m *model) {
 			for round := range 5 {
@@ -283,9 +319,9 @@ func TestGateHurriesNoWriteAfterAnotherServersSlowOne(t *testing.T) {
 	runModel(t, 1, 2, megabyte/4, time.Millisecond, func(m *model) {
 		m.running.Go(func() { m.write(0, megabyte, time.Hour) })
 		time.Sleep(time.Second)
-		ticket := m.gates[1].Request(megabyte)
-		time.Sleep(3*time.Second + noticeEvery) // the other server rests
-		if ticket.Hurry() {
+		m.running.Go(func() { m.write(1, megabyte, time.Hour) })
+		time.Sleep(3*time.Second + bulk.NoticeEvery) // the other server rests
+		if m.gates[1].Hurry(megabyte) != nil {
 			m.t.Error("an abandoned write follows the slow one")
 		}
 	})
@@ -293,26 +329,117 @@ func TestGateHurriesNoWriteAfterAnotherServersSlowOne(t *testing.T) {
 
 func TestGateHurriesAbandonedWritesUnlessCommitsAreOverdue(t *testing.T) {
 	runModel(t, 1, 1, megabyte, time.Second, func(m *model) {
-		granted := func(t *Ticket) bool {
-			select {
-			case <-t.Granted():
-				return true
-			default:
-				return false
-			}
-		}
 		g := m.gates[0]
 		m.overdue.Store(int64(time.Minute))
-		first := g.Request(10_000)
-		if first.Hurry() || granted(first) {
+		if g.Hurry(10_000) != nil {
 			m.t.Error("a write is admitted behind overdue commits")
 		}
-		first.Cancel()
 		m.overdue.Store(0)
 		for i, want := range []bool{true, true, false} {
-			if ticket := g.Request(megabyte / 2); !ticket.Hurry() || granted(ticket) != want {
-				m.t.Errorf("half a megabyte, number %d: granted = %t", i, !want)
+			if granted := g.Hurry(megabyte/2) != nil; granted != want {
+				m.t.Errorf("half a megabyte, number %d: granted = %t", i, granted)
 			}
 		}
 	})
+}
+
+func TestGateLetsLightWriterPassBulkLoad(t *testing.T) {
+	for name, namespaces := range map[string][2]string{
+		"namespaces": {"busy", "light"}, "sessions": {"", ""}, "teammates": {"team", "team"},
+	} {
+		runModel(t, 1, 1, 6*megabyte, time.Millisecond, func(m *model) {
+			for range 200 {
+				m.running.Go(func() {
+					for m.writeIn(0, namespaces[0], 100_000, time.Hour) {
+					}
+				})
+			}
+			time.Sleep(10 * time.Second)
+			for range 20 {
+				began := time.Now()
+				_ = m.commit(m.ctx, 8000) // the context outlives the test
+				small := time.Since(began)
+				m.writeIn(0, namespaces[1], 10_000, time.Hour)
+				if large := time.Since(began) - small; large > 2*small {
+					m.t.Errorf("%s: 10,000 bytes take %v, and 8,000 bytes %v", name, large, small)
+				}
+			}
+		})
+	}
+}
+
+func TestGateStarvesNoWriteThatFitsTheWindow(t *testing.T) {
+	runModel(t, 1, 1, megabyte, time.Millisecond, func(m *model) {
+		for range 100 {
+			m.keepWriting(0, 10_000, time.Hour)
+		}
+		time.Sleep(5 * time.Second)
+		// An equal share of the link carries it in 20 s.
+		if !m.write(0, 200_000, 20*time.Second) {
+			m.t.Error("smaller writes keep the window full")
+		}
+	})
+}
+
+func TestVoterWaitsForObserverOnlyOnSlowLinks(t *testing.T) {
+	for rate, passes := range map[int]bool{10 * megabyte: true, megabyte / 4: false} {
+		runModel(t, 1, 3, rate, time.Millisecond, func(m *model) {
+			m.observer.Store(3)
+			m.write(0, megabyte, time.Hour)
+			time.Sleep(2 * bulk.RestMax)
+			m.request(2, "", megabyte, time.Hour) // it is still being uploaded
+			if got := m.write(0, 2*megabyte, 10*time.Millisecond); got != passes {
+				m.t.Errorf("at %d bytes per second, the voter passes: %t", rate, got)
+			}
+		})
+	}
+}
+
+func TestObserverGetsTurnsBetweenBusyVoters(t *testing.T) {
+	runModel(t, 1, 3, megabyte, time.Millisecond, func(m *model) {
+		m.observer.Store(3)
+		m.keepWriting(0, megabyte, time.Hour)
+		m.keepWriting(1, megabyte, time.Hour)
+		for range 5 {
+			if !m.write(2, megabyte, 10*time.Second) {
+				m.t.Fatal("the observer starves")
+			}
+		}
+	})
+}
+
+func TestGateIsBusyOnlyWhileTurnHoldsUpTheServer(t *testing.T) {
+	runModel(t, 1, 2, megabyte/4, time.Millisecond, func(m *model) {
+		want := func(when string, sender, other bool) {
+			if m.gates[0].Busy() != sender || m.gates[1].Busy() != other {
+				m.t.Errorf("%s: busy = %t and %t", when, m.gates[0].Busy(), m.gates[1].Busy())
+			}
+		}
+		ticket, _ := m.request(0, "", megabyte, time.Hour)
+		time.Sleep(2 * time.Second)
+		want("during the upload", true, false)
+		m.running.Go(func() { _ = m.commit(m.ctx, megabyte) }) // the context outlives it
+		time.Sleep(2 * time.Second)
+		want("during the replication", true, true)
+		time.Sleep(2*time.Second + bulk.NoticeEvery)
+		ticket.End(megabyte)
+		want("just afterwards", true, true)
+		time.Sleep(2 * bulk.RestMax)
+		want("later", false, false)
+	})
+}
+
+func TestGateIgnoresCommitThatSpansElection(t *testing.T) {
+	for elections, narrows := range []bool{true, false} {
+		runModel(t, 1, 1, megabyte, time.Millisecond, func(m *model) {
+			g := m.gates[0]
+			ticket := g.Admit(10_000)
+			time.Sleep(3 * time.Second)
+			m.term.Add(uint64(elections))
+			ticket.End(10_000)
+			if got := g.Window() < bulk.BaseUnknown; got != narrows {
+				m.t.Errorf("after %d elections the window has %d bytes", elections, g.Window())
+			}
+		})
+	}
 }

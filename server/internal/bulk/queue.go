@@ -22,14 +22,16 @@ type place struct {
 	number uint64
 	rank   uint64 // 0 if the server is not queued
 	missed int
+
+	observer bool
 }
 
 // observe records an applied notice.
-func (q *queue) observe(server session.Server, boot session.Boot, n state.Notice) {
+func (q *queue) observe(server session.Server, boot session.Boot, observer bool, n state.Notice) {
 	if last := q.places[server]; boot < last.boot || boot == last.boot && n.Number <= last.number {
 		return
 	}
-	p := place{boot: boot, number: n.Number, rank: n.Rank}
+	p := place{boot: boot, number: n.Number, rank: n.Rank, observer: observer}
 	if n.Queued && n.Rank == 0 {
 		for _, other := range q.places {
 			p.rank = max(p.rank, other.rank)
@@ -59,14 +61,16 @@ func (q *queue) empty() bool {
 	return true
 }
 
-// first reports whether it is this server's turn. Ranks are equal only if views have differed.
-func (q *queue) first() bool {
-	own := q.rank()
+// first reports whether no server is ahead of this one. With passObservers, only voters count as
+// ahead of a voter. Ranks are equal only if views have differed.
+func (q *queue) first(passObservers bool) bool {
+	own := q.places[q.self]
 	for id, p := range q.places {
-		ahead := p.rank < own || p.rank == own && id < q.self
-		if ahead && p.queued() {
+		ahead := p.rank < own.rank || p.rank == own.rank && id < q.self
+		passed := passObservers && p.observer && !own.observer
+		if ahead && p.queued() && !passed {
 			return false
 		}
 	}
-	return own != 0
+	return own.rank != 0
 }

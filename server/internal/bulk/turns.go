@@ -2,7 +2,6 @@ package bulk
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"github.com/coxswain-io/coxswain/server/state"
@@ -36,7 +35,6 @@ type turnTaker struct {
 	noticedAt  time.Time
 	slowest    time.Duration // of the notices since the turn's write was granted
 	renewUntil time.Time
-	turns      int
 }
 
 // Run takes turns for the waiting writes until ctx is canceled or announce fails.
@@ -67,43 +65,36 @@ func (t *turnTaker) takeTurn(ctx context.Context) error {
 	if err := t.send(ctx, state.Notice{Queued: true}); err != nil {
 		return err
 	}
-	if err := t.stayUntil(ctx, t.queue.first); err != nil {
+	if err := t.stayUntil(ctx, t.hasTurn); err != nil {
 		return err
 	}
-	t.turns++
-	for ticket := t.grantNext(); ticket != nil; ticket = t.grantNext() {
-		t.slowest = 0
-		t.renewUntil = time.Now().Add(time.Duration(ticket.bytes) * time.Second / uploadRateMin)
-		over := func() bool { return ticket.state != inFlight || time.Now().After(t.renewUntil) }
-		if err := t.stayUntil(ctx, over); err != nil {
-			return err
-		}
-		t.renewUntil = time.Time{}
-		if t.check(func() bool { return ticket.state != canceled }) {
-			rested := time.Now().Add(min(t.slowest-harmlessMax, restMax))
-			return t.stayUntil(ctx, func() bool { return !time.Now().Before(rested) })
-		}
+	ticket, err := t.offer(ctx)
+	if ticket == nil || err != nil {
+		return err
 	}
-	return nil
+	t.slowest = 0
+	t.renewUntil = time.Now().Add(time.Duration(ticket.bytes) * time.Second / uploadRateMin)
+	if err := t.stayUntil(ctx, func() bool { return t.turn == nil || time.Now().After(t.renewUntil) }); err != nil {
+		return err
+	}
+	t.renewUntil = time.Time{}
+	rested := time.Now().Add(min(t.slowest-harmlessMax, restMax))
+	return t.stayUntil(ctx, func() bool { return !time.Now().Before(rested) })
 }
 
-// grantNext grants a waiting ticket, or returns nil if none needs a turn. Every other turn goes to
-// the oldest, which bounds the wait. The rest are drawn by lot, because a client that gives up and
-// retries every few seconds might never become the oldest.
-func (t *turnTaker) grantNext() *Ticket {
+// offer lets a write take the turn, and returns its ticket. It returns nil if none does so
+// promptly, or if the write has already ended.
+func (t *turnTaker) offer(ctx context.Context) (*Ticket, error) {
+	t.mu.Lock()
+	t.offered = true
+	t.mu.Unlock()
+	signal(t.opened)
+	expires := time.Now().Add(noticeEvery)
+	err := t.stayUntil(ctx, func() bool { return !t.offered || !t.wanted || time.Now().After(expires) })
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.needsTurn() {
-		return nil
-	}
-	next := 0
-	if t.turns%2 == 0 {
-		next = rand.IntN(len(t.waiting))
-	}
-	ticket := t.grant(next)
-	ticket.inTurn = true
-	t.inTurn += ticket.bytes
-	return ticket
+	t.offered = false
+	return t.turn, err
 }
 
 // stayUntil keeps the server's place in the queue until done, which runs under the gate's lock,
@@ -134,13 +125,14 @@ func (t *turnTaker) check(condition func() bool) bool {
 
 func (t *turnTaker) send(ctx context.Context, n state.Notice) error {
 	t.notices++
-	n.Number, t.noticedAt = t.notices, time.Now()
+	t.mu.Lock()
+	began := t.mark()
+	t.mu.Unlock()
+	n.Number, t.noticedAt = t.notices, began.at
 	err := t.announce(ctx, n, t.noticedAt.Before(t.renewUntil))
-	took := time.Since(t.noticedAt)
-	t.slowest = max(t.slowest, took)
+	t.slowest = max(t.slowest, time.Since(t.noticedAt))
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// A notice that waited behind another server's write shows that the links are slow.
-	t.window.commit(time.Now(), horizon(t.log.Round()), took, 0)
+	t.measure(began, 0) // a notice that waited behind another server's write shows slow links
 	return err
 }

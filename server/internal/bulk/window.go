@@ -45,13 +45,15 @@ func (w *window) recent(now time.Time, horizon time.Duration) float64 {
 }
 
 // commit records a write. Of one that took longer than the horizon, only the last part is recent.
-func (w *window) commit(now time.Time, horizon, took time.Duration, bytes int) {
+func (w *window) commit(now time.Time, round, took time.Duration, bytes int) {
+	horizon := horizon(round)
+	transfer := took - round // slow disks and long links do not make a link narrow
 	share := float64(horizon) / float64(max(took, horizon))
 	w.committed = w.recent(now, horizon) + share*float64(bytes)
 	w.at = now
 	if took > horizon+slowExcess {
 		w.slowAt = now
-	} else if bytes > baseUnknown && fastShare*took*baseFast <= horizon*time.Duration(bytes) {
+	} else if bytes > baseUnknown && fastShare*transfer*baseFast <= horizon*time.Duration(bytes) {
 		w.fastAt = now
 	}
 }

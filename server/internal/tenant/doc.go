@@ -1,8 +1,8 @@
 // Package tenant shares one server among its tenants.
 //
-// [Scheduler] keeps deep write pipelines from delaying other writers. [Accounts] holds the
-// server-local limits and measurements of each namespace. [EffectOf] decides which writes are
-// exempt from limits. Nothing here is replicated, and callers supply the time.
+// [Scheduler] decides whose write goes next, so that deep pipelines delay no other writer.
+// [Accounts] holds the server-local limits and measurements of each namespace. [EffectOf] decides
+// which writes are exempt from limits. Nothing here is replicated, and callers supply the time.
 //
 // # Scheduling
 //
@@ -14,6 +14,13 @@
 // Busy tenants share a server's window equally. It grows with commit latency, and carries roughly
 // 80,000 small writes or 160 MB per second at best. Heartbeats overtake held writes. Beyond 4 MiB
 // or 4,096 held writes, the server stops reading from the connection and keeps its session alive.
+//
+// # Large writes
+//
+// A write over [bulk.SmallBytesMax] is scheduled even without contention, because it also needs a
+// ticket from the gate. While tickets are scarce, the tenant that has waited longest per byte goes
+// first, and likewise the connection within a tenant. So backlogged tenants send equal bytes, and a
+// light writer passes a bulk load. Writes that need a turn delay only their own connection.
 //
 // # Exempt writes
 //

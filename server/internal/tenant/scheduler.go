@@ -2,107 +2,147 @@ package tenant
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
 )
 
 // shareMin is the least work that a tenant may have in flight.
 const shareMin = 4
 
-// Scheduler holds writes back in front of the proposer while there is [Contention]. Tenants with a
-// backlog split a window equally, and a tenant's connections take turns. Holding a write does not
-// block its connection, which keeps serving heartbeats. A connection's writes stay in order.
+// Scheduler holds writes back in front of the proposer while there is [Contention], or while the
+// gate has no ticket for them. Tenants with a backlog split a window equally, and a tenant's
+// connections take turns. Holding a write does not block its connection, which keeps serving
+// heartbeats. A connection's writes stay in order.
 type Scheduler struct {
 	Contention Contention
 
 	now  func() time.Duration
+	gate *bulk.Gate
 	wake chan struct{} // capacity 1: held writes may be admissible
 
 	mu         sync.Mutex
 	window     window
 	namespaces map[string]*flow // those with scheduled writes
 	backlogged []*flow          // those with held writes
+	large      int              // number of large held writes
+	gateFull   bool             // a write waits for capacity in the gate's window; none may pass it
+	turns      int              // taken so far
 }
 
 // flow is the scheduled writes of one tenant.
 type flow struct {
 	namespace string
-	clients   int       // with scheduled writes
-	inFlight  int       // total cost
-	waiting   []*Client // those with held writes, in round-robin order
+	clients   int           // with scheduled writes
+	inFlight  int           // total cost
+	waiting   []*Client     // those with held writes, in round-robin order
+	since     time.Duration // when its backlog began, or it last got a ticket
 }
 
 // Client is the scheduler's state for one connection. The zero value is ready to use.
 type Client struct {
+	Unordered bool // its writes may pass one that needs a turn
+
 	unproposed atomic.Int32 // held writes whose Propose has not returned
 
 	// Guarded by Scheduler.mu.
 	flow     *flow // nil without scheduled writes
-	held     []Write
+	held     []*Write
 	inFlight []admission
+	since    time.Duration // like flow.since
 }
 
 // Write is a write to schedule.
 type Write struct {
 	Namespace string // empty if the connection is its own tenant
 	Cost      int
+	Bytes     int
 	Release   bool // see [Releases]
-	Propose   func()
-	Discard   func() // called instead of Propose by [Scheduler.Close], under its lock; may be nil
+	Hurried   bool // its client has just left; see [bulk.Gate.Hurry]
+
+	// Run calls these for a held write, without a lock.
+	Propose  func(*bulk.Ticket) // takes over the ticket, which is nil if the write needs none
+	Needless func() bool        // reports whether a large write has shed its payload; may be nil
+
+	needless bool // owned by Run
 }
 
 type admission struct {
-	cost int
-	at   time.Duration
+	cost      int
+	at        time.Duration
+	contended bool
 }
 
 // NewScheduler returns a scheduler that reads a monotonic clock.
-func NewScheduler(now func() time.Duration) *Scheduler {
-	return &Scheduler{now: now, wake: make(chan struct{}, 1), namespaces: map[string]*flow{}}
+func NewScheduler(now func() time.Duration, gate *bulk.Gate) *Scheduler {
+	return &Scheduler{now: now, gate: gate, wake: make(chan struct{}, 1), namespaces: map[string]*flow{}}
 }
 
-// Applies reports whether c's next write must go through Submit. If not, c proposes it directly.
-func (s *Scheduler) Applies(c *Client) bool { return s.Contention.Present() || c.unproposed.Load() > 0 }
+// Applies reports whether c's next write, of the given size, must go through Admit or Hold. If not,
+// c proposes it directly.
+func (s *Scheduler) Applies(c *Client, bytes int) bool {
+	return bytes > bulk.SmallBytesMax || s.Contention.Present() || c.Holds()
+}
 
-// Submit proposes w, or holds it for Run and returns true. Applies and Submit must not be called
-// concurrently for one client.
-func (s *Scheduler) Submit(c *Client, w Write) (held bool) {
+// Holds reports whether a held write of c has yet to be proposed.
+func (c *Client) Holds() bool { return c.unproposed.Load() > 0 }
+
+// Admit reports whether the caller may propose w now, and returns its ticket if it needs one.
+// Applies, Admit and Hold must not be called concurrently for one client.
+func (s *Scheduler) Admit(c *Client, w *Write) (ticket *bulk.Ticket, admitted bool) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	f, now := s.join(c, w.Namespace), s.now()
 	// A release skips its tenant's queue, unless it is part of a pipeline of deletes.
-	admissible := len(f.waiting) == 0 && f.inFlight < s.share(now) || w.Release && len(c.inFlight) < shareMin
-	if admissible && c.unproposed.Load() == 0 {
-		c.admit(w.Cost, now)
-		s.mu.Unlock()
-		w.Propose()
-		return false
+	admitted = len(f.waiting) == 0 && f.inFlight < s.share(now) || w.Release && len(c.inFlight) < shareMin || w.Hurried
+	admitted = admitted && (c.Unordered || !c.Holds())
+	if admitted && w.needsTicket() {
+		ticket = s.ticketFor(w)
+		admitted = ticket != nil
 	}
+	if admitted {
+		s.admit(c, w, now)
+	}
+	s.leaveIfIdle(c)
+	return ticket, admitted
+}
+
+// Hold queues a write that was not admitted, for Run to propose.
+func (s *Scheduler) Hold(c *Client, w *Write) {
+	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(f.waiting) == 0 {
-		s.backlogged = append(s.backlogged, f)
+	f, now := s.join(c, w.Namespace), s.now()
+	if w.isLarge() {
+		s.large++
+	}
+	if len(f.waiting) == 0 || s.large > 0 { // otherwise f has used its share, and Resume will follow
 		s.signal()
 	}
+	if len(f.waiting) == 0 {
+		s.backlogged, f.since = append(s.backlogged, f), now
+	}
 	if len(c.held) == 0 {
-		f.waiting = append(f.waiting, c)
+		f.waiting, c.since = append(f.waiting, c), now
 	}
 	c.held = append(c.held, w)
 	c.unproposed.Add(1)
-	return true
 }
 
-// Done reports that c's oldest submitted write has been applied. It must not follow Close.
+// Done reports that c's oldest admitted write has been applied. It must not follow Close.
 func (s *Scheduler) Done(c *Client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := c.inFlight[0]
 	c.inFlight = c.inFlight[1:]
 	c.flow.inFlight -= a.cost
-	s.window.completed(a.at, s.now(), a.cost)
-	if len(c.inFlight)+len(c.held) == 0 {
-		s.leave(c)
+	if a.contended { // otherwise its latency includes an unlimited backlog
+		s.window.completed(a.at, s.now(), a.cost)
 	}
+	s.leaveIfIdle(c)
 }
 
 // Resume admits held writes in place of those that are done. Calling it once after a batch of Done
@@ -110,91 +150,189 @@ func (s *Scheduler) Done(c *Client) {
 func (s *Scheduler) Resume() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.backlogged) > 0 {
+		s.signal()
+	}
+}
+
+// Hurry marks all of c's held writes as hurried.
+func (s *Scheduler) Hurry(c *Client) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, w := range c.held {
+		w.Hurried = true
+	}
 	s.signal()
 }
 
-// Close discards c's held writes and frees its part of the window. It must be called again after a
-// Submit that raced with it.
+// Withdraw discards a held write. It returns false if w has been admitted.
+func (s *Scheduler) Withdraw(c *Client, w *Write) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.Index(c.held, w)
+	if i >= 0 {
+		s.discard(c, i, i+1)
+		s.leaveIfIdle(c)
+	}
+	return i >= 0
+}
+
+// Close discards c's held writes and frees its part of the window. It must be called again after an
+// Admit or Hold that raced with it.
 func (s *Scheduler) Close(c *Client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f := c.flow
-	if f == nil {
+	if c.flow == nil {
 		return
 	}
 	for _, a := range c.inFlight {
-		f.inFlight -= a.cost
+		c.flow.inFlight -= a.cost
 	}
-	for _, w := range c.held {
-		if w.Discard != nil {
-			w.Discard()
-		}
-	}
-	f.waiting = slices.DeleteFunc(f.waiting, func(other *Client) bool { return other == c })
-	s.dropDrained()
-	s.leave(c)
-	s.signal()
+	c.inFlight = nil
+	s.discard(c, 0, len(c.held))
+	s.leaveIfIdle(c)
 }
 
 // Run proposes held writes until ctx is canceled.
 func (s *Scheduler) Run(ctx context.Context) {
+	var recheck <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.wake:
-			for _, g := range s.grant() {
-				g.run()
-			}
+		case <-s.gate.Opened(): // a turn must not go to a needless write
+			s.recheck()
+		case <-recheck:
+			recheck = nil
+			s.recheck()
+		}
+		grants, largeLeft := s.grant()
+		if largeLeft && recheck == nil {
+			recheck = time.After(recheckEvery)
+		}
+		for _, g := range grants {
+			g.run()
 		}
 	}
 }
 
 // granted is a held write that has been admitted.
 type granted struct {
-	client  *Client
-	propose func()
+	client *Client
+	write  *Write
+	ticket *bulk.Ticket
 }
 
 func (g granted) run() {
-	g.propose()
+	g.write.Propose(g.ticket)
 	g.client.unproposed.Add(-1)
 }
 
-// grant admits each backlogged tenant's writes up to its share, or all once contention is over.
-func (s *Scheduler) grant() (grants []granted) {
+// grant admits one write per backlogged tenant and round, until each has its share or waits for
+// the gate. It also reports whether large writes remain.
+func (s *Scheduler) grant() (grants []granted, largeLeft bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := s.now()
-	share, contended := s.share(now), s.Contention.Present()
-	for _, f := range s.backlogged {
-		for len(f.waiting) > 0 && (f.inFlight < share || !contended) {
-			c := f.waiting[0]
-			w := c.held[0]
-			c.held[0], f.waiting[0] = Write{}, nil
-			if c.held, f.waiting = c.held[1:], f.waiting[1:]; len(c.held) > 0 {
-				f.waiting = append(f.waiting, c)
+	now, gateWindow := s.now(), 0
+	if s.large > 0 {
+		s.sortBacklog(now)
+		gateWindow = s.gate.Window()
+	}
+	s.gateFull = false
+	share := s.share(now)
+	for before := -1; before < len(grants); s.dropDrained() {
+		before = len(grants)
+		for _, f := range s.backlogged {
+			if f.inFlight < share {
+				grants = s.grantNext(grants, f, gateWindow, now)
 			}
-			c.admit(w.Cost, now)
-			grants = append(grants, granted{c, w.Propose})
 		}
 	}
-	s.dropDrained()
-	return grants
+	return s.grantTurn(grants, gateWindow, now), s.large > 0
 }
 
 // The remaining methods require s.mu.
 
+// grantNext appends the next admissible write of f, if it has one.
+func (s *Scheduler) grantNext(grants []granted, f *flow, gateWindow int, now time.Duration) []granted {
+	for _, c := range f.waiting {
+		for i, w := range c.candidates() {
+			if !w.needsTicket() {
+				return append(grants, s.take(c, i, nil, now))
+			}
+			if ticket := s.ticketFor(w); ticket != nil {
+				return append(grants, s.take(c, i, ticket, now))
+			}
+			if w.Bytes <= gateWindow {
+				s.gateFull = true
+				break
+			}
+		}
+	}
+	return grants
+}
+
+// candidates returns the held writes of which one may go next.
+func (c *Client) candidates() []*Write {
+	if c.Unordered {
+		return c.held
+	}
+	return c.held[:1]
+}
+
+// take admits c.held[i], and moves c to the end of its tenant's round.
+func (s *Scheduler) take(c *Client, i int, ticket *bulk.Ticket, now time.Duration) granted {
+	w, f := c.held[i], c.flow
+	c.held = without(c.held, i)
+	f.waiting = without(f.waiting, slices.Index(f.waiting, c))
+	if len(c.held) > 0 {
+		f.waiting = append(f.waiting, c)
+	}
+	c.since = now
+	if w.isLarge() {
+		f.since = now
+		s.large--
+	}
+	s.admit(c, w, now)
+	return granted{c, w, ticket}
+}
+
+// without removes queue[i], in time proportional to i.
+func without[T any](queue []*T, i int) []*T {
+	copy(queue[1:], queue[:i])
+	queue[0] = nil
+	return queue[1:]
+}
+
+// discard removes c.held[from:to].
+func (s *Scheduler) discard(c *Client, from, to int) {
+	for _, w := range c.held[from:to] {
+		if w.isLarge() {
+			s.large--
+		}
+	}
+	c.unproposed.Add(int32(from - to))
+	c.held = slices.Delete(c.held, from, to)
+	if len(c.held) == 0 {
+		c.flow.waiting = slices.DeleteFunc(c.flow.waiting, func(other *Client) bool { return other == c })
+		s.dropDrained()
+	}
+	s.signal()
+}
+
+// share returns the cost that each tenant may have in flight.
 func (s *Scheduler) share(now time.Duration) int {
+	if !s.Contention.Present() {
+		return math.MaxInt
+	}
 	return max(s.window.at(now)/max(len(s.backlogged), 1), shareMin)
 }
 
 func (s *Scheduler) signal() {
-	if len(s.backlogged) > 0 {
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+	select {
+	case s.wake <- struct{}{}:
+	default:
 	}
 }
 
@@ -207,8 +345,10 @@ func (s *Scheduler) join(c *Client, namespace string) *flow {
 	if c.flow != nil {
 		return c.flow
 	}
-	if c.flow = s.namespaces[namespace]; c.flow == nil {
-		if c.flow = (&flow{namespace: namespace}); namespace != "" {
+	c.flow = s.namespaces[namespace]
+	if c.flow == nil {
+		c.flow = &flow{namespace: namespace}
+		if namespace != "" {
 			s.namespaces[namespace] = c.flow
 		}
 	}
@@ -216,14 +356,18 @@ func (s *Scheduler) join(c *Client, namespace string) *flow {
 	return c.flow
 }
 
-func (s *Scheduler) leave(c *Client) {
-	if c.flow.clients--; c.flow.clients == 0 {
+func (s *Scheduler) leaveIfIdle(c *Client) {
+	if len(c.inFlight)+len(c.held) > 0 {
+		return
+	}
+	c.flow.clients--
+	if c.flow.clients == 0 {
 		delete(s.namespaces, c.flow.namespace)
 	}
 	c.flow, c.held, c.inFlight = nil, nil, nil
 }
 
-func (c *Client) admit(cost int, now time.Duration) {
-	c.inFlight = append(c.inFlight, admission{cost, now})
-	c.flow.inFlight += cost
+func (s *Scheduler) admit(c *Client, w *Write, now time.Duration) {
+	c.inFlight = append(c.inFlight, admission{w.Cost, now, s.Contention.Present()})
+	c.flow.inFlight += w.Cost
 }

@@ -6,11 +6,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/session"
 )
 
+func newGate() *bulk.Gate {
+	instant := func() time.Duration { return 0 }
+	return bulk.NewGate(1, bulk.Log{Round: instant, Backlog: instant, Term: func() uint64 { return 1 }})
+}
+
 // TestSchedulerModel interleaves readers, the dispatcher, Apply, disconnects and changes in
-// contention. Each write must be proposed once and in order, with no lost wakeup or leaked state.
+// contention. Each write must be proposed once and in order, and with a ticket if it is large. No
+// wakeup may be lost and no state leaked.
 func TestSchedulerModel(t *testing.T) {
 	type connection struct {
 		Client
@@ -19,9 +26,14 @@ func TestSchedulerModel(t *testing.T) {
 	}
 	for seed := range uint64(300) {
 		random, now := rand.New(rand.NewPCG(seed, 0)), time.Duration(0)
-		s := NewScheduler(func() time.Duration { return now })
+		gate := newGate()
+		s := NewScheduler(func() time.Duration { return now }, gate)
 		conns := []*connection{{}, {}, {}, {}, {}}
-		var log []*connection
+		type entry struct {
+			*connection
+			ticket *bulk.Ticket
+		}
+		var log []entry
 		var grants []granted
 		dispatch := func() {
 			if len(grants) > 0 {
@@ -29,36 +41,44 @@ func TestSchedulerModel(t *testing.T) {
 				grants = grants[1:]
 			} else if len(s.wake) > 0 {
 				<-s.wake
-				grants = s.grant()
+				grants, _ = s.grant()
 			}
 		}
 		apply := func() {
 			if len(log) == 0 {
 				return
 			}
+			log[0].ticket.End(1) // which keeps the window narrow
 			if !log[0].closed {
 				s.Done(&log[0].Client)
-				s.Resume()
 			}
+			s.Resume()
 			log = log[1:]
 		}
 		write := func(c *connection) {
 			c.sent++
-			number, scheduled := c.sent, s.Applies(&c.Client)
-			propose := func() {
-				if c.proposed++; c.proposed != number {
-					t.Fatalf("seed %d: write %d was proposed in position %d", seed, number, c.proposed)
+			bytes := []int{100, 100, 10_000, 200_000}[random.IntN(4)]
+			number, scheduled := c.sent, s.Applies(&c.Client, bytes)
+			propose := func(ticket *bulk.Ticket) {
+				c.proposed++
+				if c.proposed != number || (ticket != nil) != (bytes > bulk.SmallBytesMax) {
+					t.Fatalf("seed %d: write %d of %d bytes was proposed in position %d with ticket %v", seed, number, bytes, c.proposed, ticket)
 				}
 				if scheduled {
-					log = append(log, c)
+					log = append(log, entry{c, ticket})
 				}
 			}
-			if scheduled {
-				s.Submit(&c.Client, Write{
-					Namespace: []string{"", "a", "b"}[random.IntN(3)], Cost: 1 + random.IntN(20), Release: random.IntN(5) == 0, Propose: propose,
-				})
+			if !scheduled {
+				propose(nil)
+				return
+			}
+			w := &Write{
+				Namespace: []string{"", "a", "b"}[random.IntN(3)], Cost: 1 + random.IntN(20), Bytes: bytes, Release: random.IntN(5) == 0, Propose: propose,
+			}
+			if ticket, admitted := s.Admit(&c.Client, w); admitted {
+				propose(ticket)
 			} else {
-				propose()
+				s.Hold(&c.Client, w)
 			}
 		}
 		for range 600 {
@@ -70,6 +90,8 @@ func TestSchedulerModel(t *testing.T) {
 				conns[i] = new(connection)
 			case step < 6:
 				s.Contention.light.Store(random.Int32N(3))
+			case step < 7:
+				s.Hurry(&conns[i].Client)
 			case step < 40:
 				write(conns[i])
 			case step < 75:
@@ -83,17 +105,18 @@ func TestSchedulerModel(t *testing.T) {
 			apply()
 		}
 		stuck := slices.ContainsFunc(conns, func(c *connection) bool { return c.proposed != c.sent || c.flow != nil })
-		if stuck || len(s.namespaces)+len(s.backlogged) > 0 {
+		if stuck || len(s.namespaces)+len(s.backlogged)+s.large+gate.InFlight() > 0 {
 			t.Fatalf("seed %d: writes are stuck or state has leaked", seed)
 		}
 	}
 }
 
 func TestSchedulerAdmitsOtherTenantsAndReleases(t *testing.T) {
-	s := NewScheduler(func() time.Duration { return 0 })
+	s := NewScheduler(func() time.Duration { return 0 }, nil)
 	s.Contention.light.Store(1)
 	held := func(namespace string, release bool) bool {
-		return s.Submit(new(Client), Write{Namespace: namespace, Cost: 1, Release: release, Propose: func() {}})
+		_, admitted := s.Admit(new(Client), &Write{Namespace: namespace, Cost: 1, Release: release})
+		return !admitted
 	}
 	for i := range 100 {
 		if got := held("busy", false); got != (i >= windowMin) {
@@ -102,6 +125,26 @@ func TestSchedulerAdmitsOtherTenantsAndReleases(t *testing.T) {
 	}
 	if held("quiet", false) || held("", false) || held("busy", true) {
 		t.Error("another tenant's write or a lock release was held")
+	}
+}
+
+func TestOnlyUnorderedWritesPassOneThatNeedsTurn(t *testing.T) {
+	for unordered, want := range map[bool]int{false: 0, true: 1} {
+		s, c := NewScheduler(func() time.Duration { return 0 }, newGate()), &Client{Unordered: unordered}
+		s.Hold(c, &Write{Cost: 1, Bytes: 1 << 20})
+		s.Hold(c, &Write{Cost: 1, Bytes: 10_000})
+		if grants, _ := s.grant(); len(grants) != want {
+			t.Errorf("unordered = %t: %d writes were admitted", unordered, len(grants))
+		}
+	}
+}
+
+func TestNeedlessWriteNeedsNoTurn(t *testing.T) {
+	s := NewScheduler(func() time.Duration { return 0 }, newGate())
+	s.Hold(new(Client), &Write{Cost: 1, Bytes: 1 << 20, Needless: func() bool { return true }})
+	s.recheck()
+	if grants, largeLeft := s.grant(); len(grants) != 1 || grants[0].ticket != nil || largeLeft {
+		t.Errorf("got %+v, %t", grants, largeLeft)
 	}
 }
 
@@ -162,10 +205,10 @@ func TestThrottleAllowsBurstPlusRate(t *testing.T) {
 
 // BenchmarkUncontendedWrite measures what scheduling adds to each write of a lone tenant.
 func BenchmarkUncontendedWrite(b *testing.B) {
-	s, c := NewScheduler(nil), new(Client)
+	s, c := NewScheduler(nil, nil), new(Client)
 	for i := 0; b.Loop(); i++ {
 		s.Contention.Observe(time.Duration(i)*10*time.Microsecond, session.ID(i%64), 1, func(session.ID) string { return "a" })
-		if s.Applies(c) {
+		if s.Applies(c, 100) {
 			b.Fatal("equal writers were scheduled")
 		}
 	}

@@ -1,0 +1,62 @@
+package server
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/measure"
+)
+
+// holdWrite hands a copy of w to the scheduler, which proposes it after the reader has moved on and
+// reused its buffer. Only the reader calls it.
+func (c *conn) holdWrite(w proposal, load tenant.Write) {
+	w.body, w.readAt = bytes.Clone(w.body), c.arrived
+	if w.closes && !w.large() {
+		c.heldClose.Store(&w)
+	}
+	load.Needless = func() bool {
+		c.omitNeedlessPayload(&w)
+		return !w.large()
+	}
+	load.Propose = func(ticket *bulk.Ticket) {
+		c.omitNeedlessPayload(&w)
+		c.propose(&w, ticket)
+	}
+	c.hold(&c.scheduled, &load)
+}
+
+// drainHeld gives the held writes of a client that has left their hangUpGrace. It returns when they
+// are proposed, or when the oldest pending request is that old: until c closes, none of its writes
+// counts as abandoned. The caller holds c.mu.
+func (c *conn) drainHeld() {
+	for c.scheduled.Holds() && c.queue.len() > 0 {
+		left := c.queue.front().subject.arrived + hangUpGrace - measure.Now()
+		if left <= 0 {
+			return
+		}
+		c.scheduler.Hurry(&c.scheduled)
+		expiry := time.AfterFunc(left, func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.capacity.Broadcast()
+		})
+		c.capacity.Wait()
+		expiry.Stop()
+	}
+}
+
+// proposeHeldClose proposes a request to close the session that was still held when c closed. Such
+// a request is never abandoned. Like a handshake, it must not block without a quorum.
+func (c *conn) proposeHeldClose() {
+	if c.heldClose.Load() == nil {
+		return
+	}
+	c.proposer.AddHandshake(func(b *batch) {
+		if w := c.heldClose.Load(); w != nil { // under the proposer's lock, as in encode
+			c.encode(b, w)
+			b.Await(&c.writer, c.waiterFor(w, nil))
+		}
+	})
+}

@@ -1,0 +1,104 @@
+package server
+
+import (
+	"time"
+
+	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
+	"github.com/coxswain-io/coxswain/server/internal/proposer"
+	"github.com/coxswain-io/coxswain/server/internal/tenant"
+	"github.com/coxswain-io/coxswain/server/measure"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// submit proposes w, or leaves that to the scheduler. For a large write it waits for the ticket and
+// returns how long that took. If it returns an error, w is finished and was not proposed.
+func (w *etcdWrite) submit(outline *wire.Request) (held time.Duration, err error) {
+	c, large := w.client, w.bytes > bulk.SmallBytesMax
+	queue := &c.scheduled
+	if large {
+		queue = &c.scheduledLarge
+	}
+	c.submitting.Lock()
+	if !c.scheduler.Applies(queue, w.bytes) {
+		w.propose(&c.writer, nil, nil)
+		c.submitting.Unlock()
+		return 0, nil
+	}
+	load := c.loadOf(outline, w.bytes, w.cost)
+	if ticket, admitted := c.scheduler.Admit(queue, &load); admitted {
+		w.propose(&c.writer, queue, ticket)
+		c.submitting.Unlock()
+		return 0, nil
+	}
+	granted := make(chan struct{})
+	load.Propose = func(ticket *bulk.Ticket) {
+		close(granted)
+		w.propose(&c.writer, queue, ticket)
+	}
+	c.hold(queue, &load)
+	c.submitting.Unlock()
+	if !large {
+		return 0, nil
+	}
+	withdrawn := !w.awaitTicket(granted) && c.scheduler.Withdraw(queue, &load)
+	if withdrawn && !w.hurry(load) {
+		w.finish(nil, nil)
+		return 0, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
+	}
+	return measure.Now() - w.arrived, nil
+}
+
+// awaitTicket reports whether granted closes before the caller leaves. It also gives up if a whole
+// request timeout passes without any log entry being applied.
+func (w *etcdWrite) awaitTicket(granted <-chan struct{}) bool {
+	c := w.client
+	for {
+		index := c.replica.appliedIndex()
+		select {
+		case <-granted:
+			return true
+		case <-w.call.Done():
+		case <-c.owner.closing.Done():
+		case <-time.After(etcd.RequestTimeout):
+			if c.replica.appliedIndex() != index {
+				continue
+			}
+		}
+		return false
+	}
+}
+
+// hurry proposes a large write whose caller has left within hangUpGrace, if the gate allows that at
+// once. A later attempt could overwrite the caller's next write.
+func (w *etcdWrite) hurry(load tenant.Write) (proposed bool) {
+	if measure.Now()-w.arrived >= hangUpGrace {
+		return false
+	}
+	c := w.client
+	load.Hurried = true
+	c.submitting.Lock()
+	defer c.submitting.Unlock()
+	ticket, admitted := c.scheduler.Admit(&c.scheduledLarge, &load)
+	if admitted {
+		// The client's own writer is closed if the program has exited.
+		w.propose(&proposer.Writer{Closed: func() bool { return false }, Blocked: func(bool) {}}, &c.scheduledLarge, ticket)
+	}
+	return admitted
+}
+
+// propose adds w to the open batch. scheduled is the queue in which it was admitted, or nil.
+func (w *etcdWrite) propose(from *proposer.Writer, scheduled *tenant.Client, ticket *bulk.Ticket) {
+	c := w.client
+	w.scheduled = scheduled
+	added := c.proposeWrite(from, 0, waiter{etcd: w, ticket: ticket, proposed: w.arrived}, func(b *batch) {
+		b.Cost += w.cost
+		w.number = c.owner.server.writes.Add(1)
+		b.Commands.Etcd(w.number, c.number, c.principal.Identity(), w.root, w.body)
+		w.body = nil
+	})
+	if !added {
+		w.finish(nil, &znode.Error{Code: znode.Code(wire.CodeDraining), Detail: drainingDetail})
+	}
+}

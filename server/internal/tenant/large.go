@@ -1,0 +1,94 @@
+package tenant
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
+)
+
+// recheckEvery is how often waiting large writes are asked whether they still need their payload.
+const recheckEvery = 100 * time.Millisecond
+
+func (w *Write) isLarge() bool { return w.Bytes > bulk.SmallBytesMax }
+
+func (w *Write) needsTicket() bool { return w.isLarge() && !w.needless }
+
+// recheck finds the writes that no longer need a ticket. Needless takes the state lock, so it must
+// run outside s.mu.
+func (s *Scheduler) recheck() {
+	var writes []*Write
+	s.mu.Lock()
+	for _, f := range s.backlogged {
+		for _, c := range f.waiting {
+			if w := c.held[0]; w.needsTicket() && w.Needless != nil {
+				writes = append(writes, w)
+			}
+		}
+	}
+	s.mu.Unlock()
+	for _, w := range writes {
+		w.needless = w.Needless()
+	}
+}
+
+// The remaining methods require s.mu.
+
+// ticketFor returns a ticket that needs no turn, or nil.
+func (s *Scheduler) ticketFor(w *Write) (ticket *bulk.Ticket) {
+	if !s.gateFull {
+		ticket = s.gate.Admit(w.Bytes)
+	}
+	if ticket == nil && w.Hurried {
+		ticket = s.gate.Hurry(w.Bytes)
+	}
+	return ticket
+}
+
+// sortBacklog orders tenants, and each tenant's clients, by how long they have waited in proportion
+// to the cost of their next write.
+func (s *Scheduler) sortBacklog(now time.Duration) {
+	urgency := func(since time.Duration, c *Client) float64 { return float64(now-since) / float64(c.held[0].Cost) }
+	for _, f := range s.backlogged {
+		slices.SortStableFunc(f.waiting, func(a, b *Client) int { return cmp.Compare(urgency(b.since, b), urgency(a.since, a)) })
+	}
+	slices.SortStableFunc(s.backlogged, func(a, b *flow) int {
+		return cmp.Compare(urgency(b.since, b.waiting[0]), urgency(a.since, a.waiting[0]))
+	})
+}
+
+// grantTurn tells the gate whether a write exceeds its window, and appends one if it is this
+// server's turn. Every other turn goes to the first in the backlog. The rest are drawn by lot,
+// because a client that gives up and retries every few seconds might never become the first.
+func (s *Scheduler) grantTurn(grants []granted, gateWindow int, now time.Duration) []granted {
+	if s.large == 0 {
+		s.gate.Turn(0)
+		return grants
+	}
+	var client *Client
+	var index, bytes, seen int
+	for _, f := range s.backlogged {
+		for _, c := range f.waiting {
+			for i, w := range c.candidates() {
+				if !w.needsTicket() || w.Bytes <= gateWindow {
+					continue
+				}
+				seen++
+				if seen == 1 || s.turns%2 == 1 && rand.IntN(seen) == 0 {
+					client, index, bytes = c, i, w.Bytes
+				}
+			}
+		}
+	}
+	ticket := s.gate.Turn(bytes)
+	if ticket == nil {
+		return grants
+	}
+	s.turns++
+	grants = append(grants, s.take(client, index, ticket, now))
+	s.dropDrained()
+	s.signal() // for the writes behind this one, and to ask for the next turn
+	return grants
+}
