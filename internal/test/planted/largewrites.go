@@ -38,4 +38,24 @@ var largeWriteBugs = []Bug{
 		Edits:  []overlay.Replacement{edit("server/state/idempotency.go", "key.Sequence, requestFingerprint(id, &req))", "key.Sequence, first.request)")},
 		Suite:  simulatedLargeWrites(`K2: another large value`),
 	},
+	{
+		Name:   "timed-out-put-hurried",
+		Breaks: "a failed write stays failed: a large put is sent when its caller gives up, as in 0.9.0",
+		Edits: []overlay.Replacement{
+			edit("server/etcd_held.go", "	if measure.Now()-w.arrived >= hangUpGrace {\n		return false\n	}\n", "	w.arrived = measure.Now()\n"),
+		},
+		Suite: simulatedLargeWrites(`A2: `),
+	},
+	{
+		Name:   "held-write-outlives-its-client",
+		Breaks: "a failed write stays failed: a large one is sent when its connection closes, as in 0.9.0",
+		Edits:  []overlay.Replacement{edit("server/conn_held.go", "c.queue.front().subject.arrived + hangUpGrace - measure.Now()", "hangUpGrace + 0*measure.Now()")},
+		Suite:  simulatedLargeWrites(`A2: `),
+	},
+	{
+		Name:   "voters-wait-for-observers",
+		Breaks: "an observer's link delays no voter: they wait for its turn, as in 0.9.0",
+		Edits:  []overlay.Replacement{edit("server/internal/bulk/queue.go", "passObservers && p.observer", "false && p.observer")},
+		Suite:  simulatedLargeWrites(`A3: `),
+	},
 }

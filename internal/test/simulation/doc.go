@@ -15,6 +15,7 @@
 // links and disks. [RunHalfFailure] keeps one server or connection half broken, and
 // [RunOlderFollowers] does so with followers that respond to heartbeats as 0.7.0 does.
 // [RunLargeWrites] narrows all links, and adds clients whose large writes are interrupted and resent.
+// Some of its runs begin with an observer, and with callers that give up beside a narrow link.
 //
 // The faults include power loss, failing fsyncs, partitions, clock drift and preemption. Clusters
 // start with one to five voters. TestHistories runs 75% of its seeds at the newest feature level,
@@ -62,6 +63,8 @@
 //	U3  No call fails within the supported range of links and disks.
 //	H1  A history from a snapshot has the recent changes, and yields the original stats and data.
 //	A1  A write that has failed on a partitioned server does not apply when that server returns.
+//	A2  No server sends a large write whose caller has given up after waiting (rule C-4).
+//	A3  A voter's large write does not wait for an observer's narrow link.
 //	W1  A native connection carries an event before any response that reflects its change.
 //	K1  A write with an idempotency key is applied once while the key is retained.
 //	K2  Its repetitions get the first result.

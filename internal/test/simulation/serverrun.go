@@ -56,6 +56,9 @@ func (r *serverRun) run(t *testing.T) *Result {
 		if !r.prepare(first) {
 			return
 		}
+		if r.large && first == state.LevelNewest && r.oneIn(2) {
+			r.abandonLargeWrites()
+		}
 		r.work(last)
 		c.note(fmt.Sprintf("levels %d to %d", first, r.truth.st.Level()))
 		r.empties()

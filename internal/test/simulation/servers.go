@@ -29,6 +29,8 @@ type servers struct {
 	historyAge  time.Duration    // 0 for the default, which no run reaches
 	memoryLimit uint64           // if set, a server frees its tree before it loads a snapshot
 	foreign     int64            // the last revision of the cluster that this one has taken over from, or 0
+
+	sending func(*node, []byte) // if set, sees each entry as a server sends it to the leader
 }
 
 // The administrator of every simulated cluster.
@@ -75,7 +77,20 @@ func (s *servers) launch(in *instance) (service, error) {
 	cfg := s.config(in.node)
 	cfg.Listen, cfg.Fatal = in.listenOn(s.clients.Network), in.crash
 	cfg.ReadHeap = func() overload.Heap { return overload.Heap{} } // the real one is that of all servers
-	cfg.OpenLog = func(cfg consensus.Config, m consensus.Machine) (server.Log, error) { return in.openLog(cfg, m) }
+	cfg.OpenLog = func(cfg consensus.Config, m consensus.Machine) (server.Log, error) {
+		revise := cfg.Revise
+		cfg.Revise = func(entry []byte, resend bool) []byte {
+			revised := revise(entry, resend)
+			if revised != nil {
+				entry = revised
+			}
+			if s.sending != nil {
+				s.sending(in.node, entry)
+			}
+			return revised
+		}
+		return in.openLog(cfg, m)
+	}
 	started, err := server.Start(cfg)
 	if err != nil {
 		return nil, err

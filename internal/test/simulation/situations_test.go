@@ -41,7 +41,7 @@ var serverSituations = []string{
 
 var largeWriteSituations = []string{
 	"large writes", "large write takes a turn", "payload omitted", "key repeated without its payload", "large write reuses a key",
-	"large entry outlasts its leader", "operations",
+	"large entry outlasts its leader", "operations", "large native write abandoned", "large etcd write abandoned",
 }
 
 var catchUpSituations = []string{
