@@ -30,7 +30,7 @@ func eachRelease(t *testing.T, test func(*testing.T, release)) {
 	if *record != "" && !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
 		t.Fatal("select the release to record with -run /RELEASE")
 	}
-	for _, r := range []release{{"92e22f8", 6}, {"921a926", 8}, {"50da10d9", 10}, {"1e8661df", 11}, {"f9c47857", 12}, {"ea541d90", 13}, {"32cbf8ac", 13}} {
+	for _, r := range []release{{"92e22f8", 6}, {"921a926", 8}, {"50da10d9", 10}, {"1e8661df", 11}, {"f9c47857", 12}, {"ea541d90", 13}, {"32cbf8ac", 13}, {"1f30cb1d", 14}} {
 		t.Run(r.commit, func(t *testing.T) { test(t, r) })
 	}
 }

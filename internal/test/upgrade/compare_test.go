@@ -18,7 +18,7 @@ var (
 )
 
 // comparedReleases are the releases that have every protocol and client library, newest first.
-var comparedReleases = []string{release080, level13Release, level12Release, level11Release, level10Release}
+var comparedReleases = []string{level14Release, release080, level13Release, level12Release, level11Release, level10Release}
 
 // TestServesWhatReleasesServed runs ordinary applications under ordinary conditions.
 func TestServesWhatReleasesServed(t *testing.T) {

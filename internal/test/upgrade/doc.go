@@ -43,7 +43,7 @@
 //
 // # Running the comparison
 //
-// The suite runs this source and the latest five releases. make ci-full runs a few seeds that have
+// The suite runs this source and the latest six releases. make ci-full runs a few seeds that have
 // found regressions.
 //
 //	make suite NAME=releases                                # seeds 1 to 72

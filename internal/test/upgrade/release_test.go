@@ -16,7 +16,7 @@ import (
 )
 
 // releases are the versions that a cluster can be upgraded from, as git names them.
-var releases = []string{level1Release, level6Release, level8Release, level10Release, level11Release, level12Release, level13Release, release080}
+var releases = []string{level1Release, level6Release, level8Release, level10Release, level11Release, level12Release, level13Release, release080, level14Release}
 
 // The releases, named after the feature level that they introduced, or else their version.
 const (
@@ -28,6 +28,7 @@ const (
 	level12Release = "f9c47857031dfa0c64e3ec706383f0dd6bfcb981"
 	level13Release = "ea541d9074a626abf0717b6ef02f24c1eadd5ae0"
 	release080     = "32cbf8ac9d57a82860e78739dff21166207a8a84"
+	level14Release = "1f30cb1de4a04f53c791b6e1b37b83291bda77ea"
 )
 
 var required = flag.Bool("upgrade.required", false, "fail if git does not have a release, instead of skipping its test")
