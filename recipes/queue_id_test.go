@@ -16,7 +16,7 @@ import (
 // The queue is emptied in every way, and once the server restarts before the next item.
 func TestQueueNeverReusesID(t *testing.T) {
 	t.Run("with a counter", func(t *testing.T) { emptyQueueRepeatedly(t, state.LevelRecipes-1) })
-	t.Run("without a node", func(t *testing.T) { emptyQueueRepeatedly(t, state.LevelRecipes) })
+	t.Run("without a node", func(t *testing.T) { emptyQueueRepeatedly(t, state.LevelNewest) })
 }
 
 func emptyQueueRepeatedly(t *testing.T, level state.Level) {
@@ -51,14 +51,19 @@ func emptyQueueRepeatedly(t *testing.T, level state.Level) {
 			}
 			awaitReaper(t, c)
 			if level >= state.LevelRecipes {
-				awaitDeletion(t, c, "/q")
+				deleteEmptyQueue(t, c)
 			}
 		}
 		if level < state.LevelRecipes {
-			must(t, c.Delete(within(t), "/q/items"))
+			deleteEmptyQueue(t, c)
 		}
-		awaitDeletion(t, c, "/q")
 	})
+}
+
+func deleteEmptyQueue(t *testing.T, c *client.Client) {
+	t.Helper()
+	must(t, c.Delete(within(t), "/q/items"))
+	awaitDeletion(t, c, "/q")
 }
 
 // awaitReaper returns once the service has had the chance to delete the containers that are empty.

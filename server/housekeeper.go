@@ -84,6 +84,7 @@ func (h *housekeeper) run(ctx context.Context) {
 			next |= proposer.Beat
 		}
 		leader := h.raft.IsLeader()
+		freeBytes := h.resources.freeBytes()
 		h.replica.read(func(st *store) {
 			if leader && !paused {
 				advance := h.replica.timekeeper.Due(now, st.Sessions().Overdue())
@@ -99,7 +100,7 @@ func (h *housekeeper) run(ctx context.Context) {
 				h.replica.reaper.StepDown()
 				return
 			}
-			reap := h.replica.reaper.Tick(st.State, h.now(), steady)
+			reap := h.replica.reaper.Tick(st.State, h.now(), steady, freeBytes)
 			if reap {
 				next |= proposer.Reap
 			}

@@ -78,6 +78,22 @@ func (r *resources) capacity() int64 {
 	return int64(min(max(r.memory.Capacity(), r.dataFloor.Load())+wire.FrameMax, math.MaxInt64))
 }
 
+// freeBytes returns how much the state's footprint may grow before the cluster is full. It is
+// negative if the footprint is already beyond that.
+func (r *resources) freeBytes() int64 {
+	free := int64(math.MaxInt64)
+	capacity := r.capacity()
+	r.replica.read(func(st *store) {
+		if capacity > 0 {
+			free = capacity - wire.FrameMax - st.Footprint()
+		}
+		if st.Sessions().LowDisk() {
+			free = min(free, 0)
+		}
+	})
+	return free
+}
+
 // shortageEffect completes the description of a disk or memory problem.
 func (r *resources) shortageEffect() string {
 	if r.replica.isObserver() {

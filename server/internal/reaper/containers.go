@@ -52,14 +52,14 @@ func (r *Reaper) changed(tree *znode.Tree, change *znode.Change, foreign bool) {
 	if n := change.New; change.Old == nil && (n.Kind() == znode.Container || n.Kind() == znode.TTL) {
 		r.created(n)
 	}
-	if change.New == nil {
-		r.childDeleted(tree, change.Path)
-	}
+	r.queueChanged(tree, change)
 	switch {
 	case change.New == nil && change.Old.Kind() == znode.Container:
 		r.mu.Lock()
 		delete(r.uses, change.Path)
-		delete(r.notQueues, change.Path)
+		delete(r.contents, change.Path)
+		delete(r.anchors, change.Path)
+		r.spares.remove(change.Path)
 		r.mu.Unlock()
 	case !foreign || change.Old != nil:
 	case change.New.Kind() == znode.Container:
@@ -97,7 +97,8 @@ func (r *Reaper) Restored(st *state.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.restored, r.marks = st.Zxid(), nil
-	maps.DeleteFunc(r.notQueues, func(path string, _ znode.Zxid) bool { return st.Tree().Get(path) == nil })
+	r.spares, r.anchors = spares{}, nil
+	maps.DeleteFunc(r.contents, func(path string, _ contents) bool { return st.Tree().Get(path) == nil })
 	maps.DeleteFunc(r.uses, func(path string, _ use) bool {
 		n := st.Tree().Get(path)
 		return n == nil || n.Kind() != znode.Container
@@ -109,23 +110,25 @@ func (r *Reaper) isNative(n *znode.Node) bool {
 	return r.uses[n.Path()] == native && (!r.Timing.ZooKeeperPort || n.Expiry().Czxid > r.restored)
 }
 
-// isDue reports whether an expired container has waited long enough. The delay starts when a round
-// first finds it expired, so a new leader restarts it. The caller holds r.mu.
+// isDue reports whether an expired container should be deleted now. The caller holds r.mu.
 func (r *round) isDue(l *lane, n *znode.Node) bool {
-	e, delayMS := n.Expiry(), r.Timing.GraceMS
 	switch {
-	case r.isQueue(n) && (r.st.Level() < state.LevelRecipes || isConfigured(r.st.Tree(), n)):
-		return false
-	case r.isQueue(n) && r.isNative(n):
-		delayMS = queueGraceMS
-		l.hasQueues = true
+	case r.isQueue(n):
+		return r.isQueueDue(l, n)
 	case r.isNative(n):
 		return !l.forQueues
-	case r.uses[e.Path] == kazoo, e.Created == 0 && r.Timing.UnusedMS == 0:
+	case r.uses[n.Path()] == kazoo:
 		return false
-	case e.Created == 0:
-		delayMS = r.Timing.UnusedMS - znode.ContainerUnusedMS
+	case n.Created() == 0:
+		return r.Timing.UnusedMS != 0 && r.hasWaited(l, n, r.Timing.UnusedMS-znode.ContainerUnusedMS)
 	}
+	return r.hasWaited(l, n, r.Timing.GraceMS)
+}
+
+// hasWaited reports whether an expired container has waited for delayMS. The delay starts with the
+// first call, so a new leader restarts it.
+func (r *round) hasWaited(l *lane, n *znode.Node, delayMS int64) bool {
+	e := n.Expiry()
 	w, seen := l.waiting[e]
 	if !seen {
 		w.since = r.now

@@ -12,9 +12,25 @@
 // Snapshots do not record who used a container. A server with a ZooKeeper port therefore treats all
 // containers that it loads as ZooKeeper's, but not as kazoo's. A new leader restarts the delays.
 //
-// Below feature level 14, the container of a queue's items is never deleted, because its counter
-// issues their IDs.
-//
 // The leader inspects 100,000 empty containers per second, so every 100,000 that are kept can delay
 // the deletion of other containers in their namespace by a second. TTL nodes do not wait for them.
+//
+// # Queues
+//
+// Programs rely on an idle queue's nodes, so they stay until their space is needed. The first row
+// that matches decides what happens to the empty container of a queue's items:
+//
+//	The feature level is below 14                        stays; its counter issues the item IDs
+//	It or the queue's node has data or an ACL            stays
+//	The queue has a consumer                             stays
+//	It anchors a container that has data or an ACL       stays, so that the container does
+//	It was emptied less than a grace period ago          stays
+//	Only containers keep an expired TTL node above it    is deleted
+//	Otherwise                                            is a spare queue
+//
+// Spare queues are deleted, longest idle first, while their namespace has more than 1,000, or while
+// they take more of a quota or of the cluster's capacity than is free in it.
+//
+// Apply ignores a proposed deletion if the container was written or given a child meanwhile. It
+// cannot see that a consumer or an ACL was added during that one commit.
 package reaper

@@ -1,38 +1,40 @@
 package reaper
 
 import (
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// queueGraceMS is how long an emptied queue stays, so that a program can still read it right after
-// the last item, as it can below feature level 14. It is below sweepEveryMS, so that a steady stream
-// of finished queues takes no more quota than other containers.
+// queueGraceMS is how long an emptied queue stays even without room, so that its program can still
+// read or delete it. It is below sweepEveryMS, so that a steady stream of finished queues takes no
+// more of a full quota than other containers.
 const queueGraceMS = 800
+
+// contents is what a server has seen in a container named "items".
+type contents struct {
+	czxid    znode.Zxid
+	hadItems bool
+}
 
 // isQueue reports whether n is a container that has held a queue's items. The caller holds r.mu.
 //
 // An empty container does not show what it held, so its name decides unless this server has seen
-// otherwise. After a restart, an empty lock named "items" can pass for a queue until its next use.
+// otherwise. After a restart, an empty lock named "items" can pass for a queue.
 func (r *Reaper) isQueue(n *znode.Node) bool {
-	return layout.MayHoldItems(n.Path()) && n.Created() > 0 && r.notQueues[n.Path()] != n.Stat().Czxid
-}
-
-// isConfigured reports whether reaping a queue's items would lose data or an ACL. That includes the
-// ACL from a Protected put, because the next put may come from someone else.
-func isConfigured(tree *znode.Tree, items *znode.Node) bool {
-	for _, n := range []*znode.Node{items, tree.Get(nodepath.Parent(items.Path()))} {
-		if n.Kind() == znode.Container && (len(n.Data()) > 0 || n.ACL() != nil || n.Stat().Aversion > 0) {
-			return true
-		}
+	if !layout.MayHoldItems(n.Path()) || n.Created() == 0 {
+		return false
 	}
-	return false
+	seen := r.contents[n.Path()]
+	return seen.hadItems || seen.czxid != n.Expiry().Czxid
 }
 
-// childDeleted records whether the parent of a deleted node only shares its name with a queue's.
-func (r *Reaper) childDeleted(tree *znode.Tree, child string) {
-	path := nodepath.Parent(child)
+// childDeleted records what a deleted node shows about its parent. One item makes a container a
+// queue for good.
+func (r *Reaper) childDeleted(tree *znode.Tree, child *znode.Node) {
+	path := nodepath.Parent(child.Path())
 	if !layout.MayHoldItems(path) {
 		return
 	}
@@ -42,12 +44,158 @@ func (r *Reaper) childDeleted(tree *znode.Tree, child string) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if layout.IsItem(child) {
-		delete(r.notQueues, path)
+	seen := contents{czxid: parent.Expiry().Czxid}
+	switch {
+	case layout.IsItem(child.Path()), child.Kind() == znode.Persistent && layout.IsDeliverable(child.Path()):
+		seen.hadItems = true
+	case r.contents[path].czxid == seen.czxid:
 		return
+	case seen.czxid <= r.restored && child.Kind() == znode.Persistent && protectsSettings(tree, parent):
+		return // it may have held items before the restart
 	}
-	if r.notQueues == nil {
-		r.notQueues = map[string]znode.Zxid{}
+	if r.contents == nil {
+		r.contents = map[string]contents{}
 	}
-	r.notQueues[path] = parent.Stat().Czxid
+	r.contents[path] = seen
+}
+
+// isQueueDue is isDue for the items container of an empty queue. It adds the queue to the spare
+// queues, or removes it from them, as the package comment describes.
+func (r *round) isQueueDue(l *lane, items *znode.Node) bool {
+	if r.st.Level() < state.LevelRecipes {
+		return false
+	}
+	spare := r.spares.byPath[items.Path()]
+	isCurrent := spare != nil && spare.generation == r.spares.generation
+	if isCurrent && !spare.evicted && !spare.belowTTL {
+		return false
+	}
+	tree := r.st.Tree()
+	if isPermanent(tree, items) || hasConsumer(tree, items) || r.isAnchor(items) {
+		r.spares.remove(items.Path())
+		return false
+	}
+	if spare == nil && !r.isGraceOver(l, items) {
+		return false
+	}
+	if isCurrent && spare.evicted {
+		return true
+	}
+	if ttl := ancestorWhere(tree, items, isTTL); ttl != nil && r.waitsForQueues(ttl) {
+		return true
+	}
+	if !isCurrent {
+		r.spares.put(tree, items)
+	}
+	return false
+}
+
+// queueChanged updates what is known about queues after a change to any node.
+func (r *Reaper) queueChanged(tree *znode.Tree, change *znode.Change) {
+	parent := nodepath.Parent(change.Path)
+	switch {
+	case access.Reserved(change.Path): // it may be a quota
+		r.mu.Lock()
+		r.spares.generation++
+		r.mu.Unlock()
+	case change.New == nil:
+		r.childDeleted(tree, change.Old)
+	case change.Old != nil:
+	case layout.MayHoldItems(parent):
+		r.queueUsed(parent)
+	case nodepath.Name(change.Path) == layout.ConsumersName:
+		r.queueUsed(nodepath.Join(parent, layout.ItemsName))
+	}
+}
+
+// queueUsed records that the queue with the given items container is no longer idle.
+func (r *Reaper) queueUsed(items string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.spares.remove(items)
+}
+
+// isGraceOver reports whether a queue has been empty for long enough to be reaped.
+func (r *round) isGraceOver(l *lane, items *znode.Node) bool {
+	if !r.isNative(items) {
+		return r.uses[items.Path()] != kazoo && r.hasWaited(l, items, r.Timing.GraceMS)
+	}
+	l.hasQueues = true
+	return r.hasWaited(l, items, queueGraceMS)
+}
+
+// hasSettings reports whether n has data or an ACL. That includes the ACL from a Protected put,
+// because the next put may come from someone else.
+func hasSettings(n *znode.Node) bool {
+	stat := n.Stat()
+	return stat.DataLength > 0 || stat.Aversion > 0 || n.ACL() != nil
+}
+
+// isPermanent reports whether a queue has settings of its own. Those of a TTL node do not count,
+// because it is meant to expire.
+func isPermanent(tree *znode.Tree, items *znode.Node) bool {
+	queue := tree.Get(nodepath.Parent(items.Path()))
+	return hasSettings(items) || !isTTL(queue) && hasSettings(queue)
+}
+
+func hasConsumer(tree *znode.Tree, items *znode.Node) bool {
+	return tree.Get(nodepath.Join(nodepath.Parent(items.Path()), layout.ConsumersName)) != nil
+}
+
+// protectsSettings reports whether some node's settings may depend on a queue's items container.
+func protectsSettings(tree *znode.Tree, items *znode.Node) bool {
+	return isPermanent(tree, items) || ancestorWhere(tree, items, isConfiguredContainer) != nil
+}
+
+func isTTL(n *znode.Node) bool { return n.Kind() == znode.TTL }
+
+func isConfiguredContainer(n *znode.Node) bool { return n.Kind() == znode.Container && hasSettings(n) }
+
+// ancestorWhere returns the nearest ancestor of n that matches, among those that reaping n can leave
+// to expire. It returns nil if there is none.
+func ancestorWhere(tree *znode.Tree, n *znode.Node, match func(*znode.Node) bool) *znode.Node {
+	for {
+		n = tree.Get(nodepath.Parent(n.Path()))
+		if n.Kind() == znode.Persistent { // as the root is
+			return nil
+		}
+		if match(n) {
+			return n
+		}
+	}
+}
+
+// isAnchor reports whether a queue stays so that a container with settings above it is never left
+// empty. It makes the queue that container's anchor if it has none. Other children cannot serve as
+// an anchor, because a lock or a session's node may go at any time.
+func (r *round) isAnchor(items *znode.Node) bool {
+	tree := r.st.Tree()
+	container := ancestorWhere(tree, items, isConfiguredContainer)
+	if container == nil {
+		return false
+	}
+	if anchor := tree.Get(r.anchors[container.Path()]); anchor != nil && r.isQueue(anchor) {
+		return anchor == items
+	}
+	if r.anchors == nil {
+		r.anchors = map[string]string{}
+	}
+	r.anchors[container.Path()] = items.Path()
+	return true
+}
+
+// waitsForQueues reports whether a TTL node would have expired but for the empty queues below it.
+func (r *round) waitsForQueues(ttl *znode.Node) bool {
+	if !ttl.ExpiredIfChildless(int64(r.st.Sessions().Clock())) {
+		return false
+	}
+	waits, known := r.waitingTTLs[ttl]
+	if !known {
+		r.st.Tree().Walk(ttl.Path(), "", func(n *znode.Node) bool {
+			waits = n == ttl || n.Kind() == znode.Container && !hasSettings(n)
+			return waits
+		})
+		r.waitingTTLs[ttl] = waits
+	}
+	return waits
 }

@@ -35,11 +35,12 @@ type Reaper struct {
 	uses     map[string]use // by path; omitted if native
 	restored znode.Zxid     // containers up to this czxid were not seen being created
 
-	// notQueues has the czxids of the containers named "items" that held something else, by path.
-	notQueues map[string]znode.Zxid
+	contents map[string]contents // of the containers named "items", by path
 
 	// Only on the leader.
 	lanes   map[znode.Lane]*lane // those with expired nodes
+	spares  spares
+	anchors map[string]string // the path of each anchor, by that of its container; see isAnchor
 	marks   marks
 	sweptAt session.Mono
 	ranAt   session.Mono // of the latest tick or round
@@ -56,12 +57,13 @@ type lane struct {
 	passes  uint64 // completed passes over its expired nodes
 
 	hasQueues bool // its last round found an emptied queue, whose grace ends between sweeps
-	forQueues bool // it is ready only for that reason, so other containers wait for the sweep
+	forQueues bool // it is ready only for its queues, so other containers wait for the sweep
 }
 
 // Tick reports whether a [Reaper.Round] is needed. The leader calls it about every 100 ms. steady
 // is false while clients may be unable to renew their TTLs; only the cluster clock counts then.
-func (r *Reaper) Tick(st *state.State, now session.Mono, steady bool) (needed bool) {
+// freeBytes is how much the state's footprint may still grow.
+func (r *Reaper) Tick(st *state.State, now session.Mono, steady bool, freeBytes int64) (needed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if st.Importing() { // every tick would propose the whole backlog in vain
@@ -78,6 +80,7 @@ func (r *Reaper) Tick(st *state.State, now session.Mono, steady bool) (needed bo
 	if sweep {
 		r.sweptAt = now
 	}
+	evicting := r.spares.evict(st.Tree(), freeBytes)
 	lanes := map[znode.Lane]*lane{}
 	for id, lastMS := range st.Tree().Lanes() {
 		if lastMS >= r.horizon(st, id) {
@@ -88,8 +91,8 @@ func (r *Reaper) Tick(st *state.State, now session.Mono, steady bool) (needed bo
 			l = &lane{Lane: id}
 		}
 		l.ready = l.ready || l.busy || sweep || id.Kind == znode.TTL
-		l.forQueues = l.hasQueues && !l.ready
-		l.ready = l.ready || l.hasQueues
+		l.forQueues = !l.ready && (l.hasQueues || evicting[id])
+		l.ready = l.ready || l.forQueues
 		lanes[id], needed = l, needed || l.ready
 	}
 	r.lanes = lanes
@@ -110,6 +113,7 @@ func (r *Reaper) StepDown() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lanes, r.marks = nil, nil
+	r.spares, r.anchors = spares{}, nil
 }
 
 // horizon returns the cluster time up to which a lane's nodes may be due.
@@ -140,7 +144,7 @@ func (r *Reaper) Round(st *state.State, now session.Mono, b *state.Batch) (behin
 			ready, debt = append(ready, l), debt+int64(l.debt)
 		}
 	}
-	round := round{Reaper: r, st: st, now: now, batch: b, deleted: map[*znode.Node]int64{}}
+	round := round{Reaper: r, st: st, now: now, batch: b, deleted: map[*znode.Node]int64{}, waitingTTLs: map[*znode.Node]bool{}}
 	limit := b.Bytes() + entryBytes
 	for _, l := range ready {
 		catchUp := int(int64(l.debt) * catchUpBytes / max(debt, catchUpBytes))
@@ -158,6 +162,8 @@ type round struct {
 	batch   *state.Batch
 	end     int                   // the size of batch at which the current lane's budget is spent
 	deleted map[*znode.Node]int64 // children deleted so far, by parent
+
+	waitingTTLs map[*znode.Node]bool // the results of waitsForQueues
 }
 
 // scan continues the pass over a lane until its budget is spent or it has kept keepMax nodes.

@@ -2,6 +2,7 @@ package reaper
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -22,10 +23,15 @@ type leader struct {
 	st      *state.State
 	now     session.Mono
 	entries uint64
+	zxid    znode.Zxid // the least for writes that bypass the log
+
+	freeBytes int64     // of the cluster's capacity
+	code      wire.Code // of the latest reply
+	events    []string  // the changes that log entries have made
 }
 
 func newLeader(t *testing.T, level state.Level) *leader {
-	l := &leader{T: t, st: state.New()}
+	l := &leader{T: t, st: state.New(), freeBytes: math.MaxInt64}
 	var b state.Batch
 	b.Raise(state.LevelFirst, level, state.ClusterID{1})
 	if l.apply(&b); l.st.Level() != level {
@@ -38,14 +44,35 @@ func (l *leader) apply(b *state.Batch) {
 	l.entries++
 	_, commands := l.st.Begin(b.Entry(nil, state.Header{Server: 1, Boot: 1, Number: l.entries}))
 	for range commands {
-		l.Observe(l.st, l.st.Step())
+		effects := l.st.Step()
+		l.Observe(l.st, effects)
+		for _, e := range effects {
+			if e.Kind == state.Replied {
+				l.code, _ = e.Rejection()
+			}
+			for _, change := range e.Changes {
+				l.events = append(l.events, fmt.Sprint(change.Type, " ", change.Path))
+			}
+		}
 	}
+}
+
+// restart discards what the reaper has observed.
+func (l *leader) restart() {
+	l.Reaper = Reaper{Timing: l.Timing}
+	l.Restored(l.st)
 }
 
 // write applies ops as if at an earlier or later cluster time.
 func (l *leader) write(clockMS int64, ops ...znode.Op) {
+	l.commit(znode.Txn{ClockMS: clockMS}, ops...)
+}
+
+// commit applies ops to the tree, bypassing the log.
+func (l *leader) commit(txn znode.Txn, ops ...znode.Op) {
+	txn.Zxid, txn.Owner = max(1, l.st.Zxid(), l.zxid), 1
 	for ops := range slices.Chunk(ops, znode.MaxOps) {
-		_, changes, err := l.st.Tree().Apply(znode.Txn{Zxid: max(1, l.st.Zxid()), ClockMS: clockMS}, ops, nil, nil)
+		_, changes, err := l.st.Tree().Apply(txn, ops, nil, nil)
 		if err != nil {
 			l.Fatal(err)
 		}
@@ -81,7 +108,7 @@ func (l *leader) round() (deleted int64, behind bool) {
 // sweep runs one round, a second after the last.
 func (l *leader) sweep() int64 {
 	l.now += sweepEveryMS
-	l.Tick(l.st, l.now, false)
+	l.Tick(l.st, l.now, false, l.freeBytes)
 	deleted, _ := l.round()
 	return deleted
 }
@@ -162,7 +189,7 @@ func TestNothingIsProposedDuringImport(t *testing.T) {
 		if l.apply(&b); !last {
 			l.write(0, emptied("/c", 1, 1)...)
 		}
-		if l.now += sweepEveryMS; l.Tick(l.st, l.now, true) != last {
+		if l.now += sweepEveryMS; l.Tick(l.st, l.now, true, l.freeBytes) != last {
 			t.Errorf("after part %d, a round is needed: %t", i, !last)
 		}
 	}
@@ -172,7 +199,7 @@ func TestParentSurvivesLateChild(t *testing.T) {
 	l := newLeader(t, state.LevelNewest)
 	l.write(0, emptied("/c", 1, 3)...)
 	var b state.Batch
-	l.Tick(l.st, sweepEveryMS, false)
+	l.Tick(l.st, sweepEveryMS, false, l.freeBytes)
 	l.Round(l.st, sweepEveryMS, &b)
 	l.write(0, emptied("/c0/a/b", 1, 0)...)
 	if l.apply(&b); l.st.Tree().Get("/c0/a/a") != nil || l.st.Tree().Get("/c0/a") == nil {
@@ -209,7 +236,7 @@ func TestPauseBeforeRoundDoesNotCountAgainstTTL(t *testing.T) {
 		l.write(-500, leases("/lease", 1)...)
 		for range 20 {
 			if !paused || l.now == 0 {
-				l.Tick(l.st, l.now, true)
+				l.Tick(l.st, l.now, true, l.freeBytes)
 			}
 			l.now += 100
 		}
@@ -285,110 +312,12 @@ func TestScanIsBoundedAndResumes(t *testing.T) {
 	}
 }
 
-func TestQueueKeepsItsCounter(t *testing.T) {
-	for child, kept := range map[string]bool{
-		"/q/items/500-0000000007":                              true,
-		"/q/items/000-0000000007-retry-0000000003":             true,
-		"/q/items/500-0000000000-delayed-06180339887498948482": true,
-		"/q/items/lock-0000000007":                             false,
-		"/q/items/17/lock-0000000007":                          false,
-		"/q/old-items/500-0000000007":                          false,
-	} {
-		l := newLeader(t, state.LevelRecipes-1)
-		l.write(0, znode.Op{Kind: znode.OpCreate, Path: child, Flags: znode.CreateContainers})
-		l.write(0, znode.Op{Kind: znode.OpDelete, Path: child})
-		for _, when := range []string{"before", "after"} {
-			l.sweep()
-			l.sweep()
-			if exists := l.st.Tree().Get("/q") != nil; exists != kept || len(l.notQueues) > 0 {
-				t.Errorf("%s, %s a restart: kept = %t, want %t; remembered %v", child, when, exists, kept, l.notQueues)
-			}
-			l.Reaper = Reaper{}
-			l.Restored(l.st)
-		}
-	}
-}
-
-// finishQueues leaves n empty queues.
-func (l *leader) finishQueues(n int) {
-	for i := range n {
-		item := fmt.Sprintf("/replies/%d/items/500-0000000000", i)
-		l.write(0, znode.Op{Kind: znode.OpCreate, Path: item, Flags: znode.CreateContainers}, znode.Op{Kind: znode.OpDelete, Path: item})
-	}
-}
-
 // run ticks for ms, with the rounds that a server would start.
 func (l *leader) run(ms session.Mono) {
 	for end := l.now + ms; l.now < end; {
 		l.now += 100
-		for more := l.Tick(l.st, l.now, false); more; {
+		for more := l.Tick(l.st, l.now, false, l.freeBytes); more; {
 			_, more = l.round()
 		}
-	}
-}
-
-func TestEmptiedQueueGoesAfterGrace(t *testing.T) {
-	l := newLeader(t, state.LevelRecipes)
-	l.finishQueues(1)
-	l.sweep()
-	l.write(0, emptied("/lock-", 1, 1)...)
-	l.run(queueGraceMS - 100)
-	if l.st.Tree().Get("/replies/0/items") == nil {
-		t.Error("the queue is gone before its program could delete it")
-	}
-	l.run(100)
-	if left := l.st.Tree().Len(); left != 1 || l.st.Tree().Get("/lock-0") == nil {
-		t.Errorf("%d nodes remain, want only the lock, which waits for the next sweep", left)
-	}
-}
-
-func TestConfiguredQueueStays(t *testing.T) {
-	readOnly := access.List{{Perms: access.Read, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
-	for _, path := range []string{"/replies/0", "/replies/0/items"} {
-		for _, kind := range []znode.OpKind{znode.OpSet, znode.OpSetACL} {
-			l := newLeader(t, state.LevelRecipes)
-			l.finishQueues(2)
-			l.write(0, znode.Op{Kind: kind, Path: path, Data: []byte("settings"), ACL: readOnly})
-			l.run(3000)
-			if left := l.st.Tree().Len(); left != 3 || l.st.Tree().Get(path) == nil {
-				t.Errorf("%v %s: %d nodes remain, want that queue and its parent", kind, path, left)
-			}
-		}
-	}
-}
-
-func TestQueueKeepsACLFromItsCreation(t *testing.T) {
-	const item = "/q/items/500-0000000000"
-	readOnly := access.List{{Perms: access.Read, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
-	for _, first := range []string{"/q", "/q/items", ""} {
-		l := newLeader(t, state.LevelRecipes)
-		put := znode.Op{Kind: znode.OpCreate, Path: item, Flags: znode.CreateContainers}
-		if first == "" {
-			put.ACL = readOnly
-		} else {
-			l.write(0, znode.Op{Kind: znode.OpCreate, Path: first, Mode: znode.ModeContainer, Flags: znode.CreateContainers, ACL: readOnly})
-		}
-		l.write(0, put, znode.Op{Kind: znode.OpDelete, Path: item})
-		l.run(3000)
-		if left := l.st.Tree().Len(); left != 2 {
-			t.Errorf("after creating %q first: %d nodes remain, want 2", first, left)
-		}
-	}
-}
-
-func TestKeptQueuesGoAfterRaise(t *testing.T) {
-	const queues = 4 * scanMax
-	l := newLeader(t, state.LevelRecipes-1)
-	l.finishQueues(queues)
-	l.run(2000)
-	if kept := l.st.Tree().Len(); kept != 2*queues+1 {
-		t.Fatalf("%d nodes before the raise", kept)
-	}
-	var b state.Batch
-	b.Raise(state.LevelRecipes-1, state.LevelRecipes, state.ClusterID{1})
-	l.apply(&b)
-	l.run(3000)
-	if left := l.st.Tree().Len(); left != 0 {
-		t.Errorf("%d nodes remain", left)
 	}
 }

@@ -1,0 +1,240 @@
+package reaper
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// The tests in this file run random programs on the newest feature level and on level 13, which
+// never reaps a queue.
+
+const (
+	oracleSeeds = 40
+	oracleSteps = 300
+	oracleUsers = 3 // the first is an administrator
+)
+
+var (
+	oracleQueues = []string{"/queues/a", "/queues/b", "/queues/c", "/teams/x/in", "/teams/x/out", "/teams/y/in"}
+	itemNumber   = regexp.MustCompile(`\d{10,}`)
+)
+
+// A site is a cluster with a session for each user.
+type site struct {
+	*leader
+	sessions [oracleUsers]session.ID
+	seqs     [oracleUsers]session.Seq
+}
+
+func userID(user int) access.ID {
+	return access.ID{Scheme: "digest", Name: fmt.Sprint("user", user, ":hash")}
+}
+
+func newSite(t *testing.T, level state.Level) *site {
+	s := &site{leader: newLeader(t, level)}
+	for user := range s.sessions {
+		var b state.Batch
+		b.Beat(1, false)
+		who := access.Identity{Super: user == 0, IDs: []access.ID{userID(user)}}
+		b.Open(uint64(user+1), session.Secret{1}, session.MaxTimeoutMS, "", &who)
+		s.apply(&b)
+		s.sessions[user] = session.ID(s.st.Zxid())
+	}
+	return s
+}
+
+// An action is one step of a program. It chooses its operation from the tree, because the IDs of
+// items differ between the levels.
+type action struct {
+	user int
+	op   func(*znode.Tree) znode.Op
+}
+
+// do returns the outcome of a, followed by the events that a recursive watch gets.
+func (s *site) do(a action) (wire.Code, []string) {
+	s.seqs[a.user]++
+	seq := s.seqs[a.user]
+	request := wire.Request{Kind: wire.Multi, Seq: seq, Ack: seq - 1, Ops: []znode.Op{a.op(s.st.Tree())}}
+	var b state.Batch
+	b.Write(s.sessions[a.user], wire.CodeOK, wire.AppendRequest(nil, &request)[4:])
+	s.apply(&b)
+	return s.code, s.takeEvents()
+}
+
+func (s *site) takeEvents() (events []string) {
+	for _, e := range s.events {
+		events = append(events, itemNumber.ReplaceAllString(e, "N"))
+	}
+	s.events = nil
+	return events
+}
+
+func describe(n *znode.Node) string {
+	if n == nil {
+		return "no node"
+	}
+	return fmt.Sprintf("%s %q %v", itemNumber.ReplaceAllString(n.Path(), "N"), n.Data(), n.ACL())
+}
+
+func (s *site) export() (nodes []string) {
+	s.st.Tree().Walk("/", "", func(n *znode.Node) bool {
+		nodes = append(nodes, describe(n))
+		return true
+	})
+	return nodes
+}
+
+// idle lets the reaper work. One time in four, the server first restarts.
+func (s *site) idle(step int) {
+	if step%4 == 0 {
+		s.restart()
+	}
+	s.run(3 * sweepEveryMS)
+}
+
+// firstChild returns the path of a node's first child, or else a missing path.
+func firstChild(tree *znode.Tree, parent string) string {
+	path := parent + "/none"
+	tree.Children(parent, "", func(_ string, child *znode.Node) bool {
+		path = child.Path()
+		return false
+	})
+	return path
+}
+
+func randomAction(random *rand.Rand) action {
+	a := action{user: random.IntN(oracleUsers)}
+	queue := oracleQueues[random.IntN(len(oracleQueues))]
+	items, consumers := queue+"/items", queue+"/consumers"
+	node := []string{items, queue, nodepath.Parent(queue), nodepath.Parent(queue), "/teams"}[random.IntN(5)]
+	private := access.List{{Perms: access.All, ID: userID(a.user)}}
+	op := znode.Op{Path: node}
+	switch n := random.IntN(100); {
+	case n < 25:
+		prefix := []string{"/500-", "/500-", "/job-"}[random.IntN(3)]
+		op = znode.Op{Kind: znode.OpCreate, Path: items + prefix, Mode: znode.ModePersistentSequential, Flags: znode.CreateContainers}
+		if n == 0 {
+			op.ACL = private
+		}
+	case n < 70:
+		a.op = func(tree *znode.Tree) znode.Op { return znode.Op{Kind: znode.OpDelete, Path: firstChild(tree, items)} }
+		return a
+	case n < 73:
+		op = znode.Op{Kind: znode.OpCreate, Path: consumers + "/take-", Mode: znode.ModeEphemeralSequential, Flags: znode.CreateContainers}
+	case n < 82:
+		a.op = func(tree *znode.Tree) znode.Op {
+			return znode.Op{Kind: znode.OpDelete, Path: firstChild(tree, consumers)}
+		}
+		return a
+	case n < 90:
+		op.Kind = znode.OpCheck
+	case n < 93:
+		op.Kind, op.Data = znode.OpSet, []byte("settings")
+	case n < 96:
+		op.Kind, op.ACL = znode.OpSetACL, private
+	default:
+		op.Kind = znode.OpDeleteTree
+	}
+	a.op = func(*znode.Tree) znode.Op { return op }
+	return a
+}
+
+func TestQueuesWithRoomMatchLevel13(t *testing.T) {
+	for seed := range uint64(oracleSeeds) {
+		random := rand.New(rand.NewPCG(seed, 13))
+		oracle, newest := newSite(t, state.LevelProgress), newSite(t, state.LevelNewest)
+		for step := range oracleSteps {
+			if random.IntN(8) == 0 {
+				oracle.idle(step)
+				newest.idle(step)
+				if got, want := newest.takeEvents(), oracle.takeEvents(); !slices.Equal(got, want) {
+					t.Fatalf("seed %d, step %d: events while idle are %q, want %q", seed, step, got, want)
+				}
+			}
+			a := randomAction(random)
+			wantCode, wantEvents := oracle.do(a)
+			if code, events := newest.do(a); code != wantCode || !slices.Equal(events, wantEvents) {
+				t.Fatalf("seed %d, step %d: got %v %q, want %v %q", seed, step, code, events, wantCode, wantEvents)
+			}
+			if got, want := newest.export(), oracle.export(); !slices.Equal(got, want) {
+				t.Fatalf("seed %d, step %d: the export is %q, want %q", seed, step, got, want)
+			}
+		}
+	}
+}
+
+// queuesBelow returns the items containers at or below path.
+func (s *site) queuesBelow(path string) (queues []string) {
+	s.st.Tree().Walk(path, "", func(n *znode.Node) bool {
+		if layout.MayHoldItems(n.Path()) {
+			queues = append(queues, n.Path())
+		}
+		return true
+	})
+	return queues
+}
+
+// forgetReaped deletes the queues that other has reaped below path, if it has none left there, and
+// likewise for the ancestors. At any level, a container without a queue below it goes once it is
+// empty. So the reaper cannot protect settings that were added after it removed the last queue, nor
+// those of a container whose last queue a user has deleted.
+func (s *site) forgetReaped(path string, other *site) {
+	for ; path != "/"; path = nodepath.Parent(path) {
+		if len(other.queuesBelow(path)) > 0 {
+			return
+		}
+		for _, items := range s.queuesBelow(path) {
+			s.do(action{op: func(*znode.Tree) znode.Op { return znode.Op{Kind: znode.OpDelete, Path: items} }})
+		}
+	}
+}
+
+// Level 13 repeats each action that succeeds without room, so its tree also has the reaped queues.
+func TestQueuesWithoutRoomLoseNothing(t *testing.T) {
+	reaped := 0
+	for seed := range uint64(oracleSeeds) {
+		random := rand.New(rand.NewPCG(seed, 15))
+		oracle, newest := newSite(t, state.LevelProgress), newSite(t, state.LevelNewest)
+		newest.freeBytes = 0
+		for step := range oracleSteps {
+			if random.IntN(8) == 0 {
+				oracle.idle(step)
+				newest.idle(step)
+				reaped += len(oracle.queuesBelow("/")) - len(newest.queuesBelow("/"))
+			}
+			a := randomAction(random)
+			if code, _ := newest.do(a); code == wire.CodeOK {
+				op := a.op(oracle.st.Tree())
+				if code, _ := oracle.do(a); code != wire.CodeOK {
+					t.Fatalf("seed %d, step %d: %v %s succeeds, but level 13 returns %v", seed, step, op.Kind, op.Path, code)
+				}
+				if op.Kind == znode.OpDeleteTree || op.Kind == znode.OpSet || op.Kind == znode.OpSetACL {
+					oracle.forgetReaped(op.Path, newest)
+				}
+			}
+			oracle.st.Tree().Walk("/", "", func(want *znode.Node) bool {
+				got := newest.st.Tree().Get(want.Path())
+				lostData := len(want.Data()) > 0 && (got == nil || len(got.Data()) == 0)
+				lostACL := want.Stat().Aversion > 0 && (got == nil || !slices.Equal(got.ACL(), want.ACL()))
+				if lostData || lostACL {
+					t.Fatalf("seed %d, step %d: got %s, want %s", seed, step, describe(got), describe(want))
+				}
+				return true
+			})
+		}
+	}
+	if reaped == 0 {
+		t.Error("no queue was reaped")
+	}
+}

@@ -1,0 +1,177 @@
+package reaper
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/sorted"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// spareQueuesMax is how many spare queues a namespace keeps while it has room. They take about
+// 600 KB.
+const spareQueuesMax = 1000
+
+// A resource is something that spare queues use up.
+type resource uint8
+
+const (
+	queueCount     resource = iota // of a namespace
+	clusterBytes                   // see [znode.Tree.Footprint]
+	quotaNodes                     // of a quota
+	quotaPathBytes                 // of a quota's allowance for long paths; an upper bound
+	resourceCount
+)
+
+// A limit bounds one resource.
+type limit struct {
+	resource resource
+	scope    string // the namespace, or the quota's path
+}
+
+// A spareQueue is an empty queue that stays only until its space is needed.
+type spareQueue struct {
+	path       string // of its items
+	lane       znode.Lane
+	idleSince  znode.Zxid
+	cost       [resourceCount]int64 // what reaping it frees
+	limits     []limit
+	generation uint64 // of the quotas in limits
+	belowTTL   bool   // the passage of time can make it due
+	evicted    bool   // its space is needed
+}
+
+func (q *spareQueue) isIdleLonger(other *spareQueue) bool {
+	return cmp.Or(cmp.Compare(q.idleSince, other.idleSince), strings.Compare(q.path, other.path)) < 0
+}
+
+// A pool holds the spare queues that count against one limit, longest idle first.
+type pool struct {
+	queues sorted.Set[*spareQueue]
+	taken  int64
+}
+
+// spares is the leader's index of spare queues. The zero value is empty.
+type spares struct {
+	byPath     map[string]*spareQueue
+	pools      map[limit]*pool
+	generation uint64 // grows whenever the quotas may have changed
+}
+
+func newSpareQueue(tree *znode.Tree, items *znode.Node) *spareQueue {
+	queue := tree.Get(nodepath.Parent(items.Path()))
+	q := &spareQueue{path: items.Path(), lane: items.Lane()}
+	q.idleSince = max(items.Stat().Pzxid, queue.Stat().Pzxid) // the latest item or consumer
+	q.belowTTL = ancestorWhere(tree, items, isTTL) != nil
+
+	// The containers that have no other child go with the queue.
+	q.cost[queueCount] = 1
+	for n := items; n.Kind() == znode.Container && n.Stat().NumChildren <= 1; n = tree.Get(nodepath.Parent(n.Path())) {
+		q.cost[clusterBytes] += znode.NodeFootprint(n.Path(), 0)
+		q.cost[quotaNodes]++
+		q.cost[quotaPathBytes] += int64(len(n.Path()))
+	}
+
+	// A quota on the queue itself is left out, because only that queue could use the freed space.
+	q.limits = []limit{{queueCount, q.lane.Namespace}, {clusterBytes, ""}}
+	for _, quota := range tree.Quotas(nodepath.Parent(queue.Path())) {
+		q.limits = append(q.limits, limit{quotaNodes, quota.Path})
+		if quota.Metadata.Used > 0 {
+			q.limits = append(q.limits, limit{quotaPathBytes, quota.Path})
+		}
+	}
+	return q
+}
+
+// put adds the queue with the given items container, or updates it.
+func (s *spares) put(tree *znode.Tree, items *znode.Node) {
+	if s.byPath == nil {
+		s.byPath, s.pools = map[string]*spareQueue{}, map[limit]*pool{}
+	}
+	s.remove(items.Path())
+	q := newSpareQueue(tree, items)
+	q.generation = s.generation
+	s.byPath[q.path] = q
+	for _, l := range q.limits {
+		p := s.pools[l]
+		if p == nil {
+			p = &pool{queues: sorted.New((*spareQueue).isIdleLonger)}
+			s.pools[l] = p
+		}
+		p.queues.Set(q)
+		p.taken += q.cost[l.resource]
+	}
+}
+
+// remove removes the queue whose items container is at path, if it is a spare queue.
+func (s *spares) remove(path string) {
+	q := s.byPath[path]
+	if q == nil {
+		return
+	}
+	delete(s.byPath, path)
+	for _, l := range q.limits {
+		p := s.pools[l]
+		p.queues.Delete(q)
+		p.taken -= q.cost[l.resource]
+		if p.queues.Len() == 0 {
+			delete(s.pools, l)
+		}
+	}
+}
+
+// evict marks the longest idle queues of each limit that is short of room, and returns the lanes of
+// those that were not marked before. A marked queue counts until it is gone, so a second call marks
+// no others.
+func (s *spares) evict(tree *znode.Tree, freeBytes int64) map[znode.Lane]bool {
+	lanes := map[znode.Lane]bool{}
+	for l, p := range s.pools {
+		excess := l.excess(tree, p.taken, freeBytes)
+		if excess <= 0 {
+			continue
+		}
+		sorted.Ascend(p.queues, &spareQueue{}, func(q *spareQueue) bool {
+			if !q.evicted {
+				q.evicted = true
+				lanes[q.lane] = true
+			}
+			excess -= q.cost[l.resource]
+			return excess > 0
+		})
+	}
+	return lanes
+}
+
+// excess returns how much of what spare queues have taken from l they must give back.
+func (l limit) excess(tree *znode.Tree, taken, freeBytes int64) int64 {
+	switch l.resource {
+	case queueCount:
+		return taken - spareQueuesMax
+	case clusterBytes:
+		return surplus(taken, freeBytes)
+	case quotaNodes:
+		quota := tree.Quota(l.scope)
+		if quota.UsedNodes-taken < quota.Nodes.Soft { // otherwise reaping cannot end the warning
+			return surplus(taken, quota.Nodes.Soft-quota.UsedNodes)
+		}
+		if quota.Nodes.Hard > 0 {
+			return surplus(taken, quota.Nodes.Hard-quota.UsedNodes)
+		}
+	case quotaPathBytes:
+		for _, quota := range tree.Quotas(l.scope) {
+			if quota.Path == l.scope && quota.Metadata.Limit > 0 {
+				return surplus(taken, quota.Metadata.Limit-quota.Metadata.Used)
+			}
+		}
+	}
+	return 0
+}
+
+// surplus returns how much must move from taken to free, so that taken is at most free.
+func surplus(taken, free int64) int64 {
+	if taken <= free {
+		return 0
+	}
+	return (taken - free + 1) / 2
+}
