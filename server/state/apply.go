@@ -236,6 +236,7 @@ func (s *State) commit(txn znode.Txn, changes []znode.Change) {
 		s.follow(changes)
 		s.recordDeletions(changes)
 		s.advanceHeads(changes)
+		s.followRefilling(changes)
 		s.imported.follow(changes)
 	}
 }

@@ -7,17 +7,6 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// trackRefills keeps the cluster clock running until the buckets in s.results are full. Otherwise a
-// bucket would not refill between the runs of a cron job that is the cluster's only client.
-func (s *State) trackRefills() {
-	for i := range s.results {
-		if s.results[i].Kind == znode.OpReserve {
-			b, _ := tokenbucket.Parse(s.results[i].Data)
-			s.refillsUntil = max(s.refillsUntil, session.Clock(b.FullMS()))
-		}
-	}
-}
-
 // yieldToOlderClient prepares for req if it is an older client's write to a bucket that the cluster
 // refills. Such a client cannot see debt, and must not erase it.
 //

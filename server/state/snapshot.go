@@ -528,6 +528,7 @@ func (l *restorer) finish() (*State, error) {
 	}
 	tree.SetItemTick(l.itemTick)
 	s.recount()
+	s.findRefilling()
 	if got := s.Digest(); got != l.digest {
 		return nil, &Damaged{fmt.Sprintf("its digest is %016x, what was read has %016x", l.digest, got)}
 	}

@@ -35,7 +35,8 @@ type State struct {
 	election  election
 
 	reapedQueues reapedQueues
-	refillsUntil session.Clock // see trackRefills
+	refillsUntil session.Clock            // see trackRefills
+	refilling    map[string]session.Clock // when each bucket is full, by path; derived from the nodes
 
 	refounding bool // between Refound and the first entry
 	omitsKeys  bool // see ListEtcdKeys
@@ -97,7 +98,7 @@ func (s *State) ReplacedAt() znode.Zxid { return s.replacedAt }
 // serve.
 func (s *State) NeedsClock() bool {
 	return s.serves() && (s.sessions.Len() > 0 || s.tree.HasExpiring() || len(s.keys.records)+len(s.inherited.records) > 0 ||
-		s.sessions.Clock() < s.refillsUntil)
+		s.isRefilling())
 }
 
 // Digest returns a hash of the whole replicated state. It is always current, and independent of the

@@ -188,9 +188,9 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 		failed = s.reject(limit.account)
 	}
 	if failed == nil && (len(s.changes) > 0 || slices.ContainsFunc(s.results, isSetACL)) { // checks and reads are not transactions
+		s.trackRefills()
 		s.commit(txn, s.changes)
 		s.recordMetadata(replaced)
-		s.trackRefills()
 		s.reapedQueues.removeDeleted(s.changes)
 		if guard != nil {
 			s.accessMirror().Revoked = guard.revoked
