@@ -16,20 +16,21 @@ type Level uint64
 
 // The levels. Their values are stored in logs, snapshots and data directories, and never change.
 const (
-	LevelFirst       Level = iota + 1 // what Revision 3 does
-	LevelIdentity                     // the cluster has a [ClusterID]
-	LevelAccess                       // users, roles, access control lists and quotas: see package access
-	LevelZooKeeper                    // clients that speak ZooKeeper's protocol: see [Batch.WriteBrief]
-	LevelPacked                       // servers share log entries: see package consensus/pack
-	LevelIncr                         // nodes can be incremented: see [znode.OpIncr]
-	LevelIdempotency                  // writes can carry a key: see [wire.Idempotency]
-	LevelMigration                    // a cluster can take over from a running ZooKeeper, and hand back
-	LevelAccounts                     // all replicated memory is charged to a namespace
-	LevelEtcd                         // etcd clients can write: see [Batch.Etcd]
-	LevelBreaks                       // guards and idempotency keys hold across a break in history: see breaks.go
-	LevelHeads                        // each etcd keyspace has its own revision: see etcdheads.go
-	LevelProgress                     // work that has begun can finish at a limit; the aliases below name its rules
-	LevelRecipes                      // unused queues leave no node, and the cluster refills rate limiters
+	LevelFirst        Level = iota + 1 // what Revision 3 does
+	LevelIdentity                      // the cluster has a [ClusterID]
+	LevelAccess                        // users, roles, access control lists and quotas: see package access
+	LevelZooKeeper                     // clients that speak ZooKeeper's protocol: see [Batch.WriteBrief]
+	LevelPacked                        // servers share log entries: see package consensus/pack
+	LevelIncr                          // nodes can be incremented: see [znode.OpIncr]
+	LevelIdempotency                   // writes can carry a key: see [wire.Idempotency]
+	LevelMigration                     // a cluster can take over from a running ZooKeeper, and hand back
+	LevelAccounts                      // all replicated memory is charged to a namespace
+	LevelEtcd                          // etcd clients can write: see [Batch.Etcd]
+	LevelBreaks                        // guards and idempotency keys hold across a break in history: see breaks.go
+	LevelHeads                         // each etcd keyspace has its own revision: see etcdheads.go
+	LevelProgress                      // work that has begun can finish at a limit; the aliases below name its rules
+	LevelRecipes                       // queue IDs need no counter node, and the cluster refills rate limiters
+	levelExactDeletes                  // deleting a missing node always fails
 
 	LevelObservers = LevelIncr // servers can be observers, which have no vote: see [Batch.Observe]
 
@@ -71,7 +72,7 @@ const (
 
 	levelRefills = LevelRecipes // see package tokenbucket
 
-	LevelNewest = LevelRecipes // the newest one that this release knows
+	LevelNewest = levelExactDeletes // the newest one that this release knows
 )
 
 // changes describes each level for operators who are about to raise it. Every change to Apply's
@@ -121,8 +122,9 @@ var changes = [LevelNewest + 1]string{
 		"the HTTP gateway's own sessions do not count against session limits, " +
 		"and an etcd watch can start at a header's revision after a restart or a break in history",
 
-	LevelRecipes: "an unused queue leaves no node and still never reuses an ID, " +
+	LevelRecipes: "an empty queue can be removed when its space is needed and still never reuses an ID, " +
 		"and the cluster refills rate limiters, so that no process can starve another",
+	levelExactDeletes: "deleting a missing node always fails, even if it belonged to a queue that the cluster removed",
 }
 
 // Changes describes what the level changes. It returns "" for an unknown level.
@@ -169,6 +171,9 @@ func (s *State) raise(from, to Level, cluster ClusterID) {
 	}
 	if from < levelWatchableHeads && to >= LevelHeads {
 		s.startHeads()
+	}
+	if to >= levelExactDeletes {
+		s.reapedQueues = reapedQueues{}
 	}
 	if from < LevelIdentity {
 		s.cluster = cluster

@@ -20,8 +20,8 @@ const (
 	reapedFields = 3 // in a snapshot, including the section
 )
 
-// reapedQueues remembers the paths of recently reaped queues. Below feature level 14 a program must
-// delete its finished queue, so that delete still succeeds, once, if the reaper was faster (M-8).
+// reapedQueues remembers the paths of recently reaped queues, so that deleting one still succeeds
+// once. It is empty at every feature level but 14.
 type reapedQueues struct {
 	generations [2]map[uint64]bool // hashes of paths; the older is dropped when the newer is full
 	digest      uint64             // the sum of all hashes
@@ -99,7 +99,7 @@ func (q *reapedQueues) decode(d *wire.Decoder) {
 // recordReaped remembers n, which has just been reaped, if it may have held a queue's items. It also
 // remembers the containers above it, which may go for the same reason.
 func (s *State) recordReaped(n *znode.Node) {
-	if s.level < LevelRecipes || n.Created() == 0 || !layout.MayHoldItems(n.Path()) {
+	if s.level != LevelRecipes || n.Created() == 0 || !layout.MayHoldItems(n.Path()) {
 		return
 	}
 	for n.Kind() == znode.Container {

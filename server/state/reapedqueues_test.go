@@ -22,6 +22,7 @@ func TestDeleteOfReapedQueueSucceedsOnce(t *testing.T) {
 		"guarded":       {LevelRecipes, []znode.Op{{Kind: znode.OpDelete, Path: "/q", Guard: znode.IfVersion(0)}}, wire.CodeNoNode},
 		"with an ack":   {LevelRecipes, []znode.Op{{Kind: znode.OpCreate, Path: "/job"}, remove("/job"), remove("/q")}, wire.CodeOK},
 		"with a check":  {LevelRecipes, []znode.Op{remove("/q/items"), {Kind: znode.OpCheck, Path: "/q"}}, wire.CodeNoNode},
+		"higher level":  {levelExactDeletes, []znode.Op{remove("/q/items")}, wire.CodeNoNode},
 		"lower level":   {LevelRecipes - 1, []znode.Op{remove("/q/items")}, wire.CodeNoNode},
 	} {
 		p := &producer{replica: newReplica(t)}
@@ -74,6 +75,19 @@ func TestReapedQueueIncludesOnlyContainersAboveIt(t *testing.T) {
 	p.do(func(b *Batch) { b.Reap(p.s.Tree().Get("/app/7/q/items").Expiry()) })
 	if q := &p.s.reapedQueues; !q.Contains("/app/7") || q.Contains("/app") {
 		t.Error("want the container /app/7, but not the persistent node /app")
+	}
+}
+
+func TestRaiseForgetsReapedQueues(t *testing.T) {
+	p := &producer{replica: newReplica(t)}
+	p.found(LevelRecipes, ClusterID{1})
+	p.commit(znode.Op{Kind: znode.OpDelete, Path: "/q/items/500-" + p.commit(putItem("/q/items/500-"))[0]})
+	p.do(func(b *Batch) { b.Reap(p.s.Tree().Get("/q/items").Expiry()) })
+	p.do(func(b *Batch) { b.Raise(LevelRecipes, levelExactDeletes, ClusterID{1}) })
+	p.restore(snapshotOf(t, p.s))
+	p.commit(znode.Op{Kind: znode.OpDelete, Path: "/q/items"})
+	if got := wire.OutcomeCode(p.s.outcome); got != wire.CodeNoNode || p.s.reapedQueues.digest != 0 {
+		t.Errorf("got %v, and the reaped paths have the digest %x", got, p.s.reapedQueues.digest)
 	}
 }
 

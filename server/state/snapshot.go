@@ -456,7 +456,7 @@ func (l *restorer) value(d *wire.Decoder) error {
 		l.state.heads.decode(d)
 	case section == sectionElection && l.state.level >= LevelHeads:
 		want, l.state.election = electionFields, election{d.Uint(), d.Int()}
-	case section == sectionReaped && l.state.level >= LevelRecipes:
+	case section == sectionReaped && l.state.level == LevelRecipes:
 		want = reapedFields
 		l.state.reapedQueues.decode(d)
 	case section == sectionRefills && l.state.level >= levelRefills:

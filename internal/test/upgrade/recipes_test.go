@@ -24,7 +24,7 @@ import (
 // TestRecipesAreSharedWithRelease runs workers of the latest releases beside today's, on servers of
 // either, and kills one of each. No job may be lost, early or done twice, and no limit exceeded.
 func TestRecipesAreSharedWithRelease(t *testing.T) {
-	for _, commit := range []string{level12Release, level13Release, release080} {
+	for _, commit := range []string{level12Release, level13Release, release080, level14Release} {
 		t.Run(commit[:8], func(t *testing.T) { shareRecipesWith(t, commit) })
 	}
 }
@@ -39,7 +39,7 @@ func shareRecipesWith(t *testing.T, commit string) {
 	for name, servers := range map[string]string{"old servers": released(t, commit), "new servers": current} {
 		t.Run(name, func(t *testing.T) { shareRecipes(t, filepath.Join(servers, "coxswain"), workers) })
 	}
-	if commit == release080 {
+	if commit == release080 || commit == level14Release {
 		t.Run("upgrade and new level", func(t *testing.T) {
 			shareRecipes(t, filepath.Join(released(t, commit), "coxswain"), workers, upgradeSteps(t, filepath.Join(current, "coxswain"))...)
 		})
@@ -49,8 +49,8 @@ func shareRecipesWith(t *testing.T, commit string) {
 // A recipeStep changes a cluster while its workers have jobs.
 type recipeStep func(context.Context, *process.Cluster, *client.Client)
 
-// upgradeSteps upgrade three servers and raise the level. A queue that the release has kept must then
-// disappear, and still not repeat its ID.
+// upgradeSteps upgrade three servers and raise the level. An empty queue must then stay until it is
+// deleted, which succeeds only once, and still not repeat its ID.
 func upgradeSteps(t *testing.T, coxswain string) (steps []recipeStep) {
 	var finished []string
 	finishJob := func(ctx context.Context, c *client.Client) {
@@ -74,7 +74,15 @@ func upgradeSteps(t *testing.T, coxswain string) (steps []recipeStep) {
 		run(t, "", coxswain, "members", "level", fmt.Sprint(uint64(state.LevelNewest)), "--data-dir", cluster.DataDir(0))
 	}
 	reuse := func(ctx context.Context, _ *process.Cluster, c *client.Client) {
-		check(t, recipes.NewBarrier(c, "/finished").Wait(ctx))
+		finishJob(ctx, c)
+		const emptied = "/emptied/child" // its container shows that the reaper has run
+		_, err := c.Multi(ctx, client.CreateOp(emptied, nil, client.ContainerParents()), client.DeleteOp(emptied))
+		check(t, err)
+		check(t, recipes.NewBarrier(c, path.Dir(emptied)).Wait(ctx))
+		check(t, c.Delete(ctx, "/finished/items"))
+		if err := c.Delete(ctx, "/finished/items"); !errors.Is(err, client.ErrNoNode) {
+			t.Errorf("the second delete returned %v", err)
+		}
 		finishJob(ctx, c)
 	}
 	return append(steps, raise, reuse)
