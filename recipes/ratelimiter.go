@@ -39,7 +39,8 @@ import (
 // Client wall clocks do not matter. A server whose clock is wrong can add about one second's tokens.
 // The bucket does not refill while the cluster is down.
 //
-// Taking tokens costs one write, which concurrent calls share. A denial usually costs a read.
+// Taking tokens costs one write, which concurrent calls share. A wait or a denial usually
+// costs a read.
 //
 // The description above applies at feature level 14. The rate limit is also enforced at lower
 // levels, and when clients older than 0.9.0 use the same bucket; see docs/older-releases.md for the
@@ -132,10 +133,10 @@ func (l *RateLimiter) Wait(ctx context.Context, n int) error {
 	return failedWaiting(l.node.c, "wait", l.node.path, l.submit(ctx, n, true))
 }
 
-// SetLimit changes the rate and burst for all processes. A process sees the change at its next
-// request, or within ten seconds if it is already waiting. The bucket keeps its tokens, up to the
-// new burst, and existing reservations remain valid. A bucket that another program overwrote
-// restarts empty. SetLimit fails with [client.ErrBadArguments] or an error from
+// SetLimit changes the rate and burst for all processes. A lower rate applies within a few round
+// trips. A waiting process sees a higher rate within ten seconds. The bucket keeps its tokens, up
+// to the new burst, and reserved tokens refill at the new rate. A bucket that another program
+// overwrote restarts empty. SetLimit fails with [client.ErrBadArguments] or an error from
 // [client.Client.Get], [client.Client.Set] or [client.Client.Create].
 func (l *RateLimiter) SetLimit(ctx context.Context, rate float64, burst int) error {
 	return failed("limit", l.node.path, l.setLimit(ctx, bucketState{Rate: rate, Burst: burst, DrawsMS: 1}))

@@ -10,8 +10,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/tokenbucket"
 )
 
-// rereadTimeout is the timeout for rereading the bucket during a long wait for reserved tokens.
-// That read checks whether the limit has changed.
+// rereadTimeout is the timeout for rereading the bucket while tokens are reserved. That read checks
+// whether the limit has changed.
 const rereadTimeout = time.Second
 
 // A reserver takes tokens from a bucket that the cluster refills. It holds one reservation at a
@@ -91,12 +91,16 @@ func pendingOf(batch []*tokenRequest) []*tokenRequest {
 
 // useReservation is takeTokens while a reservation is held.
 func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (time.Duration, error) {
-	if offline, _ := isOffline(v.node.c); !offline && time.Until(v.held.due) > 2*rereadTimeout {
+	switch offline, _ := isOffline(v.node.c); {
+	case offline:
+	case time.Until(v.held.due) > 2*rereadTimeout:
 		ctx, cancel := context.WithTimeout(ctx, rereadTimeout)
 		defer cancel()
 		if err := v.read(ctx); err != nil && ctx.Err() == nil {
 			return 0, err
 		}
+	case v.held.timeUntil(1) <= 0 && time.Since(v.held.checked) > v.view.recheckInterval():
+		v.recheckLimit(ctx, batch)
 	}
 	pause := v.held.deliver(batch)
 	if pause == 0 {
@@ -108,6 +112,25 @@ func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (t
 		return 0, nil // pause may have been computed for a rejected request
 	}
 	return pause, nil
+}
+
+// recheckLimit rereads the bucket right before a delivery. If the rate was lowered, the bucket counts
+// the reserved tokens at the new rate, so delivering them on the old schedule would exceed the limit
+// now and stall every caller later. The read is skipped or abandoned rather than risk a deadline.
+func (v *reserver) recheckLimit(ctx context.Context, batch []*tokenRequest) {
+	timeout := rereadTimeout
+	for _, r := range pendingOf(batch) {
+		if r.waits {
+			timeout = min(timeout, r.timeLeft()/2)
+		}
+	}
+	if timeout <= v.view.latency {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	_ = v.read(ctx) // without a result, the reservation stands
+	v.held.checked = time.Now()
 }
 
 // triage splits the pending requests in batch. A request is viable if the current reservation, plus
@@ -164,7 +187,7 @@ func (v *reserver) reserve(ctx context.Context, batch, viable []*tokenRequest) (
 		return 0, client.ErrMismatch
 	}
 	v.scarce = int(result.Count) < len(viable)
-	v.held = reservation{sent: v.view.sent, czxid: result.Stat.Czxid, end: v.view.End()}
+	v.held = reservation{sent: v.view.sent, checked: time.Now(), czxid: result.Stat.Czxid, end: v.view.End()}
 	v.schedule()
 	for _, r := range batch {
 		r.reserved = false

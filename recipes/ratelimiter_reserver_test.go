@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -129,6 +130,38 @@ func TestRateLimiterWaiterFollowsNewLimit(t *testing.T) {
 		if err := <-waits; err != nil || time.Since(changed) > 10*time.Second {
 			t.Errorf("%v after %v", err, time.Since(changed))
 		}
+	})
+}
+
+// The processes have reserved tokens at the old rate, which the bucket then counts at the new one.
+func TestRateLimiterFollowsLoweredLimitAtOnce(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		const oldRate, newRate = 1000, 2
+		const unchecked = 10 // tokens within a few round trips, of about 1 ms, at the old rate
+		ctx, stop := context.WithCancel(t.Context())
+		var served atomic.Int64
+		var callers sync.WaitGroup
+		for range 10 {
+			limiter := recipes.NewRateLimiter(dial(t), "/r", oldRate, oldRate/10)
+			for range 30 {
+				callers.Go(func() {
+					for limiter.Wait(ctx, 1) == nil {
+						served.Add(1)
+					}
+				})
+			}
+		}
+		time.Sleep(time.Second)
+		must(t, recipes.NewRateLimiter(dial(t), "/r", newRate, newRate).SetLimit(within(t), newRate, newRate))
+		served.Store(0)
+		for second := int64(1); second <= 20; second++ {
+			time.Sleep(time.Second)
+			if excess := served.Load() - second*newRate; excess < -newRate || excess > unchecked {
+				t.Errorf("%d calls were served in %d s", served.Load(), second)
+			}
+		}
+		stop()
+		callers.Wait()
 	})
 }
 

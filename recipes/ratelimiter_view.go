@@ -33,6 +33,9 @@ const (
 	// still gets 95% of the rate.
 	shareOverflows = 20
 
+	// recheckRoundTrips keeps the checks for a new limit to a small part of a wait.
+	recheckRoundTrips = 4
+
 	// A killed process cannot refund its reservation. To bound that waste, a Wait reserves only if
 	// the existing debt is paid within its horizon: horizonMin, plus 1/horizonAgeDivisor of the time
 	// that it has waited. Calls that have waited longer thus still reserve first.
@@ -75,6 +78,12 @@ func (b *bucketView) highestLevel() float64 {
 // during one round trip.
 func (b *bucketView) overflow(n int) time.Duration {
 	return max(min(b.latency, shareMax)-refillTime(float64(b.Burst)-float64(n), b.Rate), 0)
+}
+
+// recheckInterval returns how long a reservation is delivered without checking the limit. A check
+// delays a delivery by up to a round trip, so it is rare if that costs a small bucket refill.
+func (b *bucketView) recheckInterval() time.Duration {
+	return recheckRoundTrips*b.latency + shareOverflows*b.overflow(0)
 }
 
 // deferral returns how long r lets its tokens accumulate before it reserves them, measured from the
