@@ -48,8 +48,9 @@ import (
 // server keeps all items in memory, so a queue suits thousands of items, not millions.
 //
 // An item's ID is the path that Put returns, and the queue never gives it to another item. IDs are
-// not consecutive. The service deletes the nodes of an empty, unused queue. Below feature level 14,
-// /jobs/items holds the counter for item IDs and remains until you delete it.
+// not consecutive. An empty queue keeps its nodes until their space is needed, and for good if
+// /jobs or /jobs/items has data or an ACL. Below feature level 14, /jobs/items holds the counter for
+// item IDs and remains until you delete it.
 //
 // Queue corresponds to kazoo's LockingQueue and Curator's DistributedPriorityQueue with a lock
 // path.

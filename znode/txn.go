@@ -87,7 +87,7 @@ type Txn struct {
 	Items ItemNumbering
 
 	// Reaped, if not nil, contains the paths of absent nodes that an unguarded delete treats as
-	// already deleted, instead of failing with CodeNoNode (feature level 14).
+	// already deleted, instead of failing with CodeNoNode (only at feature level 14).
 	Reaped interface{ Contains(path string) bool }
 
 	// SparesReleases exempts the deletion of an ephemeral node, or of a lease that owns nodes, from
