@@ -3,6 +3,7 @@ package gateway
 import (
 	"net/http"
 
+	"github.com/coxswain-io/coxswain/internal/deadlock"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/nodejson"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
@@ -14,8 +15,12 @@ const explainedMax = 200_000
 
 var explainRoutes = []route{{
 	method: "GET", path: "/v1/explain/{path...}", summary: "get the holders and waiters of a lock, election or semaphore",
-	params: []param{{"recursive", "cover the whole subtree and report deadlocks", booleanSchema}, staleParam},
-	id:     "explain", answer: getExplanation,
+	params: []param{
+		{"recursive", "cover the whole subtree and report deadlocks", booleanSchema},
+		{"unconfirmed", "report wait cycles as deadlocks at once, without watching them for 5 s", booleanSchema},
+		staleParam,
+	},
+	id: "explain", answer: getExplanation,
 	returns: []response{{http.StatusOK, mediaJSON, explanationsJSON{}}},
 }}
 
@@ -45,6 +50,10 @@ func getExplanation(r *request) error {
 	if err != nil {
 		return err
 	}
+	unconfirmed, err := r.flag("unconfirmed")
+	if err != nil {
+		return err
+	}
 	if err := r.expect(explanationBytes(r.shared.peer(), r.absolute(r.node()))); err != nil {
 		return err
 	}
@@ -58,11 +67,17 @@ func getExplanation(r *request) error {
 	if err != nil {
 		return err
 	}
+	cycles := deadlock.Suspects(found)
+	if !unconfirmed {
+		if cycles, err = deadlock.Confirm(r.ctx, r.client, found, cycles, answerMax); err != nil {
+			return err
+		}
+	}
 	answer := explanationsJSON{[]nodejson.Explanation{}, []deadlockJSON{}}
 	for _, e := range found {
 		answer.Explanations = append(answer.Explanations, nodejson.NewExplanation(e))
 	}
-	for _, circle := range recipes.Circles(found...) {
+	for _, circle := range cycles {
 		answer.Deadlocks = append(answer.Deadlocks, deadlockJSON{nodejson.NewClaims(circle)})
 	}
 	return r.reply(http.StatusOK, answer)

@@ -14,8 +14,9 @@ import (
 // waiting for itself. In an etcd lock, the lease takes the place of the session.
 //
 // If each session runs a single task, a cycle is a deadlock until a waiter gives up. If a session
-// runs concurrent tasks, one of them may still release a lock and break the cycle. Pass the result
-// of one [ExplainTree] call; mixing snapshots can produce cycles that never existed.
+// runs concurrent tasks, ordinary contention forms cycles too; cox why therefore reports only those
+// whose holders do not change. Pass the result of one [ExplainTree] call; mixing snapshots can
+// produce cycles that never existed.
 func Circles(all ...Explanation) [][]Claim {
 	g := waitGraph{owner: map[string]claimant{}, out: map[claimant][]Claim{}, path: map[claimant]int{}}
 	for _, e := range all {

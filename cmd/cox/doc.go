@@ -90,7 +90,7 @@
 //	                      list {"configs": [{"name", "path", "time_ms"}, …]}; delete {"path"}
 //	why                   {"path", "purpose", "zxid", "stat", "claims", "permits", "left_ms"} for each path, a claim being {"path",
 //	                      "holds", "shared", "permits", "waits_for", "fence", "since_ms", "session", "ended", "lease", "data",
-//	                      "encoding"}, its session as sessions prints it; and {"circle": claims} for each circle
+//	                      "encoding"}, its session as sessions prints it; and {"circle": claims} for each deadlock
 //	multi                 {"results": [{"op", "path", "stat", "existed", "from", "nodes", "value", "data", "encoding"}, …]}: each has what
 //	                      its operation gives
 //	txn                   {"held", "failed", "results", "zxid"}: failed is the first condition that does not hold, from 1

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"math"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/deadlock"
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -31,17 +33,18 @@ COXSWAIN_FENCE. A session expires after its timeout passes without a heartbeat; 
 is attached to knows when the last one arrived. A detached session expires after the time shown.
 Names are chosen by clients and are not verified.
 
-With -r or several paths, why also reports wait cycles. A cycle is a deadlock unless one of the
-sessions does work concurrently. Separate paths are read in turn, not as one snapshot. Cycles among
-nested cox lock commands are not detected, because each has its own session. --json prints one
-object per path, then one per cycle.
+If sessions wait for each other's locks, or one for its own, why watches them for up to 5 s. It
+reports a deadlock if no lock changes hands and no waiter leaves. A thread that works longer under a
+lock looks the same, if it shares its session with a waiter. Use -r or several paths to cover all
+the locks involved. Elections do not count, nor do nested cox lock commands, which have separate
+sessions. --json prints one object per path, then one per deadlock.
 
 why -r / finds the locks that you may read in a tree of any size, including ZooKeeper and etcd locks.
 
   why backup
   why -r /locks
   kill-session 0x1f          force a release; see help kill-session`,
-		run: runWhy, readOnly: always,
+		run: runWhy, readOnly: always, timeoutPerRequest: true,
 	}
 }
 
@@ -50,14 +53,16 @@ func runWhy(c *call) error {
 	if err != nil {
 		return err
 	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
 	var all []recipes.Explanation
 	for _, name := range c.Args {
-		found, err := c.explain(cl, name)
+		found, err := c.explain(ctx, cl, name)
 		if err != nil {
 			return err
 		}
 		if len(found) == 1 && found[0].Purpose == recipes.PurposeAbsent {
-			found[0] = c.orEtcdLock(cl, name, found[0])
+			found[0] = c.orEtcdLock(ctx, cl, name, found[0])
 		}
 		all = append(all, found...)
 	}
@@ -66,8 +71,15 @@ func runWhy(c *call) error {
 			return err
 		}
 	}
-	for _, circle := range recipes.Circles(all...) {
-		if err := c.print(render.NewDeadlock(circle)); err != nil {
+	if err := c.out.Flush(); err != nil { // confirming may take seconds
+		return err
+	}
+	cycles, err := deadlock.Confirm(c.ctx, cl, all, deadlock.Suspects(all), c.timeout)
+	if err != nil {
+		return err
+	}
+	for _, circle := range cycles {
+		if err := c.print(render.NewDeadlock(circle, deadlock.Stall)); err != nil {
 			return err
 		}
 	}
@@ -97,17 +109,17 @@ func (c *call) noteHTTPHolders(all []recipes.Explanation) {
 }
 
 // explain explains the node with a name or path, with -r also everything below it. An absent node has an explanation, too.
-func (c *call) explain(cl *client.Client, name string) ([]recipes.Explanation, error) {
+func (c *call) explain(ctx context.Context, cl *client.Client, name string) ([]recipes.Explanation, error) {
 	absent := []recipes.Explanation{{Path: name, Purpose: recipes.PurposeAbsent}}
-	path, err := c.findPath(cl, name)
+	path, err := c.findPath(ctx, cl, name)
 	if err != nil || path == "" {
 		return absent, err
 	}
 	if !c.Has("recursive") {
-		e, err := recipes.Explain(c.ctx, cl, path)
+		e, err := recipes.Explain(ctx, cl, path)
 		return []recipes.Explanation{e}, err
 	}
-	found, err := recipes.ExplainTree(c.ctx, cl, path)
+	found, err := recipes.ExplainTree(ctx, cl, path)
 	if errors.Is(err, client.ErrNoNode) {
 		return absent, nil
 	}
@@ -118,9 +130,9 @@ func (c *call) explain(cl *client.Client, name string) ([]recipes.Explanation, e
 }
 
 // orEtcdLock explains the etcd lock or election with that name, or returns absent if it finds none.
-func (c *call) orEtcdLock(cl *client.Client, name string, absent recipes.Explanation) recipes.Explanation {
+func (c *call) orEtcdLock(ctx context.Context, cl *client.Client, name string, absent recipes.Explanation) recipes.Explanation {
 	path := keyspace.At(keyspace.Root("")).Keys + "/" + keyspace.Name(name+"/")
-	e, err := recipes.Explain(c.ctx, cl, path)
+	e, err := recipes.Explain(ctx, cl, path)
 	if err != nil {
 		c.out.Note("cannot tell whether an etcd lock has that name: %v", err)
 	}
@@ -134,7 +146,7 @@ func (c *call) orEtcdLock(cl *client.Client, name string, absent recipes.Explana
 var recipeParents = []string{layout.LocksRoot, layout.SemaphoresRoot, layout.ElectionsRoot, "/barriers", "/groups", servicesPath, layout.ConfigRoot}
 
 // findPath returns the path that NAME stands for: itself, or the only node of that name below the recipeParents, "" if there is none.
-func (c *call) findPath(cl *client.Client, name string) (string, error) {
+func (c *call) findPath(ctx context.Context, cl *client.Client, name string) (string, error) {
 	if strings.HasPrefix(name, "/") {
 		return name, nil
 	}
@@ -146,7 +158,7 @@ func (c *call) findPath(cl *client.Client, name string) (string, error) {
 		}
 		reads[i] = client.ExistsOf(path)
 	}
-	results, _, err := cl.MultiRead(c.ctx, reads)
+	results, _, err := cl.MultiRead(ctx, reads)
 	if err != nil {
 		return "", err
 	}

@@ -1,7 +1,7 @@
 import {allowed, call, get} from "./api.js";
 import {ask, failure, h, none, patch, remark, table} from "./dom.js";
 import {displayName, holdsKeys} from "./etcd.js";
-import {follow} from "./live.js";
+import {follow, freshness} from "./live.js";
 import {endClass, killSession, sessionLink} from "./sessions.js";
 import {address, count, lasted, nameOf, nodeLink, parentOf, plain, since, user} from "./text.js";
 
@@ -9,11 +9,31 @@ const rowsShown = 500, deadlocksShown = 20;
 
 const kinds = {lock: "Lock", semaphore: "Semaphore", election: "Election", lease: "Lease", unreadable: "Unknown"};
 
-// readLocks returns what is held and waited for. partial means that some nodes were unreadable.
+// A wait cycle is a deadlock once it has lasted this long, as in package deadlock. The server would
+// delay the whole page to confirm that, so the console compares its own polls.
+export const stallMS = 5000;
+let firstSeen = new Map(); // of the latest poll's cycles
+
+// lasting returns the cycles that the polls have shown for stallMS. requestedAt is when this one began.
+function lasting(cycles, requestedAt) {
+	const key = ({circle}) => JSON.stringify(circle.map((c) => [c.path, String(c.fence), c.waits_for]));
+	const live = freshness() === "isolated" ? [] : cycles; // without a quorum, nothing progresses
+	firstSeen = new Map(live.map((d) => [key(d), firstSeen.get(key(d)) ?? performance.now()]));
+	return live.filter((d) => requestedAt - firstSeen.get(key(d)) >= stallMS);
+}
+
+// readLocks returns what is held and waited for. partial means that some nodes were unreadable, and
+// suspected that a wait cycle may yet turn out to be a deadlock.
 export async function readLocks(signal) {
-	const found = await get("explain", {path: "/", query: {recursive: true}, signal});
+	const requestedAt = performance.now();
+	const read = (query) => get("explain", {path: "/", query: {recursive: true, ...query}, signal});
+	const found = await read({unconfirmed: true}).catch((error) => {
+		if (error.status !== 400) throw error;
+		return read(); // an older server behind the same load balancer
+	});
+	const deadlocks = lasting(found.deadlocks, requestedAt), suspected = found.deadlocks.length > deadlocks.length;
 	const has = (purpose) => found.explanations.some((e) => e.purpose === purpose);
-	return {...found, partial: has("unreadable"), truncated: has("truncated")};
+	return {...found, deadlocks, suspected, partial: has("unreadable"), truncated: has("truncated")};
 }
 
 // lockName returns a lock's path, with an etcd lock's prefix as its clients write it.
@@ -93,7 +113,7 @@ export const deadlockTitle = (circle) => "Deadlock: " + count(circle.length, "se
 // deadlockWaits links to the locks, because a holder's node disappears when its session is ended.
 export const deadlockWaits = (circle, action) => [
 	...circle.map((c) => h("div", null, client(c), " waits for ", lockLink(lockOf(c)), " ", action?.(c))),
-	h("div", null, "Unless a session does several things at a time: unrelated threads or tasks of one process share its session.")];
+	h("div", null, `No lock has changed hands for ${stallMS / 1000} s. The threads of a process share its session, so one that is still working may yet release a lock.`)];
 
 const kazooQueue = "-__lock__"; // follows the path of a semaphore
 

@@ -3,7 +3,7 @@ import {trafficCharts} from "./charts.js";
 import {announce, h, none, patch, remark, table} from "./dom.js";
 import {limitFindings, namespaceTable, quotaFindings, readServices, serviceFindings} from "./findings.js";
 import {follow, freshness, pauseUsualMaxMS} from "./live.js";
-import {client, contended, deadlockTitle, deadlockWaits, lockLink, readLocks} from "./locks.js";
+import {client, contended, deadlockTitle, deadlockWaits, lockLink, readLocks, stallMS} from "./locks.js";
 import {bytes, count, sentence, since, user} from "./text.js";
 
 // Codes of problems for which requests of clients fail.
@@ -24,6 +24,7 @@ const sources = {
 
 export function overview(main, _, signal) {
 	const data = {}, errors = {};
+	const openedAt = performance.now();
 	let before;
 	const show = () => {
 		// The data from before an outage would show healthy servers.
@@ -36,7 +37,9 @@ export function overview(main, _, signal) {
 			return;
 		}
 		const found = findings(data), names = Object.keys(sources);
-		const loading = names.some((name) => !(name in errors)), unchecked = names.filter((name) => errors[name] || data[name]?.partial);
+		const confirming = data.locks?.suspected && performance.now() - openedAt < 2 * stallMS; // a deadlock may be older than this page
+		const loading = confirming || names.some((name) => !(name in errors));
+		const unchecked = names.filter((name) => errors[name] || data[name]?.partial);
 		const error = errors.cluster ?? errors.namespaces;
 		let verdict = unchecked.length ? "No problems found" : "All is well";
 		if (data.cluster?.notices?.some((p) => p.code === "quota-reached")) verdict = "Some clients have reached a limit";

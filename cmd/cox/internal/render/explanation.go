@@ -144,10 +144,13 @@ type deadlock struct {
 	Circle []nodejson.Claim `json:"circle"`
 
 	claims []recipes.Claim
+	stall  time.Duration
 }
 
-// NewDeadlock returns the answer of why for sessions that wait for each other.
-func NewDeadlock(circle []recipes.Claim) Answer { return &deadlock{nodejson.NewClaims(circle), circle} }
+// NewDeadlock returns the answer of why for sessions that have waited for each other for stall.
+func NewDeadlock(circle []recipes.Claim, stall time.Duration) Answer {
+	return &deadlock{nodejson.NewClaims(circle), circle, stall}
+}
 
 // PrintText implements Answer.
 func (r *deadlock) PrintText(o *Output) {
@@ -163,4 +166,5 @@ func (r *deadlock) PrintText(o *Output) {
 		}
 		o.Printf("  session %s (%s) by %s waits for %s\n", c.Session.ID, clientName(c), c.Path, c.WaitsFor)
 	}
+	o.Printf("  No lock changed hands in %v. A thread that is still working under one may yet release it.\n", r.stall)
 }
