@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/sleep"
@@ -11,6 +12,9 @@ import (
 )
 
 const splitProblem = "both clusters accept writes; cox mirror promote --from in the promoted cluster makes its source read-only, and deletes nothing"
+
+const unpairedProblem = "%s and %s have no record of each other, so both may accept writes; one was replaced, or its mirror " +
+	"was forgotten. Keep clients away from one, and make it the standby with cox mirror reset"
 
 // RunBothWays is like Run, but outlasts promotions. It follows whichever side is the standby, and
 // reports a problem while both are writable.
@@ -56,9 +60,13 @@ func (s *switchOver) findStandby(ctx context.Context) (next *Mirror, _ error) {
 	if err := s.read(ctx); err != nil {
 		return nil, err
 	}
+	if !s.to.followed(s.from) && !s.from.followed(s.to) {
+		s.announce(Event{"problem", fmt.Sprintf(unpairedProblem, s.Source.Address, s.Target.Address)})
+		return nil, nil
+	}
 	split := s.from.is(wire.MirrorPromoted) && s.to.is(wire.MirrorPromoted)
 	for _, d := range []*switchOver{s, s.back} {
-		if !d.to.follows(d.from) {
+		if !d.to.followed(d.from) {
 			continue
 		}
 		if err := d.reportSplit(ctx, split); err != nil {
@@ -67,7 +75,7 @@ func (s *switchOver) findStandby(ctx context.Context) (next *Mirror, _ error) {
 		if split {
 			s.announce(Event{string(standby.Split), splitProblem})
 		}
-		if d.to.is(wire.MirrorStandby) {
+		if d.to.is(wire.MirrorStandby) && d.to.follows(d.from) {
 			next = d.back.Reversed()
 			next.started = true
 		}
