@@ -364,8 +364,11 @@ func (c *Config) CheckFiles() (superUser, auditLog, backups error) {
 func (c *Config) newHistory() *watch.Ring {
 	age := cmp.Or(c.HistoryAge, watch.RingAgeMS*time.Millisecond)
 	history := watch.NewRing(c.HistorySize, age.Milliseconds())
-	if c.EtcdAddr != "" && c.HistoryAge == 0 {
+	if c.EtcdAddr != "" {
 		history.RetainKeys()
+	}
+	if c.EtcdAddr != "" && c.HistoryAge != 0 {
+		history.ExpireKeys()
 	}
 	return history
 }

@@ -26,8 +26,8 @@
 // # etcd keys
 //
 // etcd clients expect revisions to last until they compact them. After [Ring.RetainKeys], a change to
-// an etcd key that leaves the ring stays in its keyspace's archive, at any age. The ring and the
-// archives share the size limit. When they exceed it:
+// an etcd key that leaves the ring stays in its keyspace's archive, at any age unless
+// [Ring.ExpireKeys] was called. The ring and the archives share the size limit. When they exceed it:
 //
 //   - The largest archive loses its oldest transaction, if all archives and that keyspace's changes
 //     in the ring take more than half of the limit.

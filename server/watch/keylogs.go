@@ -17,6 +17,7 @@ type keyLogs struct {
 	byDir  map[string]*keyLog // nil unless keys are retained
 	bySize logHeap
 	floor  znode.Zxid // keyspaces without a log have no later change
+	expiry *keyExpiry // nil unless the archives have an age limit
 
 	archivedBytes int64 // of all logs
 	recentChanges int
@@ -81,7 +82,10 @@ func (k *keyLogs) bytes() int64 { return k.archivedBytes + int64(k.recentChanges
 
 func (k *keyLogs) reset(floor znode.Zxid) {
 	clear(k.byDir)
-	*k = keyLogs{byDir: k.byDir, floor: floor}
+	*k = keyLogs{byDir: k.byDir, floor: floor, expiry: k.expiry}
+	if k.expiry != nil {
+		k.expiry.marks = nil
+	}
 }
 
 // open returns the log of the keys in dir, which it creates if necessary.
@@ -131,15 +135,21 @@ func (k *keyLogs) compact(dir string, revision znode.Zxid) {
 }
 
 // archive takes a change that leaves the ring.
-func (k *keyLogs) archive(e *entry) {
+func (k *keyLogs) archive(e *entry, expired bool) {
 	if len(k.byDir) == 0 {
 		return
 	}
-	if log := k.byDir[nodepath.Parent(e.path)]; log != nil {
+	log := k.byDir[nodepath.Parent(e.path)]
+	switch {
+	case log == nil:
+	case expired:
+		k.forget(log, e.zxid)
+	default:
 		k.edit(log, func() {
 			log.archiveThrough(e.zxid)
 			log.dropBefore(log.compacted)
 		})
+		k.expiry.note(e.zxid, e.atMS)
 	}
 }
 

@@ -190,6 +190,12 @@ func (r *Ring) Load(l *Loader) {
 			r.heads.floor = max(r.heads.floor, h.zxid)
 		}
 	}
+	// The archives are saved without times, but are no newer than the oldest change in the ring.
+	archivedMS, known := r.OldestMS()
+	if !known {
+		archivedMS = l.nowMS
+	}
+	r.keys.expiry.note(r.floor, archivedMS)
 	r.breaks = l.breaks
 	r.broken++
 	if r.RetainsKeys() { // the loader has bounded the ring and the keys separately

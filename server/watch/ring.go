@@ -164,7 +164,7 @@ func (r *Ring) Fit(nowMS int64) {
 func (r *Ring) evictExcess() {
 	for r.Bytes()-min(r.extraBytes, r.maxBytes) > r.maxBytes {
 		if !r.keys.shrink(r.maxBytes / keysShare) {
-			r.evict()
+			r.evict(false)
 		}
 	}
 }
@@ -210,8 +210,9 @@ func (r *Ring) MaxBytes() int64 { return r.maxBytes }
 func (r *Ring) Trim(nowMS int64) {
 	r.Fit(nowMS)
 	for r.first != r.end && r.at(r.first).zxid != r.newest && nowMS-r.at(r.first).atMS > r.maxAgeMS {
-		r.evict()
+		r.evict(r.keys.expiry != nil)
 	}
+	r.keys.expire(nowMS - r.maxAgeMS)
 }
 
 // Reset empties the ring after the state has jumped to zxid, as with a snapshot.
@@ -250,8 +251,8 @@ func (r *Ring) push(e entry) {
 	}
 }
 
-// evict removes the oldest transaction.
-func (r *Ring) evict() {
+// evict removes the oldest transaction. It archives the changes to keys, unless they have expired.
+func (r *Ring) evict(expired bool) {
 	zxid := r.at(r.first).zxid
 	for r.first != r.end {
 		e := r.at(r.first)
@@ -263,7 +264,7 @@ func (r *Ring) evict() {
 			r.evicted[slot] = zxid
 		}
 		r.heads.add(e)
-		r.keys.archive(e)
+		r.keys.archive(e, expired)
 		*e = entry{} // release the nodes
 		r.first++
 		if r.first-r.base == chunkLen {

@@ -21,18 +21,21 @@ func TestKeyChangesOutlastOtherHistory(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		servers int
+		age     time.Duration
 		pass    func(*cluster, *clientv3.Client)
 	}{
-		"age": {1, func(c *cluster, e *clientv3.Client) {
+		"age": {1, 0, func(c *cluster, e *clientv3.Client) {
 			renew(e, c, 1) // keeps the clock running, which trims the history
 			time.Sleep(11 * time.Minute)
 		}},
-		"renewals": {1, func(c *cluster, e *clientv3.Client) { renew(e, c, 200) }},
-		"snapshot": {3, func(c *cluster, e *clientv3.Client) { renew(e, c, 200) }},
+		"renewals":                     {1, 0, func(c *cluster, e *clientv3.Client) { renew(e, c, 200) }},
+		"snapshot":                     {3, 0, func(c *cluster, e *clientv3.Client) { renew(e, c, 200) }},
+		"renewals within an age limit": {1, 8760 * time.Hour, func(c *cluster, e *clientv3.Client) { renew(e, c, 200) }},
+		"snapshot within an age limit": {3, 8760 * time.Hour, func(c *cluster, e *clientv3.Client) { renew(e, c, 200) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				c := start(t, test.servers, func(c *server.Config) { c.SnapshotEntries, c.HistorySize = 20, 16<<10 })
+				c := start(t, test.servers, func(c *server.Config) { c.SnapshotEntries, c.HistorySize, c.HistoryAge = 20, 16<<10, test.age })
 				reader, writer := c.Leader(), c.Leader() // a leader would keep its log for a follower
 				if test.servers > 1 {
 					writer, _ = others(reader)

@@ -1,0 +1,57 @@
+package watch
+
+import (
+	"slices"
+
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// expirySteps is how many parts of the age limit the archives tell apart. A change can outlast the
+// limit by one part. A time in each change would take memory from servers that have no limit.
+const expirySteps = 1000
+
+// keyExpiry records when the archived changes were made.
+type keyExpiry struct {
+	stepMS int64
+	marks  []timeMark // oldest first, at most one per step
+}
+
+// A timeMark says that the transactions up to zxid were appended by atMS.
+type timeMark struct {
+	zxid znode.Zxid
+	atMS int64
+}
+
+// ExpireKeys applies the ring's age limit to what [Ring.RetainKeys] keeps. Call it before the first
+// change.
+func (r *Ring) ExpireKeys() { r.keys.expiry = &keyExpiry{stepMS: max(r.maxAgeMS/expirySteps, 1)} }
+
+// note records the time of the newest archived transaction. x may be nil.
+func (x *keyExpiry) note(zxid znode.Zxid, atMS int64) {
+	if x == nil {
+		return
+	}
+	if n := len(x.marks); n > 0 && x.marks[n-1].atMS/x.stepMS == atMS/x.stepMS {
+		x.marks = x.marks[:n-1]
+	}
+	x.marks = append(x.marks, timeMark{zxid, atMS})
+}
+
+// expire drops the archived changes that were appended before oldestMS, if they have an age limit.
+func (k *keyLogs) expire(oldestMS int64) {
+	x := k.expiry
+	if x == nil {
+		return
+	}
+	var through znode.Zxid
+	for len(x.marks) > 0 && x.marks[0].atMS < oldestMS {
+		through = x.marks[0].zxid
+		x.marks = x.marks[1:]
+	}
+	if through == 0 {
+		return
+	}
+	for _, log := range slices.Clone(k.bySize) {
+		k.forget(log, through)
+	}
+}
