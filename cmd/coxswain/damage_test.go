@@ -46,10 +46,11 @@ func TestDamagedLogIsFoundAndExplained(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectProgram(t, 1, logs[0], check...)
+		expectProgram(t, 1, "--replace", check...)
 	}
 	status, text := runProgram(t, serve...)
 	lines := strings.Split(strings.TrimSpace(text), "\n")
-	if status != 2 || !strings.Contains(lines[len(lines)-1], "remove this server from the cluster") {
+	if status != 2 || !strings.Contains(lines[len(lines)-1], "coxswain restore") {
 		t.Errorf("serve: status %d, %s", status, text)
 	}
 }

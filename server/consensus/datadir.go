@@ -154,8 +154,7 @@ func (d *dataDir) endFirstStart() error {
 
 func (d *dataDir) identityLost(name string, err error) error {
 	return &Refusal{Reason: ReasonIdentity, Detail: fmt.Sprintf("%s is missing or damaged, but the data directory has been used. If it belongs to another program, "+
-		"choose another one. Otherwise restore it exactly as it was when the server last ran, never from an "+
-		"older copy or backup; or remove this server from the cluster and add a new one with an unused ID", d.file(name)), Err: err}
+		"choose another one. If not: %s", d.file(name), d.damageRemedy()), Err: err}
 }
 
 // write replaces a file atomically and durably.

@@ -198,7 +198,7 @@ func TestLostIdentityFilesAreRefused(t *testing.T) {
 				if err := damage(n.cfg.DataDir); err != nil {
 					t.Fatal(err)
 				}
-				refusedFor(t, n.open(), ReasonIdentity, "missing or damaged", n.cfg.DataDir, "unused ID")
+				refusedFor(t, n.open(), ReasonIdentity, "missing or damaged", n.cfg.DataDir, "only server", "coxswain restore")
 			})
 		}
 	})

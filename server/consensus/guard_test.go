@@ -128,7 +128,7 @@ func TestALostLogIsRefused(t *testing.T) {
 		if err := os.RemoveAll(n.cfg.raftDir()); err != nil {
 			t.Fatal(err)
 		}
-		refusedFor(t, n.open(), ReasonLog, n.cfg.raftDir(), "is gone", "unused ID")
+		refusedFor(t, n.open(), ReasonLog, n.cfg.raftDir(), "is gone", "coxswain restore FILE --replace")
 		refusedFor(t, n.open(), ReasonLog, "is gone") // the refusal itself must not look like a first start
 	})
 }
@@ -185,7 +185,7 @@ func TestDamagedFilesOfTheHostAreNamed(t *testing.T) {
 				if err := os.WriteFile(path, damaged, 0o600); err != nil {
 					t.Fatal(err)
 				}
-				refusedFor(t, n.open(), ReasonLog, path+" is damaged", "restore the data directory")
+				refusedFor(t, n.open(), ReasonLog, path+" is damaged", "coxswain restore FILE --replace")
 			}
 			if err := os.WriteFile(path, whole, 0o600); err != nil {
 				t.Fatal(err)

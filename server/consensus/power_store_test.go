@@ -48,7 +48,7 @@ func readRemains(dataDir string, replica uint64) (r remains, err error) {
 	if err := disk.PrepareLog(raft); err != nil {
 		return r, err
 	}
-	newestSnapshot, err := checkNewestSnapshot(raft)
+	newestSnapshot, err := Config{DataDir: dataDir}.checkNewestSnapshot()
 	if err != nil {
 		return r, err
 	}

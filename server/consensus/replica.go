@@ -126,7 +126,7 @@ func (r *replica) RecoverFromSnapshot(reader io.Reader, _ []statemachine.Snapsho
 	if found, surveyErr := disk.Survey(r.log.cfg.raftDir()); surveyErr == nil && found.Snapshot != "" {
 		path = found.Snapshot
 	}
-	err = damagedSnapshot(path, err)
+	err = r.log.cfg.damagedSnapshot(path, err)
 	r.log.cfg.Fatal(err)
 	return err
 }

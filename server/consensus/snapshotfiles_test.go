@@ -123,7 +123,7 @@ func TestADamagedSnapshotIsRefused(t *testing.T) {
 				if err := os.WriteFile(path, damaged(), 0o600); err != nil {
 					t.Fatal(err)
 				}
-				refusedFor(t, n.open(), ReasonSnapshot, path, "damaged", "restore the data directory")
+				refusedFor(t, n.open(), ReasonSnapshot, path, "damaged", "coxswain restore FILE --replace")
 			})
 		}
 		// As after a crash right after the snapshot was recorded: the log knows of it, and it has its flag still.
@@ -134,7 +134,7 @@ func TestADamagedSnapshotIsRefused(t *testing.T) {
 		if err := os.WriteFile(path, flip(headerBytes)(), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		refusedFor(t, n.open(), ReasonLog, path, "damaged", "remove this server from the cluster")
+		refusedFor(t, n.open(), ReasonLog, path, "damaged", "coxswain restore FILE --replace")
 		if err := os.Remove(flag); err != nil {
 			t.Fatal(err)
 		}
@@ -172,7 +172,7 @@ func TestASnapshotThatTheMachineRejectsEndsTheProcess(t *testing.T) {
 	if !errors.As(err, &exit) || exit.ExitCode() != 1 {
 		t.Fatalf("process ended with %v:\n%s", err, out)
 	}
-	for _, w := range []string{path, "the state makes no sense", "restore the data directory", "fatal error; exiting"} {
+	for _, w := range []string{path, "the state makes no sense", "coxswain restore FILE --replace", "fatal error; exiting"} {
 		if !strings.Contains(string(out), w) {
 			t.Errorf("output does not say %q:\n%s", w, out)
 		}

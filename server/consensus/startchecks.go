@@ -33,9 +33,9 @@ func ownHostname() (string, error) {
 }
 
 // adoptLog moves an existing log to the current host name. It returns the latest snapshot, which
-// the log must have a record of; see [checkNewestSnapshot].
+// the log must have a record of; see [Config.checkNewestSnapshot].
 func (c Config) adoptLog(hostname string) (newestSnapshot string, err error) {
-	if newestSnapshot, err = checkNewestSnapshot(c.raftDir()); err != nil {
+	if newestSnapshot, err = c.checkNewestSnapshot(); err != nil {
 		return "", err
 	}
 	if err := disk.AdoptHostname(c.raftDir(), hostname, c.deploymentID(), c.fileSystem); err != nil {
@@ -50,7 +50,7 @@ func (c Config) checkStoredLog(dir *dataDir) error {
 	if CheckUnused(c.DataDir) != nil {
 		return nil
 	}
-	newest, err := checkNewestSnapshot(c.raftDir())
+	newest, err := c.checkNewestSnapshot()
 	if err != nil {
 		return err
 	}
@@ -69,14 +69,15 @@ func (c Config) checkNeverRan(dir *dataDir) error {
 	starting, err := dir.has(startingName)
 	if err != nil || !starting {
 		return &Refusal{Reason: ReasonLog, Detail: fmt.Sprintf("the log in %s is gone although this server has run before: %s",
-			c.raftDir(), restoreOrReplace(c.ReplicaID, 0)), Err: err}
+			c.raftDir(), c.damageRemedy()), Err: err}
 	}
 	return nil
 }
 
 // checkNewestSnapshot refuses a start from a damaged snapshot. It returns the snapshot if it is
 // complete, else "". The log store checks an incomplete one if the log needs it.
-func checkNewestSnapshot(raftDir string) (string, error) {
+func (c Config) checkNewestSnapshot() (string, error) {
+	raftDir := c.raftDir()
 	found, err := disk.Survey(raftDir)
 	if err != nil {
 		return "", &Refusal{Reason: ReasonLog, Detail: fmt.Sprintf("cannot scan %s: check the disk and the permissions", raftDir), Err: err}
@@ -85,15 +86,14 @@ func checkNewestSnapshot(raftDir string) (string, error) {
 		return "", nil
 	}
 	if err := disk.CheckSnapshot(found.Snapshot); err != nil {
-		return "", damagedSnapshot(found.Snapshot, errors.Unwrap(err))
+		return "", c.damagedSnapshot(found.Snapshot, errors.Unwrap(err))
 	}
 	return found.Snapshot, nil
 }
 
-func damagedSnapshot(path string, err error) error {
-	return &Refusal{Reason: ReasonSnapshot, Detail: fmt.Sprintf("snapshot %s is damaged, and the state cannot be rebuilt without it: check the disk, then restore the"+
-		" data directory exactly as it was when the server last ran, never from an older copy or backup; or "+
-		"remove the server from the cluster and add a new one with an unused ID", path), Err: err}
+func (c Config) damagedSnapshot(path string, err error) error {
+	return &Refusal{Reason: ReasonSnapshot, Detail: fmt.Sprintf("snapshot %s is damaged, and the state cannot be rebuilt without it: check the disk, then %s",
+		path, c.damageRemedy()), Err: err}
 }
 
 func unreadableLog(c Config, err error) error {
@@ -101,8 +101,8 @@ func unreadableLog(c Config, err error) error {
 		return err // already includes advice
 	}
 	if snapshot := new(disk.SnapshotError); errors.As(err, &snapshot) {
-		err = damagedSnapshot(snapshot.Path, snapshot.Err)
+		err = c.damagedSnapshot(snapshot.Path, snapshot.Err)
 	}
 	return &Refusal{Reason: ReasonLog, Detail: fmt.Sprintf("the log in %s cannot be used: check the disk and the permissions; if it is damaged, %s",
-		c.raftDir(), restoreOrReplace(c.ReplicaID, 0)), Err: err}
+		c.raftDir(), c.damageRemedy()), Err: err}
 }

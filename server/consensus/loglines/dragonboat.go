@@ -146,7 +146,8 @@ func (l *packageLogger) Panicf(format string, args ...any) {
 	panic(text)
 }
 
-const replaceServer = "remove this server from the cluster and add a new one with an id that was never used"
+const replaceServer = "restore a backup with coxswain restore --replace if it is the cluster's only server, and otherwise " +
+	"remove this server from the cluster and add a new one with an id that was never used"
 
 // CheckDisk is the remedy for a failure to read or write a log file.
 const CheckDisk = "check the disk of the data directory before starting it again; if it is then refused, or stops in the same way, " + replaceServer

@@ -1,0 +1,32 @@
+package consensus
+
+import "fmt"
+
+// damageRemedy returns advice for a data directory that is damaged. A cluster's only member cannot
+// be replaced, so it needs a backup. The log may be unreadable, but the address book names the
+// members too.
+func (d *dataDir) damageRemedy() string {
+	const unknown = "if it is a cluster's only server, restore a backup with coxswain restore --replace; otherwise restore the " +
+		"data directory exactly as it was when the server last ran, never from an older copy or backup; or remove this " +
+		"server from the cluster and add a new one with an unused ID"
+	id := d.identity
+	if id == nil {
+		return unknown
+	}
+	known, err := d.readAddresses(id)
+	switch {
+	case err == nil && len(known.Servers) > 1:
+		return restoreOrReplace(id.Replica, 0)
+	case err != nil || id.Joined: // it may not have learned of the others yet
+		return unknown
+	}
+	return fmt.Sprintf("restore the newest backup (coxswain restore FILE --replace --data-dir %s --id %d --raft-addr %s), "+
+		"because this is the cluster's only server; the writes since that backup are lost", d.path, id.Replica, known.RanAt)
+}
+
+// damageRemedy is like [dataDir.damageRemedy] for the data directory of c.
+func (c Config) damageRemedy() string {
+	dir := &dataDir{path: c.DataDir}
+	_, _ = dir.readIdentity() // without one, the advice covers all cases
+	return dir.damageRemedy()
+}
