@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client/internal/conn"
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
+	"github.com/coxswain-io/coxswain/internal/tokentext"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -36,7 +37,7 @@ func NewSecret(text string) Secret {
 // MarshalText returns a redacted placeholder.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// ReadSecret reads a secret from the first line of a file.
+// ReadSecret reads a secret from the first line of a file. It removes the spaces around a token.
 func ReadSecret(file string) (Secret, error) {
 	text, err := os.ReadFile(file) //nolint:gosec // the user names the file
 	if err != nil {
@@ -47,10 +48,21 @@ func ReadSecret(file string) (Secret, error) {
 	}
 	line, _, _ := strings.Cut(strings.TrimPrefix(string(text), "\ufeff"), "\n")
 	line = strings.TrimSuffix(line, "\r")
-	if line == "" {
+	trimmed := strings.TrimSpace(line) // only for a token, since spaces may belong to a password
+	switch {
+	case isToken(trimmed):
+		line = trimmed
+	case isToken(strings.Trim(trimmed, `"'`)):
+		return Secret{}, fmt.Errorf("%s: the token is in quotes; remove them", file)
+	case line == "":
 		return Secret{}, fmt.Errorf("%s: the first line is empty; it must be the password or token", file)
 	}
 	return NewSecret(line), nil
+}
+
+func isToken(text string) bool {
+	user, _, _ := strings.Cut(text, ":")
+	return access.CheckName(user) == nil && tokentext.Matches(user, text)
 }
 
 // IsZero reports whether s is empty.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client/internal/conn"
+	"github.com/coxswain-io/coxswain/internal/tokentext"
 )
 
 // hunter is the password of alice, the only user.
@@ -275,4 +276,22 @@ func TestListsOfNewNodes(t *testing.T) {
 			t.Errorf("%v: the list is %v", err, s.tree.Get("/").ACL())
 		}
 	})
+}
+
+func TestReadSecretTrimsOnlyTokens(t *testing.T) {
+	token, file := tokentext.New("ci"), filepath.Join(t.TempDir(), "secret")
+	for content, want := range map[string]string{
+		" " + token + " \t\r\n": token,
+		`"` + token + `"`:       "",
+		" pass:word \n":         " pass:word ",
+		`"password"`:            `"password"`,
+	} {
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got, err := ReadSecret(file)
+		if got.Reveal() != want || want == "" && !strings.Contains(fmt.Sprint(err), "in quotes") {
+			t.Errorf("%q: got %q, %v", content, got.Reveal(), err)
+		}
+	}
 }

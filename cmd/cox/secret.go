@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
 // Passwords come from a prompt or a file, never from a command line, where other users of the machine and the history would see them.
@@ -22,6 +23,7 @@ type login struct {
 	user                    string
 	password, token         client.Secret
 	passwordFile, tokenFile string
+	doubt                   string   // a likely mistake in passwordFile
 	prefix                  string   // of its options: "--" or "--from-"
 	insecure                bool     // a password may be sent in plaintext to another machine
 	variables               []string // for programs that cox runs
@@ -48,6 +50,10 @@ func newLogin(prefix, user, passwordFile, tokenFile string) (login, error) {
 	}
 	if err != nil {
 		return l, &parse.UsageError{Text: err.Error()}
+	}
+	if info, err := os.Stat(passwordFile); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
+		content, _ := os.ReadFile(passwordFile) // it only refines an error message
+		l.doubt = usertext.PasswordDoubt(content)
 	}
 	if user != "" || tokenFile != "" {
 		l.variables = []string{"COX_USER=" + user, "COX_PASSWORD_FILE=" + passwordFile, "COX_TOKEN_FILE=" + tokenFile}

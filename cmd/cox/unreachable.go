@@ -74,6 +74,8 @@ func (s *shell) describeFailedLogin(err error) render.Failure {
 	f := render.Failure{Code: int32(client.ErrAuthFailed.(client.Code)), Name: "AuthFailed", Message: err.Error(), Exit: exitFailed}
 	if s.login.user == "" && s.login.token.IsZero() {
 		f.Hint = s.howToLogIn()
+	} else if s.login.doubt != "" {
+		f.Hint = "check " + s.login.passwordFile + ": " + s.login.doubt
 	}
 	return f
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"os"
 	"text/tabwriter"
 
 	"github.com/rs/zerolog"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/preflight"
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
+	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/admin"
 	"github.com/coxswain-io/coxswain/server/backup/archive"
@@ -147,6 +149,8 @@ func filesOf(config server.Config) (findings []preflight.Finding) {
 	}{{"super-user-file", config.SuperUserFile, superUser}, {"audit-log", config.AuditLog, auditLog}, {"backup-dir", config.BackupDir, backups}} {
 		switch {
 		case file.name == "":
+		case file.err == nil && file.setting == "super-user-file":
+			findings = append(findings, superUserFinding(file.name))
 		case file.err == nil:
 			findings = append(findings, preflight.New(file.setting, preflight.OK, "%s can be used", file.name))
 		case file.setting == "super-user-file" && errors.Is(file.err, fs.ErrNotExist): // it may come later
@@ -156,6 +160,19 @@ func filesOf(config server.Config) (findings []preflight.Finding) {
 		}
 	}
 	return findings
+}
+
+// superUserFinding describes a super user file that the server accepts.
+func superUserFinding(name string) preflight.Finding {
+	const setting = "super-user-file"
+	content, err := os.ReadFile(name)
+	if err != nil {
+		return preflight.New(setting, preflight.Problem, "%v", err)
+	}
+	if doubt := usertext.PasswordDoubt(content); doubt != "" {
+		return preflight.New(setting, preflight.Warning, "%s can be used, but %s", name, doubt)
+	}
+	return preflight.New(setting, preflight.OK, "%s can be used", name)
 }
 
 // certificatesOf checks the certificates of all ports.

@@ -42,6 +42,8 @@ func (u *superUser) read() (string, error) {
 	text := "its user can log in as an administrator"
 	if err != nil {
 		text = err.Error()
+	} else if doubt := usertext.PasswordDoubt([]byte(line)); doubt != "" {
+		text += ", but " + doubt
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()

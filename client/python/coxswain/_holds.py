@@ -10,7 +10,7 @@ from ._errors import Error, HoldLost, OutcomeUnknown, SessionExpired, Unavailabl
 from ._outcomes import after_block
 from ._session import Grant
 from ._values import Json, Result, _Payload, data_of, delay_text
-from ._writes import enclosing, guarded, transact, write
+from ._writes import body_of, enclosing, guarded, transact, write
 from .op import Op
 
 T = TypeVar("T")
@@ -137,7 +137,7 @@ class Hold:
 
 
 def _deletes(op: Op, node: str) -> bool:
-    delete = op.body.get("delete")
+    delete = body_of(op).get("delete")
     if delete is None:
         return False
     below = delete.get("recursive") and node.startswith(delete["path"].rstrip("/") + "/")

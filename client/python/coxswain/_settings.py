@@ -235,6 +235,8 @@ class Settings:
         if token:
             if not re.fullmatch(r"[!-~]+", token := token.strip()):
                 raise ValueError("the token contains a space, control or non-ASCII character")
+            if token[0] in "\"'":
+                raise ValueError("the token is in quotes; remove them")
             return "Bearer " + token
         if password:
             return "Basic " + base64.b64encode(f"{self._user}:{password}".encode()).decode()
@@ -255,6 +257,10 @@ def _read_pem(file: File) -> str:
 
 
 def _read_secret(file: File) -> str:
-    if not (secret := _read_text(file).partition("\n")[0].removesuffix("\r")):
+    try:
+        text = _read_text(file)
+    except UnicodeDecodeError:
+        raise ValueError(f"{file} is not UTF-8 text; save it as UTF-8") from None  # it holds the secret
+    if not (secret := text.partition("\n")[0].removesuffix("\r")):
         raise ValueError(f"{file}: the first line is empty; it must be the password or token")
     return secret

@@ -133,6 +133,8 @@ async def changes(
     transport: Transport, path: str, recursive: bool = False, since: int | None = None
 ) -> AsyncGenerator[Event, None]:
     """Yield the events of Client.watch."""
+    if isinstance(since, (str, bytes)):
+        raise TypeError("since must be an event's position, which is an int; convert saved text with int()")
     url, position = node_resource("watch", path), since
     while True:
         if position is None:

@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from ._errors import OutcomeUnknown, SessionExpired
 from ._session import VALID_SHARE, Grant, Sessions
 from ._transport import Request, Response, Transport
-from ._values import Outcome, outcome_of
+from ._values import Json, Outcome, outcome_of
 from .op import Op
 
 enclosing: ContextVar[tuple[Grant, ...]] = ContextVar("enclosing", default=())
@@ -67,10 +67,16 @@ def guarded(grant: Grant, path: str, body: bytes | None = None) -> Request:
     return Request("POST", path, body=body, headers={"Coxswain-Hold": grant.token}, timeout_min=timeout)
 
 
+def body_of(op: Op) -> Json:
+    if not isinstance(op, Op):
+        raise TypeError(f"want operations as separate arguments, as in *ops, not a {type(op).__name__}")
+    return op.body
+
+
 async def transact(
     sessions: Sessions, path: str, branches: Mapping[str, Sequence[Op]], grant: Grant | None = None
 ) -> Outcome:
-    body = json.dumps({name: [op.body for op in ops] for name, ops in branches.items()}).encode()
+    body = json.dumps({name: [body_of(op) for op in ops] for name, ops in branches.items()}).encode()
     request = guarded(grant, path, body) if grant else Request("POST", path, body=body)
     session = None
     if any(op.needs_session for ops in branches.values() for op in ops):

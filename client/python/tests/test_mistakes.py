@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from conftest import Cluster
 
-from coxswain import Client, aio, testing
+from coxswain import Client, aio, op, testing
 
 
 def test_earlier_default_client_cannot_reach_its_cluster(
@@ -113,3 +113,12 @@ def test_correct_uses_do_not_warn(client: Client) -> None:
         with client.lock("used"), client.register("used", "127.0.0.1:80"):
             client.lock("used").acquire(blocking=False)
     assert not caught
+
+
+def test_wrong_argument_forms_name_the_right_one(client: Client) -> None:
+    ops: Any = [op.get("/")]
+    with pytest.raises(TypeError, match="separate arguments"):
+        client.transaction(ops)
+    position: Any = "17"
+    with pytest.raises(TypeError, match="since must be"):
+        next(iter(client.watch("/", since=position)))

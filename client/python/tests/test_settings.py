@@ -49,6 +49,15 @@ def test_token_file_as_editors_save_it(tmp_path: Path, encoding: str) -> None:
     assert Settings("a", {"token_file": tmp_path / "token"}).authorization == "Bearer ci:secret"
 
 
+@pytest.mark.parametrize(
+    ("content", "cause"), [(b'"ci:secret"\n', "in quotes"), (b"ci:caf\xe9\n", "token is not UTF-8")]
+)
+def test_unusable_secret_file_names_its_cause(tmp_path: Path, content: bytes, cause: str) -> None:
+    (tmp_path / "token").write_bytes(content)
+    with pytest.raises(ValueError, match=cause):
+        Settings("a", {"token_file": tmp_path / "token"})
+
+
 def test_namespace_of_the_native_list_applies_to_the_http_list(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COXSWAIN_SERVERS", "a:1,b:1/namespaces/pay")
     monkeypatch.setenv("COXSWAIN_HTTP_SERVERS", "a:2")

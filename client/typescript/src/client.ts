@@ -12,7 +12,7 @@ import { Sessions } from "./session.js";
 import { type Options, Settings } from "./settings.js";
 import type { State } from "./state.js";
 import { Transport, nodeResource, recipeResource, resource } from "./transport.js";
-import { checkOptions, hex, instancesOf, leaderOf, nodeOf, parseClaims, statOf, toBytes } from "./values.js";
+import { checkOptions, hex, instancesOf, leaderOf, nodeOf, parseClaims, statOf, toBytes, withJSON } from "./values.js";
 import type { Claim, Config, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
 import { type Read, Watch, changes, follow, pages, tree } from "./watch.js";
 import { Worker } from "./worker.js";
@@ -158,6 +158,7 @@ export class Client {
 
   /** Atomically applies ops if all checks in `when` hold, and `otherwise` if they do not. */
   async transaction(ops: readonly op.Op[], options: CallOptions & { when?: readonly op.Op[]; otherwise?: readonly op.Op[] } = {}): Promise<Outcome> {
+    if (!Array.isArray(ops)) throw new TypeError("want the operations in an array, as in transaction([a, b])");
     const { when = [], otherwise = [], signal } = checkOptions(options, "when otherwise signal");
     return transact(this.#sessions, "/v1/transactions", { if: when, then: ops, else: otherwise }, signal);
   }
@@ -323,7 +324,7 @@ export class Client {
   /** Reads a configuration. T is not checked. */
   async getConfig<T = unknown>(name: string, { signal }: CallOptions = {}): Promise<Config<T>> {
     const { body, headers } = await this.#transport.call({ method: "GET", path: recipeResource("config", name), signal });
-    return { value: body, version: Number(headers["coxswain-version"]), zxid: BigInt(headers.etag!.slice(1, -1)) };
+    return withJSON({ value: body, version: Number(headers["coxswain-version"]), zxid: BigInt(headers.etag!.slice(1, -1)) });
   }
 
   /** Stores a JSON value as a new version. With `ifZxid` it rejects with a ConflictError unless that one is current. */
@@ -336,7 +337,7 @@ export class Client {
     const headers = ifZxid === undefined ? undefined : { "If-Match": `"${hex(ifZxid)}"` };
     const request = { method: "PUT", path: recipeResource("config", name), query: { comment }, body, headers, signal };
     const { version, zxid } = (await this.#transport.write(request)).body;
-    return { value, version, zxid: BigInt(zxid) };
+    return withJSON({ value, version, zxid: BigInt(zxid) });
   }
 
   /** Yields the current value and each new one. While it is absent or invalid, it warns and waits. */
@@ -347,7 +348,7 @@ export class Client {
   async *#validConfigs<T>(name: string, signal: AbortSignal): AsyncGenerator<Config<T>, void> {
     for await (const { error, value, version, zxid } of follow(this.#transport, recipeResource("config", name), (body) => body, {}, signal)) {
       if (error) this.#transport.settings.warn(`configuration ${name}: ${error}`);
-      else yield { value, version, zxid: BigInt(zxid) };
+      else yield withJSON({ value, version, zxid: BigInt(zxid) });
     }
   }
 

@@ -23,6 +23,11 @@ function guarded(grant: Grant) {
   return { headers: { "Coxswain-Hold": grant.token }, timeoutMinMs: grant.session.ttlMs * validShare + 1000 };
 }
 
+function bodyOf(op: Op): Op["body"] {
+  if (Array.isArray(op)) throw new TypeError("want an operation, not an array; commit and ack take separate arguments, as in ...ops");
+  return op.body;
+}
+
 /** @internal */
 export async function transact(
   sessions: Sessions,
@@ -31,7 +36,7 @@ export async function transact(
   signal?: AbortSignal,
   grant?: Grant,
 ): Promise<Outcome> {
-  const body = JSON.stringify(Object.fromEntries(Object.entries(branches).map(([name, ops]) => [name, ops.map((op) => op.body)])));
+  const body = JSON.stringify(Object.fromEntries(Object.entries(branches).map(([name, ops]) => [name, ops.map(bodyOf)])));
   const needsSession = Object.values(branches).some((ops) => ops.some((op) => op.needsSession));
   const session = needsSession ? (grant?.session ?? (await sessions.get(false, signal))) : undefined;
   const guard = grant && guarded(grant);
@@ -271,7 +276,7 @@ export function describeLoss(error: unknown): string {
 }
 
 function deletes(op: Op, node: string): boolean {
-  const target = (op.body as { delete?: { path: string; recursive?: boolean } }).delete;
+  const target = (bodyOf(op) as { delete?: { path: string; recursive?: boolean } }).delete;
   if (!target) return false;
   return target.path === node || (Boolean(target.recursive) && node.startsWith(target.path.replace(/\/?$/, "/")));
 }

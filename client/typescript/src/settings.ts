@@ -193,6 +193,7 @@ export class Settings {
     if (!token) return password && "Basic " + Buffer.from(`${user}:${password}`).toString("base64");
     // The error of an invalid header could quote the token.
     if (!/^[!-~]+$/.test(token.trim())) throw new RangeError("the token contains a space, control or non-ASCII character");
+    if (/^["']/.test(token.trim())) throw new RangeError("the token is in quotes; remove them");
     return "Bearer " + token.trim();
   }
 
@@ -240,5 +241,6 @@ function readPEM(file: string, read: Read): string {
 function readSecret(file: string, read: Read): string {
   const [secret] = decode(read(file)).split(/\r?\n|\r$/);
   if (!secret) throw new RangeError(`${file}: the first line is empty; it must be the password or token`);
+  if (secret.includes("\uFFFD")) throw new RangeError(`${file} is not UTF-8 text; save it as UTF-8`);
   return secret;
 }

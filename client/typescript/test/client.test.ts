@@ -26,6 +26,22 @@ test("nodes", async () => {
   assert.equal(await client.exists("/nodes"), undefined);
 });
 
+test("results can be written as JSON", async () => {
+  await using client = connect();
+  const { results } = await client.transaction([op.incr("/json", 1)]);
+  const node = await client.get("/json");
+  const written = JSON.parse(JSON.stringify({ node, results, event: await next(client.watch("/json")) }));
+  assert.equal(BigInt(written.node.stat.mzxid), node.stat.mzxid);
+  assert.equal(written.results[0].bigSum, "1");
+  assert.deepEqual(node.stat, { ...node.stat });
+});
+
+test("operations in the wrong form name the right one", async () => {
+  await using client = connect();
+  await assert.rejects(client.transaction(op.get("/") as never), /in an array/);
+  await client.lock("form", (hold) => assert.rejects(hold.commit([op.get("/")] as never), /separate arguments/));
+});
+
 test("more calls than slots, some aborted, apply once each", async () => {
   await using client = connect();
   const aborted = new AbortController();
