@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
+	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -78,7 +79,7 @@ func (s *shell) describe(err error) render.Failure {
 	case errors.Is(err, recipes.ErrLost):
 		f.Name = "Lost"
 	case errors.As(err, &rejected):
-		return s.describeServerError(rejected)
+		return s.describeServerError(withRecipePath(rejected, err))
 	case errors.As(err, &waited):
 		return s.describeWaitError(waited)
 	case errors.Is(err, client.ErrAuthFailed):
@@ -93,6 +94,18 @@ func (s *shell) describe(err error) render.Failure {
 		f.Name, f.Message = "Timeout", "timed out (raise --timeout to wait longer)"
 	}
 	return f
+}
+
+// withRecipePath names the lock, queue or counter that err is about, if its whole subtree is
+// read-only. The server names the first internal node that the recipe tried.
+func withRecipePath(rejected *client.Error, err error) *client.Error {
+	recipe, ok := errors.AsType[*recipes.Error](err)
+	if !ok || !wire.IsReadOnly(rejected.Detail) || !nodepath.Within(rejected.Path, recipe.Path) {
+		return rejected
+	}
+	renamed := *rejected
+	renamed.Path = recipe.Path
+	return &renamed
 }
 
 func (s *shell) describeInterruption() render.Failure {

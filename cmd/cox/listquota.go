@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -17,8 +19,8 @@ func listQuotaVerb() *verb {
 		Syntax:  parse.Syntax{Name: "listquota", Args: "[PATH]", ArgsMax: 1, Paths: 1},
 		group:   "Quotas",
 		summary: "show quota limits and usage for a path",
-		details: `Lists the quotas on PATH and its ancestors; a write must satisfy all of them. Administrators can
-omit PATH to list every quota.
+		details: `Lists the quotas on PATH and its ancestors; a write must satisfy all of them. Without PATH,
+administrators see every quota, and others the 100 fullest whose paths they may read.
 
 Once they use any, further rows give the bytes of long paths and ACLs, and of a namespace's sessions,
 unacknowledged write outcomes and idempotency keys. Their limits follow from the hard byte limit.
@@ -107,6 +109,9 @@ func (c *call) listAllQuotas() error {
 		return err
 	}
 	all, err := admin.Quotas(c.ctx, cl)
+	if errors.Is(err, client.ErrNoAuth) {
+		return c.listReadableQuotas()
+	}
 	if err != nil {
 		return err
 	}
@@ -114,6 +119,33 @@ func (c *call) listAllQuotas() error {
 	all = slices.DeleteFunc(all, func(q client.QuotaUse) bool { return !nodepath.Within(q.Path, top) })
 	for i := range all {
 		all[i].Path = "/" + nodepath.Relative(all[i].Path, top)
+	}
+	return c.printQuotas("", all)
+}
+
+// listReadableQuotas is like listAllQuotas for a client that may not read the quota records.
+func (c *call) listReadableQuotas() error {
+	cl, err := c.client()
+	if err != nil {
+		return err
+	}
+	usage, err := cl.Usage(c.ctx)
+	if err != nil {
+		return err
+	}
+	var all []client.QuotaUse
+	for _, q := range usage.Quotas {
+		above, err := cl.Quotas(c.ctx, q.Path) // adds the overhead
+		if err != nil {
+			return err
+		}
+		all = append(all, slices.DeleteFunc(above, func(a client.QuotaUse) bool { return a.Path != q.Path })...)
+	}
+	slices.SortFunc(all, func(a, b client.QuotaUse) int { return nodepath.Compare(a.Path, b.Path) })
+	if len(usage.Quotas) == wire.UsageEntriesMax {
+		c.out.Note("these are the %d fullest quotas whose paths you may read", wire.UsageEntriesMax)
+	} else {
+		c.out.Note("quotas on paths that you may not read are not listed")
 	}
 	return c.printQuotas("", all)
 }

@@ -52,6 +52,9 @@ removed; otherwise, or if cox is interrupted or dies, it returns to the queue. P
 COXSWAIN_ATTEMPT, and the claim in COXSWAIN_LOCK and COXSWAIN_FENCE. See help lock for how it is
 terminated. Without a program, take prints the item and then removes it.
 
+take handles one item and exits with PROGRAM's status, so a worker's loop must continue after a
+failure. Without --retry-after, a failing item stays first and blocks the others.
+
 With --max-attempts, an item whose last attempt fails moves to --failed-queue in one transaction. If
 that attempt was interrupted, the next take moves the item and continues with another one.
 
@@ -67,8 +70,11 @@ the queues under /queues, or under NAME, that have items or waiting consumers.
 
   cox queue put thumbnails photo-17.jpg
   cox queue put reminders order-9 --delay 1h
-  while cox queue take thumbnails -- ./resize; do :; done
-  cox queue take thumbnails --max-attempts 5 --failed-queue failed -- ./resize
+  while :; do
+    cox queue take thumbnails --retry-after 30s \
+      --max-attempts 5 --failed-queue failed -- ./resize
+    case $? in 0) ;; 130) break ;; *) sleep 1 ;; esac    # 130 is Ctrl-C
+  done
   cox queue items failed
   cox queue move failed --all --to thumbnails
   queue length thumbnails`,

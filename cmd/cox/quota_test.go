@@ -53,7 +53,7 @@ func TestQuotaCommands(t *testing.T) {
 	want(exitDone, `{"path":"/app","quotas":[{"path":"/app","nodes":{"soft":0,"hard":2,"used":2},"bytes":{"soft":5,"hard":0,"used":6}}]}
 `, "listquota", "--json", "/app")
 	want(exitFailed, "only administrators may use it", "delquota", "/app")
-	want(exitFailed, "only administrators may use it", "listquota")
+	want(exitDone, "path  what   used  soft  hard\n/app  nodes  2     -     2\n/app  bytes  6     5     -\n", "listquota")
 
 	t.Setenv("COX_USER", "root")
 	t.Setenv("COX_PASSWORD_FILE", password)

@@ -21,8 +21,8 @@ var refusalAdvice = []struct {
 }{
 	{health.HTTPFull, "spread HTTP clients over more servers; raise --memory-limit if it is named, or else the open file limit"},
 	{health.LimitReached, "raise the limit or reduce the load; the server log has the details"},
-	{health.QuotaReached, "reduce the usage, or raise the limit with cox namespace set or cox setquota; " +
-		"see cox namespace list and cox listquota; the server log names the namespace"},
+	{health.QuotaReached, "find the limit with cox listquota or cox namespace list, or in the server log; " +
+		"then reduce the usage, or raise the limit with cox setquota or cox namespace set"},
 }
 
 // A Refusal identifies requests that one limit rejects.
