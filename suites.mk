@@ -209,7 +209,7 @@ bench-clients: ## compare the Python client with kazoo on ZooKeeper (needs zooke
 bench-workers: ## compare each language's queue worker with a hand-written pool
 	$(GO) test -vet=off -tags interop ./internal/test/clients -run '^$$' -bench WorkerAgainstPool -benchtime 5x -timeout 30m
 
-bench-neighbour: ## measure a team's write latency beside a neighbour with 2,000 writes in flight
+bench-neighbour: ## measure a team's write latency beside a neighbour with many small or large writes in flight
 	$(GO) test ./server/process -run '^$$' -bench NoisyNeighbour -benchtime 5x
 
 microbench: ## run the Go benchmarks of the core

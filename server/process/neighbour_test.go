@@ -24,7 +24,8 @@ import (
 )
 
 // BenchmarkNoisyNeighbour measures one team's sequential writes on three server processes, alone
-// and while another team keeps 2,000 requests in flight. Each iteration is one round of both.
+// and while another team keeps 2,000 small or 400 large requests in flight. Each iteration is one
+// round of both.
 func BenchmarkNoisyNeighbour(b *testing.B) {
 	dir := b.TempDir()
 	super := filepath.Join(dir, "super")
@@ -39,18 +40,26 @@ func BenchmarkNoisyNeighbour(b *testing.B) {
 		name         string
 		quiet, noisy int  // servers, counted from the leader
 		reads        bool // the neighbour reads instead of writing
-	}{{"both-on-leader", 0, 0, false}, {"both-on-follower", 1, 1, false}, {"different-servers", 1, 0, false}, {"reading-neighbour", 0, 0, true}} {
+		bytes, flood int  // value sizes of the two teams
+	}{
+		{"both-on-leader", 0, 0, false, 100, 100},
+		{"both-on-follower", 1, 1, false, 100, 100},
+		{"different-servers", 1, 0, false, 100, 100},
+		{"reading-neighbour", 0, 0, true, 100, 100},
+		{"10KB-beside-200KB", 0, 0, false, 10_000, 200_000},
+		{"200KB-beside-200KB", 0, 0, false, 200_000, 200_000},
+	} {
 		b.Run(placement.name, func(b *testing.B) {
 			teamOn := func(name string, server int) team {
-				return team{Name: name, Token: tokens[name].Reveal(), Server: cluster.Addrs()[(leader+server)%3], Reads: placement.reads}
+				return team{Name: name, Token: tokens[name].Reveal(), Server: cluster.Addrs()[(leader+server)%3], Reads: placement.reads, Bytes: placement.flood}
 			}
 			quiet, err := teamOn("quiet", placement.quiet).dial(b.Context())
 			require(b, err)
 			results := map[string][]float64{}
 			for b.Loop() {
-				idle := medianWriteMS(b, quiet)
+				idle := medianWriteMS(b, quiet, placement.bytes)
 				stop := startFlood(b, teamOn("noisy", placement.noisy))
-				loaded := medianWriteMS(b, quiet)
+				loaded := medianWriteMS(b, quiet, placement.bytes)
 				for unit, value := range map[string]float64{"idle-ms": idle, "loaded-ms": loaded, "ratio": loaded / idle, "neighbour-requests/s": stop()} {
 					results[unit] = append(results[unit], value)
 				}
@@ -87,12 +96,14 @@ func createTeams(b *testing.B, servers []string, names ...string) map[string]cli
 	return tokens
 }
 
-// medianWriteMS times 200 writes, one every 5 ms.
-func medianWriteMS(b *testing.B, c *client.Client) float64 {
+// medianWriteMS times writes, one every 5 ms, or less often to stay within 2 MB/s. It makes as many
+// as are due in a second, and at least 20.
+func medianWriteMS(b *testing.B, c *client.Client, bytes int) float64 {
+	every := max(5*time.Millisecond, time.Duration(bytes)*time.Second/2_000_000)
 	var latencies []float64
-	for tick := time.Tick(5 * time.Millisecond); len(latencies) < 200; <-tick {
+	for tick := time.Tick(every); len(latencies) < max(int(time.Second/every), 20); <-tick {
 		start := time.Now()
-		_, err := c.Set(b.Context(), "/", make([]byte, 100))
+		_, err := c.Set(b.Context(), "/", make([]byte, bytes))
 		require(b, err)
 		latencies = append(latencies, time.Since(start).Seconds()*1000)
 	}
@@ -103,6 +114,7 @@ func medianWriteMS(b *testing.B, c *client.Client) float64 {
 type team struct {
 	Name, Token, Server string
 	Reads               bool // a flood reads instead of writing
+	Bytes               int  // of a flood's values
 }
 
 func (t team) dial(ctx context.Context) (*client.Client, error) {
@@ -116,7 +128,7 @@ func (t team) dial(ctx context.Context) (*client.Client, error) {
 // floodVariable makes the test binary run flood for the team that it contains.
 const floodVariable = "TEST_FLOOD"
 
-// startFlood returns once t has 2,000 requests in flight. stop returns their rate since then. The
+// startFlood returns once all of t's writers are running. stop returns their rate since then. The
 // flood has its own process, or its goroutines would delay the measured client.
 func startFlood(b *testing.B, t team) (stop func() float64) {
 	spec, err := json.Marshal(t)
@@ -149,14 +161,15 @@ func flood(spec string) {
 	var stopped atomic.Bool
 	var requests atomic.Int64
 	ctx := context.Background()
-	for range 2 { // a session has at most 1,024 writes in flight
+	writers := min(1000, 40_000_000/t.Bytes) // per session
+	for range 2 {                            // a session has at most 1,024 writes in flight
 		c, err := t.dial(ctx)
 		check(err)
 		defer c.Close(ctx)
-		for range 1000 {
+		for range writers {
 			started.Add(1)
 			running.Go(func() {
-				for data, first := make([]byte, 100), sync.OnceFunc(started.Done); !stopped.Load(); requests.Add(1) {
+				for data, first := make([]byte, t.Bytes), sync.OnceFunc(started.Done); !stopped.Load(); requests.Add(1) {
 					var err error
 					if t.Reads {
 						_, err = c.Get(ctx, "/")
