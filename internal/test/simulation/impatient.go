@@ -26,7 +26,7 @@ const (
 	unhinderedWithin = time.Second
 )
 
-// impatientWriter makes large writes beside a server with a narrow link, in a cluster without faults.
+// impatientWriter makes large writes beside a server with a narrow link, without faults.
 type impatientWriter struct {
 	*servers
 	etcd      *etcdClient
@@ -105,7 +105,8 @@ func (w *impatientWriter) giveUp(n *node) {
 func (w *impatientWriter) set(n *node, value []byte, patience time.Duration) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	c, err := w.dial(ctx, "impatient", client.Config{Servers: []string{w.clientAddr(n.slot)}, SessionTimeout: healthyWithin / 2})
+	timeout := max(patience/2, sessionTimeout) // an abandoned session must expire before the run ends
+	c, err := w.dial(ctx, "impatient", client.Config{Servers: []string{w.clientAddr(n.slot)}, SessionTimeout: timeout})
 	if err != nil {
 		return false
 	}
