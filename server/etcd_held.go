@@ -14,40 +14,46 @@ import (
 
 // submit proposes w, or leaves that to the scheduler. For a large write it waits for the ticket and
 // returns how long that took. If it returns an error, w is finished and was not proposed.
-func (w *etcdWrite) submit(outline *wire.Request) (held time.Duration, err error) {
-	c, large := w.client, w.bytes > bulk.SmallBytesMax
-	queue := &c.scheduled
-	if large {
-		queue = &c.scheduledLarge
-	}
-	c.submitting.Lock()
-	if !c.scheduler.Applies(queue, w.bytes) {
-		w.propose(&c.writer, nil, nil)
-		c.submitting.Unlock()
+func (w *etcdWrite) submit(outline *wire.Request) (waited time.Duration, err error) {
+	c := w.client
+	if w.bytes <= bulk.SmallBytesMax {
+		w.schedule(&c.scheduled, outline)
 		return 0, nil
 	}
-	load := c.loadOf(outline, w.bytes, w.cost)
-	if ticket, admitted := c.scheduler.Admit(queue, &load); admitted {
-		w.propose(&c.writer, queue, ticket)
-		c.submitting.Unlock()
+	held, granted := w.schedule(&c.scheduledLarge, outline)
+	if held == nil {
 		return 0, nil
 	}
-	granted := make(chan struct{})
-	load.Propose = func(ticket *bulk.Ticket) {
-		close(granted)
-		w.propose(&c.writer, queue, ticket)
-	}
-	c.hold(queue, &load)
-	c.submitting.Unlock()
-	if !large {
-		return 0, nil
-	}
-	withdrawn := !w.awaitTicket(granted) && c.scheduler.Withdraw(queue, &load)
-	if withdrawn && !w.hurry(load) {
+	withdrawn := !w.awaitTicket(granted) && c.scheduler.Withdraw(&c.scheduledLarge, held)
+	if withdrawn && !w.hurry(held) {
 		w.finish(nil, nil)
 		return 0, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
 	}
 	return measure.Now() - w.arrived, nil
+}
+
+// schedule proposes w and returns nil, unless the scheduler holds it. granted closes when the
+// scheduler admits it.
+func (w *etcdWrite) schedule(queue *tenant.Client, outline *wire.Request) (held *tenant.Write, granted chan struct{}) {
+	c := w.client
+	c.submitting.Lock()
+	defer c.submitting.Unlock()
+	if !c.scheduler.Applies(queue, w.bytes) {
+		w.propose(&c.writer, nil, nil)
+		return nil, nil
+	}
+	load := c.loadOf(outline, w.bytes, w.cost)
+	if ticket, admitted := c.scheduler.Admit(queue, &load); admitted {
+		w.propose(&c.writer, queue, ticket)
+		return nil, nil
+	}
+	admitted := make(chan struct{})
+	load.Propose = func(ticket *bulk.Ticket) {
+		close(admitted)
+		w.propose(&c.writer, queue, ticket)
+	}
+	c.hold(queue, &load)
+	return &load, admitted
 }
 
 // awaitTicket reports whether granted closes before the caller leaves. It also gives up if a whole
@@ -72,7 +78,7 @@ func (w *etcdWrite) awaitTicket(granted <-chan struct{}) bool {
 
 // hurry proposes a large write whose caller has left within hangUpGrace, if the gate allows that at
 // once. A later attempt could overwrite the caller's next write.
-func (w *etcdWrite) hurry(load tenant.Write) (proposed bool) {
+func (w *etcdWrite) hurry(load *tenant.Write) (proposed bool) {
 	if measure.Now()-w.arrived >= hangUpGrace {
 		return false
 	}
@@ -80,7 +86,7 @@ func (w *etcdWrite) hurry(load tenant.Write) (proposed bool) {
 	load.Hurried = true
 	c.submitting.Lock()
 	defer c.submitting.Unlock()
-	ticket, admitted := c.scheduler.Admit(&c.scheduledLarge, &load)
+	ticket, admitted := c.scheduler.Admit(&c.scheduledLarge, load)
 	if admitted {
 		// The client's own writer is closed if the program has exited.
 		w.propose(&proposer.Writer{Closed: func() bool { return false }, Blocked: func(bool) {}}, &c.scheduledLarge, ticket)

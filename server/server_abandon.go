@@ -8,9 +8,9 @@ import (
 )
 
 // hangUpGrace is a grace period for writes whose connection has closed. For this long after it was
-// proposed, or read if the scheduler has held it, such a write is still sent to the leader, although
-// it is not resent. Some programs write asynchronously and exit at once, and ZooKeeper and etcd apply
-// those writes. A write that closes its session is always sent and resent; see [waiter.fate].
+// proposed, or read if the scheduler has held it, such a write is still sent to the leader, but not
+// resent. Some programs write asynchronously and exit at once, and ZooKeeper and etcd apply those
+// writes. A write that closes its session is always sent and resent; see [waiter.fate].
 const hangUpGrace = 200 * time.Millisecond
 
 // withdrawAbandoned implements [consensus.Config].Revise.

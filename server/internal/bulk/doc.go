@@ -46,7 +46,7 @@
 // or has installed a snapshot, and servers before 0.9.0 take none. Three related things do matter:
 //
 //   - A notice may renew its server's lease. It then carries the same command as an ordinary
-//     renewal, and stops doing so after a bounded time, so a server that cannot upload loses its lease.
+//     renewal, but only for a bounded time, so a server that cannot upload loses its lease.
 //   - [Gate.Busy] keeps clients connected for longer after the lease has lapsed. They are not served
 //     meanwhile, but they fail over later.
 //   - The server strips the payload from a waiting write whose outcome is already recorded. A wrong

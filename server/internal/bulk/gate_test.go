@@ -19,7 +19,7 @@ import (
 
 const megabyte = 1_000_000
 
-// model is a cluster of gates and schedulers around a log that commits entries in order, at a limited rate.
+// model is a cluster of gates and schedulers around a log that commits in order, at a limited rate.
 type model struct {
 	t        *testing.T
 	ctx      context.Context

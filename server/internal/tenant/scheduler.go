@@ -1,7 +1,6 @@
 package tenant
 
 import (
-	"context"
 	"math"
 	"slices"
 	"sync"
@@ -193,117 +192,7 @@ func (s *Scheduler) Close(c *Client) {
 	s.leaveIfIdle(c)
 }
 
-// Run proposes held writes until ctx is canceled.
-func (s *Scheduler) Run(ctx context.Context) {
-	var recheck <-chan time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.wake:
-		case <-s.gate.Opened(): // a turn must not go to a needless write
-			s.recheck()
-		case <-recheck:
-			recheck = nil
-			s.recheck()
-		}
-		grants, largeLeft := s.grant()
-		if largeLeft && recheck == nil {
-			recheck = time.After(recheckEvery)
-		}
-		for _, g := range grants {
-			g.run()
-		}
-	}
-}
-
-// granted is a held write that has been admitted.
-type granted struct {
-	client *Client
-	write  *Write
-	ticket *bulk.Ticket
-}
-
-func (g granted) run() {
-	g.write.Propose(g.ticket)
-	g.client.unproposed.Add(-1)
-}
-
-// grant admits one write per backlogged tenant and round, until each has its share or waits for
-// the gate. It also reports whether large writes remain.
-func (s *Scheduler) grant() (grants []granted, largeLeft bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now, gateWindow := s.now(), 0
-	if s.large > 0 {
-		s.sortBacklog(now)
-		gateWindow = s.gate.Window()
-	}
-	s.gateFull = false
-	share := s.share(now)
-	for before := -1; before < len(grants); s.dropDrained() {
-		before = len(grants)
-		for _, f := range s.backlogged {
-			if f.inFlight < share {
-				grants = s.grantNext(grants, f, gateWindow, now)
-			}
-		}
-	}
-	return s.grantTurn(grants, gateWindow, now), s.large > 0
-}
-
 // The remaining methods require s.mu.
-
-// grantNext appends the next admissible write of f, if it has one.
-func (s *Scheduler) grantNext(grants []granted, f *flow, gateWindow int, now time.Duration) []granted {
-	for _, c := range f.waiting {
-		for i, w := range c.candidates() {
-			if !w.needsTicket() {
-				return append(grants, s.take(c, i, nil, now))
-			}
-			if ticket := s.ticketFor(w); ticket != nil {
-				return append(grants, s.take(c, i, ticket, now))
-			}
-			if w.Bytes <= gateWindow {
-				s.gateFull = true
-				break
-			}
-		}
-	}
-	return grants
-}
-
-// candidates returns the held writes of which one may go next.
-func (c *Client) candidates() []*Write {
-	if c.Unordered {
-		return c.held
-	}
-	return c.held[:1]
-}
-
-// take admits c.held[i], and moves c to the end of its tenant's round.
-func (s *Scheduler) take(c *Client, i int, ticket *bulk.Ticket, now time.Duration) granted {
-	w, f := c.held[i], c.flow
-	c.held = without(c.held, i)
-	f.waiting = without(f.waiting, slices.Index(f.waiting, c))
-	if len(c.held) > 0 {
-		f.waiting = append(f.waiting, c)
-	}
-	c.since = now
-	if w.isLarge() {
-		f.since = now
-		s.large--
-	}
-	s.admit(c, w, now)
-	return granted{c, w, ticket}
-}
-
-// without removes queue[i], in time proportional to i.
-func without[T any](queue []*T, i int) []*T {
-	copy(queue[1:], queue[:i])
-	queue[0] = nil
-	return queue[1:]
-}
 
 // discard removes c.held[from:to].
 func (s *Scheduler) discard(c *Client, from, to int) {
