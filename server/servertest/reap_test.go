@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -73,5 +75,36 @@ func TestReapingKeepsUp(t *testing.T) {
 				t.Fatalf("%v remain, error %v", names, err)
 			}
 		}
+	})
+}
+
+// A quota that is set after the queues have become idle applies to them, also under a new leader.
+func TestEmptyQueuesYieldToNewQuota(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const queues = 40
+		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		c := cluster.Client(t)
+		queueAt := func(i int) string { return fmt.Sprint("/replies/", i) }
+		for i := range queues {
+			item, _, err := c.Create(t.Context(), queueAt(i)+"/items/500-", nil, client.Sequential(), client.ContainerParents())
+			must(t, err)
+			must(t, c.Delete(t.Context(), item))
+		}
+		for _, kept := range []int{20, 10} {
+			time.Sleep(time.Minute) // virtual
+			// Half of the quota, without /replies itself, for queues of two nodes each.
+			must(t, admin.ChangeQuota(t.Context(), c, "/replies", func(q *access.Quota) { q.Nodes.Hard = int64(1 + 4*kept) }))
+			time.Sleep(5 * time.Second)
+			for i := range queues {
+				if _, err := c.Get(t.Context(), queueAt(i)); (err == nil) != (i >= queues-kept) {
+					t.Errorf("queue %d: %v; want the newest %d to stay", i, err, kept)
+				}
+			}
+			leader := cluster.Leader()
+			cluster.Stop(leader)
+			cluster.Run(leader)
+			cluster.WaitReady(leader)
+		}
+		cluster.Agree()
 	})
 }
