@@ -113,6 +113,8 @@ func (r *Reaper) isNative(n *znode.Node) bool {
 // isDue reports whether an expired container should be deleted now. The caller holds r.mu.
 func (r *round) isDue(l *lane, n *znode.Node) bool {
 	switch {
+	case r.spares.isSettled(n.Path()):
+		return false
 	case r.isQueue(n):
 		return r.isQueueDue(l, n)
 	case r.isNative(n):

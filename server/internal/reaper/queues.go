@@ -67,9 +67,6 @@ func (r *round) isQueueDue(l *lane, items *znode.Node) bool {
 	}
 	spare := r.spares.byPath[items.Path()]
 	isCurrent := spare != nil && spare.generation == r.spares.generation
-	if isCurrent && !spare.evicted && !spare.belowTTL {
-		return false
-	}
 	tree := r.st.Tree()
 	if isPermanent(tree, items) || hasConsumer(tree, items) || r.isAnchor(items) {
 		r.spares.remove(items.Path())
@@ -94,7 +91,7 @@ func (r *round) isQueueDue(l *lane, items *znode.Node) bool {
 func (r *Reaper) queueChanged(tree *znode.Tree, change *znode.Change) {
 	parent := nodepath.Parent(change.Path)
 	switch {
-	case access.Reserved(change.Path): // it may be a quota
+	case access.IsQuota(change.Path):
 		r.mu.Lock()
 		r.spares.generation++
 		r.mu.Unlock()

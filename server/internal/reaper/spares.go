@@ -56,7 +56,7 @@ type pool struct {
 type spares struct {
 	byPath     map[string]*spareQueue
 	pools      map[limit]*pool
-	generation uint64 // grows whenever the quotas may have changed
+	generation uint64 // grows whenever a quota changes
 }
 
 func newSpareQueue(tree *znode.Tree, items *znode.Node) *spareQueue {
@@ -82,6 +82,12 @@ func newSpareQueue(tree *znode.Tree, items *znode.Node) *spareQueue {
 		}
 	}
 	return q
+}
+
+// isSettled reports whether path is the items container of a spare queue that needs no inspection.
+func (s *spares) isSettled(path string) bool {
+	q := s.byPath[path]
+	return q != nil && q.generation == s.generation && !q.evicted && !q.belowTTL
 }
 
 // put adds the queue with the given items container, or updates it.
