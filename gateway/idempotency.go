@@ -114,8 +114,9 @@ func (r *request) conclusive(err error) bool {
 // delayed duplicate could still apply, and for example acquire a lock after a 409. If a duplicate
 // was applied first, seal returns its zxid.
 func (r *request) seal(key string, fingerprint []byte, result error) (earlier client.Zxid, err error) {
-	noop := client.If(client.AbsentOp(fmt.Sprintf("/%x", fingerprint))) // needs no permission
-	switch _, err := r.client.Txn(client.WithIdempotencyKey(r.ctx, key), noop); {
+	// This condition needs no permission at the top of the tree, but would inside a namespace.
+	noop := client.If(client.AbsentOp(fmt.Sprintf("/%x", fingerprint)))
+	switch _, err := r.shared.client.Txn(client.WithIdempotencyKey(r.ctx, key), noop); {
 	case errors.Is(err, client.ErrKeyReused):
 		return r.client.Once(r.ctx, key, fingerprint, func(context.Context) error { return err })
 	case err != nil:
