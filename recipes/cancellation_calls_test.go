@@ -218,7 +218,7 @@ var blockingCalls = []subject{
 		s.check(s.rival.Create(s.ctx, "/r/tickets", nil, client.Parents()))
 		return filledQueue(s)
 	}, calls{"Take": {}}},
-	{"Delivery", func(s *scene) any { return s.keep(filledQueue(s).Take(s.ctx)) }, calls{"Ack": {}, "Retry": {time.Hour}, "Move": {"/other"}}},
+	{"Delivery", func(s *scene) any { return s.keep(filledQueue(s).Take(s.ctx)) }, calls{"Ack": {}, "Retry": {time.Hour}, "Move": {"/other"}, "Release": {}}},
 	{"RateLimiter", func(s *scene) any {
 		s.check(recipes.NewRateLimiter(s.rival, "/r", 20, 1).Wait(s.ctx, 1))
 		return recipes.NewRateLimiter(s.c, "/r", 20, 1)

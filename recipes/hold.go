@@ -243,23 +243,26 @@ func (h *Hold) cancelHold(ctx context.Context) (context.Context, context.CancelF
 }
 
 func (h *Hold) release(ctx context.Context) error {
-	err := releaseWhileAlive(ctx, h.c, h.path, "it will be once a server is reachable or the session ends", &h.releaser, func(ctx context.Context) error {
-		h.watchers.Wait()
-		defer func() {
-			for _, w := range h.watches {
-				closeWatch(w)
-			}
-		}()
-		return retryDuringExport(ctx, h.c, func(ctx context.Context) error {
-			if h.marked != nil {
-				return deleteMarked(ctx, h.c, h.marked)
-			}
-			return deleteNodes(ctx, h.c, h.nodes)
-		})
-	})
+	err := releaseWhileAlive(ctx, h.c, h.path, "it will be once a server is reachable or the session ends", &h.releaser, h.remove)
 	if h.c.Session().ID != h.nodes[0].owner {
 		h.releaser.finish() // the session has ended, which has deleted the nodes
 		return nil
 	}
 	return err
+}
+
+// remove deletes the nodes of a canceled hold, and closes its watches.
+func (h *Hold) remove(ctx context.Context) error {
+	h.watchers.Wait()
+	defer func() {
+		for _, w := range h.watches {
+			closeWatch(w)
+		}
+	}()
+	return retryDuringExport(ctx, h.c, func(ctx context.Context) error {
+		if h.marked != nil {
+			return deleteMarked(ctx, h.c, h.marked)
+		}
+		return deleteNodes(ctx, h.c, h.nodes)
+	})
 }

@@ -110,10 +110,6 @@ const (
 	// workerPause keeps a worker from spinning if it cannot take a job, or cannot delay one.
 	workerPause = time.Second
 
-	// workerThrottleMax is how long a worker retries a throttled Ack, Retry or Move. It is limited so
-	// that a write that stays throttled does not keep other jobs from running.
-	workerThrottleMax = 10 * time.Second
-
 	// suspectPause is the longest a worker stops taking jobs while it runs a job that may have
 	// crashed an earlier worker.
 	suspectPause = 10 * time.Second

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/patience"
+	"github.com/coxswain-io/coxswain/internal/queueitem"
 	"github.com/coxswain-io/coxswain/internal/retrylog"
 )
 
@@ -66,11 +67,10 @@ type Queue struct {
 }
 
 const (
-	itemsName       = layout.ItemsName
-	claimName       = layout.ClaimName
-	consumersName   = layout.ConsumersName
-	priorityDefault = 500
-	priorityMax     = 999
+	itemsName     = layout.ItemsName
+	claimName     = layout.ClaimName
+	consumersName = layout.ConsumersName
+	priorityMax   = 999
 )
 
 // ErrEmpty means that the queue contains no unclaimed item.
@@ -93,7 +93,7 @@ func (q *Queue) PutOp(data []byte, options ...PutOption) client.Op {
 		// The client rejects this invalid path. Put returns a more specific error.
 		return client.CreateOp("", nil)
 	}
-	return q.putOps("", 0, data, priority, nil)[0]
+	return queueitem.PutOps(q.path, "", 0, data, priority, nil)[0]
 }
 
 // Put adds an item and returns its path. It fails with [client.ErrTooLarge] above 1 MiB,
@@ -104,7 +104,7 @@ func (q *Queue) Put(ctx context.Context, data []byte, options ...PutOption) (str
 }
 
 func (q *Queue) priority(options []PutOption) (int, error) {
-	priority := priorityDefault
+	priority := queueitem.PriorityDefault
 	for _, o := range options {
 		o(&priority)
 	}
@@ -281,6 +281,8 @@ type Delivery struct {
 
 	triedToEnd   atomic.Bool // Ack, Retry or Move was called, successfully or not
 	endedByWrite atomic.Bool
+
+	stopped func() bool // see [queueitem.WithRefunds]; nil unless a worker has taken the item
 }
 
 // Data returns the item's data. The caller may modify it.
@@ -288,7 +290,7 @@ func (d *Delivery) Data() []byte { return d.data }
 
 // ID returns the path that [Queue.Put] returned for the item.
 func (d *Delivery) ID() string {
-	id, _ := splitRetry(d.item.path)
+	id, _ := queueitem.Split(d.item.path)
 	return id
 }
 
@@ -315,14 +317,13 @@ func (d *Delivery) Ack(ctx context.Context, ops ...client.Op) ([]client.Result, 
 
 // end commits operations that delete the claim.
 func (d *Delivery) end(ctx context.Context, ops []client.Op) (results []client.Result, err error) {
-	began := time.Now()
 	err = retryWhile(ctx, "commit", d.queue.path, func() (err error) {
 		results, err = d.commitAndEnd(ctx, ops...)
 		return err
 	}, func(err error) bool {
 		// A switch-over waits for the claim, so the worker must not wait for the switch-over.
 		throttled := errors.Is(err, client.ErrThrottled) && !isFrozen(err)
-		return d.queue.savesAttempts && throttled && time.Since(began) < workerThrottleMax
+		return d.queue.savesAttempts && throttled && d.Err() == nil
 	})
 	if err == nil {
 		d.endedByWrite.Store(true)

@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/queueitem"
 )
 
 // Cancel removes a waiting or delayed item, even if it has been retried. id is the path that
@@ -25,7 +27,7 @@ func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string,
 	if err != nil {
 		return err
 	}
-	id, _ = splitRetry(path)
+	id, _ = queueitem.Split(path)
 	for tried := ""; ; tried = path {
 		path, err = q.locate(ctx, id)
 		switch {
@@ -56,7 +58,7 @@ func (q *Queue) locate(ctx context.Context, id string) (string, error) {
 	if _, there, err := q.c.Exists(ctx, id, linearizable); there || err != nil {
 		return id, err
 	}
-	retried := nodepath.Name(id) + retryInfix
+	retried := nodepath.Name(id) + layout.RetryInfix
 	page, err := q.c.ChildrenPage(ctx, q.items(), retried, 1, local)
 	if errors.Is(err, client.ErrNoNode) {
 		return "", nil

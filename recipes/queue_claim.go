@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/patience"
+	"github.com/coxswain-io/coxswain/internal/queueitem"
 )
 
 // If all consumers claim the first free item, only one succeeds per round trip. After a collision
@@ -168,7 +169,8 @@ func (q *Queue) claim(ctx context.Context, item node, also ...client.Op) (*Deliv
 		client.CreateOp(nodepath.Join(item.path, claimName), nil, client.Ephemeral()), client.GetOp(item.path))
 	delivery := func(results []client.Result) (*Delivery, []contender) {
 		made, read := results[len(ops)-2], results[len(ops)-1]
-		return &Delivery{queue: q, item: item, data: read.Data, attempt: attemptOf(item.path, read.Stat)}, []contender{newContender(item.path, made)}
+		d := &Delivery{queue: q, item: item, data: read.Data, attempt: queueitem.Attempt(item.path, read.Stat), stopped: queueitem.Refunds(ctx)}
+		return d, []contender{newContender(item.path, made)}
 	}
 	if q.commit != nil {
 		results, err := (*q.commit)(ctx, ops...)
@@ -193,5 +195,10 @@ func (q *Queue) claim(ctx context.Context, item node, also ...client.Op) (*Deliv
 	if q.savesAttempts && ctx.Err() == nil {
 		return acquire(patience.Committed(ctx))
 	}
-	return acquireOrUndo(ctx, acquire, func(ctx context.Context, d *Delivery) error { return d.Release(ctx) })
+	return acquireOrUndo(ctx, acquire, func(ctx context.Context, d *Delivery) error {
+		if d.stopped != nil {
+			return d.refund(ctx)
+		}
+		return d.Release(ctx)
+	})
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/queueitem"
 )
 
 // A job that crashes its process also interrupts the other jobs running there. If all those jobs
@@ -11,44 +13,48 @@ import (
 // all had used up their attempts. To prevent that, a previously interrupted job is treated as a
 // suspect: while it runs, the worker takes no other job, for at most suspectPause.
 //
-// Every claim uses up one of a job's attempts. A worker therefore never keeps a claimed job
-// waiting, and avoids claiming several suspects at once, since it could run only one of them. To
-// that end it limits the number of concurrent Take calls. That limit, the window, starts at one and
-// grows by one with each job that is not a suspect. A suspect or an empty queue resets the window
-// to one. A Take blocks on an empty queue only while the window is one.
+// A crash uses up an attempt of every job that the worker has claimed. A worker therefore never
+// keeps a claimed job waiting, and avoids claiming several suspects at once, since it could run
+// only one of them. To that end it limits the number of concurrent Take calls. That limit, the
+// window, starts at one and grows by one with each job that is not a suspect. A suspect or an empty
+// queue resets the window to one. A Take blocks on an empty queue only while the window is one.
 
 // isSuspect reports whether a job may have crashed its worker. Jobs are also interrupted when a
 // worker is killed for unrelated reasons. A job is therefore a suspect after two interruptions, or
 // after one if it has at most two attempts left.
 func isSuspect(job *Delivery, maxAttempts int64) bool {
-	_, beforeRetry := splitRetry(job.item.path)
-	interruptions := job.attempt - 1 - beforeRetry
-	return interruptions >= 2 || interruptions == 1 && job.attempt >= maxAttempts-1
+	interruptions := queueitem.Interruptions(job.item.path, job.attempt)
+	return interruptions >= queueitem.SuspectInterruptions || interruptions == 1 && job.attempt >= maxAttempts-1
 }
 
 // A jobGate decides when a worker's goroutines may take jobs.
 type jobGate struct {
 	concurrency int
 	maxAttempts int64
+	turn        chan struct{} // held by the first caller of enter, so that a change wakes only that one
 
 	mu       sync.Mutex
 	window   int                       // limit on concurrent Take calls
 	takes    int                       // Take calls in flight
-	running  map[*Delivery]bool        // includes the suspects
 	suspects map[*Delivery]*time.Timer // running suspects whose suspectPause has not elapsed
-	changed  chan struct{}             // closed to wake callers of enter; nil if none is waiting
+	changed  chan struct{}             // closed to wake the first caller of enter; nil if none is waiting
 }
 
 func newJobGate(o WorkerOptions) *jobGate {
 	return &jobGate{
-		concurrency: o.Concurrency, maxAttempts: int64(o.MaxAttempts), window: 1,
-		running: map[*Delivery]bool{}, suspects: map[*Delivery]*time.Timer{},
+		concurrency: o.Concurrency, maxAttempts: int64(o.MaxAttempts), window: 1, turn: make(chan struct{}, 1),
+		suspects: map[*Delivery]*time.Timer{},
 	}
 }
 
 // enter blocks until the caller may take a job, and reports whether the caller may block on an
 // empty queue. If enter succeeds, the caller must call admit afterward.
 func (g *jobGate) enter(ctx context.Context) (mayWait bool, _ error) {
+	select {
+	case g.turn <- struct{}{}:
+		defer func() { <-g.turn }()
+	case <-ctx.Done():
+	}
 	for ctx.Err() == nil {
 		g.mu.Lock()
 		if len(g.suspects) == 0 && g.takes < g.window {
@@ -71,7 +77,7 @@ func (g *jobGate) enter(ctx context.Context) (mayWait bool, _ error) {
 
 // admit records the result of a Take, which is nil if no job was claimed, and reports whether to
 // run the job. If the job is a suspect and another suspect has been running for less than
-// suspectPause, admit returns false and the caller must release the job. The exception is a job on
+// suspectPause, admit returns false and the caller must refund the job. The exception is a job on
 // its last attempt, which is always run.
 func (g *jobGate) admit(job *Delivery) bool {
 	g.mu.Lock()
@@ -87,7 +93,6 @@ func (g *jobGate) admit(job *Delivery) bool {
 	if job == nil || suspect && len(g.suspects) > 0 && job.attempt < g.maxAttempts {
 		return false
 	}
-	g.running[job] = true
 	if suspect {
 		g.suspects[job] = time.AfterFunc(suspectPause, func() {
 			g.mu.Lock()
@@ -103,7 +108,6 @@ func (g *jobGate) admit(job *Delivery) bool {
 func (g *jobGate) leave(job *Delivery) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	delete(g.running, job)
 	if pause := g.suspects[job]; pause != nil {
 		pause.Stop()
 		delete(g.suspects, job)
@@ -116,16 +120,4 @@ func (g *jobGate) notifyLocked() {
 		close(g.changed)
 		g.changed = nil
 	}
-}
-
-// jobs returns the jobs that are running and still held.
-func (g *jobGate) jobs() (jobs []*Delivery) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for job := range g.running {
-		if job.Err() == nil {
-			jobs = append(jobs, job)
-		}
-	}
-	return jobs
 }

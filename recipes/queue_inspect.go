@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/queueitem"
 )
 
 // This file interprets the queue's node layout, so that operator tools need not depend on it.
@@ -41,7 +42,7 @@ type ItemInfo struct {
 
 // ID returns the path that [Queue.Put] returned for the item.
 func (i ItemInfo) ID() string {
-	id, _ := splitRetry(i.Path)
+	id, _ := queueitem.Split(i.Path)
 	return id
 }
 
@@ -92,7 +93,7 @@ func newItemInfo(n client.Entry) ItemInfo {
 		item.State = ItemBlocked
 	}
 	atNextClaim := client.Stat{Cversion: n.Stat.Cversion + n.Stat.NumChildren + 1}
-	item.Attempts = attemptOf(n.Path, atNextClaim) - 1
+	item.Attempts = queueitem.Attempt(n.Path, atNextClaim) - 1
 	return item
 }
 
@@ -100,14 +101,14 @@ func (i *ItemInfo) addChild(child client.Entry) {
 	switch stat := child.Stat; nodepath.Name(child.Path) {
 	case claimName:
 		i.State, i.Claimed, i.Session = ItemClaimed, time.UnixMilli(stat.CtimeMS), client.SessionID(stat.Owner)
-	case notDueName:
+	case queueitem.NotDueName:
 		i.State, i.Due = ItemDelayed, time.UnixMilli(stat.MtimeMS+stat.TTLMS)
 	}
 }
 
 // isItemDelay reports whether the TTL node at path delays a queue item.
 func isItemDelay(path string) bool {
-	return nodepath.Name(path) == notDueName && layout.IsItem(nodepath.Parent(path))
+	return nodepath.Name(path) == queueitem.NotDueName && layout.IsItem(nodepath.Parent(path))
 }
 
 // Consumers returns the number of consumers that are waiting for an item.
@@ -123,7 +124,7 @@ func (q *Queue) DueOps(name string) ([]client.Op, error) {
 	if err != nil {
 		return nil, err
 	}
-	return []client.Op{client.DeleteOp(nodepath.Join(path, notDueName))}, nil
+	return []client.Op{client.DeleteOp(nodepath.Join(path, queueitem.NotDueName))}, nil
 }
 
 func (q *Queue) itemPath(op, name string) (string, error) {

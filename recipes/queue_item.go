@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/queueitem"
 )
 
 // An Item is a queue item that a session has claimed. It is to a [Delivery] what a [Ticket] is to a
@@ -22,7 +23,7 @@ type Item struct {
 
 // ID returns the path that [Queue.Put] returned for the item.
 func (i Item) ID() string {
-	id, _ := splitRetry(i.Path)
+	id, _ := queueitem.Split(i.Path)
 	return id
 }
 
@@ -54,7 +55,7 @@ func (q *Queue) Claimed(ctx context.Context, fence client.Zxid) (Item, error) {
 		path := nodepath.Parent(claim)
 		found, _, err := q.c.MultiRead(ctx, []client.ReadOp{client.ExistsOf(claim), client.GetOf(path)}, local)
 		if err == nil && found[0].Stat.Czxid == fence {
-			item := Item{Path: path, Claim: claim, Fence: fence, Data: found[1].Data, Attempt: attemptOf(path, found[1].Stat)}
+			item := Item{Path: path, Claim: claim, Fence: fence, Data: found[1].Data, Attempt: queueitem.Attempt(path, found[1].Stat)}
 			return item, failed("take", q.path, found[1].Err)
 		}
 		if err == nil && !errors.Is(found[0].Err, client.ErrNoNode) {

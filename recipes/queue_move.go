@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/layout"
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/queueitem"
 )
 
 // Move atomically removes the item from its queue and adds it to the queue whose path is to. It
@@ -25,10 +24,11 @@ func (d *Delivery) Move(ctx context.Context, to string) (string, error) {
 	if err := q.checkTarget("move", to); err != nil {
 		return "", err
 	}
-	ops, err := q.moveOps(ctx, d.item.path, to, 0)
-	if errors.Is(err, client.ErrNoNode) {
-		err = ErrLost
+	item, err := q.readClaimed(ctx, d.item.path)
+	if err != nil {
+		return "", failed("move", q.path, err)
 	}
+	ops, err := item.MoveOps(to, 0)
 	if err != nil {
 		return "", failed("move", q.path, err)
 	}
@@ -36,7 +36,7 @@ func (d *Delivery) Move(ctx context.Context, to string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return movedID(results), nil
+	return queueitem.MovedID(results), nil
 }
 
 // Move is like [Delivery.Move] for a waiting or delayed item. The item keeps its remaining delay,
@@ -49,7 +49,7 @@ func (q *Queue) Move(ctx context.Context, id, to string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	id, _ = splitRetry(path)
+	id, _ = queueitem.Split(path)
 	for retry := newBackoff(); ; {
 		path, err := q.locate(ctx, id)
 		if err == nil && path == "" {
@@ -71,7 +71,7 @@ func (q *Queue) Move(ctx context.Context, id, to string) (string, error) {
 var errItemChanged = errors.New("the item has changed")
 
 func (q *Queue) moveUnclaimed(ctx context.Context, path, to string) (string, error) {
-	notDue := nodepath.Join(path, notDueName)
+	notDue := nodepath.Join(path, queueitem.NotDueName)
 	timer, delayed, err := q.c.Exists(ctx, notDue, local)
 	if err != nil {
 		return "", err
@@ -82,15 +82,19 @@ func (q *Queue) moveUnclaimed(ctx context.Context, path, to string) (string, err
 		ops[1] = client.DeleteOp(notDue)
 		delay = time.Until(time.UnixMilli(timer.MtimeMS + timer.TTLMS))
 	}
-	move, err := q.moveOps(ctx, path, to, min(delay, DelayMax))
+	item, err := queueitem.Read(ctx, q.c, path)
 	if errors.Is(err, client.ErrNoNode) {
 		return "", errItemChanged
 	} else if err != nil {
 		return "", err
 	}
+	move, err := item.MoveOps(to, min(delay, DelayMax))
+	if err != nil {
+		return "", err
+	}
 	results, err := q.c.Multi(droppable(ctx), append(ops, move...)...)
 	if err == nil {
-		return movedID(results), nil
+		return queueitem.MovedID(results), nil
 	}
 	switch rejected, ok := err.(*client.Error); {
 	case !ok || !isConflict(err) || rejected.Index > len(ops):
@@ -101,48 +105,11 @@ func (q *Queue) moveUnclaimed(ctx context.Context, path, to string) (string, err
 	return "", errItemChanged
 }
 
-// moveOps returns the operations that delete the item at path and add a copy to another queue. The
-// item must have no children when they are applied.
-func (q *Queue) moveOps(ctx context.Context, path, to string, delay time.Duration) ([]client.Op, error) {
-	item, err := q.c.Get(ctx, path, linearizable)
-	if err != nil {
-		return nil, err
-	}
-	acl, err := q.itemACL(ctx, path)
-	if err != nil {
-		return nil, err
-	}
-	if hidesHashes(acl) {
-		return nil, fmt.Errorf("%w: copying the item's ACL needs its admin permission", client.ErrNoAuth)
-	}
-	target := NewQueue(q.c, to)
-	ops := []client.Op{client.DeleteOp(path, client.IfMzxid(item.Stat.Mzxid))}
-	if len(acl) > 0 { // create the queue separately, so that it does not inherit the item's ACL
-		ops = append(ops, client.CreateOp(target.items(), nil, client.Container(), client.ContainerParents(), client.IfAbsent()))
-	}
-	return append(ops, target.putOps("", delay, item.Data, priorityOf(path), acl)...), nil
-}
-
-// movedID returns the new ID from the results of a transaction that ends with [Queue.moveOps].
-func movedID(results []client.Result) string {
-	return strings.TrimSuffix(results[len(results)-1].Path, "/"+notDueName)
-}
-
 // checkTarget returns an error unless to is a valid destination queue for q's items.
 func (q *Queue) checkTarget(op, to string) error {
-	if _, err := q.c.Chroot(to); err != nil || to == q.path || nodepath.Within(to, q.items()) {
+	if _, err := q.c.Chroot(to); err != nil || !queueitem.CanMove(q.path, to) {
 		detail := fmt.Sprintf("%q is not the path of another queue", to)
 		return &Error{Op: op, Path: q.path, Err: client.ErrBadArguments, Detail: detail}
 	}
 	return nil
-}
-
-// priorityOf returns the priority of the item at path, or the default if its name does not follow
-// this package's format.
-func priorityOf(path string) int {
-	if !layout.IsItem(path) {
-		return priorityDefault
-	}
-	priority, _ := strconv.Atoi(nodepath.Name(path)[:layout.PriorityDigits])
-	return priority
 }

@@ -8,11 +8,11 @@ import (
 	"log/slog"
 	"math"
 	"runtime/debug"
-	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/patience"
+	"github.com/coxswain-io/coxswain/internal/queueitem"
 	"github.com/coxswain-io/coxswain/internal/retrylog"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
@@ -72,21 +72,22 @@ func (o WorkerOptions) delayAfter(attempt int64) time.Duration {
 // Consume calls handle for each job until ctx is done. If handle returns nil without having called
 // [Delivery.Ack], [Delivery.Retry] or [Delivery.Move], Consume acknowledges the job.
 //
-// If handle returns an error or panics, or if one of those calls failed, the job is logged to
-// [slog.Default] and retried after a delay. After its last attempt it moves to the failed queue
-// instead. Deliveries interrupted by a crash count as attempts. While running a job that may have
-// caused a crash, Consume takes no other job, for at most ten seconds.
+// If handle returns an error, panics or calls [runtime.Goexit], or if one of those calls failed,
+// the job is logged to [slog.Default] and retried after a delay. After its last attempt it moves to
+// the failed queue instead. Deliveries interrupted by a crash count as attempts. While running a
+// job that may have caused a crash, Consume takes no other job, for at most ten seconds.
 //
-// If the service throttles one of those calls, it is retried for ten seconds before it fails.
+// If the service throttles one of those calls, it is retried for as long as the job is held.
 //
 // The handler's context has the values of ctx. It is canceled if the worker loses its claim on the
 // job, in which case the job is not acknowledged.
 //
 // Once ctx is done, Consume takes no more jobs, and returns nil when the running ones have
-// finished. After StopTimeout it cancels their contexts, releases them and returns without waiting
-// for their handlers. If it cannot take jobs, for example because it lacks permission or the client
-// has terminated, it stops in the same way and returns the error. It survives outages and, with
-// [client.Config.Renew], session expiry.
+// finished. After StopTimeout it cancels their contexts and returns without waiting for their
+// handlers. Those jobs go behind the waiting ones, without having used up an attempt. If Consume
+// cannot take jobs, for example because it lacks permission or the client has terminated, it stops
+// in the same way and returns the error. It survives outages and, with [client.Config.Renew],
+// session expiry.
 func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Delivery) error, options WorkerOptions) error {
 	options, err := options.withDefaults(q)
 	if err != nil {
@@ -96,10 +97,10 @@ func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Deliv
 		return &Error{Op: "consume", Path: q.path, Err: client.ErrBadArguments, Detail: "the handler is nil"}
 	}
 	w := &worker{WorkerOptions: options, queue: &Queue{c: q.c, path: q.path, savesAttempts: true}, handle: handle, gate: newJobGate(options)}
-	taking, stop := context.WithCancel(patience.Endless(ctx))
-	defer stop()
 	running, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
+	taking, stop := context.WithCancel(queueitem.WithRefunds(patience.Endless(ctx), func() bool { return running.Err() != nil }))
+	defer stop()
 	ended := make(chan error, options.Concurrency)
 	for range options.Concurrency {
 		go func() { ended <- w.runSlot(taking, running) }()
@@ -115,22 +116,25 @@ func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Deliv
 		case <-stopped:
 			stopped, deadline = nil, time.After(options.StopTimeout)
 		case <-deadline:
-			unfinished := w.gate.jobs()
 			abort()
-			releaseUnfinished(running, unfinished)
+			awaitSlots(ended, slots)
 			return err
 		}
 	}
 	return err
 }
 
-func releaseUnfinished(ctx context.Context, jobs []*Delivery) {
-	var releases sync.WaitGroup
-	for _, job := range jobs {
-		slog.Warn("coxswain: job did not finish within StopTimeout", "job", job.ID())
-		releases.Go(func() { runWithGrace(ctx, job.Release) })
+// awaitSlots waits for n aborted slots to return their jobs. During an outage they continue in the
+// background.
+func awaitSlots(ended <-chan error, n int) {
+	timeout := time.After(refundWait + withdrawGrace)
+	for range n {
+		select {
+		case <-ended:
+		case <-timeout:
+			return
+		}
 	}
-	releases.Wait()
 }
 
 // A worker holds the state of one [Queue.Consume] call. The table in
@@ -175,13 +179,15 @@ func (w *worker) handleNext(taking, running context.Context) error {
 		}
 		return err
 	}
-	if job != nil {
-		defer job.Release(running) // if it fails, the release continues in the background
+	if job == nil {
+		return nil
 	}
 	if !admitted {
+		_ = job.refund(detach(running)) // if it fails, the release continues in the background
 		return nil
 	}
 	defer w.gate.leave(job)
+	defer job.Release(detach(running))
 
 	// Unlike the hold's context, the handler's context is not canceled when the handler calls Ack.
 	ctx, cancel := context.WithCancelCause(running)
@@ -200,22 +206,35 @@ func (w *worker) handleNext(taking, running context.Context) error {
 		slog.Warn("coxswain: job was interrupted before; taking no other while it runs", "job", job.ID(), "limit", suspectPause)
 	}
 	if err = cmp.Or(context.Cause(ctx), job.Err()); err == nil {
-		err = w.call(ctx, job)
+		err = w.call(ctx, running, job)
 	}
 	w.finish(patience.Endless(running), job, err)
 	return nil
 }
 
-func (w *worker) call(ctx context.Context, job *Delivery) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
-		}
+// call runs the handler in its own goroutine, which the handler may end with [runtime.Goexit]. Once
+// the running context is done, call no longer waits for it.
+func (w *worker) call(ctx, running context.Context, job *Delivery) error {
+	result := make(chan error, 1)
+	go func() {
+		err := errors.New("the handler called runtime.Goexit")
+		defer func() {
+			if p := recover(); p != nil {
+				err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+			}
+			result <- err
+		}()
+		err = w.handle(ctx, job)
 	}()
-	return w.handle(ctx, job)
+	select {
+	case err := <-result:
+		return err
+	case <-running.Done():
+		return nil // finish notices the stop
+	}
 }
 
-var errNotEnded = errors.New("its Ack, Retry or Move did not succeed")
+var errNotEnded = errors.New("its handler returned nil after a failed Ack, Retry or Move; Ack without operations would have finished it")
 
 // finish acknowledges, delays or moves a job whose handler has returned err.
 func (w *worker) finish(ctx context.Context, job *Delivery, err error) {
@@ -225,7 +244,11 @@ func (w *worker) finish(ctx context.Context, job *Delivery, err error) {
 		}
 		return
 	}
-	if cause := cmp.Or(ctx.Err(), job.Err()); cause != nil && !errors.Is(cause, ErrReleased) {
+	if ctx.Err() != nil {
+		slog.Warn("coxswain: job did not finish within StopTimeout", "job", job.ID())
+		return
+	}
+	if cause := job.Err(); cause != nil && !errors.Is(cause, ErrReleased) {
 		slog.Warn("coxswain: job was interrupted", "job", job.ID(), "error", errors.Join(cause, err))
 		return
 	}

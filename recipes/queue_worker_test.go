@@ -3,6 +3,7 @@ package recipes_test
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/queueitem"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -154,6 +156,78 @@ func TestConsumeContinuesBesideALongSuspect(t *testing.T) {
 	})
 }
 
+// TestConsumeRefundsModel ends a job's deliveries in random ways. Only a stop's deadline is free, and
+// it changes neither the job nor whether it is a suspect.
+func TestConsumeRefundsModel(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		chance := rand.New(rand.NewPCG(1, 2))
+		acl := access.List{{Perms: access.All &^ access.Write, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
+		for range 20 {
+			c := view(t, tree(t))
+			q := recipes.NewQueue(c, "/q")
+			id, err := recipes.NewQueue(c.Protected(acl), "/q").PutAfter(within(t), time.Duration(chance.IntN(2)), []byte("job"), recipes.Priority(3))
+			must(t, err)
+			var used, interruptions int64
+			for range 12 {
+				switch chance.IntN(3) {
+				case 0:
+					must(t, take(t, q, "job").Release(within(t)))
+					used, interruptions = used+1, interruptions+1
+				case 1:
+					must(t, take(t, q, "job").Retry(within(t), time.Millisecond))
+					used, interruptions = used+1, 0
+				default:
+					ctx, stop := context.WithCancel(t.Context())
+					must(t, q.Consume(ctx, func(ctx context.Context, job *recipes.Delivery) error {
+						stop()
+						<-ctx.Done()
+						return job.Release(ctx) // it must not overtake the worker
+					}, recipes.WorkerOptions{}))
+				}
+				for item, err := range q.Items(within(t)) {
+					must(t, err)
+					got, _, err := c.ACL(within(t), item.Path)
+					must(t, err)
+					suspicion := min(queueitem.Interruptions(item.Path, used+1), queueitem.SuspectInterruptions)
+					if item.ID() != id || item.Priority != 3 || item.Attempts != used || !slices.Equal(got, acl) ||
+						suspicion != min(interruptions, queueitem.SuspectInterruptions) {
+						t.Fatalf("after %d attempts and %d interruptions: %+v with the ACL %v", used, interruptions, item, got)
+					}
+				}
+				awaitLen(t, q, 1)
+			}
+		}
+	})
+}
+
+func TestConsumeRefundsAtAFullQuotaAndAWriteRate(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const jobs = 8
+		team := newLimitedTeam(t, 1)
+		q := recipes.NewQueue(team.producer, teamRoot+"/q")
+		for range jobs {
+			put(t, q, "long")
+		}
+		var running atomic.Int32
+		stop := consume(t, q, recipes.WorkerOptions{Concurrency: jobs}, func(ctx context.Context, _ *recipes.Delivery) error {
+			running.Add(1)
+			<-ctx.Done()
+			return nil
+		})
+		poll.Eventually(t, "all jobs to run", func() bool { return running.Load() == jobs })
+		team.limit(admin.NamespaceSpec{Nodes: 300})
+		fillQuota(team)
+		team.limit(admin.NamespaceSpec{Nodes: 300, Namespace: access.Namespace{WriteRate: 20}})
+		stop()
+		awaitLen(t, q, jobs)
+		for item, err := range q.Items(within(t)) {
+			if must(t, err); item.Attempts != 0 || item.State != recipes.ItemReady {
+				t.Errorf("%s is %s after %d attempts", item.Name, item.State, item.Attempts)
+			}
+		}
+	})
+}
+
 // interrupt adds jobs that have been delivered once.
 func interrupt(t *testing.T, q *recipes.Queue, names ...string) {
 	var jobs []*recipes.Delivery
@@ -234,9 +308,9 @@ func TestConsumeSpendsNoAttemptOnThrottling(t *testing.T) {
 		for i := range healthy + bad {
 			put(t, q, strconv.FormatBool(i < healthy))
 		}
-		team.limit(admin.NamespaceSpec{Namespace: access.Namespace{WriteRate: 20}})
+		team.limit(admin.NamespaceSpec{Namespace: access.Namespace{WriteRate: 3}})
 		var runs atomic.Int32
-		options := recipes.WorkerOptions{Concurrency: 16, MaxAttempts: 2, FailedQueue: teamRoot + "/failed"}
+		options := recipes.WorkerOptions{Concurrency: 64, MaxAttempts: 2, FailedQueue: teamRoot + "/failed"}
 		stop := consume(t, q, options, func(ctx context.Context, job *recipes.Delivery) error {
 			runs.Add(1)
 			if string(job.Data()) == "false" {

@@ -1,0 +1,17 @@
+package queueitem
+
+import "context"
+
+type refundKey struct{}
+
+// WithRefunds returns a context for a worker's Take. The delivery uses up no attempt if the Take is
+// canceled after claiming an item, or if stopped reports true when the delivery is released.
+func WithRefunds(ctx context.Context, stopped func() bool) context.Context {
+	return context.WithValue(ctx, refundKey{}, stopped)
+}
+
+// Refunds returns the function that was passed to [WithRefunds], or nil.
+func Refunds(ctx context.Context) (stopped func() bool) {
+	stopped, _ = ctx.Value(refundKey{}).(func() bool)
+	return stopped
+}
