@@ -10,7 +10,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/layout"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -43,9 +42,9 @@ var queueRoutes = []route{
 		returns: []response{{http.StatusOK, mediaJSON, transactionResultJSON{}}},
 	},
 	{
-		method: "POST", path: queuePath + "/release", summary: "return the claimed item to the queue",
-		id: "releaseItem", answer: postRelease, params: []param{delayParam}, guards: writeGuards,
-		returns: []response{noContent},
+		method: "POST", path: queuePath + "/release", summary: "return the claimed item to the queue, or move it to another",
+		id: "releaseItem", answer: postRelease, params: []param{delayParam, refundParam, moveParam}, guards: writeGuards,
+		returns: []response{noContent, {http.StatusOK, mediaJSON, pathJSON{}}},
 	},
 }
 
@@ -207,45 +206,4 @@ func postAck(r *request) error {
 		return err
 	}
 	return r.runTransaction(&transactionJSON{Then: body.Then}, remove)
-}
-
-func postRelease(r *request) error {
-	if _, err := r.ackOp(); err != nil {
-		return err
-	}
-	delay, _, err := value(r, delayParam.name, parseDelay)
-	if err != nil {
-		return err
-	}
-	if delay > 0 {
-		err = r.retryItem(delay)
-	} else {
-		_, err = r.writeOne(client.DeleteOp(r.hold.path))
-	}
-	if err != nil {
-		return err
-	}
-	return r.replyEmpty(http.StatusNoContent)
-}
-
-// retryItem returns the item that the request holds to its queue, with a delay.
-func (r *request) retryItem(delay time.Duration) error {
-	path, err := r.queue()
-	if err != nil {
-		return err
-	}
-	if err := r.expect(r.shared.peer().ValueBytes(r.absolute(nodepath.Parent(r.hold.path)))); err != nil {
-		return err
-	}
-	_, err = r.once(func(commit recipes.CommitFunc) error {
-		ops, err := recipes.NewQueue(r.client, path).RetryOps(r.ctx, r.hold.path, delay)
-		if err == nil {
-			_, err = commit(r.ctx, ops...)
-		}
-		return err
-	})
-	if errors.Is(err, recipes.ErrLost) || errors.Is(err, errCompleted) {
-		return r.hold.lost()
-	}
-	return err
 }

@@ -55,3 +55,52 @@ func TestTransactionCountsDelayedEnqueueOnce(t *testing.T) {
 		})
 	})
 }
+
+func TestReleaseRefundsOrMovesAnItem(t *testing.T) {
+	t.Parallel()
+	c := decoy.Start(t, 1)
+	s, login := serve(t, c.Cluster, 0), "Authorization: Bearer "+c.Member
+	session, in := "Coxswain-Session: "+walkSession(t, s, c.Member), "?namespace="+decoy.Inside
+	id := s.expect(t, 201, "POST /v1/queues/q"+in+"&priority=7", "job", login).field(t, "path")
+	take := func(queue, id string) string {
+		got := s.expect(t, 200, "POST /v1/queues/"+queue+"/take"+in, "", login, session)
+		item := got.contender()
+		if item.Attempt != 1 || item.Text != "job" || got.field(t, "id") != id {
+			t.Errorf("%s delivered %+v", queue, item)
+		}
+		return "Coxswain-Hold: " + item.Hold
+	}
+	release, first := "POST /v1/queues/q/release"+in, take("q", id)
+	for _, query := range []string{"&refund=maybe", "&refund&delay=1s", "&refund&to=f", "&to=f&delay=1s", "&to=", "&to=q", "&to=q/items/x", "&to=a//b"} {
+		s.expect(t, 400, release+query, "", login, first)
+	}
+	for range 2 {
+		s.expect(t, 204, release+"&refund", "", login, first, "Idempotency-Key: refund")
+	}
+	s.expect(t, 204, release+"&refund", "", login, take("q", id))
+	last := take("q", id)
+	s.expect(t, 412, release+"&refund", "", login, first)
+	moved := s.expect(t, 200, release+"&to=failed", "", login, last, "Idempotency-Key: move").field(t, "path")
+	s.expect(t, 204, release+"&to=failed", "", login, last, "Idempotency-Key: move")
+	s.expect(t, 412, release+"&to=failed", "", login, last)
+	if !strings.HasPrefix(moved, "/queues/failed/items/007-") {
+		t.Errorf("the item was moved to %s", moved)
+	}
+	take("failed", moved)
+	for _, queue := range []string{"q", "failed"} {
+		s.expect(t, 204, "POST /v1/queues/"+queue+"/take"+in, "", login, session)
+	}
+}
+
+// A request that changes nothing still writes, to use up its idempotency key.
+func TestKeyedNoOpNeedsOnlyPartOfANamespace(t *testing.T) {
+	t.Parallel()
+	c := decoy.Start(t, 1)
+	s, login := serve(t, c.Cluster, 0), "Authorization: Bearer "+c.Narrow
+	session, in := "Coxswain-Session: "+walkSession(t, s, c.Narrow), "?namespace="+decoy.Inside
+	for range 2 {
+		s.expect(t, 204, "POST /v1/queues/%2Fconfig%2Fq/take"+in, "", login, session, "Idempotency-Key: take")
+		s.expect(t, 404, "POST /v1/queues/%2Fconfig%2Fq/cancel"+in, `{"id":"500-0000000001"}`, login, "Idempotency-Key: cancel")
+		s.expect(t, 404, "DELETE /v1/locks/%2Fconfig%2Fl"+in, "", login, session, "Idempotency-Key: unlock")
+	}
+}
