@@ -97,6 +97,7 @@ func (e *TLSError) Is(target error) bool {
 // TLS alerts that a server may send (RFC 8446, section 6). Errors carry them as an unexported type
 // with the same text.
 const (
+	alertHandshakeFailure    tls.AlertError = 40
 	alertBadCertificate      tls.AlertError = 42
 	alertCertificateExpired  tls.AlertError = 45
 	alertUnknownCA           tls.AlertError = 48
@@ -132,6 +133,8 @@ func explainTLS(err error) error {
 	switch alert := remote.Err.Error(); alert {
 	case alertCertificateRequired.Error():
 		return &TLSError{"the server requires a client certificate: set it with --cert and --key (Go: Config.TLS.Certificates)", remote.Err}
+	case alertHandshakeFailure.Error(): // how TLS 1.2 reports a missing certificate
+		return &TLSError{"the server refuses the TLS handshake: if it requires a client certificate, set one with --cert and --key (Go: Config.TLS.Certificates)", remote.Err}
 	case alertBadCertificate.Error(), alertCertificateExpired.Error(), alertUnknownCA.Error():
 		return &TLSError{"the server rejects this client's certificate (" + strings.TrimPrefix(alert, "tls: ") +
 			"): it must be unexpired and signed by the server's --tls-client-ca", remote.Err}
