@@ -204,7 +204,7 @@ def _exit(runner: Runner, hold: aio.Hold, last: bool, error: BaseException | Non
     hold._grant.valid()  # notices a lapse
     if last:
         with suppress(Closed):
-            runner.run(hold._contender.release())
+            runner.clean_up(hold._contender.release())
     hold._conclude(error)
 
 
@@ -264,7 +264,7 @@ class _Registering(_Decorator):
     def _end_block(self, block: Block, _error: BaseException | None) -> None:
         registration = self._inner._entries.end_block(block).value
         with suppress(Closed):
-            self._client._runner.run(registration._stop())
+            self._client._runner.clean_up(registration._stop())
 
     __exit__ = block_exit(_end_block)
 
@@ -283,7 +283,7 @@ class Lock(_Decorator, Generic[H]):
         def __getattribute__(self, name):  # unlike a descriptor, it does not confuse mock's autospec
             value = super().__getattribute__(name)
             if name in ("acquire", "release") and isinstance(value, MethodType):
-                return submittable(value)
+                return submittable(value, acquires=name == "acquire")
             return value
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> H | None:
@@ -499,8 +499,8 @@ class Client:
         Without options, handle runs in the calling thread, and its error returns the job to the queue and
         propagates. With any option it runs in other threads, its error is logged, and the job is retried
         after a delay or moved to failed_queue. Once stop is set, no more jobs are taken, and consume
-        returns when the running ones have ended. After stop_timeout it releases them and returns
-        without waiting for their threads. See WorkerOptions.
+        returns when the running ones have ended. After stop_timeout it releases them, which uses no
+        attempt, and returns without waiting for their threads. See WorkerOptions.
         """
         if stop is not None and (not hasattr(stop, "is_set") or isinstance(stop, asyncio.Event)):
             raise TypeError(f"stop must be a threading.Event, not {stop!r}")

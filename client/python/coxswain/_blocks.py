@@ -8,10 +8,11 @@ its own, which the __enter__ that follows adopts.
 
 import weakref
 from collections.abc import Callable
-from contextvars import ContextVar
 from dataclasses import dataclass, field
 from types import MethodType
 from typing import Any, TypeVar, cast
+
+from ._owners import running_owner
 
 R = TypeVar("R")
 
@@ -21,14 +22,10 @@ class Block:
         self.manager = manager  # None if __exit__ was looked up on the class
 
 
-# It is weak, so that a lookup whose result is dropped, as by hasattr, leaves nothing to adopt.
-_unadopted: ContextVar["weakref.ref[Block] | None"] = ContextVar("unadopted", default=None)
-
-
 def adopt_block(manager: object) -> Block | None:
     """Return the block that is starting, or None if the program has called __enter__ by hand."""
-    reference = _unadopted.get()
-    _unadopted.set(None)
+    owner = running_owner()
+    reference, owner.unadopted = owner.unadopted, None
     block = reference() if reference else None
     return block if block and block.manager in (manager, None) else None
 
@@ -42,7 +39,7 @@ class _BlockExit:
     def __call__(
         self, manager: object, _type: object = None, error: Any = None, _traceback: object = None
     ) -> object:
-        _unadopted.set(None)
+        running_owner().unadopted = None
         return self.end(manager, self.block, error)
 
 
@@ -52,7 +49,7 @@ class _Exit:
 
     def __get__(self, manager: object, _class: type | None = None) -> Callable[..., object]:
         block = Block(manager)
-        _unadopted.set(weakref.ref(block))
+        running_owner().unadopted = weakref.ref(block)
         exit = _BlockExit(self._end, block)
         return exit if manager is None else MethodType(exit, manager)
 

@@ -40,14 +40,15 @@ class Contender:
     _unsettled: tuple[Request, Callable[[], None]] | None = None  # sent, with an unknown outcome
     _removal: asyncio.Task[None] | None = None
 
-    async def acquire(self, timeout: float | None) -> Grant:
+    async def acquire(self, timeout: float | None, grace: float | None = LAST_ATTEMPT) -> Grant:
+        """Wait up to timeout for the hold, and grace seconds more for a response. None means no limit."""
         if timeout is not None and not timeout >= 0:
             raise ValueError(f"timeout must not be negative, not {timeout}")
         started = time.monotonic()
         check_at = math.inf if self.takes_item else started + LONG_WAIT
         deadline = started + (math.inf if timeout is None else timeout)
         try:
-            async with asyncio.timeout(None if timeout is None else timeout + LAST_ATTEMPT):
+            async with asyncio.timeout(None if timeout is None or grace is None else timeout + grace):
                 while True:
                     await self.sessions.transport.pacer.turn()
                     began = time.monotonic()
@@ -202,16 +203,21 @@ class Contender:
     async def _remove(self, session: Session) -> None:
         try:
             await self._resolve(session)
-            rejected = self.grant and await self._give_back(session, self.grant)
-            if self.state:
-                await self._leave(session, self.grant if rejected else None)
+            await self._delete_node(session)
         except Error as e:
             if e.code not in GONE:
                 log.warning("abandoning the session, because %s cannot be released: %s", self.path, e)
                 session.end("the session was abandoned after a failed release")
 
+    async def _delete_node(self, session: Session) -> None:
+        rejected = self.grant and await self._give_back(session, self.grant)
+        if self.state:
+            await self._leave(session, self.grant if rejected else None)
+
     async def _resolve(self, session: Session) -> None:
         """Learn what an interrupted request did. If the server rejects it, it did nothing."""
+        if self.takes_item and self._unsettled and not self._unsettled[0].may_have_applied:
+            self._settled()  # a replay would claim an item, and so use up one of its attempts
         try:
             if self._unsettled:
                 replay = replace(self._unsettled[0], wait=0, replays_wait=True, releases=True)

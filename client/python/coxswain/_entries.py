@@ -14,6 +14,7 @@ from ._blocks import Block
 from ._callsites import Call, CallSite, Stack, call_site, fork_of
 from ._owners import (
     Owner,
+    bind_owner,
     current_owner,
     owner_stack,
     pending_failures,
@@ -36,6 +37,7 @@ class Caller:
     """
 
     def __init__(self, in_block: bool = True) -> None:
+        bind_owner()
         self.order = next(_order)
         self.owner = current_owner()
         self.stack = None if in_block else owner_stack()  # no release follows a failed with statement

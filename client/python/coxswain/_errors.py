@@ -102,6 +102,11 @@ _HINTS = {
 }
 
 
+def needs_upgrade(error: Error, parameter: str) -> bool:
+    """Report whether a server has rejected a request because it predates a query parameter."""
+    return isinstance(error, BadRequest) and str(error).startswith(f'unknown parameter "{parameter}"')
+
+
 def from_problem(status: int, problem: Mapping[str, Any]) -> Error:
     code, detail = problem["code"], problem.get("detail", "")
     for hint, replacement in _HINTS.items():

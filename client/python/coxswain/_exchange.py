@@ -46,6 +46,8 @@ def failure_of(error: BaseException | None, otherwise: Cause) -> Failure:
     message = "the connection was closed" if error is None else str(error) or type(error).__name__
     if isinstance(error, ssl.SSLCertVerificationError) or CERTIFICATE_ALERT.search(message):
         return Failure("untrusted", message)
+    if "ALERT_HANDSHAKE_FAILURE" in message:  # how TLS 1.2 reports a missing certificate
+        return Failure("untrusted", message + " (does the server require a client certificate?)")
     if isinstance(error, OSError) and not isinstance(error, ssl.SSLError) and error.errno in LOCAL_ERRORS:
         return Failure("local", message)
     if isinstance(error, ConnectionRefusedError):

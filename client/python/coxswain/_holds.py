@@ -9,6 +9,7 @@ from ._direct import enter_loop
 from ._errors import Error, HoldLost, OutcomeUnknown, SessionExpired, Unavailable
 from ._outcomes import after_block
 from ._session import Grant
+from ._transport import Response
 from ._values import Json, Result, _Payload, data_of, delay_text
 from ._writes import body_of, enclosing, guarded, transact, write
 from .op import Op
@@ -29,7 +30,8 @@ class Hold:
         self._contender, self._grant = contender, grant
         self._ended_by_write = False
         self._tried_to_end = False  # with a write, whatever its outcome
-        grant.outer = tuple(outer for outer in enclosing.get() if outer.reason is None)
+        self._end_failure = "no result"  # of the last such write
+        grant.outer = tuple(outer for outer in enclosing() if outer.reason is None)
         self.fence: int = grant.fence
         """Exceeds the fence of every earlier holder."""
         self.node = grant.node
@@ -76,7 +78,7 @@ class Hold:
                 await self._contender.release()
         except asyncio.CancelledError:  # it replaces this block's error
             if self._grant.unsettled or isinstance(error, OutcomeUnknown):
-                for outer in enclosing.get():
+                for outer in enclosing():
                     outer.unsettled += 1
             raise
         self._conclude(error)
@@ -100,6 +102,9 @@ class Hold:
         self._grant.ending = True
         try:
             results = await self._write(send)
+        except Error as e:
+            self._end_failure = str(e)
+            raise
         finally:
             self._grant.ending = False
         self._ended_by_write = True
@@ -178,7 +183,14 @@ class Item(Hold, _Payload):
     async def retry(self, delay: float) -> None:
         """End the hold, and make the item available again after delay seconds."""
         self._tried_to_end = True  # even if delay is invalid
-        request = guarded(self._grant, self._contender.path + "/release")
-        request.query["delay"] = delay_text(delay)
-        await self._write_last(lambda: write(self._grant.session.transport, request, self._grant))
+        await self._release_with({"delay": delay_text(delay)})
+
+    async def _release_with(self, query: Json) -> Json:
+        def send() -> Awaitable[Response]:
+            request = guarded(self._grant, self._contender.path + "/release")
+            request.query |= query
+            return write(self._grant.session.transport, request, self._grant)
+
+        response = await self._write_last(send)
         self._contender.state = None
+        return response.body

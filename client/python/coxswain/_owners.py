@@ -19,6 +19,9 @@ These rules apply to threads, pools, tasks, greenlets and atexit alike:
 
 Released programs depend on both what these rules accept and what they refuse, so they are frozen.
 tests/test_ownership.py lists the cases. Programs that need more can call hold.release().
+
+A release sets no context variable, because a finalizer may make it. Python 3.11 can run the garbage
+collector inside ContextVar.set, and crashes if a finalizer then sets another in the same context.
 """
 
 import asyncio
@@ -27,7 +30,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable
-from contextvars import ContextVar
+from contextvars import ContextVar, copy_context
 from types import MethodType
 from typing import Any
 
@@ -44,6 +47,8 @@ class Owner:
 
     def __init__(self) -> None:
         self._runner = weakref.ref(task_or_thread())  # a task refers to its context
+        # See _blocks. It is weak, so that a lookup whose result is dropped, as by hasattr, leaves nothing.
+        self.unadopted: weakref.ref[Any] | None = None
 
     @property
     def is_running(self) -> bool:
@@ -52,14 +57,22 @@ class Owner:
 
 _own: ContextVar[Owner | None] = ContextVar("own", default=None)
 _submitted: ContextVar["_Submittable | None"] = ContextVar("submitted", default=None)
+_unbound: "weakref.WeakKeyDictionary[object, Owner]" = weakref.WeakKeyDictionary()  # by task or thread
 
 
 def running_owner() -> Owner:
     owner = _own.get()
-    if owner is None or not owner.is_running:
-        owner = Owner()
+    if owner and owner.is_running:
+        return owner
+    return _unbound.setdefault(task_or_thread(), Owner())
+
+
+def bind_owner() -> None:
+    """Tie the running owner to the current context, before an acquisition."""
+    owner = running_owner()
+    if owner is not _own.get():
         _own.set(owner)
-    return owner
+        _unbound.pop(task_or_thread(), None)
 
 
 def current_owner() -> Owner:
@@ -89,12 +102,20 @@ def submitted_failures() -> dict[int, int]:
 
 
 class _Submittable:
-    def __init__(self, function: Callable[..., Any]) -> None:
+    def __init__(self, function: Callable[..., Any], acquires: bool) -> None:
         functools.update_wrapper(self, function)
+        self._acquires = acquires
+        if acquires:
+            bind_owner()
         self._function, self.owner = function, running_owner()
         self.failures, self.stack = pending_failures(), call_stack()
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
+        if self._acquires:
+            return self._run(*args, **kwargs)
+        return copy_context().run(self._run, *args, **kwargs)
+
+    def _run(self, *args: Any, **kwargs: Any) -> Any:
         token = _submitted.set(None if self.owner.is_running else self)
         try:
             return self._function(*args, **kwargs)
@@ -108,9 +129,9 @@ class _Submittable:
         return hash(self._function)
 
 
-def submittable(method: MethodType) -> MethodType:
+def submittable(method: MethodType, acquires: bool) -> MethodType:
     """Make method act for the running owner in any thread, as in pool.submit(lock.release).
 
     An executor's jobs share their thread's context, so nothing else distinguishes them.
     """
-    return MethodType(_Submittable(method.__func__), method.__self__)
+    return MethodType(_Submittable(method.__func__, acquires), method.__self__)

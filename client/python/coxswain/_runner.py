@@ -111,6 +111,14 @@ class Runner:
         result: T = call.result
         return result
 
+    def clean_up(self, work: Coroutine[Any, Any, None]) -> None:
+        """Like run, but only start work if the garbage collector has called this in the loop's thread."""
+        if asyncio._get_running_loop() is not self._loop:
+            return self.run(work)
+        call = _Call(work)
+        self._calls.add(call)
+        self._submit(call)
+
     def run_here(self, work: Coroutine[Any, Any, T]) -> T:
         """Like run, but run work in this thread until it calls enter_loop."""
         if asyncio._get_running_loop() or uses_gevent() or sys.is_finalizing():

@@ -40,6 +40,7 @@ class Grant:
         self.was_lost = False  # rather than released
         self.lost = asyncio.Event()
         self.ending = False  # its holder is deleting the node, which is no loss
+        self.is_job = False  # of a worker with options, whose last write must outlast throttling
         self.outer: tuple[Grant, ...] = ()  # the holds in whose blocks it was acquired
         self.blocks = 0  # with blocks under it that have not ended
         self.commits = 0  # that were applied, also through nested holds

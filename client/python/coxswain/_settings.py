@@ -219,6 +219,8 @@ class Settings:
         try:
             tls, http2_tls = (ssl.create_default_context(cadata=contents[0]) for _ in range(2))
             for context in tls, http2_tls:
+                # Python 3.13 sets this, and then rejects CAs that the servers and other clients accept.
+                context.verify_flags &= ~ssl.VERIFY_X509_STRICT
                 if ca:  # it may be an intermediate
                     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
                 if cert:

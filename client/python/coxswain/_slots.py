@@ -3,7 +3,10 @@
 import asyncio
 import contextvars
 import inspect
+import itertools
+import os
 import signal
+import sys
 import threading
 import time
 import traceback
@@ -16,6 +19,7 @@ from ._errors import Closed, Error
 from ._holds import Item
 from ._locks import Lock
 from ._owners import _own
+from ._state import log
 from ._worker import Worker
 
 STOP_CHECK = 0.2  # how soon a blocking worker notices that a slot has failed
@@ -31,20 +35,41 @@ def check_handler(handle: object) -> None:
         raise TypeError("the handler must not be a generator function")
 
 
+def _ends_worker(error: BaseException) -> bool:
+    """Report whether what a handler has raised concerns the program rather than the job."""
+    if isinstance(error, KeyboardInterrupt | GeneratorExit):
+        return True
+    return not isinstance(error, Exception) and _is_from_signal(error)
+
+
 def _is_from_signal(error: BaseException) -> bool:
-    """Report whether error is the exit of a signal handler, which runs on top of whatever it interrupts."""
-    if not isinstance(error, SystemExit):
-        return False
+    """Report whether a signal handler has raised error. In asyncio and gevent, it runs on top of a job."""
     installed = [getattr(signal.getsignal(number), "__code__", None) for number in signal.valid_signals()]
     for frame, _ in traceback.walk_tb(error.__traceback__):
-        if frame.f_code in installed:
+        # One that has uninstalled itself, or is no plain function, still has its arguments.
+        names, rest, _, values = inspect.getargvalues(frame)
+        extra = values.get(rest or "")
+        pairs = itertools.pairwise([*map(values.get, names), *(extra if isinstance(extra, tuple) else ())])
+        has_arguments = frame.f_back and any(isinstance(a, int) and b is frame.f_back for a, b in pairs)
+        if has_arguments or frame.f_code in installed:
             return True
-        # One that has uninstalled itself, or is no plain function, still has the interrupted frame.
-        for value in frame.f_locals.values():
-            arguments = value if isinstance(value, tuple) else (value,)
-            if frame.f_back and any(each is frame.f_back for each in arguments):
-                return True
     return False
+
+
+def _exit_if_forked(worker: Worker, error: BaseException | None) -> None:
+    """End a child that a handler has forked. It must not continue as a worker, and has no caller."""
+    if worker.plain or os.getpid() == worker.pid:
+        return
+    status = 0 if error is None else 1
+    try:
+        if isinstance(error, SystemExit) and isinstance(error.code, int | None):
+            status = (error.code or 0) & 0xFF
+        elif error is not None:
+            traceback.print_exception(error)
+        sys.stdout.flush()
+        sys.stderr.flush()
+    finally:
+        os._exit(status)
 
 
 async def run_tasks(
@@ -59,22 +84,31 @@ async def run_tasks(
     # cancelling() cannot tell, because a TaskGroup in its handler can leave that set.
     canary = asyncio.create_task(asyncio.Event().wait())
 
+    def settle_cancellations(task: "asyncio.Task[None] | None") -> None:
+        if canary.cancelling():  # a slot may wake before consume does
+            worker.aborted = True
+        # A count that a handler leaves would make asyncio.timeout let its own cancellation escape.
+        while task and not worker.aborted and task.uncancel():
+            pass
+
     async def run(work: Awaitable[object]) -> None:
+        task = asyncio.current_task()
         try:
             await work
         finally:
-            if canary.cancelling():  # the handler may wake before consume does
-                worker.aborted = True
+            settle_cancellations(task)
 
     async def call(item: Item) -> BaseException | None:
         try:
             work = handle(item)
             if inspect.isawaitable(work):
                 await run(work)
+                _exit_if_forked(worker, None)
                 return None
-        except (Exception, SystemExit, asyncio.CancelledError) as e:
+        except BaseException as e:
+            _exit_if_forked(worker, e)
             interrupted = worker.aborted or item._grant.was_lost
-            if worker.plain or _is_from_signal(e) or (interrupted and isinstance(e, asyncio.CancelledError)):
+            if worker.plain or _ends_worker(e) or (interrupted and isinstance(e, asyncio.CancelledError)):
                 raise
             return e
         raise TypeError("the handler must be async; coxswain.Client takes a blocking one")
@@ -83,9 +117,14 @@ async def run_tasks(
         item = None
         try:
             async with take() as item:
-                await worker.finish(item, await call(item) if worker.should_run(item) else None)
+                await worker.finish(item, await call(item) if worker.start(item) else None)
         except Error as e:
             worker.tolerate(e, item)
+        except asyncio.CancelledError:
+            settle_cancellations(asyncio.current_task())
+            if worker.aborted or worker.plain:
+                raise
+            log.warning("ignoring the cancellation of a worker's task after its handler has ended")
 
     async def slot() -> None:
         try:
@@ -146,10 +185,12 @@ def run_threads(
     def call(job: object) -> BaseException | None:
         try:
             handle(job)
-        except (Exception, SystemExit) as e:
-            if worker.plain or _is_from_signal(e):
+        except BaseException as e:  # such as gevent.Timeout
+            _exit_if_forked(worker, e)
+            if worker.plain or _ends_worker(e):
                 raise
             return e
+        _exit_if_forked(worker, None)
         return None
 
     def handle_next() -> None:
@@ -157,7 +198,7 @@ def run_threads(
         try:
             with take() as job:
                 item = job._item
-                error = call(job) if worker.should_run(item) else None
+                error = call(job) if worker.start(item) else None
                 if error is not None or not item._ended_by_write:
                     run(worker.finish(item, error))
         except Error as e:

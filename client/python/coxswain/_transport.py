@@ -48,6 +48,7 @@ REFUSALS_QUIET = 5.0  # for which refusals at a limit go unreported; a pause as 
 RELOAD_WAIT_MIN = 1.0  # so that a call near its timeout does not report replaced credentials as rejected
 CERTIFICATE_CHECK = 1.0  # between reads of the certificate, while there are requests
 CERTIFICATE_RETRY_MAX = 30.0  # that pause doubles while the server does not accept a renewed certificate
+READ_ONLY = "this subtree is a read-only "  # see wire.IsReadOnly
 
 
 @dataclass
@@ -72,11 +73,17 @@ class Request:
     """Extends the client's timeout."""
     has_fallback: bool = False
     """Fail on status 429 instead of retrying."""
+    outlasts_throttling: bool = False
+    """Count the timeout from the latest throttled attempt, and not while it waits for other requests."""
     was_uncertain: bool = False
     """Set by the transport: an attempt may have been applied, whatever later ones reported."""
     uncertain: bool = False
     """Set by the transport: an attempt may have been applied, and no rejection has ruled that out."""
     created: float = field(default_factory=time.monotonic)
+
+    @property
+    def may_have_applied(self) -> bool:
+        return self.uncertain or self.was_uncertain
 
     @property
     def reports_outcome(self) -> bool:
@@ -298,6 +305,8 @@ class Transport:
         self, request: Request, stream: bool, first: _Attempt | None = None, slot: Slot | None = None
     ) -> tuple[Response, _Attempt]:
         """Repeat request until it succeeds. The caller must finish the exchange of a stream."""
+        if request.outlasts_throttling:
+            request.created = time.monotonic()
         if first is None and time.monotonic() >= self._give_up(request) and not request.persistent:
             raise Unavailable(
                 f"gave up after {self._allowed(request):g} s behind other requests of this client"
@@ -450,7 +459,10 @@ class Transport:
                 self._after_success(link, request)
             raise _final(request, error)
         self.last_failure = f"{link.url}: {error}"
-        if exchange.status == 429 and request.persistent:
+        # A switch-over waits for claims, so their holders must not wait for the switch-over.
+        if exchange.status == 429 and request.outlasts_throttling and READ_ONLY not in str(error):
+            request.created = time.monotonic()
+        if exchange.status == 429 and (request.persistent or request.outlasts_throttling):
             self._note_refusal()
         # A server that the client has left keeps no capacity for its session, and may have filled up.
         displaced = self._moved and exchange.status == 429 and request.path == "/v1/session"

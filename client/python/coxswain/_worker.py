@@ -5,24 +5,32 @@ and tasks that call the handler.
 """
 
 import asyncio
+import os
 import re
 import threading
 from collections.abc import Callable
 from contextlib import suppress
+from typing import cast
 
 from . import op
-from ._contender import Contender
-from ._errors import Error, Unavailable, WaitTimeout
+from ._contender import GONE, Contender
+from ._errors import Error, WaitTimeout, needs_upgrade
 from ._holds import Item
 from ._policy import WorkerOptions, policy_of, queue_resource
-from ._session import Grant, Sessions
+from ._session import Grant, Session, Sessions
 from ._state import log
+from ._transport import Request
 from ._values import data_of
 
 PAUSE = 1.0  # before a job that cannot be delayed is released, so that it does not spin
-RECHECK = 1.0  # how soon a slot that waits for its turn notices a closed client
-RELEASE_WAIT = 1.0  # after the deadline of a stop; the releases then continue in the background
+RECHECK = 1.0  # how soon the slot that is next in turn notices a closed client
+RELEASE_WAIT = 3.0  # after the deadline of a stop; the releases then continue in the background
 SUSPECT_PAUSE = 10.0  # how long a job that may have crashed its worker keeps the other slots from taking jobs
+
+CANCELLED = "job %s %s to the queue, because consume was cancelled; ack() would have finished it"
+NOT_ENDED = (
+    "its handler returned after a failed ack or retry (%s); ack() without operations would have finished it"
+)
 
 
 class Worker:
@@ -40,11 +48,13 @@ class Worker:
         """Without options, a handler's error ends consume."""
         self.error: BaseException | None = None  # that has ended a slot
         self.aborted = False
+        self.pid = os.getpid()
         self.busy: set[Taker] = set()  # taking or running a job
         self._suspects: dict[Taker, asyncio.TimerHandle] = {}  # until they end or their pause does
         self._window = 1  # how many takes may be in flight; recipes/queue_gate.go explains the rule
         self._takes = 0
         self._stop, self._stopped = stop, False
+        self._turn = asyncio.Lock()  # held by the first caller of enter, so that a change wakes only that one
         self._changed = asyncio.Event()
 
     @property
@@ -74,18 +84,21 @@ class Worker:
         with suppress(TimeoutError):
             async with asyncio.timeout(RELEASE_WAIT):
                 await asyncio.gather(*(taker.release() for taker in self._holders()))
+                for taker in [taker for taker in self.busy if not taker.started]:
+                    await taker.released.wait()  # closing the client would make its claim count
 
     def _holders(self) -> list["Taker"]:
         return [taker for taker in self.busy if taker.grant and taker.state]
 
     async def enter(self, taker: "Taker") -> bool:
         """Wait until taker may take a job, and report whether it may wait for one. Call admit after that."""
-        while self._suspects or self._takes >= self._window:
-            if self.stopping or self.sessions().transport.closed:
-                break
-            with suppress(TimeoutError):
-                async with asyncio.timeout(RECHECK):
-                    await self._changed.wait()
+        async with self._turn:
+            while self._suspects or self._takes >= self._window:
+                if self.stopping or self.sessions().transport.closed:
+                    break
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(RECHECK):
+                        await self._changed.wait()
         self._takes += 1
         self.busy.add(taker)
         return self._window == 1
@@ -126,14 +139,18 @@ class Worker:
         self._changed.set()
         self._changed.clear()
 
-    def should_run(self, item: Item) -> bool:
-        return item.attempt <= self.policy.max_attempts and item.valid and not self.aborted
+    def start(self, item: Item) -> bool:
+        """Report whether to call the handler."""
+        taker = cast(Taker, item._contender)
+        taker.started = item.valid and not self.aborted
+        return taker.started and item.attempt <= self.policy.max_attempts
 
     async def finish(self, item: Item, error: BaseException | None) -> None:
         """Acknowledge, delay or move a job whose handler has ended, or was not called."""
         while item._grant.ending:  # noqa: ASYNC110 - the handler has left its ack or retry in flight
             await asyncio.sleep(0.01)
         exhausted = item.attempt > self.policy.max_attempts
+        ran = cast(Taker, item._contender).started and not exhausted
         if error is None and not (exhausted or item._tried_to_end or self.aborted):
             try:
                 await item.ack()
@@ -141,27 +158,30 @@ class Worker:
                 if self.plain:
                     raise
                 error = e
+            except asyncio.CancelledError:
+                log.warning(CANCELLED, item.id, "may return")
+                raise
         if item._ended_by_write:
             if error is not None:
                 log.warning("job %s failed after its ack or retry", item.id, exc_info=error)
         elif self.aborted or (not item.valid and item._grant.was_lost):
             if error is not None:
                 log.warning("job %s was interrupted", item.id, exc_info=error)
+            elif item.valid and ran:
+                log.warning(CANCELLED, item.id, "returns")
         elif exhausted:
             log.warning("job %s has used its %d attempts", item.id, self.policy.max_attempts)
             await self._put_back(item)
         else:
-            reason = "its ack or retry did not succeed" if error is None else repr(error)
+            reason = NOT_ENDED % item._end_failure if error is None else repr(error)
             log.warning("job %s failed at attempt %d: %s", item.id, item.attempt, reason, exc_info=error)
             await self._put_back(item)
 
     async def _put_back(self, item: Item) -> None:
         failed = self.policy.failed_queue
         if failed and item.attempt >= self.policy.max_attempts:
-            data = data_of(item._contender.state or {})  # the handler may have replaced item.data
             try:
-                (moved,) = await item.ack(op.enqueue(failed, data, priority=_priority(item)))
-                log.error("job %s was moved to %s", item.id, moved.path)
+                log.error("job %s was moved to %s", item.id, await _move(item, failed))
                 return
             except Error as e:
                 log.error("cannot move job %s to %s: %s", item.id, failed, e)
@@ -182,9 +202,19 @@ class Worker:
             log.warning("skipping an item: %s (job %s)", error, item.id)
 
 
-def _priority(item: Item) -> int | None:
-    found = re.search(r"/([0-9]{3})-[^/]*$", item.path)
-    return int(found[1]) if found else None
+async def _move(item: Item, queue: str) -> str:
+    """Move item to another queue, and return its new ID, or the queue's name if a response was lost."""
+    try:
+        moved = await item._release_with({"to": queue})
+        return str(moved["path"]) if moved else queue
+    except Error as e:
+        if not needs_upgrade(e, "to"):
+            raise
+    # Servers up to 0.9.0 cannot move an item. This copy lacks its ACL.
+    data = data_of(item._contender.state or {})  # the handler may have replaced item.data
+    priority = re.search(r"/([0-9]{3})-[^/]*$", item.path)
+    (copy,) = await item.ack(op.enqueue(queue, data, priority=int(priority[1]) if priority else None))
+    return copy.path
 
 
 class Taker(Contender):
@@ -192,14 +222,17 @@ class Taker(Contender):
 
     def __init__(self, worker: Worker) -> None:
         super().__init__(worker.sessions(), worker.url, takes_item=True)
+        self.started = False  # its job was passed to the handler, or has no attempt left
+        self.released = asyncio.Event()
         self._worker = worker
+        self._refunds: bool | None = None  # whether its delivery is to use no attempt; decided at the release
         self._waiting: asyncio.Timeout | None = None
 
     def interrupt(self) -> None:
         if self._waiting and not self._waiting.expired():
             self._waiting.reschedule(0)
 
-    async def acquire(self, timeout: float | None) -> Grant:
+    async def acquire(self, timeout: float | None, grace: float | None = None) -> Grant:
         may_wait = await self._worker.enter(self)
         try:
             grant = None if self._worker.stopping else await self._take(may_wait)
@@ -207,25 +240,45 @@ class Taker(Contender):
             admitted = self._worker.admit(self)
         if grant is None or not admitted:
             raise WaitTimeout("the worker has no job to run")
+        grant.is_job = not self._worker.plain
         return grant
 
     async def _take(self, may_wait: bool) -> Grant | None:
+        """Wait for a response until the worker stops, because an abandoned request may claim a job."""
         try:
             async with asyncio.timeout(None) as self._waiting:
-                return await super().acquire(None if may_wait else 0)
+                return await super().acquire(None if may_wait else 0, grace=None)
         except WaitTimeout:
             return None
         except TimeoutError:
             pass
-        except Unavailable:
-            if may_wait:
-                raise
         finally:
             self._waiting = None
-        return await self.collect()  # releasing a job that was just claimed would cost it an attempt
+        while True:
+            grant = await self.collect()
+            is_alive = self._session and not self._session.ended.is_set()
+            throttled = is_alive and self._unsettled and self.sessions.transport.states.current == "connected"
+            if not throttled or self._worker.aborted:
+                return grant
 
     async def release(self) -> None:
+        if self._refunds is None:  # a stop that begins during the release is not its cause
+            interrupted = self._worker.aborted and self.grant is not None and self.grant.valid()
+            self._refunds = not self._worker.plain and (interrupted or not self.started)
         try:
             await super().release()
         finally:
             self._worker.leave(self)
+            self.released.set()
+
+    async def _delete_node(self, session: Session) -> None:
+        if self._refunds and self.state:
+            headers = {"Coxswain-Hold": self.state["hold"]}
+            try:
+                await session.call(Request("POST", self.path + "/release", {"refund": True}, headers=headers))
+                self.state = None
+                return
+            except Error as e:
+                if e.code not in GONE and not needs_upgrade(e, "refund"):
+                    log.warning("cannot return job %s without using an attempt: %s", self.state.get("id"), e)
+        await super()._delete_node(session)

@@ -11,28 +11,27 @@ from ._transport import Request, Response, Transport
 from ._values import Json, Outcome, outcome_of
 from .op import Op
 
-enclosing: ContextVar[tuple[Grant, ...]] = ContextVar("enclosing", default=())
-"""The holds whose with blocks contain the current code."""
+_entered: ContextVar[tuple[Grant, ...]] = ContextVar("entered", default=())
+
+
+def enclosing() -> list[Grant]:
+    """Return the holds whose with blocks contain the current code."""
+    return [grant for grant in _entered.get() if grant.blocks]
 
 
 def enter_block(grant: Grant) -> None:
-    # A task inherits the blocks in which it was created, and never leaves them.
-    running = (outer for outer in enclosing.get() if outer.blocks)
+    outer = [each for each in enclosing() if each is not grant]
     grant.blocks += 1
-    enclosing.set((*running, grant))
+    _entered.set((*outer, grant))
 
 
 def leave_block(grant: Grant) -> None:
-    grant.blocks -= 1
-    grants = list(enclosing.get())
-    if grant in grants:  # another thread or task may have entered the block
-        grants.remove(grant)
-    enclosing.set(tuple(grants))
+    grant.blocks -= 1  # a finalizer may end a block, so it must set no context variable; see _owners
 
 
 def involved(grant: Grant | None) -> set[Grant]:
     """Return the holds whose work includes a write that is made here, through grant if there is one."""
-    return {grant, *grant.outer, *enclosing.get()} if grant else set(enclosing.get())
+    return {grant, *grant.outer, *enclosing()} if grant else set(enclosing())
 
 
 async def write(
@@ -64,7 +63,9 @@ async def write(
 def guarded(grant: Grant, path: str, body: bytes | None = None) -> Request:
     """Return a write that requires the hold. An outage does not fail it while the hold lasts."""
     timeout = grant.session.ttl * VALID_SHARE + 1
-    return Request("POST", path, body=body, headers={"Coxswain-Hold": grant.token}, timeout_min=timeout)
+    request = Request("POST", path, body=body, headers={"Coxswain-Hold": grant.token}, timeout_min=timeout)
+    request.outlasts_throttling = grant.is_job and grant.ending
+    return request
 
 
 def body_of(op: Op) -> Json:

@@ -298,7 +298,8 @@ class Client:
         Without options, an error from handle returns the job to the queue and propagates. With any option
         it is logged, and the job is retried after a delay or moved to failed_queue. Once stop is set, no
         more jobs are taken, and consume returns when the running ones have ended. After stop_timeout it
-        cancels and releases them, and returns without waiting for their handlers. See WorkerOptions.
+        cancels and releases them, which uses no attempt, and returns without waiting for their handlers.
+        See WorkerOptions.
         """
         if stop is not None and not isinstance(stop, asyncio.Event):
             raise TypeError(f"stop must be an asyncio.Event, not {stop!r}")

@@ -1,6 +1,8 @@
 """Failures that a scripted server reproduces more reliably than a cluster."""
 
+import asyncio
 import json
+import math
 import os
 import signal
 import subprocess
@@ -313,3 +315,78 @@ def test_rejected_watches_do_not_block_others() -> None:
             with pytest.raises(coxswain.WaitTimeout):
                 watch.next_within(0)
         assert client.watch("/served").next_within(10).type == "Snapshot"
+
+
+CLAIMED: Reply = (
+    200,
+    {"path": "/queues/q/items/007-0000000001", "text": "job", "attempt": 1, "hold": "/c@0x1"},
+)
+
+
+def unknown_parameter(name: str) -> Reply:
+    return 400, {"code": "BadArguments", "detail": f'unknown parameter "{name}": there are delay'}
+
+
+def test_throttled_take_is_not_replayed_at_a_stop() -> None:
+    def respond(request: str, _: bytes) -> Reply:
+        if "/take" not in request:
+            return SESSION
+        return CLAIMED if stop.is_set() else THROTTLED
+
+    async def pause(*_: object) -> None:
+        stop.set()
+        await asyncio.Event().wait()
+
+    stop = threading.Event()
+    jobs: list[coxswain.Item] = []
+    with scripted(respond) as address, Client(address) as client:
+        with mock.patch("coxswain._transport.Transport._pause", pause):
+            client.consume("q", jobs.append, stop=stop)
+        assert not jobs
+
+
+@pytest.mark.parametrize("parameter", ["to", "refund"])
+def test_worker_falls_back_on_an_older_server(parameter: str) -> None:
+    def respond(request: str, body: bytes) -> Reply:
+        if "/release" in request:
+            return unknown_parameter(parameter)
+        if "/ack" in request or "/transactions" in request:
+            writes.extend(json.loads(body)["then"])
+            return 200, {"held": True, "results": [{"path": "/moved"}]}
+        return CLAIMED if "/take" in request else SESSION
+
+    def handle(job: coxswain.Item) -> None:
+        stop.set()
+        if parameter == "refund":
+            job.sleep()
+        raise LookupError
+
+    stop, timeout = threading.Event(), 0 if parameter == "refund" else 60
+    writes: list[object] = []
+    with scripted(respond) as address, Client(address) as client:
+        client.consume("q", handle, max_attempts=1, failed_queue="f", stop=stop, stop_timeout=timeout)
+    want = op.enqueue("f", b"job", priority=7) if parameter == "to" else op.delete("/c", czxid=1)
+    assert writes == [want.body]
+
+
+@pytest.mark.parametrize("frozen", [False, True])
+def test_ack_of_a_job_outlasts_throttling_but_not_a_switch_over(frozen: bool) -> None:
+    def respond(request: str, _: bytes) -> Reply:
+        if "/ack" in request:
+            acks.append(time.monotonic())
+            if frozen or acks[-1] < acks[0] + 3:  # longer than the timeout
+                detail = "this subtree is a read-only source" if frozen else ""
+                return 429, {"code": "Throttled", "detail": detail}
+            return 200, {"held": True, "results": []}
+        return CLAIMED if "/take" in request else (201, {"session": "s", "ttl_ms": 1500})
+
+    def handle(job: coxswain.Item) -> None:
+        stop.set()
+        jobs.append(job)
+
+    stop = threading.Event()
+    acks: list[float] = []
+    jobs: list[coxswain.Item] = []
+    with scripted(respond) as address, Client(address, timeout=1) as client:
+        client.consume("q", handle, stop=stop, stop_timeout=math.inf)
+    assert jobs[0].acknowledged != frozen

@@ -4,8 +4,9 @@ import asyncio
 import socket
 import ssl
 import subprocess
+import threading
 from collections.abc import AsyncIterator, Iterator
-from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +14,7 @@ import pytest
 from conftest import Cluster, in_loop
 from relay import relay
 
-from coxswain import _concurrency, _link, _resolver, aio
+from coxswain import AuthFailed, _concurrency, _link, _resolver, aio
 from coxswain._concurrency import NEARBY
 from coxswain._dialer import Dialer
 from coxswain._http1 import Http1
@@ -275,3 +276,38 @@ async def test_idle_connections_are_closed(cluster: Cluster, monkeypatch: pytest
         await closed.wait()
         assert client._transport._link and not any(client._transport._link._idle.values())
         await client.get("/")
+
+
+@pytest.mark.parametrize("fault", [None, "wrong purpose", "certificate required"])
+@in_loop
+async def test_certificates_from_openssl(cluster: Cluster, tmp_path: Path, fault: str | None) -> None:
+    def issue(name: str, flags: str) -> None:
+        flags += f" -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name}"
+        command = ["openssl", "req", *flags.split(), "-keyout", name, "-out", name]
+        subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)
+
+    usage = "clientAuth" if fault == "wrong purpose" else "serverAuth"
+    issue("ca", "")  # it has no key usage
+    issue("server", f"-CA ca -addext subjectAltName=IP:127.0.0.1 -addext extendedKeyUsage={usage}")
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(tmp_path / "server")
+    tls.maximum_version = ssl.TLSVersion.TLSv1_2
+    if fault == "certificate required":
+        tls.verify_mode = ssl.CERT_REQUIRED
+
+    def shake_hands(listener: socket.socket) -> None:  # asyncio would close without sending the alert
+        with suppress(OSError), listener.accept()[0] as connection:
+            tls.wrap_socket(connection, server_side=True).close()
+
+    if fault:
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            threading.Thread(target=shake_hands, args=(listener,)).start()
+            async with aio.Client(f"127.0.0.1:{listener.getsockname()[1]}", ca=tmp_path / "ca") as client:
+                with pytest.raises(AuthFailed):
+                    await client.get("/")
+    else:
+        async with (
+            relay(cluster.addresses[0], deliver, tls=tls) as address,
+            aio.Client(address, ca=tmp_path / "ca") as client,
+        ):
+            await client.get("/")

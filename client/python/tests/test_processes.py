@@ -230,3 +230,53 @@ def test_cache_follows_changes_in_parent_and_child(cluster: Cluster) -> None:
         cache.close()
     """
     assert run(cluster, program) == "abab"
+
+
+@pytest.mark.parametrize(("ending", "status"), [("sys.exit(3)", 3), ("return", 0), ("1 / 0", 1)])
+@pytest.mark.parametrize("kind", ["def", "async def"])
+def test_child_of_a_handler_does_not_become_a_worker(
+    cluster: Cluster, kind: str, ending: str, status: int
+) -> None:
+    program = f"""
+        import io, warnings
+        warnings.filterwarnings("ignore", ".*fork")
+        {kind} handle(job):
+            if os.fork() == 0:
+                sys.stderr = io.StringIO()
+                print("child")
+                {ending}
+            print(os.waitstatus_to_exitcode(os.wait()[1]))
+            stop.set()
+        async def work():
+            async with coxswain.aio.Client() as other:
+                await other.consume("forking", handle, stop=stop)
+        client.enqueue("forking", "")
+        if {kind == "def"}:
+            client.consume("forking", handle, stop=(stop := threading.Event()))
+        else:
+            stop = asyncio.Event()
+            asyncio.run(work())
+        print(client.queue_length("forking"))
+    """
+    assert run(cluster, program) == f"child\n{status}\n0\n"
+
+
+def test_gevent_worker_survives_a_timeout_but_not_a_signals_exit(cluster: Cluster) -> None:
+    prelude = "import gevent.monkey; gevent.monkey.patch_all()\n" + PRELUDE
+    program = """
+        import logging, signal
+        logging.disable()
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+        def handle(job):
+            if job.text == "slow":
+                with gevent.Timeout(0.01):
+                    job.sleep()
+            signal.raise_signal(signal.SIGTERM)
+        for name in "slow", "signalled":
+            client.enqueue("greenlets", name)
+        try:
+            client.consume("greenlets", handle, max_attempts=1, failed_queue="greenlets-failed")
+        except SystemExit:
+            print(client.queue_length("greenlets-failed"))
+    """
+    assert run(cluster, program, prelude) == "1\n"

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any
+from unittest import mock
 
 import pytest
 from conftest import Cluster, in_loop
@@ -217,3 +218,63 @@ def test_signal_handler_that_interrupts_a_job_ends_the_worker(cluster: Cluster, 
             asyncio.run(work())
     finally:
         signal.signal(signal.SIGTERM, previous)
+
+
+@in_loop
+async def test_exit_from_a_helper_that_keeps_its_callers_frame_fails_the_job(cluster: Cluster) -> None:
+    def die() -> None:
+        caller = sys._getframe(1)
+        sys.exit(caller.f_code.co_name)
+
+    async def handle(_: aio.Item) -> None:
+        stop.set()
+        die()
+
+    stop = asyncio.Event()
+    async with aio.Client(cluster.addresses) as client:
+        await client.enqueue("dying", "")
+        await client.consume("dying", handle, max_attempts=1, failed_queue="died", stop=stop)
+        assert await client.queue_length("died") == 1
+
+
+@in_loop
+async def test_cancellation_that_outlives_its_job_does_not_stop_the_worker(cluster: Cluster) -> None:
+    async def handle(job: aio.Item) -> None:
+        task = asyncio.current_task()
+        assert task
+        counts.append(task.cancelling())
+        if job.text == "last":
+            stop.set()
+            return
+        task.cancel()
+        with suppress(asyncio.CancelledError):
+            await asyncio.sleep(0)
+        await job.ack()
+        asyncio.get_running_loop().call_soon(task.cancel)  # a watchdog that the handler has forgotten
+
+    stop = asyncio.Event()
+    counts: list[int] = []
+    async with aio.Client(cluster.addresses) as client:
+        for name in "first", "last":
+            await client.enqueue("watchdog", name)
+        await client.consume("watchdog", handle, stop=stop)
+        assert (counts, await client.queue_length("watchdog")) == ([0, 0], 0)
+
+
+@in_loop
+async def test_job_wakes_few_idle_slots(cluster: Cluster) -> None:
+    async def handle(job: aio.Item) -> None:
+        await job.ack()
+        handled.put_nowait(None)
+
+    stop = asyncio.Event()
+    handled: asyncio.Queue[None] = asyncio.Queue()
+    async with aio.Client(cluster.addresses) as client:
+        work = asyncio.create_task(client.consume("idle", handle, concurrency=1000, stop=stop))
+        with mock.patch("asyncio.timeout", wraps=asyncio.timeout) as waits:
+            for _ in range(5):
+                await client.enqueue("idle", "")
+                await handled.get()
+        stop.set()
+        await work
+    assert waits.call_count < 500

@@ -1,0 +1,50 @@
+"""Holds that the garbage collector ends. See the module _owners for what a finalizer must not do."""
+
+import contextvars
+import threading
+from collections.abc import Generator
+from typing import Any
+
+import pytest
+
+from coxswain import Client
+
+
+def with_block(manager: Any) -> Generator[None, None, None]:
+    with manager:
+        yield
+
+
+def bare_exit(manager: Any) -> Generator[None, None, None]:
+    manager.__enter__()
+    try:
+        yield
+    finally:
+        manager.__exit__(None, None, None)
+
+
+def release(lock: Any) -> Generator[None, None, None]:
+    lock.acquire()
+    try:
+        yield
+    finally:
+        lock.release()
+
+
+@pytest.mark.parametrize("style", [with_block, bare_exit, release])
+def test_release_sets_no_context_variable(client: Client, style: Any) -> None:
+    generator, context = style(client.lock("collected")), contextvars.Context()
+    next(generator)
+    context.run(generator.close)
+    assert not context and client.contenders("collected") == []
+
+
+@pytest.mark.parametrize("style", [with_block, bare_exit, release])
+def test_release_in_the_clients_thread_frees_the_lock(client: Client, style: Any) -> None:
+    generator, closed = style(client.lock("collected")), threading.Event()
+    next(generator)
+    for step in generator.close, closed.set:
+        client._runner._loop.call_soon_threadsafe(step)
+    assert closed.wait(30)
+    with client.lock("collected", timeout=30):
+        pass
