@@ -2,7 +2,7 @@
 
 import { AuthFailedError, SessionExpiredError, UnavailableError, WaitTimeoutError } from "./errors.js";
 import * as op from "./op.js";
-import { hasCode } from "./problem.js";
+import { hasCode, needsUpgrade } from "./problem.js";
 import { type Grant, type Session, type Sessions, poll, releaseWait, validShare } from "./session.js";
 import { Scope, atMost, onAbort, sleep, until } from "./signals.js";
 import type { Query, Request } from "./transport.js";
@@ -24,8 +24,10 @@ export class Contender {
   /** The last response: a ticket, a claimed item, or undefined if the session has no node here. */
   state: Json;
   grant?: Grant;
+  /** The release of its item is to use no attempt. */
+  refunds = false;
   #session?: Session;
-  #unsettled?: { request: Request; done: () => void }; // sent, with an unknown outcome
+  #unsettled?: { request: Request; done: () => void; mayHaveApplied: boolean }; // sent, with an unknown outcome
   #removal?: Promise<void>;
 
   constructor(
@@ -33,14 +35,15 @@ export class Contender {
     readonly target: Target,
   ) {}
 
-  async acquire(timeoutMs = Infinity, signal?: AbortSignal): Promise<Grant> {
+  /** Waits up to timeoutMs for the hold, and graceMs more for a response. */
+  async acquire(timeoutMs = Infinity, signal?: AbortSignal, graceMs = lastAttempt): Promise<Grant> {
     if (!(timeoutMs >= 0)) throw new RangeError(`timeoutMs must not be negative, not ${timeoutMs}`);
     const started = performance.now();
     const deadline = started + timeoutMs;
     let checkAt = this.target.takesItem ? Infinity : started + timing.longWait;
     const scope = new Scope(signal);
     const unavailable = () => new UnavailableError(`gave up waiting for ${this.target.path}; last error: ${this.sessions.transport.lastFailure}`);
-    const stop = scope.abortAfter(timeoutMs + lastAttempt, unavailable);
+    const stop = scope.abortAfter(timeoutMs + graceMs, unavailable);
     try {
       for (;;) {
         await this.sessions.transport.pacer.turn();
@@ -61,12 +64,12 @@ export class Contender {
     throw new WaitTimeoutError(`${this.target.path} did not become available within ${timeoutMs} ms`);
   }
 
-  /** Returns what an interrupted acquire was granted, if a server says so in time. */
+  /** Returns what an interrupted acquire was granted. It outlasts throttling, but not an outage. */
   async collect(signal: AbortSignal): Promise<Grant | undefined> {
     const session = this.#session;
     if (!session || session.ended.aborted) return undefined;
     const scope = new Scope(signal);
-    const stop = scope.abortAfter(lastAttempt, () => undefined);
+    const check = setInterval(() => session.transport.states.current === "connected" || scope.abort(), lastAttempt);
     try {
       await until(this.#resolve(session), scope.signal);
       return this.state?.hold ? this.#keep(await session.grant(this.state.hold, scope.signal)) : undefined;
@@ -74,7 +77,7 @@ export class Contender {
       if (scope.signal.aborted || error instanceof SessionExpiredError) return undefined;
       throw error;
     } finally {
-      stop();
+      clearInterval(check);
       scope.detach();
     }
   }
@@ -117,9 +120,10 @@ export class Contender {
     const { path, query, body, takesItem } = this.target;
     const request: Request = { method: "POST", path: takesItem ? path + "/take" : path, persistent: true };
     if (!takesItem) Object.assign(request, this.state ? { query: { ticket: this.state.ticket } } : { query: { ...query, ticket: "new" }, body });
-    this.#unsettled = { request, done: this.sessions.transport.number(request) };
+    const unsettled = { request, done: this.sessions.transport.number(request), mayHaveApplied: false };
+    this.#unsettled = unsettled;
     try {
-      await this.#settle(this.#session, { ...request, waitMs, signal });
+      await this.#settle(this.#session, { ...request, waitMs, signal, onUncertain: () => (unsettled.mayHaveApplied = true) });
       return this.state?.hold ? await this.#session.grant(this.state.hold, signal) : undefined;
     } catch (error) {
       if (!(error instanceof SessionExpiredError)) throw error;
@@ -157,12 +161,27 @@ export class Contender {
     const { path } = this.target;
     try {
       await this.#resolve(session);
+      if (this.refunds && this.state && (await this.#refund(session))) return;
       const rejected = this.grant && (await this.#giveBack(session, this.grant));
       if (this.state) await this.#leave(session, rejected ? this.grant : undefined);
     } catch (error) {
       if (session.ended.aborted || hasCode(error, "NotHeld", "HoldLost")) return;
       session.transport.settings.warn(`abandoning the session, because ${path} cannot be released: ${error}`);
       session.end("the session was abandoned after a failed release");
+    }
+  }
+
+  /** Returns the item without counting its delivery, and reports whether that succeeded. */
+  async #refund(session: Session): Promise<boolean> {
+    const { hold, id } = this.state;
+    try {
+      await session.call({ method: "POST", path: this.target.path + "/release", query: { refund: true }, headers: { "Coxswain-Hold": hold } });
+      this.state = undefined;
+      return true;
+    } catch (error) {
+      const expected = session.ended.aborted || hasCode(error, "HoldLost") || needsUpgrade(error, "refund");
+      if (!expected) session.transport.settings.warn(`cannot return job ${id} without using an attempt: ${error}`);
+      return false;
     }
   }
 
@@ -213,6 +232,8 @@ export class Contender {
 
   /** Learns what an interrupted request did. If the server rejects it, it did nothing. */
   async #resolve(session: Session): Promise<void> {
+    // A replay would claim an item, and so use up one of its attempts.
+    if (this.target.takesItem && !this.#unsettled?.mayHaveApplied) this.#settled();
     try {
       if (this.#unsettled) await this.#settle(session, { ...this.#unsettled.request, replaysWait: true, releases: true });
     } catch (error) {

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { type Socket, connect, isIP } from "node:net";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
-import { failureOf } from "./exchange.js";
+import { UntrustedServer, failureOf } from "./exchange.js";
 import { type Resolver, hostOf } from "./resolver.js";
 import { onAbort } from "./signals.js";
 
@@ -51,7 +51,7 @@ export class Dialer {
       } catch (error) {
         tls.destroy();
         addresses = addresses.filter((other) => other !== address);
-        if (addresses.length === 0) throw error;
+        if (addresses.length === 0) throw tls.authorizationError ? new UntrustedServer((error as Error).message) : error;
       }
     }
   }

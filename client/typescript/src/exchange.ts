@@ -20,9 +20,17 @@ export interface Failure {
   readonly message: string;
 }
 
-export function failureOf({ code = "", message }: NodeJS.ErrnoException, otherwise: Cause): Failure {
+/** This client has rejected the server's certificate. Node has some thirty codes for that. */
+export class UntrustedServer extends Error {}
+
+export function failureOf(error: NodeJS.ErrnoException, otherwise: Cause): Failure {
+  const { code = "", message } = error;
+  if (/alert handshake failure/.test(message)) {
+    // That is how TLS 1.2 reports a missing certificate.
+    return { cause: "untrusted", message: `${message.trim()} (does the server require a client certificate?)` };
+  }
   let cause = otherwise;
-  if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY|UNKNOWN_CA/.test(code)) cause = "untrusted";
+  if (error instanceof UntrustedServer || /CERT|UNKNOWN_CA/.test(code) || /alert (\w+ certificate|certificate|unknown ca)/.test(message)) cause = "untrusted";
   else if (["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM"].includes(code)) cause = "local";
   const hint = code === "ECONNREFUSED" ? " (is the server running, with --http-addr?)" : "";
   return { cause, message: (message || code) + hint };

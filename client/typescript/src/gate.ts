@@ -48,6 +48,7 @@ export class Gate {
   }
 
   #notify(): void {
-    for (const wake of this.#waiters.splice(0)) wake();
+    const free = this.#suspects.size > 0 ? 0 : this.#window - this.#takes;
+    for (const wake of this.#waiters.splice(0, Math.max(free, 0))) wake();
   }
 }

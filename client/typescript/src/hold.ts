@@ -1,11 +1,13 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Contender } from "./contender.js";
 import { HoldLostError, OutcomeUnknownError } from "./errors.js";
-import type { Op } from "./op.js";
+import { type Op, enqueue } from "./op.js";
 import { afterBlock } from "./outcomes.js";
+import { needsUpgrade } from "./problem.js";
 import { type Grant, type Sessions, isExpiry, validShare } from "./session.js";
 import { Scope, sleep } from "./signals.js";
-import { type Outcome, type Payload, type Result, delayText, outcomeOf, parseOutcome, payloadOf } from "./values.js";
+import type { Query } from "./transport.js";
+import { type Json, type Outcome, type Payload, type Result, delayText, outcomeOf, parseOutcome, payloadOf } from "./values.js";
 
 /**
  * A hold's callback. Timers and promises that it creates inherit it, so it drops the grant when it ends.
@@ -20,7 +22,8 @@ const enclosing = new AsyncLocalStorage<readonly Block[]>();
 
 /** Makes a write require the hold. An outage does not fail it while the hold lasts. */
 function guarded(grant: Grant) {
-  return { headers: { "Coxswain-Hold": grant.token }, timeoutMinMs: grant.session.ttlMs * validShare + 1000 };
+  const timeoutMinMs = grant.session.ttlMs * validShare + 1000;
+  return { headers: { "Coxswain-Hold": grant.token }, timeoutMinMs, outlastsThrottling: grant.isJob && grant.ending };
 }
 
 function bodyOf(op: Op): Op["body"] {
@@ -313,15 +316,6 @@ export class Item extends Hold implements Payload {
     return this.#acknowledged;
   }
 
-  /**
-   * Like {@link data}, which a handler may have modified.
-   *
-   * @internal
-   */
-  get storedData(): Buffer {
-    return payloadOf(this.#contender.state).data;
-  }
-
   /** Removes the item and applies ops atomically, so that they take effect exactly once. */
   async ack(...ops: Op[]): Promise<Result[]> {
     const { sessions, target } = this.#contender;
@@ -333,10 +327,34 @@ export class Item extends Hold implements Payload {
 
   /** Ends the hold, and makes the item available again after delayMs. */
   async retry(delayMs: number): Promise<void> {
+    await this.#releaseWith(() => ({ delay: delayText(delayMs) }));
+  }
+
+  /**
+   * Moves the item to another queue, and returns its new ID, or the queue's name if a response was lost.
+   *
+   * @internal
+   */
+  async move(queue: string): Promise<string> {
+    try {
+      return (await this.#releaseWith(() => ({ to: queue })))?.path ?? queue;
+    } catch (error) {
+      if (!needsUpgrade(error, "to")) throw error;
+    }
+    // Servers up to 0.9.0 cannot move an item. This copy lacks its ACL.
+    const { data } = payloadOf(this.#contender.state); // a handler may have modified this.data
+    const priority = /\/(\d{3})-[^/]*$/.exec(this.path)?.[1];
+    const [copy] = await this.ack(enqueue(queue, data, priority ? { priority: Number(priority) } : {}));
+    return copy?.path ?? queue;
+  }
+
+  /** It calls query during the write, so that an invalid argument counts as a failed write. */
+  async #releaseWith(query: () => Query): Promise<Json> {
     const { sessions, target } = this.#contender;
     const request = { method: "POST", path: target.path + "/release" };
-    await this.writeLast((grant) => sessions.transport.write({ ...request, query: { delay: delayText(delayMs) }, ...guarded(grant) }), []);
+    const { body } = await this.writeLast((grant) => sessions.transport.write({ ...request, query: query(), ...guarded(grant) }), []);
     this.#contender.state = undefined;
+    return body;
   }
 }
 

@@ -16,7 +16,7 @@ export interface WorkerOptions {
   maxRetryDelayMs?: number;
   /** Once it aborts, no more jobs are taken, and `consume` resolves when the running ones have ended. */
   stop?: AbortSignal;
-  /** How long they may take; by default 25 s. Then their signals abort, and they return to the queue. */
+  /** How long they may take; by default 25 s. Then their signals abort, and they return to the queue without using an attempt. */
   stopTimeoutMs?: number;
 }
 

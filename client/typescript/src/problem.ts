@@ -52,6 +52,11 @@ export function errorOf(status: number, { code, detail, path, operation }: Probl
   return Object.assign(new (kinds[code] ?? kinds[status] ?? errors.CoxswainError)(detail), { code, path, operation });
 }
 
+/** Reports whether a server has rejected a request because it predates a query parameter. */
+export function needsUpgrade(error: unknown, parameter: string): boolean {
+  return error instanceof errors.BadRequestError && error.message.startsWith(`unknown parameter "${parameter}"`);
+}
+
 /** Reports whether error is the server's response with one of codes. */
 export function hasCode(error: unknown, ...codes: string[]): boolean {
   return error instanceof errors.CoxswainError && codes.includes(error.code);

@@ -38,6 +38,8 @@ export class Grant {
   unsettled = 0;
   /** Its holder is deleting the node, which is no loss. */
   ending = false;
+  /** It belongs to a worker with options, whose last write must outlast throttling. */
+  isJob = false;
 
   constructor(
     readonly session: Session,

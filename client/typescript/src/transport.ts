@@ -58,6 +58,8 @@ export interface Request {
   timeoutMinMs?: number;
   /** Fail on status 429 instead of retrying. */
   hasFallback?: boolean;
+  /** Count the timeout from the latest throttled attempt, and not while it waits for other requests. */
+  outlastsThrottling?: boolean;
   /** Called after a failed attempt that may have been applied. */
   onUncertain?: () => void;
   /** Replaces `JSON.parse` for the response. */
@@ -75,7 +77,7 @@ export interface Reply {
 interface Call {
   readonly request: Request;
   readonly stream: boolean;
-  readonly giveUp: number;
+  giveUp: number;
   failures: number;
   timeouts: number;
   /** An attempt may have been applied, and no response has settled that. */
@@ -220,6 +222,7 @@ export class Transport {
   /** Repeats a request until it succeeds. The caller must finish the exchange of a stream. */
   async #open(call: Call, slot?: Slot): Promise<Reply & Attempt> {
     const { request } = call;
+    if (request.outlastsThrottling) call.giveUp = performance.now() + this.#allowed(request);
     if (performance.now() >= call.giveUp && !request.persistent) {
       throw new UnavailableError(`gave up after ${this.#allowed(request)} ms behind other requests of this client`);
     }
@@ -340,7 +343,11 @@ export class Transport {
       throw final(call, error);
     }
     this.lastFailure = `${link.url}: ${error.message}`;
-    if (exchange.status === 429 && call.request.persistent) this.#noteRefusal();
+    const { persistent, outlastsThrottling } = call.request;
+    // A switch-over waits for claims, so their holders must not wait for the switch-over. See wire.IsReadOnly.
+    const frozen = problem.detail.includes("this subtree is a read-only ");
+    if (exchange.status === 429 && outlastsThrottling && !frozen) call.giveUp = performance.now() + this.#allowed(call.request);
+    if (exchange.status === 429 && (persistent || outlastsThrottling)) this.#noteRefusal();
     // A server that the client has left keeps no capacity for its session, and may have filled up.
     const displaced = this.#moved && exchange.status === 429 && call.request.path === "/v1/session";
     if (action === "switch" || displaced) this.#failOver(link, false);

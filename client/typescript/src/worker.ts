@@ -3,16 +3,15 @@
 
 import { inspect } from "node:util";
 import { Contender } from "./contender.js";
-import { HoldLostError, UnavailableError, WaitTimeoutError } from "./errors.js";
+import { HoldLostError, WaitTimeoutError } from "./errors.js";
 import { Gate, suspectPause } from "./gate.js";
 import { Item, describeLoss } from "./hold.js";
-import * as op from "./op.js";
 import { Policy, type WorkerOptions, queueResource } from "./policy.js";
 import type { Sessions } from "./session.js";
 import { Scope, atMost, onAbort, sleep, until } from "./signals.js";
 
 const pause = 1000; // before a job that cannot be delayed is released, so that it does not spin
-const releaseWait = 1000; // after the deadline of a stop; the releases then continue in the background
+const releaseWait = 3000; // after the deadline of a stop; the releases then continue in the background
 
 /** Wraps what was thrown, which may be undefined. */
 interface Failure {
@@ -30,6 +29,7 @@ export class Worker {
   readonly #gate: Gate;
   readonly #aborted: Scope; // interrupts the running jobs
   readonly #stopping: Scope; // interrupts only the takes
+  readonly #takes = new Set<Promise<unknown>>();
   #failure?: Failure; // that has ended a slot
 
   constructor(
@@ -72,7 +72,8 @@ export class Worker {
     const items = [...this.#gate.running].filter((item) => item.valid);
     for (const item of items) this.#warn(`job ${item.id} did not finish within stopTimeoutMs`);
     this.#aborted.abort(reason);
-    await atMost(releaseWait, Promise.allSettled(items.map((item) => item.release())));
+    // Closing the client would make a claim count, even that of a take in flight.
+    await atMost(releaseWait, Promise.allSettled([...items.map((item) => item.release()), ...this.#takes]));
   }
 
   async #slot(): Promise<void> {
@@ -89,23 +90,30 @@ export class Worker {
   async #handleNext(): Promise<void> {
     const mayWait = await this.#gate.enter(this.#stopping.signal).catch(() => undefined);
     if (mayWait === undefined) return;
-    const item = await this.#take(mayWait); // an error stops the worker, so the gate need not know
+    const contender = new Contender(this.sessions, { path: this.#path, takesItem: true });
+    contender.refunds = !this.#policy.plain;
+    const take = this.#take(contender, mayWait); // an error stops the worker, so the gate need not know
+    this.#takes.add(take);
+    const item = await take.finally(() => this.#takes.delete(take));
     if (!this.#gate.admit(item)) await item?.release().catch(() => {}); // it rejects only if the job was lost
-    else if (item) await this.#process(item).finally(() => this.#gate.leave(item));
+    else if (item) await this.#process(contender, item).finally(() => this.#gate.leave(item));
   }
 
-  /** Returns the next job, or undefined if there is none or the worker has stopped. */
-  async #take(mayWait: boolean): Promise<Item | undefined> {
-    const contender = new Contender(this.sessions, { path: this.#path, takesItem: true });
+  /**
+   * Returns the next job, or undefined if there is none or the worker has stopped. It waits for a response
+   * until the worker stops, because an abandoned request may claim a job.
+   */
+  async #take(contender: Contender, mayWait: boolean): Promise<Item | undefined> {
     const [stopping, aborted] = [this.#stopping.signal, this.#aborted.signal];
     try {
-      const grant = await contender.acquire(mayWait ? Infinity : 0, stopping).catch((error: unknown) => {
+      const grant = await contender.acquire(mayWait ? Infinity : 0, stopping, Infinity).catch((error: unknown) => {
         if (error instanceof WaitTimeoutError) return undefined;
-        const interrupted = stopping.aborted || (!mayWait && error instanceof UnavailableError);
-        if (!interrupted || aborted.aborted) throw error;
-        return contender.collect(aborted); // releasing a job that was just claimed would cost it an attempt
+        if (!stopping.aborted || aborted.aborted) throw error;
+        return contender.collect(aborted);
       });
-      if (grant) return new Item(contender, grant, aborted);
+      if (!grant) return undefined;
+      grant.isJob = !this.#policy.plain;
+      return new Item(contender, grant, aborted);
     } catch (error) {
       if (!aborted.aborted) throw error;
     } finally {
@@ -114,22 +122,29 @@ export class Worker {
     return undefined;
   }
 
-  async #process(item: Item): Promise<void> {
-    if (this.#policy.isSuspect(item) && item.attempt <= this.#policy.maxAttempts) {
+  async #process(contender: Contender, item: Item): Promise<void> {
+    const { plain, maxAttempts } = this.#policy;
+    const starts = item.valid && !item.signal.aborted;
+    const runs = starts && item.attempt <= maxAttempts;
+    if (runs && this.#policy.isSuspect(item)) {
       this.#warn(`job ${item.id} was interrupted before; taking no other while it runs, for up to ${suspectPause} ms`);
     }
+    if (starts) contender.refunds = false;
+    const forget = onAbort(this.#aborted.signal, () => (contender.refunds ||= !plain && item.valid));
     try {
-      await item.run(async () => this.#finish(item, await this.#call(item)));
+      await item.run(async () => this.#finish(item, runs, runs ? await this.#call(item) : undefined));
     } catch (error) {
-      if (this.#policy.plain && !item.lostWith(error)) throw error;
+      if (plain && !item.lostWith(error)) throw error;
       this.#warn(`skipping an item: ${describeLoss(error)} (job ${item.id})`);
+    } finally {
+      forget();
     }
   }
 
   async #call(item: Item): Promise<Failure | undefined> {
     const { handle } = this;
     try {
-      if (item.attempt <= this.#policy.maxAttempts && item.valid && !item.signal.aborted) await handle(item);
+      await handle(item);
       return undefined;
     } catch (error) {
       if (this.#policy.plain) throw error;
@@ -138,8 +153,8 @@ export class Worker {
   }
 
   /** Acknowledges, delays or moves a job whose handler has ended, or was not called. */
-  async #finish(item: Item, failure: Failure | undefined): Promise<void> {
-    await item.lastWrite?.catch(() => {}); // the handler may have left its ack or retry in flight
+  async #finish(item: Item, ran: boolean, failure: Failure | undefined): Promise<void> {
+    const writeError = await item.lastWrite?.catch((error: unknown) => error); // the handler may have left its ack or retry in flight
     const { id, attempt } = item;
     const { plain, maxAttempts } = this.#policy;
     if (!failure && attempt <= maxAttempts && !item.lastWrite && !this.#aborted.signal.aborted) {
@@ -154,11 +169,13 @@ export class Worker {
       if (failure) this.#warn(`job ${id} failed after its ack or retry: ${inspect(failure.error)}`);
     } else if (this.#aborted.signal.aborted || !(item.valid || item.released)) {
       if (failure) this.#warn(`job ${id} was interrupted: ${inspect(failure.error)}`);
+      else if (ran && item.valid) this.#warn(`job ${id} returns to the queue, because consume was aborted; ack() would have finished it`);
     } else if (attempt > maxAttempts) {
       this.#warn(`job ${id} has used its ${maxAttempts} attempts`);
       await this.#putBack(item);
     } else {
-      this.#warn(`job ${id} failed at attempt ${attempt}: ${failure ? inspect(failure.error) : "its ack or retry did not succeed"}`);
+      const notEnded = () => `its handler returned after a failed ack or retry (${writeError}); ack() without operations would have finished it`;
+      this.#warn(`job ${id} failed at attempt ${attempt}: ${failure ? inspect(failure.error) : notEnded()}`);
       await this.#putBack(item);
     }
   }
@@ -166,10 +183,8 @@ export class Worker {
   async #putBack(item: Item): Promise<void> {
     const { failedQueue, maxAttempts } = this.#policy;
     if (failedQueue && item.attempt >= maxAttempts) {
-      const priority = /\/(\d{3})-[^/]*$/.exec(item.path)?.[1];
       try {
-        const [moved] = await item.ack(op.enqueue(failedQueue, item.storedData, priority ? { priority: Number(priority) } : {}));
-        return this.#warn(`job ${item.id} was moved to ${moved?.path}`);
+        return this.#warn(`job ${item.id} was moved to ${await item.move(failedQueue)}`);
       } catch (error) {
         this.#warn(`cannot move job ${item.id} to ${failedQueue}: ${error}`);
       }

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { Client, type Options, op } from "coxswain";
+import { Client, type Item, type Options, op } from "coxswain";
 import { Rejections } from "../dist/credentials.js";
 import { freeAddresses } from "./cluster.js";
 
@@ -233,3 +233,52 @@ test("rejected watches do not block others", async (t) => {
   for (let i = 0; i < 10; i++) void client.watch("/rejected").next().catch(() => {}); // until the client closes
   assert.equal((await client.watch("/served").nextWithin(10_000)).type, "Snapshot");
 });
+
+const claimed: Reply = [200, { path: "/queues/q/items/007-0000000001", text: "job", attempt: 1, hold: "/c@0x1" }];
+
+test("a throttled take is not replayed at a stop", async (t) => {
+  const stopping = new AbortController();
+  const client = await scripted(t, (request) => (!request.includes("/take") ? session : stopping.signal.aborted ? claimed : [429, { code: "Throttled", detail: "" }]));
+  t.mock.method(Math, "random", () => (stopping.abort(), 0)); // in the pause before the next attempt
+  const handle = t.mock.fn();
+  await client.consume("q", handle, { stop: stopping.signal });
+  assert.equal(handle.mock.callCount(), 0);
+});
+
+for (const parameter of ["to", "refund"]) {
+  test(`a worker falls back on a server without the parameter ${parameter}`, async (t) => {
+    const writes: unknown[] = [];
+    const respond = (request: string, body: string): Reply => {
+      if (request.includes("/release")) return [400, { code: "BadArguments", detail: `unknown parameter "${parameter}": there are delay` }];
+      if (!/\/(ack|transactions)/.test(request)) return request.includes("/take") ? claimed : session;
+      writes.push(...JSON.parse(body).then);
+      return [200, { held: true, results: [{ path: "/moved" }] }];
+    };
+    const client = await scripted(t, respond, { warn: () => {} });
+    const stopping = new AbortController();
+    const handle = (job: Item) => {
+      stopping.abort();
+      return parameter === "refund" ? job.sleep() : Promise.reject(new Error("the job has failed"));
+    };
+    await client.consume("q", handle, { maxAttempts: 1, failedQueue: "f", stop: stopping.signal, stopTimeoutMs: parameter === "refund" ? 0 : 60_000 });
+    const want = parameter === "to" ? op.enqueue("f", Buffer.from("job"), { priority: 7 }) : op.delete("/c", { czxid: 1n });
+    assert.deepEqual(writes, [JSON.parse(JSON.stringify(want.body))]);
+  });
+}
+
+for (const frozen of [false, true]) {
+  test(`the ack of a job ${frozen ? "does not outlast a switch-over" : "outlasts throttling"}`, async (t) => {
+    let first: number | undefined;
+    const respond = (request: string): Reply => {
+      if (!request.includes("/ack")) return request.includes("/take") ? claimed : [201, { session: "s", ttl_ms: 1500 }];
+      first ??= performance.now();
+      const throttled = frozen || performance.now() < first + 3000; // longer than the timeout
+      return throttled ? [429, { code: "Throttled", detail: frozen ? "this subtree is a read-only source" : "" }] : [200, { held: true, results: [] }];
+    };
+    const client = await scripted(t, respond, { timeoutMs: 1000, warn: () => {} });
+    const stopping = new AbortController();
+    const handle = t.mock.fn((job: Item) => (stopping.abort(), job));
+    await client.consume("q", handle, { stop: stopping.signal, stopTimeoutMs: Infinity });
+    assert.equal(handle.mock.calls[0]!.result!.acknowledged, !frozen);
+  });
+}

@@ -247,3 +247,23 @@ for (const shares of [true, false]) {
     assert.equal(stalled, shares ? 16 : 100);
   });
 }
+
+for (const fault of ["none", "wrong purpose", "certificate required"]) {
+  for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
+    test(`certificates from openssl with ${maxVersion} and the fault ${fault}`, async (t) => {
+      const cwd = mkdtempSync(join(tmpdir(), "coxswain"));
+      t.after(() => rmSync(cwd, { recursive: true }));
+      const issue = (name: string, extra = "") => {
+        const flags = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${name} -keyout ${name} -out ${name}${extra}`;
+        execFileSync("openssl", flags.split(" "), { cwd, stdio: "ignore" });
+        return readFileSync(join(cwd, name));
+      };
+      issue("ca"); // it has no key usage
+      const usage = fault === "wrong purpose" ? "clientAuth" : "serverAuth";
+      const pem = issue("server", ` -CA ca -addext subjectAltName=IP:127.0.0.1 -addext extendedKeyUsage=${usage}`);
+      using link = await relay(server, deliver, { tls: { key: pem, cert: pem, maxVersion, requestCert: fault === "certificate required" } });
+      await using client = connect(`127.0.0.1:${link.port}`, { ca: join(cwd, "ca") });
+      await (fault === "none" ? client.get("/") : assert.rejects(client.get("/"), { name: "AuthFailedError" }));
+    });
+  }
+}

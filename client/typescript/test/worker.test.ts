@@ -72,12 +72,12 @@ test("a failing job waits ever longer, and then moves unchanged", async () => {
   assert.equal(warnings.filter((message) => message.includes(id)).length, 4);
 });
 
-test("the deadline releases a job whose handler never ends", async () => {
+test("the deadline releases a job whose handler never ends, which uses no attempt", async () => {
   await using client = connect();
   const stopping = new AbortController();
   await client.enqueue("endless", "");
   await client.consume("endless", () => new Promise(() => stopping.abort()), { stop: stopping.signal, stopTimeoutMs: 0 });
-  assert.equal(await client.take("endless", (job) => job.attempt), 2);
+  assert.equal(await client.take("endless", (job) => job.attempt), 1);
 });
 
 test("close ends a worker", async () => {
