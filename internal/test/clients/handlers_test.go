@@ -16,12 +16,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/clients"
@@ -30,7 +33,8 @@ import (
 
 // A handlerRow is a row of testdata/handlers.json, which explains it.
 type handlerRow struct {
-	Name               string
+	Name, Explains     string
+	Unanswered         bool
 	Handler, Except    []string
 	Attempt            int
 	Plain, Worker, Cox []string
@@ -45,10 +49,12 @@ type handlerCase struct {
 	Result      string   `json:"result"`
 	Steps       []string `json:"steps"`
 	Worker      bool     `json:"worker"`
+	Unanswered  bool     `json:"unanswered"`
 	TTL         int      `json:"ttl"`
 	StopTimeout int      `json:"stop_timeout"`
 
 	name, id string
+	explains string
 	attempt  int
 	want     []string
 	relay    *relay
@@ -141,14 +147,17 @@ func casesOf(consumer string, rows []handlerRow) (cases []*handlerCase) {
 			name := fmt.Sprintf("%s-%d", consumer, len(cases))
 			each := &handlerCase{
 				Queue: "/queues/" + name, Failed: "/failed-" + name, Result: "/result-" + name,
-				Worker: column == "worker", TTL: 30, StopTimeout: 60,
+				Worker: column == "worker", Unanswered: row.Unanswered, TTL: 30, StopTimeout: 60,
 				Steps: slices.Concat([]string{"start"}, row.Handler),
 				name:  column + "/" + row.Name, want: want, caller: make(chan string, 2), attempt: max(row.Attempt, 1),
 			}
 			if slices.Contains(row.Handler, "drop all responses") {
 				each.TTL = 4
 			}
-			if strings.HasPrefix(row.Name, "misses the deadline") {
+			if consumer != "cox" {
+				each.explains = row.Explains
+			}
+			if strings.Contains(row.Name, "the deadline") {
 				each.StopTimeout = 1
 			}
 			cases = append(cases, each)
@@ -157,12 +166,15 @@ func casesOf(consumer string, rows []handlerRow) (cases []*handlerCase) {
 	return cases
 }
 
+// jobACL must stay with a job wherever it goes.
+var jobACL = access.List{{Perms: access.All &^ access.Write, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
+
 // prepare adds the job. Its handler's first step adds a more urgent one, whose delivery shows that the
 // consumer has continued, and keeps it from taking the first job again.
 func (h *handlerCase) prepare(t *testing.T, c *client.Client, server string) {
 	ctx, queue := t.Context(), recipes.NewQueue(c, h.Queue)
 	var err error
-	h.id, err = queue.Put(ctx, []byte("job"), recipes.Priority(7))
+	h.id, err = recipes.NewQueue(c.Protected(jobACL), h.Queue).Put(ctx, []byte("job"), recipes.Priority(7))
 	check(t, err)
 	for range h.attempt - 1 {
 		job, err := queue.Take(ctx)
@@ -174,15 +186,27 @@ func (h *handlerCase) prepare(t *testing.T, c *client.Client, server string) {
 		check(t, err)
 	}
 	h.relay = startRelay(t, server)
-	written := func() bool { // reads may precede the write whose response is to be lost
+	claimed := func() bool {
 		_, claimed, _ := c.Exists(ctx, h.id+"/claim")
-		return !claimed || slices.Contains(h.Steps, "catch bad ack")
+		return claimed
+	}
+	written := func() bool { // reads may precede the write whose response is to be lost
+		return !claimed() || slices.Contains(h.Steps, "catch bad ack")
+	}
+	if h.Unanswered {
+		h.relay.dropResponses(time.Duration(h.StopTimeout+3)*time.Second, claimed)
 	}
 	control := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var err error
 		switch event := r.URL.Path[1:]; event {
 		case "start":
 			_, err = queue.Put(ctx, []byte("next"), recipes.Priority(0))
+		case "await claim":
+			for range client.Until(ctx, time.Tick(5*time.Millisecond)) {
+				if claimed() {
+					break
+				}
+			}
 		case "drop response":
 			h.relay.dropResponses(300*time.Millisecond, written)
 		case "drop all responses":
@@ -218,6 +242,9 @@ func (h *handlerCase) judge(ctx context.Context, t *testing.T, c *client.Client,
 	if caller == "continues" && bytes.Contains(log, []byte(h.id)) {
 		caller = "logs"
 	}
+	if h.explains != "" && !regexp.MustCompile(regexp.QuoteMeta(h.id)+".*"+h.explains).Match(log) {
+		t.Errorf("the log does not say %q", h.explains)
+	}
 	if got := []string{job, caller}; !slices.Equal(got, h.want) {
 		t.Errorf("got %q, want %q", got, h.want)
 		for line := range strings.Lines(string(log)) {
@@ -236,6 +263,10 @@ func (h *handlerCase) locate(ctx context.Context, t *testing.T, c *client.Client
 		case item.ID() != h.id:
 		case item.State == recipes.ItemClaimed:
 			return "claimed"
+		case item.State == recipes.ItemReady && item.Attempts == int64(h.attempt-1):
+			places = append(places, "refunded")
+		case item.Attempts != int64(h.attempt):
+			places = append(places, fmt.Sprint(item.State, " after ", item.Attempts, " attempts"))
 		case item.Path != h.id: // the delay may have ended since
 			places = append(places, "delayed")
 		default:
@@ -247,6 +278,10 @@ func (h *handlerCase) locate(ctx context.Context, t *testing.T, c *client.Client
 		node, err := c.Get(ctx, item.Path)
 		if check(t, err); string(node.Data) != "job" || item.Priority != 7 {
 			t.Errorf("the failed queue has %q at priority %d", node.Data, item.Priority)
+		}
+		acl, _, err := c.ACL(ctx, item.Path)
+		if check(t, err); !slices.Equal(acl, jobACL) {
+			t.Errorf("the failed job has the ACL %v", acl)
 		}
 		places = append(places, "failed")
 	}
@@ -276,6 +311,9 @@ func (h *handlerCase) runGo(test context.Context, t *testing.T) {
 	defer c.Detach()
 	ctx, stop := context.WithCancel(test)
 	defer stop()
+	if h.Unanswered {
+		go func() { h.tell("await claim"); stop() }()
+	}
 	perform := func(ctx context.Context, job *recipes.Delivery, step string) (err error) {
 		switch result := client.IncrOp(h.Result, 1, client.OrCreate()); step {
 		case "ack":
@@ -291,6 +329,8 @@ func (h *handlerCase) runGo(test context.Context, t *testing.T) {
 			err = ctx.Err()
 		case "fail":
 			err = errors.New("the handler has failed")
+		case "exit":
+			runtime.Goexit()
 		case "hang":
 			<-test.Done()
 		case "stop":

@@ -43,7 +43,7 @@ type servers struct {
 }
 
 // startCluster starts three servers, and returns them with the variables that point clients to them.
-func startCluster(ctx context.Context, t testing.TB, dir string) (servers, []string) {
+func startCluster(ctx context.Context, t testing.TB, dir string, flags ...string) (servers, []string) {
 	places, err := process.Loopback(3)
 	check(t, err)
 	http, err := ports.Free(len(places))
@@ -51,7 +51,7 @@ func startCluster(ctx context.Context, t testing.TB, dir string) (servers, []str
 	for i := range places {
 		places[i].Through = []string{"env", "COXSWAIN_HTTP_ADDR=" + http[i]}
 	}
-	cluster, err := process.StartAt(ctx, filepath.Join(dir, "coxswain"), dir, places)
+	cluster, err := process.StartAt(ctx, filepath.Join(dir, "coxswain"), dir, places, flags...)
 	check(t, err)
 	t.Cleanup(func() { cluster.Close() })
 	return servers{cluster, places, http}, []string{"COXSWAIN_SERVERS=" + strings.Join(cluster.Addrs(), ","), "COXSWAIN_HTTP_SERVERS=" + strings.Join(http, ",")}

@@ -41,19 +41,19 @@ type jobService struct {
 // buildWorkers returns a directory with the server and the workers.
 func buildWorkers(t testing.TB) string {
 	dir := clients.NodeProject(t)
-	check(t, binaries.Build(dir, "cmd/coxswain", "internal/test/clients/worker"))
+	check(t, binaries.Build(dir, "cmd/coxswain", "cmd/cox", "internal/test/clients/worker"))
 	copyScript(t, dir, "jobs.mjs")
 	copyScript(t, dir, "jobs.py")
 	return dir
 }
 
-func startJobService(t testing.TB, dir string) *jobService {
+func startJobService(t testing.TB, dir string, flags ...string) *jobService {
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	t.Cleanup(cancel)
 	s := &jobService{TB: t, ctx: ctx, dir: dir}
 	data := t.TempDir()
 	check(t, os.Symlink(filepath.Join(dir, "coxswain"), filepath.Join(data, "coxswain")))
-	s.cluster, s.env = startCluster(ctx, t, data)
+	s.cluster, s.env = startCluster(ctx, t, data, flags...)
 	var err error
 	s.c, err = client.Dial(ctx, client.Config{Servers: s.cluster.Addrs(), SessionTimeout: time.Minute})
 	check(t, err)

@@ -7,7 +7,7 @@ const century = 100 * 365 * 86_400_000;
 
 /**
  * @param {{ address: string, control: string, queue: string, failed: string, result: string, steps: string[],
- *   worker: boolean, ttl: number, stop_timeout: number }} test
+ *   worker: boolean, unanswered: boolean, ttl: number, stop_timeout: number }} test
  */
 async function run(test) {
   const [stopping, aborting] = [new AbortController(), new AbortController()];
@@ -37,6 +37,7 @@ async function run(test) {
   };
   const client = new Client({ servers: [test.address], ttlMs: test.ttl * 1000, timeoutMs: test.ttl * 1000 });
   const options = { maxAttempts: 2, failedQueue: test.failed, stop: stopping.signal, stopTimeoutMs: test.stop_timeout * 1000 };
+  if (test.unanswered) void tell("await claim").then(() => stopping.abort());
   try {
     await client.consume(test.queue, handle, { signal: aborting.signal, ...(test.worker && options) });
     await tell("stops");

@@ -12,7 +12,7 @@ import coxswain
 from coxswain import aio, op
 
 CENTURY = 100 * 365 * 86400
-JOB_STEPS = ("ack", "bad ack", "retry", "bad retry", "wait", "fail", "exit")
+JOB_STEPS = ("ack", "bad ack", "retry", "bad retry", "wait", "fail", "exit", "escape")
 opener = build_opener(ProxyHandler({}))
 
 
@@ -39,6 +39,8 @@ def perform(case: Any, job: Any, step: str) -> Any:
             return job.sleep()
         case "exit":
             sys.exit(0)
+        case "escape":
+            raise BaseException("like gevent.Timeout")
     raise LookupError("the handler has failed")
 
 
@@ -64,6 +66,12 @@ def run_blocking(case: Any) -> None:
                 if name == step:
                     raise
 
+    def stop_during_take() -> None:
+        tell(case, "await claim")
+        stop.set()
+
+    if case["unanswered"]:
+        threading.Thread(target=stop_during_take).start()
     client = coxswain.Client(case["address"], ttl=case["ttl"], timeout=case["ttl"])
     try:
         if case["worker"]:
@@ -105,6 +113,9 @@ async def run_asyncio(case: Any) -> None:
         consumer = asyncio.create_task(client.consume(case["queue"], handle, stop=stop, **options(case)))
     else:
         consumer = asyncio.create_task(client.consume(case["queue"], handle))
+    if case["unanswered"]:
+        await asyncio.to_thread(tell, case, "await claim")
+        stop.set()
     await asyncio.wait([consumer])
     await asyncio.to_thread(tell, case, "stops" if consumer.cancelled() or not consumer.exception() else "fails")
     await asyncio.Event().wait()

@@ -1,7 +1,8 @@
-"""A worker for the tests in workers_test.go: jobs.py worker|pool blocking|asyncio.
+"""A worker for the tests in workers_test.go: jobs.py worker|replica|pool blocking|asyncio.
 
 A job's name starts with its kind. A bad job always fails, a flaky one fails once, a slow one takes half
 a second, an endless one an hour, and a crash ends the process. The result is the attempt that succeeded.
+A replica has 64 slots and stops almost at once. A long job takes it an hour, and other workers no time.
 A pool is the loop that programs wrote before consume had options, for comparison.
 """
 
@@ -17,6 +18,9 @@ from coxswain import aio, op
 
 OPTIONS = coxswain.WorkerOptions(concurrency=8, max_attempts=3, failed_queue="failed", retry_delay=0.01)
 DURATIONS = {"slow": 0.5, "endless": 3600, "crash": 0.2}
+if sys.argv[1] == "replica":
+    OPTIONS.update({"concurrency": 64, "stop_timeout": 0.1})
+    DURATIONS["long"] = 3600
 
 
 def result(name: str, attempt: int) -> op.Op:

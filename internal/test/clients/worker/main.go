@@ -26,7 +26,7 @@ func handle(ctx context.Context, job *recipes.Delivery) error {
 		return errors.New("the job has failed")
 	case kind == "slow":
 		time.Sleep(500 * time.Millisecond)
-	case kind == "endless":
+	case kind == "endless", kind == "long" && os.Args[1] == "replica":
 		time.Sleep(time.Hour)
 	case kind == "crash":
 		time.Sleep(200 * time.Millisecond)
@@ -40,6 +40,9 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	c, err := client.Dial(context.Background(), client.Config{Renew: true, SessionTimeout: 4 * time.Second})
+	if name := os.Getenv("COX_NAMESPACE"); name != "" && err == nil {
+		c, err = c.Namespace(ctx, name)
+	}
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -49,6 +52,9 @@ func main() {
 		err = runPool(ctx, jobs)
 	} else {
 		options := recipes.WorkerOptions{Concurrency: 8, MaxAttempts: 3, FailedQueue: "/queues/failed", RetryDelay: 10 * time.Millisecond}
+		if os.Args[1] == "replica" {
+			options.Concurrency, options.StopTimeout = 64, 100*time.Millisecond
+		}
 		err = jobs.Consume(ctx, handle, options)
 	}
 	if err := errors.Join(err, c.Close(context.Background())); err != nil {
