@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -117,24 +118,39 @@ func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Deliv
 			stopped, deadline = nil, time.After(options.StopTimeout)
 		case <-deadline:
 			abort()
-			awaitSlots(ended, slots)
+			w.awaitSlots(ctx, ended, slots)
 			return err
 		}
 	}
 	return err
 }
 
-// awaitSlots waits for n aborted slots to return their jobs. During an outage they continue in the
-// background.
-func awaitSlots(ended <-chan error, n int) {
-	timeout := time.After(refundWait + withdrawGrace)
+// awaitSlots waits for n aborted slots to return their jobs, for as long as a server responds.
+// Otherwise they continue in the background.
+func (w *worker) awaitSlots(ctx context.Context, ended <-chan error, n int) {
+	ctx, cancel := context.WithTimeout(detach(ctx), refundWait+withdrawGrace)
+	var pinging sync.WaitGroup
+	defer pinging.Wait()
+	defer cancel()
+	pinging.Go(func() {
+		defer cancel()
+		for w.serverResponds(ctx) {
+			_ = sleep.For(ctx, withdrawGrace) // the next ping handles cancellation
+		}
+	})
 	for range n {
 		select {
 		case <-ended:
-		case <-timeout:
+		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+func (w *worker) serverResponds(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, withdrawGrace)
+	defer cancel()
+	return w.queue.c.Ping(ctx) == nil && ctx.Err() == nil
 }
 
 // A worker holds the state of one [Queue.Consume] call. The table in
