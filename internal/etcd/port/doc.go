@@ -50,6 +50,16 @@
 // Unavailable. Calls that require a leader fail after 3 s, and lock waits and election observers
 // after 30 s more.
 //
+// The Go client makes 100 attempts at a read, grant or revocation. Once 13 attempts of one call have
+// failed here, its client has no better server, and further ones wait: up to 1 s during those 30 s,
+// and then 7 s as on etcd. The port infers that from their timing (see retries.go), so it can err:
+//
+//   - A loop that repeats one read without a new deadline looks like a retry, if it returns to this
+//     server every 20 to 60 ms. During the first 30 s, multiples of 250 ms more count too.
+//     Frequent independent reads of one key without deadlines are occasionally held for a moment.
+//   - A call can go unrecognized, and give up after about 30 s: with over 30 ms of latency, beside
+//     identical calls, or if its client spreads many calls over several servers without a quorum.
+//
 // # Revisions
 //
 // As in etcd, a header normally has the revision of the latest change to a key, so a watch on all
@@ -73,8 +83,9 @@
 // As in etcd, the Go client resumes a watch that has had no event at the revision of its created
 // response, so after a reconnect it can report the change with that revision.
 //
-// Unless --history-age is set, changes to keys outlast the rest of the history; package watch has
-// the rule. A read at such a revision gets the compaction error if it would visit too many changes.
+// Changes to keys outlast the rest of the history; package watch has the rule. A read at such a
+// revision gets the compaction error if it would visit too many changes. --history-age limits their
+// age too. A snapshot does not record it, so after loading one they can last up to that long again.
 //
 // The recent changes in a snapshot are at most 8 MiB larger than the data, and number up to 65,536.
 // Older changes to keys follow until the keys' changes have that size too. These limits grow with a

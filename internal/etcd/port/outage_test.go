@@ -2,12 +2,16 @@ package port
 
 import (
 	"bufio"
+	"context"
+	"fmt"
+	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
@@ -163,4 +167,125 @@ func TestNewWatchInOutageSparesItsStream(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestGoClientOutlastsLongOutage(t *testing.T) {
+	for name, test := range map[string]struct {
+		down          int // endpoints
+		readers, keys int
+	}{
+		"one endpoint":            {0, 1, 1},
+		"one of three":            {2, 1, 1},
+		"one of three, many keys": {2, 20, 20},
+		"one of three, one key":   {2, 20, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := start(t, 3)
+				e := c.etcd(0)
+				for i := range test.down {
+					e.SetEndpoints(append(e.Endpoints(), fmt.Sprint("127.0.0.1:", 1+i))...)
+				}
+				leases := []clientv3.LeaseID{must(e.Grant(c.ctx, 600)).ID, must(e.Grant(c.ctx, 600)).ID}
+				c.outage(100 * time.Second)
+				var calls sync.WaitGroup
+				call := func(name string, f func() error) {
+					calls.Go(func() {
+						if err := f(); err != nil {
+							t.Errorf("%s: %v", name, err)
+						}
+					})
+				}
+				for i, pause := range []time.Duration{5 * time.Second, 35 * time.Second} { // before and after isolation
+					time.Sleep(pause) // virtual
+					call("revoke", func() error { return errorOf(e.Revoke(c.ctx, leases[i])) })
+					call("grant", func() error { return errorOf(e.Grant(c.ctx, 60)) })
+					for reader := range test.readers {
+						call("get", func() error { return errorOf(e.Get(t.Context(), fmt.Sprint(reader%test.keys))) })
+					}
+				}
+				calls.Wait()
+			})
+		})
+	}
+}
+
+// The attempts alternate between servers, each of which delays them.
+func TestGoClientOutlastsPartition(t *testing.T) {
+	for _, servers := range [][]int{{0, 1}, {0, 1, 2}} {
+		t.Run(fmt.Sprint(servers), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := start(t, 3)
+				e := c.etcd(servers...)
+				c.outage(100 * time.Second)
+				time.Sleep(5 * time.Second) // virtual
+				if _, err := e.Get(t.Context(), "a"); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+// Repeating one read must not be mistaken for retrying it.
+func TestPollerKeepsLeavingCutOffServer(t *testing.T) {
+	const ms = time.Millisecond
+	for _, test := range []struct {
+		pause            time.Duration
+		deadline, ticker bool
+	}{
+		{pause: 5 * ms}, {pause: 50 * ms}, {pause: 250 * ms}, {pause: 15 * ms, deadline: true},
+		{pause: 40 * ms, ticker: true}, {pause: 100 * ms, ticker: true},
+	} {
+		t.Run(fmt.Sprint(test), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := start(t, 3)
+				e := c.etcd(0, 1, 2)
+				c.Partition([]int{0}, []int{1, 2})
+				time.Sleep(10 * time.Second) // virtual
+				pause := func() { time.Sleep(test.pause) }
+				if ticks := time.Tick(test.pause); test.ticker {
+					pause = func() { <-ticks }
+				}
+				for end := time.Now().Add(30 * time.Second); time.Now().Before(end); pause() {
+					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+					if !test.deadline {
+						ctx = t.Context()
+					}
+					began := time.Now()
+					must(e.Get(ctx, "a"))
+					cancel()
+					if took := time.Since(began); took > 2*failoverWait {
+						t.Fatalf("a read took %v", took)
+					}
+				}
+			})
+		})
+	}
+}
+
+// Some of these calls follow a failure just as a retry would.
+func TestIndependentReadsKeepLeavingCutOffServer(t *testing.T) {
+	for _, perSecond := range []float64{30, 100, 300} {
+		t.Run(fmt.Sprint(perSecond), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c, rng := start(t, 3), rand.New(rand.NewPCG(1, 2))
+				e := c.etcd(0, 1, 2)
+				c.Partition([]int{0}, []int{1, 2})
+				time.Sleep(35 * time.Second) // virtual
+				var reads sync.WaitGroup
+				for end := time.Now().Add(10 * time.Second); time.Now().Before(end); {
+					reads.Go(func() {
+						began := time.Now()
+						_, err := e.Get(t.Context(), "a")
+						if took := time.Since(began); err != nil || took > time.Second && began.Before(end.Add(-2*time.Second)) {
+							t.Errorf("a read took %v: %v", took, err)
+						}
+					})
+					time.Sleep(time.Duration(rng.ExpFloat64() / perSecond * float64(time.Second))) // virtual
+				}
+				reads.Wait()
+			})
+		})
+	}
 }
