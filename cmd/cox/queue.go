@@ -56,9 +56,7 @@ take handles one item and exits with PROGRAM's status, so a worker's loop must c
 failure. Without --retry-after, a failing item stays first and blocks the others.
 
 With --max-attempts, an item whose last attempt fails moves to --failed-queue in one transaction. If
-cox dies during that attempt, the next take moves the item and continues with another one. A signal
-that ends cox uses no attempt, and the item goes behind those that are waiting. To limit a job's time,
-run timeout as part of PROGRAM.
+that attempt was interrupted, the next take moves the item and continues with another one.
 
 When its delay ends, an item goes behind those that are waiting. --retry-after changes its path;
 COXSWAIN_ITEM is its ID, the path that put printed. cancel removes the unclaimed item with an ID.

@@ -91,9 +91,10 @@ func (c *call) takeItem(path string) error {
 	if err != nil {
 		return err
 	}
-	var interrupted bool
 	if policy.failedQueue != "" {
-		ctx = queueitem.WithRefunds(ctx, func() bool { return interrupted })
+		// Only a take that is canceled before the program starts uses no attempt. A later signal may
+		// come from timeout(1), and a job that hangs must reach the failed queue.
+		ctx = queueitem.WithRefunds(ctx, func() bool { return false })
 	}
 	take := recipes.NewQueue(cl, path).Take
 	if c.Has(tryOption.Long) {
@@ -108,13 +109,7 @@ func (c *call) takeItem(path string) error {
 		}
 		if item.Attempt() <= policy.maxAttempts {
 			c.shell.asks = false
-			var done bool
-			done, interrupted, err = c.processItem(cl, item, program)
-			if endErr := c.finishItem(item, policy, done, interrupted); endErr != nil {
-				c.shell.programRan = false // the exit status must report this
-				return endErr
-			}
-			return err
+			return c.processItem(cl, item, program, policy)
 		}
 		if err := c.endItem(item, func(ctx context.Context) error { return c.putBack(ctx, item, policy) }); err != nil {
 			c.shell.asks = false
@@ -123,41 +118,41 @@ func (c *call) takeItem(path string) error {
 	}
 }
 
-// processItem prints the item or runs program on it. It reports whether that succeeded, and whether
-// cox was asked to end meanwhile.
-func (c *call) processItem(cl *client.Client, item *recipes.Delivery, program *run.Program) (done, interrupted bool, _ error) {
+func (c *call) processItem(cl *client.Client, item *recipes.Delivery, program *run.Program, policy failurePolicy) (err error) {
+	var done, interrupted bool
 	if program == nil {
-		err := c.print(&itemRecord{item.ItemPath(), item.Attempt(), render.NewDataJSON(item.Data()), item.ID(), item.Data()})
-		return err == nil, c.ctx.Err() != nil, err
+		err = c.print(&itemRecord{item.ItemPath(), item.Attempt(), render.NewDataJSON(item.Data()), item.ID(), item.Data()})
+		done = err == nil
+	} else {
+		program.Stdin = bytes.NewReader(item.Data())
+		c.shell.printEvents()
+		exit, runErr := c.session(cl).Hold(item.ItemPath(), item.Hold).Run(c.ctx, program, []string{
+			"COXSWAIN_PATH=" + item.ItemPath(), "COXSWAIN_ITEM=" + item.ID(), "COXSWAIN_ATTEMPT=" + strconv.FormatInt(item.Attempt(), 10),
+			"COXSWAIN_LOCK=" + item.Path(), "COXSWAIN_FENCE=" + strconv.FormatUint(uint64(item.Fence()), 10),
+		})
+		if err = runErr; err == nil {
+			done, interrupted = exit.Err == nil && !exit.Interrupted, exit.Interrupted
+			if interrupted && exit.Err == nil {
+				c.out.Note("%s returns to the queue, because cox was interrupted before the program exited", item.ID())
+			}
+			err = c.programExited(exit)
+		}
 	}
-	program.Stdin = bytes.NewReader(item.Data())
-	c.shell.printEvents()
-	exit, err := c.session(cl).Hold(item.ItemPath(), item.Hold).Run(c.ctx, program, []string{
-		"COXSWAIN_PATH=" + item.ItemPath(), "COXSWAIN_ITEM=" + item.ID(), "COXSWAIN_ATTEMPT=" + strconv.FormatInt(item.Attempt(), 10),
-		"COXSWAIN_LOCK=" + item.Path(), "COXSWAIN_FENCE=" + strconv.FormatUint(uint64(item.Fence()), 10),
-	})
-	interrupted = exit.Interrupted || c.ctx.Err() != nil
-	if err != nil {
-		return false, interrupted, err
-	}
-	if exit.Interrupted && exit.Err == nil {
-		c.out.Note("%s returns to the queue, because cox was interrupted before the program exited", item.ID())
-	}
-	return exit.Err == nil && !exit.Interrupted, interrupted, c.programExited(exit)
-}
-
-// finishItem removes, returns or moves an item after [call.processItem].
-func (c *call) finishItem(item *recipes.Delivery, policy failurePolicy, done, interrupted bool) error {
-	return c.endItem(item, func(ctx context.Context) error {
+	endErr := c.endItem(item, func(ctx context.Context) error {
 		if done {
 			if _, err := item.Ack(ctx); err != nil {
 				return fmt.Errorf("%s was processed, but may be delivered again: %w", item.ItemPath(), err)
 			}
-		} else if !interrupted && item.Context().Err() == nil {
+		} else if !interrupted && c.ctx.Err() == nil && item.Context().Err() == nil {
 			return c.putBack(ctx, item, policy)
 		}
 		return nil
 	})
+	if endErr != nil {
+		c.shell.programRan = false // the exit status must report this
+		return endErr
+	}
+	return err
 }
 
 // endItem calls end, even if cox was interrupted, and then releases the item.

@@ -7,11 +7,9 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -154,19 +152,6 @@ func TestInteropWorkersFailNoHealthyJob(t *testing.T) {
 				s.stop(w)
 			}
 			s.finish(s.startAll("worker"), names, "1")
-		},
-		"deploys of cox": func(s team) {
-			s.add("long")
-			for range 4 {
-				cox := exec.CommandContext(s.ctx, filepath.Join(dir, "cox"), "queue", "take", "jobs",
-					"--max-attempts", "3", "--failed-queue", "failed", "--", "/bin/sleep", "3600")
-				cox.Env = s.env
-				check(s, cox.Start())
-				s.awaitClaims(1)
-				check(s, cox.Process.Signal(syscall.SIGTERM))
-				cox.Wait() // it fails, like the program
-			}
-			s.finish(s.startAll("worker"), []string{"long"}, "1")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
