@@ -42,7 +42,7 @@ import (
 // Taking tokens costs one write, which concurrent calls share. A wait or a denial usually
 // costs a read.
 //
-// The description above applies at feature level 14. The rate limit is also enforced at lower
+// The description above applies since feature level 14. The rate limit is also enforced at lower
 // levels, and when clients older than 0.9.0 use the same bucket; see docs/older-releases.md for the
 // differences.
 //

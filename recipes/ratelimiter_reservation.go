@@ -15,7 +15,7 @@ type reservation struct {
 	burst  int64
 	sent   time.Time // when the request was sent
 
-	checked time.Time // when it was granted, or last checked by recheckLimit
+	recheckAt time.Time // a delivery after this time must first check the limit
 
 	// The cluster handled the request at an unknown time during its round trip, so the last token
 	// refills between these times.

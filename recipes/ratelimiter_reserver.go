@@ -10,9 +10,11 @@ import (
 	"github.com/coxswain-io/coxswain/internal/tokenbucket"
 )
 
-// rereadTimeout is the timeout for rereading the bucket while tokens are reserved. That read checks
-// whether the limit has changed.
-const rereadTimeout = time.Second
+// A process rereads the bucket while it holds a reservation, because the limit may have changed.
+const (
+	rereadTimeout     = time.Second           // during a long wait
+	recheckTimeoutMin = 20 * time.Millisecond // right before a delivery, which the read delays
+)
 
 // A reserver takes tokens from a bucket that the cluster refills. It holds one reservation at a
 // time, so that processes take turns.
@@ -99,7 +101,7 @@ func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (t
 		if err := v.read(ctx); err != nil && ctx.Err() == nil {
 			return 0, err
 		}
-	case v.held.timeUntil(1) <= 0 && time.Since(v.held.checked) > v.view.recheckInterval():
+	case v.held.timeUntil(1) <= 0 && time.Now().After(v.held.recheckAt):
 		v.recheckLimit(ctx, batch)
 	}
 	pause := v.held.deliver(batch)
@@ -116,21 +118,21 @@ func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (t
 
 // recheckLimit rereads the bucket right before a delivery. If the rate was lowered, the bucket counts
 // the reserved tokens at the new rate, so delivering them on the old schedule would exceed the limit
-// now and stall every caller later. The read is skipped or abandoned rather than risk a deadline.
+// now and stall every caller later.
+//
+// The timeout is short, because processes that all wait for a stalled server would then deliver
+// their tokens at once. Without a prompt result, the reservation stands.
 func (v *reserver) recheckLimit(ctx context.Context, batch []*tokenRequest) {
-	timeout := rereadTimeout
-	for _, r := range pendingOf(batch) {
-		if r.waits {
-			timeout = min(timeout, r.timeLeft()/2)
-		}
-	}
-	if timeout <= v.view.latency {
+	timeout := max(recheckTimeoutMin, 2*v.view.latency)
+	if slices.ContainsFunc(batch, func(r *tokenRequest) bool { return r.pending() && r.waits && r.timeLeft() <= 2*timeout }) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	_ = v.read(ctx) // without a result, the reservation stands
-	v.held.checked = time.Now()
+	v.held.recheckAt = v.held.due.Add(rereadTimeout) // a silent server delays only one delivery
+	if v.read(ctx) == nil {
+		v.held.recheckAt = time.Now().Add(v.view.recheckInterval())
+	}
 }
 
 // triage splits the pending requests in batch. A request is viable if the current reservation, plus
@@ -187,7 +189,8 @@ func (v *reserver) reserve(ctx context.Context, batch, viable []*tokenRequest) (
 		return 0, client.ErrMismatch
 	}
 	v.scarce = int(result.Count) < len(viable)
-	v.held = reservation{sent: v.view.sent, checked: time.Now(), czxid: result.Stat.Czxid, end: v.view.End()}
+	v.held = reservation{sent: v.view.sent, czxid: result.Stat.Czxid, end: v.view.End()}
+	v.held.recheckAt = time.Now().Add(v.view.recheckInterval())
 	v.schedule()
 	for _, r := range batch {
 		r.reserved = false

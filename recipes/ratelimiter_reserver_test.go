@@ -16,6 +16,7 @@ import (
 	xrate "golang.org/x/time/rate"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/tokenbucket"
@@ -162,6 +163,38 @@ func TestRateLimiterFollowsLoweredLimitAtOnce(t *testing.T) {
 		}
 		stop()
 		callers.Wait()
+	})
+}
+
+func TestRateLimiterDeliversReservedTokensOnTimeWhileServerIsSilent(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const processes, interval = 10, 100 * time.Millisecond
+		cluster := startAtLevel(t, 1, state.LevelNewest)
+		served := make(chan time.Time, processes)
+		var sessions []client.SessionID
+		for range processes {
+			c := cluster.Client(t)
+			sessions = append(sessions, c.Session().ID)
+			go func() {
+				if err := recipes.NewRateLimiter(c, "/r", 1/interval.Seconds(), 1).Wait(t.Context(), 1); err != nil {
+					t.Error(err)
+				}
+				served <- time.Now()
+			}()
+		}
+		time.Sleep(interval / 2)
+		for _, id := range sessions {
+			cluster.HoldSession(id)
+		}
+		first := <-served
+		for i := 1; i < processes; i++ {
+			if late := (<-served).Sub(first) - time.Duration(i)*interval; late > interval/2 {
+				t.Errorf("token %d is %v late", i, late)
+			}
+		}
+		for _, id := range sessions {
+			cluster.ReleaseSession(id)
+		}
 	})
 }
 
