@@ -42,17 +42,18 @@ func (r *Reaper) Observe(st *state.State, effects []state.Effect) {
 			w := st.LastWrite()
 			foreign := effects[len(effects)-1].Kind == state.Replied && (w.ZooKeeper || w.Kind == wire.Mirror && r.Timing.ZooKeeperPort)
 			for j := range e.Changes {
-				r.changed(st.Tree(), &e.Changes[j], foreign)
+				r.changed(st, &e.Changes[j], foreign)
 			}
 		}
 	}
 }
 
-func (r *Reaper) changed(tree *znode.Tree, change *znode.Change, foreign bool) {
+func (r *Reaper) changed(st *state.State, change *znode.Change, foreign bool) {
+	tree := st.Tree()
 	if n := change.New; change.Old == nil && (n.Kind() == znode.Container || n.Kind() == znode.TTL) {
 		r.created(n)
 	}
-	r.queueChanged(tree, change)
+	r.queueChanged(st, change)
 	switch {
 	case change.New == nil && change.Old.Kind() == znode.Container:
 		r.mu.Lock()

@@ -8,9 +8,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// queueGraceMS is how long an emptied queue stays even without room, so that its program can still
-// read or delete it. It is below sweepEveryMS, so that a steady stream of finished queues takes no
-// more of a full quota than other containers.
+// queueGraceMS is how long an emptied queue stays even if its space is needed, so that its program
+// can still read or delete it. It is below sweepEveryMS, so that a steady stream of finished queues
+// takes no more of a full quota than other containers.
 const queueGraceMS = 800
 
 // contents is what a server has seen in a container named "items".
@@ -33,8 +33,8 @@ func (r *Reaper) isQueue(n *znode.Node) bool {
 
 // childDeleted records what a deleted node shows about its parent. One item makes a container a
 // queue for good.
-func (r *Reaper) childDeleted(tree *znode.Tree, child *znode.Node) {
-	path := nodepath.Parent(child.Path())
+func (r *Reaper) childDeleted(st *state.State, child *znode.Node) {
+	tree, path := st.Tree(), nodepath.Parent(child.Path())
 	if !layout.MayHoldItems(path) {
 		return
 	}
@@ -45,8 +45,11 @@ func (r *Reaper) childDeleted(tree *znode.Tree, child *znode.Node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	seen := contents{czxid: parent.Expiry().Czxid}
+	// Consumers accept more names than Put gives. Below level 14 a queue stays for good, so a node that
+	// only may be an item counts only if there are settings to lose.
+	mayBeItem := child.Kind() == znode.Persistent && layout.IsDeliverable(child.Path())
 	switch {
-	case layout.IsItem(child.Path()), child.Kind() == znode.Persistent && layout.IsDeliverable(child.Path()):
+	case layout.IsItem(child.Path()), mayBeItem && (st.Level() >= state.LevelRecipes || protectsSettings(tree, parent)):
 		seen.hadItems = true
 	case r.contents[path].czxid == seen.czxid:
 		return
@@ -68,7 +71,7 @@ func (r *round) isQueueDue(l *lane, items *znode.Node) bool {
 	spare := r.spares.byPath[items.Path()]
 	isCurrent := spare != nil && spare.generation == r.spares.generation
 	tree := r.st.Tree()
-	if isPermanent(tree, items) || hasConsumer(tree, items) || r.isAnchor(items) {
+	if isPermanent(tree, items) || hasConsumer(tree, items) || r.claimAnchor(items) {
 		r.spares.remove(items.Path())
 		return false
 	}
@@ -88,7 +91,7 @@ func (r *round) isQueueDue(l *lane, items *znode.Node) bool {
 }
 
 // queueChanged updates what is known about queues after a change to any node.
-func (r *Reaper) queueChanged(tree *znode.Tree, change *znode.Change) {
+func (r *Reaper) queueChanged(st *state.State, change *znode.Change) {
 	parent := nodepath.Parent(change.Path)
 	switch {
 	case access.IsQuota(change.Path):
@@ -96,7 +99,7 @@ func (r *Reaper) queueChanged(tree *znode.Tree, change *znode.Change) {
 		r.spares.generation++
 		r.mu.Unlock()
 	case change.New == nil:
-		r.childDeleted(tree, change.Old)
+		r.childDeleted(st, change.Old)
 	case change.Old != nil:
 	case layout.MayHoldItems(parent):
 		r.queueUsed(parent)
@@ -149,23 +152,24 @@ func isTTL(n *znode.Node) bool { return n.Kind() == znode.TTL }
 func isConfiguredContainer(n *znode.Node) bool { return n.Kind() == znode.Container && hasSettings(n) }
 
 // ancestorWhere returns the nearest ancestor of n that matches, among those that reaping n can leave
-// to expire. It returns nil if there is none.
+// empty. It returns nil if there is none. The search ends at a TTL node, which must expire on time
+// whatever is above it.
 func ancestorWhere(tree *znode.Tree, n *znode.Node, match func(*znode.Node) bool) *znode.Node {
 	for {
 		n = tree.Get(nodepath.Parent(n.Path()))
-		if n.Kind() == znode.Persistent { // as the root is
-			return nil
-		}
 		if match(n) {
 			return n
+		}
+		if n.Kind() != znode.Container { // the root is persistent
+			return nil
 		}
 	}
 }
 
-// isAnchor reports whether a queue stays so that a container with settings above it is never left
-// empty. It makes the queue that container's anchor if it has none. Other children cannot serve as
-// an anchor, because a lock or a session's node may go at any time.
-func (r *round) isAnchor(items *znode.Node) bool {
+// claimAnchor makes a queue the anchor of the container with settings above it, unless that has
+// another, and reports whether the queue is the anchor. An anchor stays, so that the container is
+// never left empty. Other children cannot serve, because a lock may go at any time.
+func (r *round) claimAnchor(items *znode.Node) bool {
 	tree := r.st.Tree()
 	container := ancestorWhere(tree, items, isConfiguredContainer)
 	if container == nil {

@@ -60,7 +60,7 @@ func TestQueueIsRecognizedByItsItems(t *testing.T) {
 		{[]znode.Op{persistent(item)}, true},
 		{[]znode.Op{persistent("/q/items/000-0000000007-retry-0000000003")}, true},
 		{[]znode.Op{persistent("/q/items/500-0000000000-delayed-06180339887498948482")}, true},
-		{[]znode.Op{persistent("/q/items/job-0000000007")}, true},
+		{[]znode.Op{persistent(item), persistent("/q/items/job-0000000007")}, true},
 		{[]znode.Op{persistent(item), persistent("/q/items/stray")}, true},
 		{[]znode.Op{persistent("/q/items/stray"), persistent(item)}, true},
 		{[]znode.Op{persistent("/q/items/apple")}, false},
@@ -81,6 +81,33 @@ func TestQueueIsRecognizedByItsItems(t *testing.T) {
 				l.restart()
 			}
 		}
+	}
+}
+
+func TestForeignItemsMakeQueueUnlessItWouldLeak(t *testing.T) {
+	for _, level := range []state.Level{state.LevelProgress, state.LevelNewest} {
+		for _, acl := range []access.List{nil, readOnly} {
+			l := newLeader(t, level)
+			put := create("/q/items/job-0000000007", znode.ModePersistent)
+			put.ACL = acl
+			l.write(0, put, remove(put.Path))
+			l.run(3000)
+			if want := level == state.LevelNewest || acl != nil; l.exists("/q") != want {
+				t.Errorf("level %d, ACL %v: want kept = %t", level, acl, want)
+			}
+		}
+	}
+}
+
+func TestTTLNodeExpiresBelowConfiguredContainer(t *testing.T) {
+	l := newLeader(t, state.LevelNewest)
+	l.write(0, znode.Op{Kind: znode.OpCreate, Path: "/jobs", Mode: znode.ModeContainer, ACL: readOnly})
+	l.write(-2000, znode.Op{Kind: znode.OpCreate, Path: "/jobs/7", Mode: znode.ModePersistentTTL, TTLMS: 1000})
+	l.finish("/jobs/7/replies")
+	l.finish("/jobs/plain")
+	l.run(4000)
+	if l.exists("/jobs/7") || !l.exists("/jobs/plain") {
+		t.Error("want only the TTL node to go")
 	}
 }
 
@@ -169,7 +196,7 @@ func TestFinishedQueuesGoBelowConfiguredContainer(t *testing.T) {
 	l.write(0, remove("/app/replies/lock"))
 	l.run(4000)
 	if left := l.st.Tree().Len(); left != 4 {
-		t.Errorf("%d nodes remain without room, want the two containers and one anchor", left)
+		t.Errorf("%d nodes remain without capacity, want the two containers and one anchor", left)
 	}
 }
 
@@ -252,7 +279,7 @@ func TestLongestIdleQueuesOfAllNamespacesYieldClusterCapacity(t *testing.T) {
 	l.wantQueues("/namespaces/a", 10, 10)
 }
 
-func TestQueueWithoutRoomGoesAfterGrace(t *testing.T) {
+func TestQueueWithoutCapacityGoesAfterGrace(t *testing.T) {
 	l := newLeader(t, state.LevelRecipes)
 	l.freeBytes = 0
 	l.finish("/q")
@@ -268,7 +295,7 @@ func TestQueueWithoutRoomGoesAfterGrace(t *testing.T) {
 	}
 }
 
-func TestZooKeeperQueueWithoutRoomKeepsItsTiming(t *testing.T) {
+func TestZooKeeperQueueWithoutCapacityKeepsItsTiming(t *testing.T) {
 	l := newLeader(t, state.LevelNewest)
 	l.Timing, l.freeBytes = Timing{GraceMS: 60_000}, 0
 	l.finish("/q")
@@ -281,7 +308,7 @@ func TestZooKeeperQueueWithoutRoomKeepsItsTiming(t *testing.T) {
 	}
 }
 
-func TestQueueInUseStaysWithoutRoom(t *testing.T) {
+func TestQueueInUseStaysWithoutCapacity(t *testing.T) {
 	protectedPut := create("/q/items/500-0000000000", znode.ModePersistent)
 	protectedPut.ACL = readOnly
 	for name, test := range map[string]struct{ before, after []znode.Op }{

@@ -40,7 +40,7 @@ type Reaper struct {
 	// Only on the leader.
 	lanes   map[znode.Lane]*lane // those with expired nodes
 	spares  spares
-	anchors map[string]string // the path of each anchor, by that of its container; see isAnchor
+	anchors map[string]string // the path of each anchor, by that of its container; see claimAnchor
 	marks   marks
 	sweptAt session.Mono
 	ranAt   session.Mono // of the latest tick or round

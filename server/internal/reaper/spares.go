@@ -9,8 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// spareQueuesMax is how many spare queues a namespace keeps while it has room. They take about
-// 600 KB.
+// spareQueuesMax is the most spare queues that a namespace keeps. They take about 600 KB.
 const spareQueuesMax = 1000
 
 // A resource is something that spare queues use up.
@@ -127,7 +126,7 @@ func (s *spares) remove(path string) {
 	}
 }
 
-// evict marks the longest idle queues of each limit that is short of room, and returns the lanes of
+// evict marks the longest idle queues of each limit that has an excess, and returns the lanes of
 // those that were not marked before. A marked queue counts until it is gone, so a second call marks
 // no others.
 func (s *spares) evict(tree *znode.Tree, freeBytes int64) map[znode.Lane]bool {
