@@ -49,7 +49,7 @@ func (g granted) run() {
 func (s *Scheduler) grant() (grants []granted, largeLeft bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, gateWindow := s.now(), 0
+	now, gateWindow, large := s.now(), 0, s.large
 	if s.large > 0 {
 		s.sortBacklog(now)
 		gateWindow = s.gate.Window()
@@ -65,6 +65,9 @@ func (s *Scheduler) grant() (grants []granted, largeLeft bool) {
 		}
 		s.dropDrained()
 		more = len(grants) > before
+	}
+	if s.large < large {
+		s.oldestFirst = !s.oldestFirst
 	}
 	grants = s.grantTurn(grants, gateWindow, now)
 	return grants, s.large > 0

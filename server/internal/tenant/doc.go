@@ -18,9 +18,10 @@
 // # Large writes
 //
 // A write over [bulk.SmallBytesMax] is scheduled even without contention, because it also needs a
-// ticket from the gate. While tickets are scarce, the tenant that has waited longest per byte goes
-// first, and likewise the connection within a tenant. So backlogged tenants send equal bytes, and a
-// light writer passes a bulk load. Writes that need a turn delay only their own connection.
+// ticket from the gate. While tickets are scarce, they go alternately to the tenant that has waited
+// longest, and to the one that has waited longest per byte. The same holds for the connections
+// within a tenant. So a light writer passes a bulk load, and no write starves for its size. Writes
+// that need a turn delay only their own connection.
 //
 // # Exempt writes
 //

@@ -47,10 +47,16 @@ func (s *Scheduler) ticketFor(w *Write) (ticket *bulk.Ticket) {
 	return ticket
 }
 
-// sortBacklog orders tenants, and each tenant's clients, by how long they have waited in proportion
-// to the cost of their next write.
+// sortBacklog orders tenants, and each tenant's clients, by how long they have waited. Every other
+// time that is divided by the cost of their next write, so that a small write passes a bulk load.
+// Doing so always would starve a write that is much larger than the others.
 func (s *Scheduler) sortBacklog(now time.Duration) {
-	urgency := func(since time.Duration, c *Client) float64 { return float64(now-since) / float64(c.held[0].Cost) }
+	urgency := func(since time.Duration, c *Client) float64 {
+		if s.oldestFirst {
+			return float64(now - since)
+		}
+		return float64(now-since) / float64(c.held[0].Cost)
+	}
 	for _, f := range s.backlogged {
 		slices.SortStableFunc(f.waiting, func(a, b *Client) int { return cmp.Compare(urgency(b.since, b), urgency(a.since, a)) })
 	}

@@ -31,6 +31,8 @@ type Scheduler struct {
 	large      int              // number of large held writes
 	gateFull   bool             // a write waits for capacity in the gate's window; none may pass it
 	turns      int              // taken so far
+
+	oldestFirst bool // alternates; see sortBacklog
 }
 
 // flow is the scheduled writes of one tenant.
