@@ -33,8 +33,9 @@
 // lease, because its ordinary entries wait behind that write.
 //
 // An observer's turn includes the transfers over its own link, during which the log is free. Voters
-// therefore do not wait for observers, unless their own links have proved slow. Observers wait for
-// every server.
+// therefore do not wait for observers, unless the two writes together might endanger leases: if the
+// voters' links have proved slow, or if the write exceeds 384 KiB and none has measured them yet.
+// Observers wait for every server.
 //
 // A turn follows everything that was in the log before it. A server can therefore tell by then
 // whether a waiting write is the retry of one that has held up the log, or was sent in an earlier

@@ -40,7 +40,7 @@ type Gate struct {
 	window   window
 	inWindow int     // bytes in flight, apart from turn's
 	turn     *Ticket // the write in flight that was admitted in a turn, or nil
-	wanted   bool    // a waiting write needs a turn
+	wanted   int     // the size of a waiting write that needs a turn, or 0
 	offered  bool    // it is this server's turn, and no write has taken it yet
 
 	queue     queue
@@ -105,11 +105,11 @@ func (g *Gate) Hurry(bytes int) *Ticket {
 func (g *Gate) Turn(bytes int) *Ticket {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if wanted := bytes > 0; wanted != g.wanted {
-		g.wanted = wanted
+	if bytes != g.wanted {
+		g.wanted = bytes
 		signal(g.wake)
 	}
-	if !g.wanted || !g.offered {
+	if bytes == 0 || !g.offered || !g.hasTurn() {
 		return nil
 	}
 	g.turn, g.offered = g.newTicket(bytes), false
@@ -212,8 +212,8 @@ func (g *Gate) size() int {
 
 // needsTurn reports whether the server should queue. A write that has outlasted its turn must
 // complete first.
-func (g *Gate) needsTurn() bool { return g.wanted && g.turn == nil }
+func (g *Gate) needsTurn() bool { return g.wanted > 0 && g.turn == nil }
 
 // hasTurn reports whether the server is first in the queue. A voter passes observers, whose turns
-// include their own slow link, unless two writes at once would endanger leases.
-func (g *Gate) hasTurn() bool { return g.queue.first(!g.window.slow(time.Now())) }
+// include their own slow link, unless the two writes together might endanger leases.
+func (g *Gate) hasTurn() bool { return g.queue.first(g.window.mayOverlap(time.Now(), g.wanted)) }

@@ -374,22 +374,34 @@ func TestGateStarvesNoWriteThatFitsTheWindow(t *testing.T) {
 			m.keepWriting(0, 10_000, time.Hour)
 		}
 		time.Sleep(5 * time.Second)
-		// An equal share of the link carries it in 20 s.
-		if !m.write(0, 200_000, 20*time.Second) {
-			m.t.Error("smaller writes keep the window full")
+		// Each of the others waits for about a second.
+		for _, bytes := range []int{20_000, 200_000, 600_000} {
+			if !m.write(0, bytes, 3*time.Second) {
+				m.t.Errorf("smaller writes keep the window too full for %d bytes", bytes)
+			}
 		}
 	})
 }
 
-func TestVoterWaitsForObserverOnlyOnSlowLinks(t *testing.T) {
-	for rate, passes := range map[int]bool{10 * megabyte: true, megabyte / 4: false} {
-		runModel(t, 1, 3, rate, time.Millisecond, func(m *model) {
+func TestVoterPassesObserverUnlessLeasesAreAtRisk(t *testing.T) {
+	for name, test := range map[string]struct {
+		rate, earlier, bytes int
+		idle                 time.Duration
+		passes               bool
+	}{
+		"wide links":                {10 * megabyte, megabyte, 2 * megabyte, time.Hour, true},
+		"slow links":                {megabyte / 4, megabyte, 300_000, 2 * bulk.RestMax, false},
+		"slow links, long ago":      {megabyte / 4, megabyte, megabyte, time.Hour, false},
+		"unmeasured, small overlap": {megabyte / 4, 10_000, 300_000, time.Hour, true},
+		"unmeasured, large overlap": {10 * megabyte, 10_000, megabyte, time.Hour, false},
+	} {
+		runModel(t, 1, 3, test.rate, time.Millisecond, func(m *model) {
 			m.observer.Store(3)
-			m.write(0, megabyte, time.Hour)
-			time.Sleep(2 * bulk.RestMax)
+			m.write(0, test.earlier, time.Hour)
+			time.Sleep(test.idle)
 			m.request(2, "", megabyte, time.Hour) // it is still being uploaded
-			if got := m.write(0, 2*megabyte, 10*time.Millisecond); got != passes {
-				m.t.Errorf("at %d bytes per second, the voter passes: %t", rate, got)
+			if got := m.write(0, test.bytes, 10*time.Millisecond); got != test.passes {
+				m.t.Errorf("%s: the voter passes: %t", name, got)
 			}
 		})
 	}

@@ -90,7 +90,7 @@ func (t *turnTaker) offer(ctx context.Context) (*Ticket, error) {
 	t.mu.Unlock()
 	signal(t.opened)
 	expires := time.Now().Add(noticeEvery)
-	err := t.stayUntil(ctx, func() bool { return !t.offered || !t.wanted || time.Now().After(expires) })
+	err := t.stayUntil(ctx, func() bool { return !t.offered || t.wanted == 0 || time.Now().After(expires) })
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.offered = false

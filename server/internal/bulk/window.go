@@ -11,6 +11,10 @@ const (
 	baseUnknown = 256 << 10  // together about one large write
 	baseFast    = 1100 << 10 // the largest value, with its request
 
+	// overlapUnknown is the largest write that may overlap another server's turn on unmeasured links.
+	// At 4 Mbit/s, the two writes then take about 6 s, which leases survive.
+	overlapUnknown = 384 << 10
+
 	// baseLasts is how long a write shows that the links are slow or fast.
 	baseLasts = time.Minute
 	// fastShare is how many writes like it must fit into the horizon for a write to count as fast.
@@ -38,6 +42,9 @@ type window struct {
 	at        time.Time
 
 	slowAt, fastAt time.Time // of the latest such write
+
+	// wide is set if, at the rate of the latest write over baseUnknown, no write endangers leases.
+	wide bool
 }
 
 func (w *window) recent(now time.Time, horizon time.Duration) float64 {
@@ -51,6 +58,9 @@ func (w *window) commit(now time.Time, round, took time.Duration, bytes int) {
 	share := float64(horizon) / float64(max(took, horizon))
 	w.committed = w.recent(now, horizon) + share*float64(bytes)
 	w.at = now
+	if bytes > baseUnknown {
+		w.wide = transfer*baseFast <= (horizon+slowExcess)*time.Duration(bytes)
+	}
 	if took > horizon+slowExcess {
 		w.slowAt = now
 	} else if bytes > baseUnknown && fastShare*transfer*baseFast <= horizon*time.Duration(bytes) {
@@ -61,6 +71,11 @@ func (w *window) commit(now time.Time, round, took time.Duration, bytes int) {
 // slow reports whether the links have been slow, and not fast since.
 func (w *window) slow(now time.Time) bool {
 	return now.Sub(w.slowAt) < baseLasts && w.slowAt.After(w.fastAt)
+}
+
+// mayOverlap reports whether leases survive a write of the given size beside another server's.
+func (w *window) mayOverlap(now time.Time, bytes int) bool {
+	return !w.slow(now) && (w.wide || bytes <= overlapUnknown)
 }
 
 func (w *window) size(now time.Time, horizon time.Duration) int {
