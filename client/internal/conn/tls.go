@@ -101,6 +101,7 @@ const (
 	alertBadCertificate      tls.AlertError = 42
 	alertCertificateExpired  tls.AlertError = 45
 	alertUnknownCA           tls.AlertError = 48
+	alertProtocolVersion     tls.AlertError = 70
 	alertCertificateRequired tls.AlertError = 116
 )
 
@@ -133,6 +134,8 @@ func explainTLS(err error) error {
 	switch alert := remote.Err.Error(); alert {
 	case alertCertificateRequired.Error():
 		return &TLSError{"the server requires a client certificate: set it with --cert and --key (Go: Config.TLS.Certificates)", remote.Err}
+	case alertProtocolVersion.Error():
+		return &TLSError{"the server and this client share no TLS version: enable TLS 1.3 on the server or its proxy (Go: or change Config.TLS.MinVersion)", remote.Err}
 	case alertHandshakeFailure.Error(): // how TLS 1.2 reports a missing certificate
 		return &TLSError{"the server refuses the TLS handshake: if it requires a client certificate, set one with --cert and --key (Go: Config.TLS.Certificates)", remote.Err}
 	case alertBadCertificate.Error(), alertCertificateExpired.Error(), alertUnknownCA.Error():
