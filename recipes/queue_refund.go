@@ -13,7 +13,7 @@ import (
 const refundWait = 3 * time.Second
 
 // Release returns the item to the queue, as [Hold.Release] describes. The delivery counts as an
-// attempt, unless [Queue.Consume] has interrupted it in order to stop.
+// attempt, unless [Queue.Consume] has interrupted it at the deadline of a graceful stop.
 func (d *Delivery) Release(ctx context.Context) error {
 	if d.stopped == nil || !d.stopped() {
 		return d.Hold.Release(ctx)

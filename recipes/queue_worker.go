@@ -9,6 +9,7 @@ import (
 	"math"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -84,11 +85,14 @@ func (o WorkerOptions) delayAfter(attempt int64) time.Duration {
 // job, in which case the job is not acknowledged.
 //
 // Once ctx is done, Consume takes no more jobs, and returns nil when the running ones have
-// finished. After StopTimeout it cancels their contexts and returns without waiting for their
-// handlers. Those jobs go behind the waiting ones, without having used up an attempt. If Consume
-// cannot take jobs, for example because it lacks permission or the client has terminated, it stops
-// in the same way and returns the error. It survives outages and, with [client.Config.Renew],
-// session expiry.
+// finished. After StopTimeout it cancels their contexts and does not wait for their handlers. Those
+// jobs go behind the waiting ones and use no attempt. That takes a write per job, for which Consume
+// waits about three seconds, or half a second if the server does not respond. Closing the client
+// before that write makes the attempt count.
+//
+// If Consume cannot take jobs, for example because it lacks permission or the client has
+// terminated, it also stops, and returns the error. Jobs that it then cancels keep their place and
+// use an attempt. It survives outages and, with [client.Config.Renew], session expiry.
 func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Delivery) error, options WorkerOptions) error {
 	options, err := options.withDefaults(q)
 	if err != nil {
@@ -100,7 +104,8 @@ func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Deliv
 	w := &worker{WorkerOptions: options, queue: &Queue{c: q.c, path: q.path, savesAttempts: true}, handle: handle, gate: newJobGate(options)}
 	running, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
-	taking, stop := context.WithCancel(queueitem.WithRefunds(patience.Endless(ctx), func() bool { return running.Err() != nil }))
+	var overdue atomic.Bool // a graceful stop has reached its deadline
+	taking, stop := context.WithCancel(queueitem.WithRefunds(patience.Endless(ctx), overdue.Load))
 	defer stop()
 	ended := make(chan error, options.Concurrency)
 	for range options.Concurrency {
@@ -117,6 +122,7 @@ func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Deliv
 		case <-stopped:
 			stopped, deadline = nil, time.After(options.StopTimeout)
 		case <-deadline:
+			overdue.Store(err == nil) // a running job may have caused the error
 			abort()
 			w.awaitSlots(ctx, ended, slots)
 			return err
@@ -223,6 +229,8 @@ func (w *worker) handleNext(taking, running context.Context) error {
 	}
 	if err = cmp.Or(context.Cause(ctx), job.Err()); err == nil {
 		err = w.call(ctx, running, job)
+	} else {
+		_ = job.refund(detach(running)) // it has not started
 	}
 	w.finish(patience.Endless(running), job, err)
 	return nil

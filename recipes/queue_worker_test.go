@@ -200,6 +200,27 @@ func TestConsumeRefundsModel(t *testing.T) {
 	})
 }
 
+func TestConsumeCountsAnAttemptWhenATakeErrorStopsIt(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		c := view(t, tree(t))
+		q := recipes.NewQueue(c, "/q")
+		id, err := q.Put(within(t), nil)
+		must(t, err)
+		readOnly := access.List{{Perms: access.Read, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
+		err = q.Consume(t.Context(), func(ctx context.Context, _ *recipes.Delivery) error {
+			_, err := recipes.NewQueue(c.Protected(readOnly), "/q").Put(ctx, nil) // it cannot be claimed
+			<-ctx.Done()
+			return err
+		}, recipes.WorkerOptions{Concurrency: 2})
+		if !errors.Is(err, client.ErrNoAuth) {
+			t.Fatalf("got %v", err)
+		}
+		if job, err := q.Take(within(t)); err != nil || job.Attempt() != 2 || job.ID() != id {
+			t.Errorf("the job has lost its place or kept its attempt: %v", err)
+		}
+	})
+}
+
 func TestConsumeRefundsAtAFullQuotaAndAWriteRate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const jobs = 8

@@ -152,7 +152,7 @@ async def run_tasks(
             raise asyncio.CancelledError
         await worker.stop()
         _, overdue = await asyncio.wait(slots, timeout=worker.policy.stop_timeout)
-        await worker.report_unfinished()
+        await worker.reach_deadline()
     finally:
         worker.aborted = True
         for each in lent:
@@ -228,7 +228,7 @@ def run_threads(
         for thread in slots:
             thread.join(min(max(deadline - time.monotonic(), 0), threading.TIMEOUT_MAX))
         with suppress(Closed):
-            run(worker.report_unfinished())
+            run(worker.reach_deadline())
     finally:
         worker.aborted = True
         with suppress(Closed):

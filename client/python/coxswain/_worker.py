@@ -48,6 +48,7 @@ class Worker:
         """Without options, a handler's error ends consume."""
         self.error: BaseException | None = None  # that has ended a slot
         self.aborted = False
+        self.overdue = False  # a graceful stop has reached its deadline
         self.pid = os.getpid()
         self.busy: set[Taker] = set()  # taking or running a job
         self._suspects: dict[Taker, asyncio.TimerHandle] = {}  # until they end or their pause does
@@ -74,7 +75,9 @@ class Worker:
             taker.interrupt()
         self._notify()
 
-    async def report_unfinished(self) -> None:
+    async def reach_deadline(self) -> None:
+        """End the wait for running jobs. One of them may have caused an error or a cancellation."""
+        self.overdue = self.error is None and not self.aborted
         for taker in self._holders():
             log.warning("job %s did not finish within stop_timeout", taker.state.get("id"))
 
@@ -263,8 +266,8 @@ class Taker(Contender):
 
     async def release(self) -> None:
         if self._refunds is None:  # a stop that begins during the release is not its cause
-            interrupted = self._worker.aborted and self.grant is not None and self.grant.valid()
-            self._refunds = not self._worker.plain and (interrupted or not self.started)
+            overdue = self._worker.overdue and self.grant is not None and self.grant.valid()
+            self._refunds = not self._worker.plain and (overdue or not self.started)
         try:
             await super().release()
         finally:

@@ -220,6 +220,40 @@ def test_signal_handler_that_interrupts_a_job_ends_the_worker(cluster: Cluster, 
         signal.signal(signal.SIGTERM, previous)
 
 
+@pytest.mark.parametrize("stopping", [False, True])
+def test_signal_exit_uses_an_attempt(client: Client, stopping: bool) -> None:
+    def handle(job: coxswain.Item) -> None:
+        if stopping:
+            stop.set()
+        signal.pthread_kill(main, signal.SIGTERM)
+        job.sleep()
+
+    queue, stop, main = f"signal-exit-{stopping}", threading.Event(), threading.get_ident()
+    path = client.enqueue(queue, "")
+    previous = signal.signal(signal.SIGTERM, exit_without_arguments)
+    try:
+        with pytest.raises(SystemExit):
+            client.consume(queue, handle, stop=stop)
+    finally:
+        signal.signal(signal.SIGTERM, previous)
+    with client.take(queue, timeout=30) as job:
+        assert (job.path, job.attempt) == (path, 2)
+
+
+@in_loop
+async def test_deadline_after_an_error_uses_an_attempt(cluster: Cluster) -> None:
+    def handle(job: aio.Item) -> Any:
+        return asyncio.Event().wait() if job.text == "hangs" else None  # which ends the worker
+
+    async with aio.Client(cluster.addresses) as client:
+        path = await client.enqueue("erring", "hangs")
+        await client.enqueue("erring", "ends")
+        with pytest.raises(TypeError, match="must be async"):
+            await client.consume("erring", handle, concurrency=2, stop_timeout=0)
+        async with client.take("erring", timeout=30) as job:
+            assert (job.path, job.attempt) == (path, 2)
+
+
 @in_loop
 async def test_exit_from_a_helper_that_keeps_its_callers_frame_fails_the_job(cluster: Cluster) -> None:
     def die() -> None:

@@ -31,6 +31,7 @@ export class Worker {
   readonly #stopping: Scope; // interrupts only the takes
   readonly #takes = new Set<Promise<unknown>>();
   #failure?: Failure; // that has ended a slot
+  #overdue = false; // a graceful stop has reached its deadline
 
   constructor(
     private readonly sessions: Sessions,
@@ -71,6 +72,7 @@ export class Worker {
   async #releaseAll(reason: unknown): Promise<void> {
     const items = [...this.#gate.running].filter((item) => item.valid);
     for (const item of items) this.#warn(`job ${item.id} did not finish within stopTimeoutMs`);
+    this.#overdue = !this.#failure && !this.#aborted.signal.aborted; // a running job may have caused either
     this.#aborted.abort(reason);
     // Closing the client would make a claim count, even that of a take in flight.
     await atMost(releaseWait, Promise.allSettled([...items.map((item) => item.release()), ...this.#takes]));
@@ -130,7 +132,7 @@ export class Worker {
       this.#warn(`job ${item.id} was interrupted before; taking no other while it runs, for up to ${suspectPause} ms`);
     }
     if (starts) contender.refunds = false;
-    const forget = onAbort(this.#aborted.signal, () => (contender.refunds ||= !plain && item.valid));
+    const forget = onAbort(this.#aborted.signal, () => (contender.refunds ||= this.#overdue && item.valid));
     try {
       await item.run(async () => this.#finish(item, runs, runs ? await this.#call(item) : undefined));
     } catch (error) {

@@ -266,6 +266,26 @@ for (const parameter of ["to", "refund"]) {
   });
 }
 
+for (const cause of ["an abort", "a take error"]) {
+  test(`the deadline after ${cause} refunds no running job`, async (t) => {
+    const requests: string[] = [];
+    const respond = (request: string): Reply => {
+      requests.push(request);
+      if (!request.includes("/take")) return /\/(release|transactions)/.test(request) ? [200, { held: true, results: [] }] : session;
+      return requests.filter((each) => each.includes("/take")).length === 1 ? claimed : [403, { code: "NoAuth", detail: "" }];
+    };
+    const client = await scripted(t, respond, { warn: () => {} });
+    const aborting = new AbortController();
+    const handle = t.mock.fn(() => {
+      if (cause === "an abort") aborting.abort();
+      return new Promise(() => {});
+    });
+    await assert.rejects(client.consume("q", handle, { concurrency: cause === "an abort" ? 1 : 2, signal: aborting.signal, stopTimeoutMs: 0 }));
+    assert.equal(handle.mock.callCount(), 1);
+    assert.deepEqual(requests.filter((each) => each.includes("refund")), []);
+  });
+}
+
 for (const frozen of [false, true]) {
   test(`the ack of a job ${frozen ? "does not outlast a switch-over" : "outlasts throttling"}`, async (t) => {
     let first: number | undefined;
