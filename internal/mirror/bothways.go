@@ -60,13 +60,13 @@ func (s *switchOver) findStandby(ctx context.Context) (next *Mirror, _ error) {
 	if err := s.read(ctx); err != nil {
 		return nil, err
 	}
-	if !s.to.followed(s.from) && !s.from.followed(s.to) {
+	if !s.to.followsLineageOf(s.from) && !s.from.followsLineageOf(s.to) {
 		s.announce(Event{"problem", fmt.Sprintf(unpairedProblem, s.Source.Address, s.Target.Address)})
 		return nil, nil
 	}
 	split := s.from.is(wire.MirrorPromoted) && s.to.is(wire.MirrorPromoted)
 	for _, d := range []*switchOver{s, s.back} {
-		if !d.to.followed(d.from) {
+		if !d.to.followsLineageOf(d.from) {
 			continue
 		}
 		if err := d.reportSplit(ctx, split); err != nil {

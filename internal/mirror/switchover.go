@@ -60,9 +60,9 @@ func (m *Mirror) Supersede(ctx context.Context, force bool) error {
 				return s.reportSplit(ctx, false)
 			case source.is(wire.MirrorSuperseded):
 				return errors.Join(s.reportSplit(ctx, false), s.freezeAccess(ctx))
-			case !target.is(wire.MirrorPromoted) || !target.followed(source):
+			case !target.is(wire.MirrorPromoted) || !target.followsLineageOf(source):
 				return fmt.Errorf("%s at %s was not promoted from %s at %s", target.Path, target.Address, source.Path, source.Address)
-			case source.followed(target) && source.record.Fence > target.record.Fence && !force:
+			case source.followsLineageOf(target) && source.record.Fence > target.record.Fence && !force:
 				return ErrPromotedLater
 			case source.is(wire.MirrorFrozen):
 				err = s.supersede(ctx, true)

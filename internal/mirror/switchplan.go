@@ -23,15 +23,15 @@ func (s *site) follows(other *site) bool {
 	return s.record.Source == other.cluster && s.record.SourcePath == other.Path
 }
 
-// followed is like follows, but other may have been restored or recovered since.
-func (s *site) followed(other *site) bool {
+// followsLineageOf is like follows, but other may have been restored or recovered since.
+func (s *site) followsLineageOf(other *site) bool {
 	return s.record.Source.Related(other.cluster) && s.record.SourcePath == other.Path
 }
 
 // pairedWith reports whether s's record names other, or a cluster from whose backup other was restored.
 func (s *site) pairedWith(other *site) bool {
 	r := &s.record
-	return s.followed(other) || r.Successor.Cluster.Related(other.cluster) && r.Successor.Path == other.Path
+	return s.followsLineageOf(other) || r.Successor.Cluster.Related(other.cluster) && r.Successor.Path == other.Path
 }
 
 // yieldsTo reports whether s was frozen in favor of other.
