@@ -113,6 +113,13 @@ func (c *call) promoteMirror(path string) (err error) {
 	case err != nil:
 		return err
 	}
+	sourceErr := silence
+	if withSource != nil && sourceErr == nil {
+		sourceErr = withSource.Supersede(c.ctx, c.Has("force"))
+		if after, known := c.mirrorRecord(cl, c.shell.wholePath(path)); known {
+			m.Problem = after.Problem // superseding ends a split
+		}
+	}
 	if err := c.print(newMirrorsRecord(m)); err != nil {
 		return err
 	}
@@ -133,16 +140,12 @@ func (c *call) promoteMirror(path string) (err error) {
 		}
 		return nil
 	}
-	err = silence
-	if err == nil {
-		err = withSource.Supersede(c.ctx, c.Has("force"))
-	}
-	if err != nil {
+	if sourceErr != nil {
 		c.shell.hint = "cut off the source's clients, check the --from options, and repeat the command once the source responds"
-		if errors.Is(err, mirror.ErrPromotedLater) {
+		if errors.Is(sourceErr, mirror.ErrPromotedLater) {
 			c.shell.hint = "see mirror status in both clusters; with --force, clients lose the writes that only the source holds"
 		}
-		return fmt.Errorf("this cluster is promoted, but the source may still accept writes: %v", err)
+		return fmt.Errorf("this cluster is promoted, but the source may still accept writes: %v", sourceErr)
 	}
 	c.out.Note("the source at %s rejects writes", withSource.Source.Address)
 	if !m.Drained {
