@@ -67,11 +67,11 @@ func getExplanation(r *request) error {
 	if err != nil {
 		return err
 	}
-	cycles := deadlock.Suspects(found)
-	if !unconfirmed {
-		if cycles, err = deadlock.Confirm(r.ctx, r.client, found, cycles, answerMax); err != nil {
-			return err
-		}
+	var cycles [][]recipes.Claim
+	if unconfirmed {
+		cycles = deadlock.Suspects(found)
+	} else if cycles, err = deadlock.Confirm(r.ctx, r.client, found, answerMax); err != nil {
+		return err
 	}
 	answer := explanationsJSON{[]nodejson.Explanation{}, []deadlockJSON{}}
 	for _, e := range found {

@@ -53,7 +53,7 @@ COXSWAIN_ATTEMPT, and the claim in COXSWAIN_LOCK and COXSWAIN_FENCE. See help lo
 terminated. Without a program, take prints the item and then removes it.
 
 take handles one item and exits with PROGRAM's status, so a worker's loop must continue after a
-failure. Without --retry-after, a failing item stays first and blocks the others.
+failure, but not after 126 or 127 (PROGRAM cannot run) or 130 (Ctrl-C). Without --retry-after, a failing item stays first and blocks the others.
 
 With --max-attempts, an item whose last attempt fails moves to --failed-queue in one transaction. If
 that attempt was interrupted, the next take moves the item and continues with another one.
@@ -70,11 +70,12 @@ the queues under /queues, or under NAME, that have items or waiting consumers.
 
   cox queue put thumbnails photo-17.jpg
   cox queue put reminders order-9 --delay 1h
+  (trap 'exit 130' INT    # even if PROGRAM handles Ctrl-C
   while :; do
     cox queue take thumbnails --retry-after 30s \
       --max-attempts 5 --failed-queue failed -- ./resize
-    case $? in 0) ;; 130) break ;; *) sleep 1 ;; esac    # 130 is Ctrl-C
-  done
+    case $? in 0) ;; 126|127|130) break ;; *) sleep 1 ;; esac
+  done)
   cox queue items failed
   cox queue move failed --all --to thumbnails
   queue length thumbnails`,

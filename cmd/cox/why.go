@@ -36,8 +36,9 @@ Names are chosen by clients and are not verified.
 If sessions wait for each other's locks, or one for its own, why watches them for up to 5 s. It
 reports a deadlock if no lock changes hands and no waiter leaves. A thread that works longer under a
 lock looks the same, if it shares its session with a waiter. Use -r or several paths to cover all
-the locks involved. Elections do not count, nor do nested cox lock commands, which have separate
-sessions. --json prints one object per path, then one per deadlock.
+the locks involved. A semaphore counts if its waiting holders keep too many permits, and an election
+if a candidate campaigns under a lock that it took earlier. Nested cox lock commands have separate
+sessions, and do not count. --json prints one object per path, then one per deadlock.
 
 why -r / finds the locks that you may read in a tree of any size, including ZooKeeper and etcd locks.
 
@@ -74,7 +75,7 @@ func runWhy(c *call) error {
 	if err := c.out.Flush(); err != nil { // confirming may take seconds
 		return err
 	}
-	cycles, err := deadlock.Confirm(c.ctx, cl, all, deadlock.Suspects(all), c.timeout)
+	cycles, err := deadlock.Confirm(c.ctx, cl, all, c.timeout)
 	if err != nil {
 		return err
 	}

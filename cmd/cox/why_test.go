@@ -33,7 +33,7 @@ func TestWhyReportsDeadlocks(t *testing.T) {
 	}
 	status, stdout, stderr := cox(cluster, "", "why", "-r", "/")
 	for _, want := range []string{
-		"DEADLOCK, unless a session does several things at a time: 2 sessions wait for each other:\n",
+		"DEADLOCK: 2 sessions wait for each other:\n",
 		clients[0].Session().ID.String(), "/locks/a: a lock, held, 1 waiting\n",
 	} {
 		if status != exitDone || !strings.Contains(stdout, want) {

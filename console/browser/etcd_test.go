@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 )
 
 func callEtcd(t *testing.T, method, body string) {
@@ -31,10 +33,34 @@ func TestEtcdDeadlockIsFound(t *testing.T) {
 		key := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%s/%x", c.lock, c.lease))
 		callEtcd(t, "kv/put", fmt.Sprintf(`{"key":%q,"lease":%d}`, key, c.lease))
 	}
+	defer takeTurns(t, "/jobs/busy", 0xa1, 0xb2)()
 	p := open(t, "#/locks")
 	p.shows("Deadlock", "etcd lease 00000000000000a1 waits for /jobs/y")
 	p.click("/jobs/y (in /etcd)")
 	p.shows("revoke one of these leases")
 	p.until(`document.querySelector("tr.holds")?.innerText.includes("/jobs/y/b2")`)
 	p.fits("etcd")
+}
+
+// takeTurns passes an etcd lock between leases until stop is called.
+func takeTurns(t *testing.T, lock string, leases ...int) (stop func()) {
+	done := make(chan struct{})
+	var turns sync.WaitGroup
+	turns.Go(func() {
+		for i := 0; ; i++ {
+			lease := leases[i%len(leases)]
+			key := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%s/%x", lock, lease))
+			callEtcd(t, "kv/deleterange", fmt.Sprintf(`{"key":%q}`, key))
+			callEtcd(t, "kv/put", fmt.Sprintf(`{"key":%q,"lease":%d}`, key, lease))
+			select {
+			case <-done:
+				return
+			case <-time.After(300 * time.Millisecond):
+			}
+		}
+	})
+	return func() {
+		close(done)
+		turns.Wait()
+	}
 }

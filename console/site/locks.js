@@ -9,29 +9,38 @@ const rowsShown = 500, deadlocksShown = 20;
 
 const kinds = {lock: "Lock", semaphore: "Semaphore", election: "Election", lease: "Lease", unreadable: "Unknown"};
 
-// A wait cycle is a deadlock once it has lasted this long, as in package deadlock. The server would
-// delay the whole page to confirm that, so the console compares its own polls.
+// The server confirms a deadlock by watching it for this long, as set in package deadlock.
 export const stallMS = 5000;
-let firstSeen = new Map(); // of the latest poll's cycles
+let confirmation = {deadlocks: []}, confirming = false;
 
-// lasting returns the cycles that the polls have shown for stallMS. requestedAt is when this one began.
-function lasting(cycles, requestedAt) {
-	const key = ({circle}) => JSON.stringify(circle.map((c) => [c.path, String(c.fence), c.waits_for]));
-	const live = freshness() === "isolated" ? [] : cycles; // without a quorum, nothing progresses
-	firstSeen = new Map(live.map((d) => [key(d), firstSeen.get(key(d)) ?? performance.now()]));
-	return live.filter((d) => requestedAt - firstSeen.get(key(d)) >= stallMS);
+// confirmed returns the last confirmed deadlocks that are still in found. It requests the next
+// confirmation in the background, because waiting for it would delay the whole page.
+function confirmed(found, read) {
+	if (!found.deadlocks.length || freshness() === "isolated") { // without a quorum, nothing progresses
+		confirmation = {deadlocks: []};
+		return [];
+	}
+	if (!confirming) {
+		confirming = true;
+		read().then(({deadlocks}) => { confirmation = {deadlocks}; }, (error) => {
+			if (error.name !== "AbortError") confirmation = {error};
+		}).finally(() => { confirming = false; });
+	}
+	if (confirmation.error) throw confirmation.error;
+	const claims = new Map(found.explanations.flatMap((e) => e.claims).map((c) => [c.path, c]));
+	const remains = (c) => String(claims.get(c.path)?.fence) === String(c.fence) && !claims.get(c.path).holds && claims.has(c.waits_for);
+	return confirmation.deadlocks.filter(({circle}) => circle.every(remains));
 }
 
 // readLocks returns what is held and waited for. partial means that some nodes were unreadable, and
 // suspected that a wait cycle may yet turn out to be a deadlock.
 export async function readLocks(signal) {
-	const requestedAt = performance.now();
 	const read = (query) => get("explain", {path: "/", query: {recursive: true, ...query}, signal});
 	const found = await read({unconfirmed: true}).catch((error) => {
 		if (error.status !== 400) throw error;
 		return read(); // an older server behind the same load balancer
 	});
-	const deadlocks = lasting(found.deadlocks, requestedAt), suspected = found.deadlocks.length > deadlocks.length;
+	const deadlocks = confirmed(found, read), suspected = found.deadlocks.length > deadlocks.length;
 	const has = (purpose) => found.explanations.some((e) => e.purpose === purpose);
 	return {...found, deadlocks, suspected, partial: has("unreadable"), truncated: has("truncated")};
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
 	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
@@ -15,7 +14,7 @@ import (
 
 const (
 	// Stall exceeds most critical sections, and is short enough for a person to wait for. The
-	// console applies it too, as stallMS in locks.js.
+	// console quotes it, as stallMS in locks.js.
 	Stall = 5 * time.Second
 
 	// pollEvery is the least delay that a cycle adds to a report.
@@ -24,111 +23,43 @@ const (
 
 // Suspects returns the cycles that are deadlocks unless they progress. Each claim's WaitsFor is a
 // holder, which belongs to the next claim's session.
-func Suspects(all []recipes.Explanation) [][]recipes.Claim {
-	ahead := predecessors(all)
-	owners := map[string]owner{}
-	for _, e := range all {
-		for _, c := range e.Claims {
-			owners[c.Path] = owner{c.Session.ID, c.Lease}
-		}
-	}
-	var direct []recipes.Explanation
-	seen := map[wait]bool{}
-	for _, e := range all {
-		if e.Purpose == recipes.PurposeElection { // candidates wait for as long as the leader is well
-			continue
-		}
-		claims := e.Holders()
-		for _, c := range e.Waiters() {
-			c.WaitsFor = ahead.first(c.Path)
-			if w := (wait{owners[c.Path], c.WaitsFor}); !seen[w] {
-				seen[w] = true
-				claims = append(claims, c)
-			}
-		}
-		e.Claims = claims
-		direct = append(direct, e)
-	}
-	return recipes.Circles(direct...)
-}
+func Suspects(all []recipes.Explanation) [][]recipes.Claim { return cycles(waitsIn(all)) }
 
-// An owner is a session or an etcd lease.
-type owner struct {
-	session client.SessionID
-	lease   string
-}
-
-// A wait stands for all of an owner's claims that wait for one holder.
-type wait struct {
-	owner  owner
-	holder string
-}
-
-// queues maps each waiter's node to one that is ahead of it.
-type queues map[string]string
-
-func predecessors(all []recipes.Explanation) queues {
-	ahead := queues{}
-	for _, e := range all {
-		holders := e.Holders()
-		for _, c := range e.Waiters() {
-			ahead[c.Path] = c.WaitsFor
-			if len(holders) == 1 && e.Purpose == recipes.PurposeSemaphore && nodepath.Parent(c.WaitsFor) != nodepath.Parent(c.Path) {
-				ahead[c.Path] = holders[0].Path
-			}
-		}
-	}
-	return ahead
-}
-
-// first returns the node at the head of a waiter's queue. It is not a claim if the queue waits for
-// a lock delay, or for any one of several permits.
-func (q queues) first(path string) string {
-	next, waits := q[path]
-	if !waits {
-		return path
-	}
-	delete(q, path) // separate snapshots of a queue could form a loop
-	q[path] = q.first(next)
-	return q[path]
-}
-
-// Confirm returns the suspects that make no progress for [Stall]. They must have been found in all.
-// It returns as soon as none is left. timeout bounds each request.
-func Confirm(
-	ctx context.Context, c *client.Client, all []recipes.Explanation, suspects [][]recipes.Claim, timeout time.Duration,
-) ([][]recipes.Claim, error) {
-	written := map[string]client.Zxid{}
-	for _, e := range all {
-		for _, claim := range e.Claims {
-			written[claim.Path] = claim.Stat.Mzxid
-		}
-	}
+// Confirm returns the cycles among the waiters and holders in all that last for [Stall]. It returns
+// as soon as no cycle is left. timeout bounds each request.
+func Confirm(ctx context.Context, c *client.Client, all []recipes.Explanation, timeout time.Duration) ([][]recipes.Claim, error) {
+	waits := waitsIn(all)
 	began := time.Now()
-	for watched := time.Duration(0); len(suspects) > 0 && watched < Stall; {
+	for watched := time.Duration(0); len(waits) > 0 && watched < Stall; {
 		if err := sleep.For(ctx, pollEvery); err != nil {
 			return nil, err
 		}
 		watched = time.Since(began) // before the reads, which may be slow
-		now, err := lastWrites(ctx, c, suspects, timeout)
+		written, err := lastWrites(ctx, c, waits, timeout)
 		if err != nil {
 			return nil, err
 		}
-		suspects = slices.DeleteFunc(suspects, func(cycle []recipes.Claim) bool {
-			return slices.ContainsFunc(cycle, func(w recipes.Claim) bool {
-				return now[w.Path] != written[w.Path] || now[w.WaitsFor] != written[w.WaitsFor]
-			})
-		})
+		// Drop claims rather than cycles: a busy lock may connect the same sessions as a stuck one.
+		changed := func(claim recipes.Claim) bool { return written[claim.Path] != claim.Stat.Mzxid }
+		for r := range resourcesOf(waits) {
+			r.holders = slices.DeleteFunc(r.holders, changed)
+		}
+		waits = prune(slices.DeleteFunc(waits, func(w wait) bool { return changed(w.Claim) }))
 	}
-	return suspects, nil
+	return cycles(waits), nil
 }
 
-// lastWrites returns the Mzxid of the cycles' waiters and holders, or 0 for those that are gone. A
-// holder that downgrades its lock changes it too.
-func lastWrites(ctx context.Context, c *client.Client, cycles [][]recipes.Claim, timeout time.Duration) (map[string]client.Zxid, error) {
+// lastWrites returns the Mzxid of the waiters and holders, or 0 for those that are gone. A holder
+// that downgrades its lock changes it too.
+func lastWrites(ctx context.Context, c *client.Client, waits []wait, timeout time.Duration) (map[string]client.Zxid, error) {
 	var paths []string
-	for _, w := range slices.Concat(cycles...) {
-		paths = append(paths, w.Path, w.WaitsFor)
+	for _, w := range waits {
+		paths = append(paths, w.Path)
+	}
+	for r := range resourcesOf(waits) {
+		for _, h := range r.holders {
+			paths = append(paths, h.Path)
+		}
 	}
 	slices.Sort(paths)
 	written := map[string]client.Zxid{}

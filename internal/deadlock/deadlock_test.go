@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/sleep"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -50,6 +51,10 @@ func TestSuspects(t *testing.T) {
 		"own permit":                  {semaphore, "Aba", "", "a2>A0"},
 		"another's permit":            {semaphore, "Abb", "", ""},
 		"one of several permits":      {semaphore, "ABaa", "", ""},
+		"all of several permits":      {semaphore, "AAaa", "", "a2>A0"},
+		"each holder wants another":   {semaphore, "ABab", "", "a2>B1 b3>A0"},
+		"two readers upgrade":         {lock, "ABab", "", "a2>B1 b3>A0"},
+		"one of two readers upgrades": {lock, "ABa", "", "a2>A0"},
 		"each leads one election":     {election, "Ab", "Ba", ""},
 	} {
 		var got []string
@@ -92,11 +97,71 @@ func TestConfirm(t *testing.T) {
 					t.Fatalf("%d suspects, %v", len(suspects), err)
 				}
 				began := time.Now()
-				found, err := Confirm(ctx, c, all, suspects, time.Second)
+				found, err := Confirm(ctx, c, all, time.Second)
 				if took := time.Since(began); err != nil || len(found) != deadlocks || took > min(hold, Stall)+2*pollEvery {
 					t.Errorf("%d deadlocks after %v, %v", len(found), took, err)
 				}
 			})
 		})
 	}
+}
+
+func TestSuspectsCountPermits(t *testing.T) {
+	for wanted, want := range map[int]int{2: 0, 3: 1} {
+		e := queue("/x", recipes.PurposeSemaphore, "ABa")
+		e.Permits, e.Claims[2].Permits = 3, wanted
+		if got := Suspects([]recipes.Explanation{e}); len(got) != want {
+			t.Errorf("a holder wants %d more of 3 permits: %d suspects, want %d", wanted, len(got), want)
+		}
+	}
+}
+
+// The leader waits for a lock that the other candidate requested at zxid 10.
+func TestSuspectsTellStandbysFromBlockedCandidates(t *testing.T) {
+	for campaigned, want := range map[client.Zxid]int{9: 0, 11: 1} {
+		election, lock := queue("/x", recipes.PurposeElection, "Ab"), queue("/y", recipes.PurposeLock, "Ba")
+		election.Claims[1].Stat.Czxid, lock.Claims[0].Stat.Czxid = campaigned, 10
+		if got := Suspects([]recipes.Explanation{election, lock}); len(got) != want {
+			t.Errorf("campaign at zxid %d: %d suspects, want %d", campaigned, len(got), want)
+		}
+	}
+}
+
+// Two sessions deadlock, and also take turns at a lock that sorts first.
+func TestConfirmSeesPastBusyLock(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		a, b := cluster.Client(t), cluster.Client(t)
+		var workers sync.WaitGroup
+		defer workers.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		lock := func(c *client.Client, path string, hold time.Duration) {
+			workers.Go(func() {
+				for ctx.Err() == nil {
+					if h, err := recipes.NewLock(c, path).Acquire(ctx); err == nil {
+						_ = sleep.For(ctx, hold)   // cancelled when the test ends
+						_ = h.Release(t.Context()) // a failure shows as a deadlock
+					}
+				}
+			})
+			time.Sleep(time.Second) // virtual
+		}
+		lock(a, "/x", time.Hour)
+		lock(b, "/y", time.Hour)
+		lock(a, "/y", time.Hour)
+		lock(b, "/x", time.Hour)
+		lock(a, "/busy", 700*time.Millisecond)
+		lock(b, "/busy", 700*time.Millisecond)
+		for look := range 6 {
+			all, err := recipes.ExplainTree(ctx, a, "/")
+			if err != nil {
+				t.Fatal(err)
+			}
+			found, err := Confirm(ctx, a, all, time.Second)
+			if err != nil || len(found) != 1 || len(found[0]) != 2 || strings.Contains(found[0][0].Path+found[0][1].Path, "busy") {
+				t.Errorf("look %d: %v, %v", look, found, err)
+			}
+		}
+	})
 }

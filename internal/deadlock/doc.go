@@ -4,4 +4,7 @@
 // waits for itself, may just be busy. A cycle counts as a deadlock only if each of its waits is for
 // a holder, and all those waits and holders last for [Stall]. That takes observation: a node
 // records when its lock was requested, but not when it was granted.
+//
+// A healthy standby waits for as long as its leader is well. A candidate therefore counts only if it
+// began to campaign after it had requested a lock or permit that it holds and someone waits for.
 package deadlock

@@ -158,7 +158,7 @@ func (r *deadlock) PrintText(o *Output) {
 	if len(r.claims) > 1 {
 		who = fmt.Sprintf("%d sessions wait for each other", len(r.claims))
 	}
-	o.Printf("DEADLOCK, unless a session does several things at a time: %s:\n", who)
+	o.Printf("DEADLOCK: %s:\n", who)
 	for _, c := range r.claims {
 		if c.Lease != "" {
 			o.Printf("  lease %s by %s waits for %s\n", c.Lease, c.Path, c.WaitsFor)
