@@ -50,15 +50,22 @@
 // Unavailable. Calls that require a leader fail after 3 s, and lock waits and election observers
 // after 30 s more.
 //
-// The Go client makes 100 attempts at a read, grant or revocation. Once 13 attempts of one call have
-// failed here, its client has no better server, and further ones wait: up to 1 s during those 30 s,
-// and then 7 s as on etcd. The port infers that from their timing (see retries.go), so it can err:
+// etcd's Go client makes 100 attempts at a read, grant or revocation. After 13 retries of one call
+// have failed here, the port assumes that the client has no better server and holds further ones:
+// for up to 1 s each during those 30 s, and then for 7 s as on etcd.
 //
-//   - A loop that repeats one read without a new deadline looks like a retry, if it returns to this
-//     server every 20 to 60 ms. During the first 30 s, multiples of 250 ms more count too.
+// Repeated revocations of one lease always count as retries. Other retries are recognized by their
+// timing (see retries.go), and are held for at most two minutes from the first hold. Identical calls
+// on one connection share those two minutes. The timing can mislead in both directions:
+//
+//   - A loop that repeats one read, without a deadline or under a shared one, is held if it returns
+//     to this server every 20 to 60 ms. With three servers, that is a sleep of 10 to 30 ms. During
+//     the first 30 s, so is a loop that returns after 270 to 310 ms, 520 to 560 ms, and so on.
 //     Frequent independent reads of one key without deadlines are occasionally held for a moment.
-//   - A call can go unrecognized, and give up after about 30 s: with over 30 ms of latency, beside
-//     identical calls, or if its client spreads many calls over several servers without a quorum.
+//   - A call can go unrecognized if its client reaches several servers without a quorum, if
+//     identical calls run beside it, or if the latency exceeds 30 ms. It then fails about 30 s into
+//     the outage, or after about 2 s if it began later. The test for loops on a ticker fails an
+//     occasional attempt at once, which brings that failure forward by 250 ms.
 //
 // # Revisions
 //

@@ -231,25 +231,31 @@ func TestGoClientOutlastsPartition(t *testing.T) {
 func TestPollerKeepsLeavingCutOffServer(t *testing.T) {
 	const ms = time.Millisecond
 	for _, test := range []struct {
-		pause            time.Duration
-		deadline, ticker bool
+		pause                    time.Duration
+		deadline, shared, ticker bool
 	}{
 		{pause: 5 * ms}, {pause: 50 * ms}, {pause: 250 * ms}, {pause: 15 * ms, deadline: true},
 		{pause: 40 * ms, ticker: true}, {pause: 100 * ms, ticker: true},
+		{pause: 50 * ms, ticker: true}, {pause: 100 * ms, shared: true},
 	} {
 		t.Run(fmt.Sprint(test), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				c := start(t, 3)
 				e := c.etcd(0, 1, 2)
+				must(e.Get(t.Context(), "a")) // a client that is still connecting may try one server twice
 				c.Partition([]int{0}, []int{1, 2})
 				time.Sleep(10 * time.Second) // virtual
 				pause := func() { time.Sleep(test.pause) }
 				if ticks := time.Tick(test.pause); test.ticker {
 					pause = func() { <-ticks }
 				}
+				shared, stop := context.WithTimeout(t.Context(), time.Hour)
+				defer stop()
 				for end := time.Now().Add(30 * time.Second); time.Now().Before(end); pause() {
 					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-					if !test.deadline {
+					if test.shared {
+						ctx = shared
+					} else if !test.deadline {
 						ctx = t.Context()
 					}
 					began := time.Now()
@@ -258,6 +264,43 @@ func TestPollerKeepsLeavingCutOffServer(t *testing.T) {
 					if took := time.Since(began); took > 2*failoverWait {
 						t.Fatalf("a read took %v", took)
 					}
+				}
+			})
+		})
+	}
+}
+
+// This loop has the timing of a retry.
+func TestMistakenPollerRegainsItsSpeed(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 3)
+		e := c.etcd(0, 1, 2)
+		c.Partition([]int{0}, []int{1, 2})
+		time.Sleep(35 * time.Second) // virtual
+		free := time.Now().Add(guessMax + 2*time.Second)
+		for time.Since(free) < 3*time.Second {
+			began := time.Now()
+			must(e.Get(t.Context(), "a"))
+			if took := time.Since(began); took > failoverWait && time.Now().After(free) {
+				t.Fatalf("a read took %v", took)
+			}
+			time.Sleep(20 * time.Millisecond) // virtual
+		}
+	})
+}
+
+func TestRevocationIsHeldWhateverItsTiming(t *testing.T) {
+	for _, pause := range []time.Duration{0, 100 * time.Millisecond, backend.RequestTimeout} {
+		t.Run(pause.String(), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				var r retries
+				for attempt := range 100 {
+					s, _ := r.begin(1, true, time.Time{}, backend.Isolated)
+					if held := r.holds(s, time.Now()); held != (attempt >= holdAfter) {
+						t.Fatalf("pause %v, attempt %d: held is %v", pause, attempt, held)
+					}
+					r.end(s, true)
+					time.Sleep(pause) // virtual
 				}
 			})
 		})

@@ -8,13 +8,16 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
 
-// A server without a quorum fails calls early, so that their clients try another. The Go client
+// A server without a quorum fails calls early, so that their clients try another. etcd's Go client
 // makes only 100 attempts, however, and would use them up if it has no other server. Its attempts
 // are not numbered, so the port tells them from new calls by three signs:
 //
 //   - They have the same request and the same deadline.
 //   - Each follows a failure, at once or after the client's backoff, and a quarter do back off.
 //   - They stop arriving while the port withholds the failures.
+//
+// The deadline alone proves nothing, because a loop's reads often share one context. A revocation
+// needs only the first sign, because a program does not repeat one that succeeded elsewhere.
 const (
 	// The Go client backs off for 25 ms ± 10% whenever it has tried a majority of its endpoints, so
 	// at least every fourth attempt with up to seven. backoffMax allows for two, or a slow network.
@@ -28,6 +31,10 @@ const (
 	// latePenalty is what a late attempt takes from a single call's score. It may be a retry that
 	// has visited many other servers.
 	latePenalty = 2
+
+	// guessMax is how long a series is held on the evidence of its timing. A fast polling loop can
+	// have the same timing, so this limits both its slowdown and the outage that a call outlasts.
+	guessMax = 2 * time.Minute
 
 	// seriesIdleMax is how long a series lasts without an attempt, and seriesMax how many there may
 	// be, in a few MiB.
@@ -45,6 +52,9 @@ type series struct {
 	score    int         // attempts that looked like retries
 	hurried  int         // attempts for which a backoff is still due
 	stranded bool        // the score has reached holdAfter per call, and is still at least holdAfter
+
+	revokes    bool      // the request is a revocation
+	strandedAt time.Time // when stranded was first set
 }
 
 // calls returns how many calls the series has if its attempts are retries.
@@ -67,6 +77,8 @@ func (s *series) begin(now time.Time, state backend.QuorumState) {
 		s.hurried = max(s.hurried-backoffEvery, 0)
 	}
 	switch {
+	case s.revokes:
+		s.score++
 	case s.hurried >= backoffEvery*s.calls(), pause > backoffMax && s.calls() > 1:
 		s.score, s.hurried = 0, 0
 	case pause > backoffMax:
@@ -75,6 +87,9 @@ func (s *series) begin(now time.Time, state backend.QuorumState) {
 		s.score = min(s.score+1, (holdAfter+2*latePenalty)*s.calls())
 	}
 	s.stranded = s.score >= holdAfter*s.calls() || s.stranded && s.score >= holdAfter
+	if s.stranded && s.strandedAt.IsZero() {
+		s.strandedAt = now
+	}
 }
 
 // retries holds the series of a port that has no quorum. It is safe for concurrent use.
@@ -87,14 +102,14 @@ type retries struct {
 
 // begin adds an attempt to its series, which it returns with its score. request is a hash that
 // includes the connection.
-func (r *retries) begin(request uint64, deadline time.Time, state backend.QuorumState) (_ *series, score int) {
+func (r *retries) begin(request uint64, revokes bool, deadline time.Time, state backend.QuorumState) (_ *series, score int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
 	if now.Sub(r.sweptAt) >= failoverWait {
 		r.sweep(now)
 	}
-	s, known := &series{deadline: deadline}, r.byRequest[request]
+	s, known := &series{deadline: deadline, revokes: revokes}, r.byRequest[request]
 	if i := slices.IndexFunc(known, func(s *series) bool { return s.deadline.Sub(deadline).Abs() <= backoffMax }); i >= 0 {
 		s = known[i]
 	} else if r.count < seriesMax {
@@ -109,7 +124,7 @@ func (r *retries) begin(request uint64, deadline time.Time, state backend.Quorum
 func (r *retries) holds(s *series, arrived time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return s.stranded && !s.joinedAt.After(arrived)
+	return s.stranded && !s.joinedAt.After(arrived) && (s.revokes || time.Since(s.strandedAt) < guessMax)
 }
 
 // end records the outcome of an attempt of s.
