@@ -146,19 +146,21 @@ func (l *packageLogger) Panicf(format string, args ...any) {
 	panic(text)
 }
 
-const replaceServer = "restore a backup with coxswain restore --replace if it is the cluster's only server, and otherwise " +
-	"remove this server from the cluster and add a new one with an id that was never used"
+const replaceServer = "remove this server from the cluster and add a new one with an id that was never used"
 
 // CheckDisk is the remedy for a failure to read or write a log file.
 const CheckDisk = "check the disk of the data directory before starting it again; if it is then refused, or stops in the same way, " + replaceServer
+
+// restoreSoleServer follows every remedy, because a panic does not show the size of the cluster.
+const restoreSoleServer = "; if it is the cluster's only server, restore a backup with coxswain restore --replace instead"
 
 // remedy returns advice for a Dragonboat panic.
 func remedy(text string) string {
 	if strings.Contains(text, "invalid commitTo") {
 		return "this server has acknowledged entries that are not in its log any more, because the end of the log was lost or the data " +
-			"directory is an old copy: do not start it again, " + replaceServer
+			"directory is an old copy: do not start it again, " + replaceServer + restoreSoleServer
 	}
-	return CheckDisk
+	return CheckDisk + restoreSoleServer
 }
 
 func (l *packageLogger) write(level zerolog.Level, format string, args []any) {
