@@ -46,17 +46,27 @@ func TestTurnSchedulerSharesLockWithApply(t *testing.T) {
 // openEtcd returns the backend's client for a new connection to the etcd port.
 func openEtcd(t *testing.T, s *Server) etcd.Client {
 	t.Helper()
+	return openEtcdClients(t, s, 1)[0]
+}
+
+// openEtcdClients is like openEtcd for n connections. Call either only once per server: each call
+// starts an accept loop, and any loop may get a connection.
+func openEtcdClients(t *testing.T, s *Server, n int) (clients []etcd.Client) {
+	t.Helper()
 	open(t, s)
 	accepted := make(chan etcd.Conn)
 	s.Etcd().Serve(func(c etcd.Conn) { accepted <- c })
-	dial(t, s, s.EtcdAddr())
-	c := <-accepted
-	t.Cleanup(func() { c.Close() })
-	client, err := c.Client("", budget.Connect)
-	if err != nil {
-		t.Fatal(err)
+	for range n {
+		dial(t, s, s.EtcdAddr())
+		c := <-accepted
+		t.Cleanup(func() { c.Close() })
+		client, err := c.Client("", budget.Connect)
+		if err != nil {
+			t.Fatal(err)
+		}
+		clients = append(clients, client)
 	}
-	return client
+	return clients
 }
 
 func TestEtcdStreamAwaitsTurnOnlyForBurst(t *testing.T) {

@@ -40,7 +40,8 @@ type leavingWriter func(t *testing.T, s *Server, bytes int) (start, leave func()
 
 func etcdLeavingWriter(exits bool) leavingWriter {
 	return func(t *testing.T, s *Server, bytes int) (start, leave func(), applied func() bool) {
-		writer, reader := openEtcd(t, s), openEtcd(t, s)
+		clients := openEtcdClients(t, s, 2)
+		writer, reader := clients[0], clients[1]
 		call, cancel := context.WithCancel(t.Context())
 		start = func() {
 			go writer.Do(call, &kv.Op{Kind: kv.Put, Span: kv.Span{Key: "a"}, Value: make([]byte, bytes)}, false, time.Second)
