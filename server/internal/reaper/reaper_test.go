@@ -189,7 +189,8 @@ func TestNothingIsProposedDuringImport(t *testing.T) {
 		if l.apply(&b); !last {
 			l.write(0, emptied("/c", 1, 1)...)
 		}
-		if l.now += sweepEveryMS; l.Tick(l.st, l.now, true, l.freeBytes) != last {
+		l.now += sweepEveryMS
+		if l.Tick(l.st, l.now, true, l.freeBytes) != last {
 			t.Errorf("after part %d, a round is needed: %t", i, !last)
 		}
 	}
