@@ -41,11 +41,11 @@ require (
 	go.uber.org/goleak v1.3.0 // tests: goroutine leaks
 	go.uber.org/zap v1.27.1 // tests: etcd's client
 	go.yaml.in/yaml/v3 v3.0.6 // the configuration file
-	golang.org/x/crypto v0.58.0 // Argon2id password hashing
-	golang.org/x/mod v0.41.0 // tests: module packaging and versions
-	golang.org/x/net v0.61.0 // listener limits
-	golang.org/x/sync v0.24.0 // weighted semaphores, error groups
-	golang.org/x/sys v0.49.0 // system calls
+	golang.org/x/crypto v0.62.0 // Argon2id password hashing
+	golang.org/x/mod v0.43.0 // tests: module packaging and versions
+	golang.org/x/net v0.65.0 // listener limits
+	golang.org/x/sync v0.25.0 // weighted semaphores, error groups
+	golang.org/x/sys v0.51.0 // system calls
 	golang.org/x/time v0.15.0 // tests: the reference for the rate limiter
 	google.golang.org/genproto/googleapis/api v0.0.0-20261208174415-ec42e8b014cb // the etcd port's JSON routes
 	google.golang.org/grpc v1.84.0 // the etcd port and the gRPC resolver
@@ -82,7 +82,7 @@ require (
 	github.com/jcmturner/dnsutils/v2 v2.0.0 // indirect
 	github.com/jcmturner/gofork v1.7.6 // indirect
 	github.com/jcmturner/rpc/v2 v2.0.3 // indirect
-	github.com/klauspost/compress v1.11.13 // indirect
+	github.com/klauspost/compress v1.20.5 // indirect
 	github.com/kr/pretty v0.3.1 // indirect
 	github.com/kr/text v0.2.0 // indirect
 	github.com/mattn/go-colorable v0.1.14 // indirect
@@ -101,7 +101,7 @@ require (
 	go.opentelemetry.io/otel/log v1.47.0 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
 	golang.org/x/exp v0.0.0-20200513190911-00229845015e // indirect
-	golang.org/x/text v0.43.0 // indirect
-	golang.org/x/tools v0.51.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
+	golang.org/x/tools v0.53.0 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261208174415-ec42e8b014cb // indirect
 )
