@@ -21,6 +21,11 @@ type window struct {
 	began      time.Time
 	confirmed  bool // the follower has acknowledged a part of the run
 
+	// diverged is set while the follower's log ends with entries that conflict with the leader's.
+	// The leader steps back through them one rejection at a time. Appends are empty meanwhile, or
+	// every step would send the whole backlog again.
+	diverged bool
+
 	inFlight []flight
 	bytes    int  // sum over inFlight
 	draining bool // the window overflowed, and stays closed until inFlight is empty
@@ -35,6 +40,10 @@ type flight struct {
 // admit strips from the append m the entries that were already sent or do not fit. It reports
 // whether the leader should stop reading ahead for this follower.
 func (w *window) admit(m *raftpb.Message, now time.Time) (pause bool) {
+	if w.diverged && m.Term == w.term {
+		m.Entries = nil
+		return true
+	}
 	if m.Term != w.term || m.LogIndex < w.from || m.LogIndex > w.last && len(w.inFlight) == 0 {
 		*w = window{term: m.Term, from: m.LogIndex, last: m.LogIndex, lastTerm: m.LogTerm, began: now}
 	}
@@ -62,6 +71,16 @@ func (w *window) admit(m *raftpb.Message, now time.Time) (pause bool) {
 func (w *window) respond(m *raftpb.Message, now time.Time) (lost bool) {
 	if m.Term != w.term {
 		return false
+	}
+	if w.diverged {
+		if !m.Reject {
+			*w = window{}
+		}
+		return false
+	}
+	if m.Reject && m.LogIndex <= m.Hint { // Hint is the follower's last index
+		*w = window{term: w.term, diverged: true}
+		return true
 	}
 	if m.Reject {
 		// One gap makes the follower reject every append behind it, and those rejections keep

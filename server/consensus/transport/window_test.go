@@ -21,7 +21,8 @@ type catchUp struct {
 	streaming, waiting bool
 
 	appends, responses []raftpb.Message
-	stored             uint64 // the follower's last index
+	stored             uint64 // the follower's last index that matches the leader's log
+	conflicting        uint64 // the follower's entries after stored, from another leader
 	sent               int    // entries that passed the window
 }
 
@@ -48,10 +49,12 @@ func (c *catchUp) replicate() {
 }
 
 func (c *catchUp) deliverAppend(m raftpb.Message) {
-	r := raftpb.Message{Term: m.Term, LogIndex: m.LogIndex, Reject: m.LogIndex > c.stored, Hint: c.stored}
+	r := raftpb.Message{Term: m.Term, LogIndex: m.LogIndex, Reject: m.LogIndex > c.stored, Hint: c.stored + c.conflicting}
 	if !r.Reject {
 		r.LogIndex += uint64(len(m.Entries))
-		c.stored = max(c.stored, r.LogIndex)
+		if r.LogIndex > c.stored {
+			c.stored, c.conflicting = r.LogIndex, 0
+		}
 	}
 	c.responses = append(c.responses, r)
 }
@@ -75,7 +78,8 @@ func (c *catchUp) deliverResponse(r raftpb.Message) {
 }
 
 // Under any schedule, every append is valid and the follower catches up. Without loss, no entry is
-// sent twice and the unacknowledged data stays within the window.
+// sent twice and the unacknowledged data stays within the window. Conflicting entries at the
+// follower cost one more append, however many there are.
 func TestWindowModel(t *testing.T) {
 	const last = 200
 	log, cmd := make([]raftpb.Entry, last+1), make([]byte, modelEntryBytes)
@@ -86,6 +90,10 @@ func TestWindowModel(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		had, loss, heartbeats := rng.Uint64N(last), float64(seed%2)/20, 1+rng.IntN(4)
 		c := &catchUp{t: t, log: log, next: last + 1, stored: had}
+		wasted := 0
+		if seed%4 >= 2 {
+			c.conflicting, wasted = 1+rng.Uint64N(30), modelChunk
+		}
 		for step := 0; c.match < last; step++ {
 			if step == 1_000_000 {
 				t.Fatalf("seed %d: stuck at index %d", seed, c.match)
@@ -106,11 +114,11 @@ func TestWindowModel(t *testing.T) {
 					c.deliverResponse(r)
 				}
 			}
-			if open := c.sent - int(max(c.match, had)-had); loss == 0 && (open-modelChunk)*modelEntryBytes > windowBytes {
+			if open := c.sent - wasted - int(max(c.match, had)-had); loss == 0 && (open-modelChunk)*modelEntryBytes > windowBytes {
 				t.Fatalf("seed %d: %d entries are unacknowledged", seed, open)
 			}
 		}
-		if loss == 0 && c.sent != int(last-had) {
+		if loss == 0 && c.sent > int(last-had)+wasted {
 			t.Fatalf("seed %d: sent %d entries to a follower that lacked %d", seed, c.sent, last-had)
 		}
 	}
