@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"strings"
-	"time"
 	"unique"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -155,8 +154,6 @@ func (c *core) secret() Secret {
 type logins struct {
 	sent, accepted, rejected Secret // the latest of each
 	rejections               int    // since the latest success
-
-	expiredSince time.Time // when a majority of servers began rejecting the expired certificate
 }
 
 // choose returns the secret for the next login: the configured secret or, if that was just
@@ -205,46 +202,6 @@ func (c *core) loginFailed(err error) {
 	if !c.logins.failed(c.secret()) {
 		c.endRejected(err)
 	}
-}
-
-// checkCertificate terminates the client once an expired certificate has kept it disconnected long
-// enough for its session to expire. After that, a renewed certificate could not save the session.
-// Sessions do not expire while the cluster has no quorum, so the time counts only while a majority
-// of servers are reachable and reject the certificate.
-func (c *core) checkCertificate() {
-	if c.cfg.Renew || c.cfg.Level == Stale || c.cfg.Handover.takeover(time.Now()).Lasting {
-		return // these clients can continue however late the certificate is renewed
-	}
-	var rejection error
-	rejecting := map[string]bool{}
-	for _, a := range c.dialer.Failures() {
-		if errors.Is(a.Err, conn.ErrCertificateExpired) {
-			rejection = a.Err
-			rejecting[a.Server] = true
-		}
-	}
-	if 2*len(rejecting) <= len(c.cfg.Servers) {
-		c.logins.expiredSince = time.Time{}
-		return
-	}
-	if c.logins.expiredSince.IsZero() {
-		c.logins.expiredSince = time.Now()
-	}
-	c.mu.Lock()
-	timeout := c.session.Timeout()
-	c.mu.Unlock()
-	// Wait for two timeouts, because a leader elected in the meantime grants every session a full
-	// timeout again.
-	if time.Since(c.logins.expiredSince) >= 2*timeout+expiryMargin {
-		c.endRejected(&machine.Rejection{Code: wire.CodeAuthFailed, Detail: rejection.Error()})
-	}
-}
-
-// renewalOverdue reports whether servers have rejected the expired certificate for too long to
-// treat it as an outage. The caller must hold mu.
-func (c *core) renewalOverdue() bool {
-	since := c.status.expiredAt
-	return !since.IsZero() && time.Since(since) >= max(renewalPatience, c.session.Timeout())
 }
 
 // endRejected ends the client with err, a rejection of its credentials.

@@ -144,6 +144,7 @@ func (c *core) attach(nc net.Conn, addr string) (link *conn.Conn, final bool, er
 		return nil, ok && (rejection.Code.EndsSession() || rejection.Code == wire.CodeAuthFailed), err
 	}
 	c.logins.succeeded()
+	c.status.certificate = certificateExpiry{}
 	link.Addr, c.conn = addr, link
 	c.deliver()
 	return link, false, nil
@@ -310,9 +311,6 @@ func (c *core) unreached() {
 	if hopeless && c.status.state == Connecting {
 		c.end(err)
 		return
-	}
-	if c.status.state != Connecting && c.status.expiredAt.IsZero() && errors.Is(err, conn.ErrCertificateExpired) {
-		c.status.expiredAt = time.Now()
 	}
 	c.session.Unreached(err)
 }

@@ -28,15 +28,16 @@ type status struct {
 	state     State
 	changed   chan struct{} // closed at the next change
 	lostAt    time.Time     // when the newest connection was lost
-	expiredAt time.Time     // when a server first rejected the expired certificate since then
 	closing   bool          // Close was called
 	exporting bool          // Export was called
 	moving    bool          // the session has left its server for a better one
+
+	certificate certificateExpiry
 }
 
 func (s *status) set(state State) {
 	if s.state == Connected {
-		s.lostAt, s.expiredAt = time.Now(), time.Time{}
+		s.lostAt = time.Now()
 	}
 	s.state = state
 	close(s.changed)
