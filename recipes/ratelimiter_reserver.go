@@ -93,7 +93,8 @@ func pendingOf(batch []*tokenRequest) []*tokenRequest {
 
 // useReservation is takeTokens while a reservation is held.
 func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (time.Duration, error) {
-	switch offline, _ := isOffline(v.node.c); {
+	offline, _ := isOffline(v.node.c)
+	switch {
 	case offline:
 	case time.Until(v.held.due) > 2*rereadTimeout:
 		ctx, cancel := context.WithTimeout(ctx, rereadTimeout)
@@ -139,10 +140,9 @@ func (v *reserver) recheckLimit(ctx context.Context, batch []*tokenRequest) {
 // a bucket that holds level tokens, could serve it in time. The other requests are hopeless; triage
 // sets their err but does not finish them.
 func (v *reserver) triage(batch []*tokenRequest, level float64) (viable, hopeless []*tokenRequest) {
-	b, ahead := v.view.Bucket, 0
-	b.Level = level
+	ahead := 0
 	for _, r := range pendingOf(batch) {
-		wait := refillTime(b.Missing(int64(r.n))+float64(ahead-v.held.tokens), b.Rate)
+		wait := refillTime(v.view.missingAt(level, r)+float64(ahead-v.held.tokens), v.view.Rate)
 		if ahead+r.n <= v.held.tokens {
 			wait = v.held.timeUntil(ahead + r.n)
 		}

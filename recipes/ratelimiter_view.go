@@ -115,11 +115,16 @@ func (r *tokenRequest) horizon() time.Duration {
 	return horizonMin + time.Since(r.began)/horizonAgeDivisor
 }
 
+// missingAt returns how many tokens must refill before r can be served, if the bucket is at level.
+func (b *bucketView) missingAt(level float64, r *tokenRequest) float64 {
+	bucket := b.Bucket
+	bucket.Level = level
+	return bucket.Missing(int64(r.n))
+}
+
 // debtBefore returns how long it takes until the tokens ahead of r are due, if the bucket is at level.
 func (b *bucketView) debtBefore(r *tokenRequest, level float64) time.Duration {
-	now := b.Bucket
-	now.Level = level
-	return refillTime(now.Missing(int64(r.n))-float64(r.n), b.Rate)
+	return refillTime(b.missingAt(level, r)-float64(r.n), b.Rate)
 }
 
 // pauseBefore returns how long to wait before asking for r's tokens. The longer a request has
