@@ -120,6 +120,13 @@ func (r *round) isDue(l *lane, n *znode.Node) bool {
 		return r.isQueueDue(l, n)
 	case r.isNative(n):
 		return !l.forQueues
+	}
+	return r.isDueForZooKeeper(l, n)
+}
+
+// isDueForZooKeeper is isDue for a container on which a ZooKeeper client may depend.
+func (r *round) isDueForZooKeeper(l *lane, n *znode.Node) bool {
+	switch {
 	case r.uses[n.Path()] == kazoo:
 		return false
 	case n.Created() == 0:

@@ -69,7 +69,7 @@ func (r *round) isQueueDue(l *lane, items *znode.Node) bool {
 		return false
 	}
 	spare := r.spares.byPath[items.Path()]
-	isCurrent := spare != nil && spare.generation == r.spares.generation
+	isCurrent := r.spares.isCurrent(spare)
 	tree := r.st.Tree()
 	if isPermanent(tree, items) || hasConsumer(tree, items) || r.claimAnchor(items) {
 		r.spares.remove(items.Path())
@@ -118,7 +118,7 @@ func (r *Reaper) queueUsed(items string) {
 // isGraceOver reports whether a queue has been empty for long enough to be reaped.
 func (r *round) isGraceOver(l *lane, items *znode.Node) bool {
 	if !r.isNative(items) {
-		return r.uses[items.Path()] != kazoo && r.hasWaited(l, items, r.Timing.GraceMS)
+		return r.isDueForZooKeeper(l, items)
 	}
 	l.hasQueues = true
 	return r.hasWaited(l, items, queueGraceMS)

@@ -86,8 +86,11 @@ func newSpareQueue(tree *znode.Tree, items *znode.Node) *spareQueue {
 // isSettled reports whether path is the items container of a spare queue that needs no inspection.
 func (s *spares) isSettled(path string) bool {
 	q := s.byPath[path]
-	return q != nil && q.generation == s.generation && !q.evicted && !q.belowTTL
+	return s.isCurrent(q) && !q.evicted && !q.belowTTL
 }
+
+// isCurrent reports whether q, which may be nil, was accounted for under the present quotas.
+func (s *spares) isCurrent(q *spareQueue) bool { return q != nil && q.generation == s.generation }
 
 // put adds the queue with the given items container, or updates it.
 func (s *spares) put(tree *znode.Tree, items *znode.Node) {
