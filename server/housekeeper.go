@@ -84,7 +84,10 @@ func (h *housekeeper) run(ctx context.Context) {
 			next |= proposer.Beat
 		}
 		leader := h.raft.IsLeader()
-		freeBytes := h.resources.freeBytes()
+		var freeBytes int64 // only the leader's reaper needs it
+		if leader {
+			freeBytes = h.resources.freeBytes()
+		}
 		h.replica.read(func(st *store) {
 			if leader && !paused {
 				advance := h.replica.timekeeper.Due(now, st.Sessions().Overdue())
