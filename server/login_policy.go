@@ -130,19 +130,21 @@ func (p *loginPolicy) close() { p.auth.door.Close() }
 func (p *loginPolicy) closeExpired(ctx context.Context) {
 	checkFiles, stop := duty.Background(func() {
 		_ = p.problems.Task(uint64(p.me), "reading the super user and JAAS files").Run(duty.StallLimit, func() error {
-			closeRevoked(p.auth.changedSuperUser())
-			closeRevoked(p.auth.changedSASL(p.config.ZooKeeper.sasl))
+			reportAndDisconnect(p.auth.changedSuperUser())
+			reportAndDisconnect(p.auth.changedSASL(p.config.ZooKeeper.sasl))
 			return nil // removing a file is a way to revoke its logins
 		})
 	})
 	defer stop()
 	repeat(ctx, machineClock{}, loginExpiryEvery, func(time.Time) {
-		closeRevoked(p.auth.revoked(p.replica.users()))
+		reportAndDisconnect(p.auth.revoked(p.replica.users()))
 		checkFiles()
 	})
 }
 
-func closeRevoked(revoked []revocation) {
+// reportAndDisconnect closes connections whose credentials became invalid without a log entry. For
+// revocations that are in the log, see replica.closeRevoked.
+func reportAndDisconnect(revoked []revocation) {
 	for _, r := range revoked {
 		if c, ok := r.caller.endpoint.(*conn); ok {
 			c.reportRevoked()
