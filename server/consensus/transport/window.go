@@ -85,7 +85,8 @@ func (w *window) respond(m *raftpb.Message, now time.Time) (lost bool) {
 	if m.Reject {
 		// One gap makes the follower reject every append behind it, and those rejections keep
 		// arriving after the next run has begun.
-		if lost = w.confirmed || now.Sub(w.began) >= staleRejectionsFor; lost {
+		lost = w.confirmed || now.Sub(w.began) >= staleRejectionsFor
+		if lost {
 			*w = window{}
 		}
 		return lost
