@@ -125,6 +125,29 @@ func TestConfigHistoryIsBounded(t *testing.T) {
 	}
 }
 
+// Writers with different limits take turns. Each keeps the newest versions, but deletes at most 100
+// older ones at a time.
+func TestConfigHistoryOverManyVersions(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		c := view(t, tree(t))
+		version, kept := 0, 0
+		for _, turn := range []struct{ history, limit, sets int }{{5000, 1000, 220}, {1, 1, 4}, {50, 50, 60}, {49, 49, 2}, {0, 1, 2}} {
+			cf := recipes.NewConfig(c, "/c", recipes.WithHistory[limits](turn.history))
+			for range turn.sets {
+				version++
+				kept = max(min(kept+1, turn.limit), kept+1-100)
+				set, err := cf.Set(t.Context(), limits{version})
+				must(t, err)
+				names, _, err := c.Children(t.Context(), "/c")
+				must(t, err)
+				if oldest := fmt.Sprintf("v-%010d", version-kept+1); set.Version != int64(version) || len(names) != kept || names[0] != oldest {
+					t.Fatalf("version %d is numbered %d, with %d versions from %s; want %d from %s", version, set.Version, len(names), names[0], kept, oldest)
+				}
+			}
+		}
+	})
+}
+
 func TestConfigChangeThatExpectsAVersion(t *testing.T) {
 	cf, c := configs(t)
 	first, err := cf.Set(within(t), limits{1}, recipes.IfCurrent(0))
