@@ -10,7 +10,7 @@ import (
 // Identity is a client's authenticated identity.
 type Identity struct {
 	User  string // logged-in user; empty if anonymous
-	Super bool   // the server vouches for it as an administrator, as for the bootstrap user
+	Super bool   // administrator regardless of roles, such as the bootstrap user
 	IDs   []ID   // identities in other schemes: address, certificate, digests
 
 	// Credential identifies the password or token that User logged in with, so that revoking it

@@ -147,9 +147,9 @@ func (t *Table) Members(n Namespace) []string {
 	return slices.Compact(users)
 }
 
-// Home returns the namespace that a user's requests are charged to: the first whose full role the
-// user has, or else the first whose reader role the user has. Administrators have none, so that
-// limits cannot lock them out.
+// Home returns the namespace that a user's requests are charged to. It is the first namespace in
+// which the user has the full role or, failing that, the reader role. Administrators have no home,
+// so that limits cannot lock them out.
 func (t *Table) Home(user string) (Namespace, bool) {
 	roles := t.users[user].Roles
 	if slices.Contains(roles, AdminRole) {

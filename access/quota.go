@@ -23,9 +23,9 @@ type Limit struct{ Soft, Hard int64 }
 
 // These values are part of feature level 9.
 const (
-	allowanceShare   = 4 // divides the hard byte limit
+	allowanceShare   = 4 // the allowance is 1/allowanceShare of the hard byte limit
 	allowanceMin     = 4 << 20
-	allowanceDefault = 64 << 20 // that of a namespace's default quota
+	allowanceDefault = 64 << 20 // same as the allowance of a namespace's default quota
 )
 
 // Allowance returns the bytes of memory that q grants besides data, for each kind of overhead. It
