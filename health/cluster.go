@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Bounds of what a server may say of itself. The rest is cut.
+// Size limits for a server's report. [Report.Marshal] truncates the excess.
 const (
 	problemsMax  = 30
 	textBytesMax = 500
@@ -15,52 +15,60 @@ const (
 
 // Cluster is a whole cluster, as one of its servers sees it.
 type Cluster struct {
-	Asked    uint64    `json:"asked"`      // the server that has asked the others
-	ID       string    `json:"cluster_id"` // empty at the first feature level
-	Level    uint64    `json:"level"`
-	Leader   uint64    `json:"leader"`   // of a majority, or else as that server knows it; 0: none
-	Problems []Problem `json:"problems"` // of all servers, in the order of [Codes]
-	Servers  []Server  `json:"servers"`  // by id
+	Asked uint64 `json:"asked"`      // ID of the server that queried the others
+	ID    string `json:"cluster_id"` // empty at the first feature level
+	Level uint64 `json:"level"`
+	// The leader that a majority follows, or else the Asked server's leader; 0 if none.
+	Leader   uint64    `json:"leader"`
+	Problems []Problem `json:"problems"` // all servers' problems, in the order of [Codes]
+	Servers  []Server  `json:"servers"`  // sorted by ID
 
-	Notices []Problem `json:"notices,omitempty"` // of all servers; see [Report]
+	Notices []Problem `json:"notices,omitempty"` // all servers' notices; see [Report]
 
 	Migration *Migration `json:"migration,omitempty"` // nil unless the cluster was created to take over from ZooKeeper
 }
 
 // Server is one member of a cluster.
 type Server struct {
-	ID          uint64     `json:"id"`
-	RaftAddr    string     `json:"raft_addr"`
-	Role        string     `json:"role"` // leader, voter, joining or observer
-	Answers     bool       `json:"answers"`
-	Starting    bool       `json:"starting,omitempty"`     // it answers, but is still loading its data and has no report
-	SilentSince *time.Time `json:"silent_since,omitempty"` // when a member that does not answer was last heard, as far as that is known
-	Error       string     `json:"error,omitempty"`        // why it does not answer, or only on older connections
-	Release     string     `json:"release,omitempty"`
-	Behind      uint64     `json:"behind"`           // entries of the log that it lacks, compared with the server that has most
-	Report      *Report    `json:"report,omitempty"` // absent if its release does not have one
+	ID       uint64 `json:"id"`
+	RaftAddr string `json:"raft_addr"`
+	Role     string `json:"role"` // leader, voter, joining or observer
+	Answers  bool   `json:"answers"`
+	// Responding, but still loading its data; Report is nil.
+	Starting bool `json:"starting,omitempty"`
+	// When an unresponsive member was last heard from, if known.
+	SilentSince *time.Time `json:"silent_since,omitempty"`
+	// Error says why the query failed. If Answers is also set, the member responds only on existing
+	// connections.
+	Error   string `json:"error,omitempty"`
+	Release string `json:"release,omitempty"`
+	// Log entries behind the most up-to-date server.
+	Behind uint64 `json:"behind"`
+	// Nil if the server sent none, as older releases do.
+	Report *Report `json:"report,omitempty"`
 }
 
 // Report is a server's description of its own state.
 type Report struct {
 	Ready       bool      `json:"ready"`
-	Leader      uint64    `json:"leader"` // 0: it knows none
+	Leader      uint64    `json:"leader"` // 0 if no leader is known
 	Applied     uint64    `json:"applied_index"`
 	FreeDisk    uint64    `json:"free_disk_bytes"`
-	Sessions    int       `json:"sessions"` // attached to it
+	Sessions    int       `json:"sessions"` // sessions attached to this server
 	Connections int       `json:"connections"`
 	Problems    []Problem `json:"problems,omitempty"`
-	Timing      *Timing   `json:"timing,omitempty"`   // nil if its release does not measure
-	EtcdURL     string    `json:"etcd_url,omitempty"` // its host is empty if the port listens on all addresses
+	Timing      *Timing   `json:"timing,omitempty"` // nil if the server's release predates it
+	// EtcdURL has an empty host if the port listens on all addresses.
+	EtcdURL string `json:"etcd_url,omitempty"`
 
-	// ClientBytes is the memory that its connections, watches and streams take. SpareBytes is how much
-	// more it accepts from sessions that fail over. It is nil without a memory limit, or if its
-	// release does not report it.
+	// ClientBytes is the memory used by the server's connections, watches and streams. SpareBytes
+	// is the additional memory available to sessions that fail over to the server. It is nil if
+	// there is no memory limit or the server's release does not report it.
 	ClientBytes int64  `json:"client_bytes,omitempty"`
 	SpareBytes  *int64 `json:"spare_bytes,omitempty"`
 
-	// DataBytes estimates the memory of the nodes. MemoryLimit is 0 if there is none. Both are 0 if its
-	// release does not report them.
+	// DataBytes estimates the memory used by nodes. MemoryLimit is 0 if there is no limit. Both are
+	// 0 if the server's release does not report them.
 	DataBytes   int64  `json:"data_memory_bytes,omitempty"`
 	MemoryLimit uint64 `json:"memory_limit_bytes,omitempty"`
 
@@ -68,11 +76,12 @@ type Report struct {
 	// and older clients treat any problem as a failure.
 	Notices []Problem `json:"notices,omitempty"`
 
-	// Credentials are the notices that name a user, by user. Only servers exchange them. A client
-	// receives those that it may see in Notices.
+	// Credentials holds the notices about individual users, keyed by user name. Only servers
+	// exchange it. A client finds the ones that it may see in Notices.
 	Credentials map[string][]Problem `json:"credentials,omitempty"`
 
-	// BrokenLinks are those that the server knows of, including links between other servers.
+	// BrokenLinks lists the broken links that the server knows of, including those between other
+	// servers.
 	BrokenLinks []BrokenLink `json:"broken_links,omitempty"`
 	// Relayed holds the reports of peers with a broken link, for the servers that cannot reach
 	// them. Only servers exchange it.
@@ -96,7 +105,7 @@ func (r *Report) Marshal() []byte {
 	}
 	text, err := json.Marshal(peerReport{cut, r.Relayed})
 	if err != nil {
-		panic(err) // only a year past 9999 can fail, and problems begin now
+		panic(err) // only a time after the year 9999 fails to marshal
 	}
 	return text
 }
@@ -209,7 +218,7 @@ func (c *Cluster) addFailoverRisk(now time.Time) {
 			continue
 		}
 		if s.Report.SpareBytes == nil {
-			return // it accepts any client
+			return // no known memory limit, so this server can take any number of clients
 		}
 		ready = append(ready, s)
 		spare += *s.Report.SpareBytes
@@ -228,8 +237,8 @@ func (c *Cluster) addFailoverRisk(now time.Time) {
 	}
 }
 
-// suggestStopping extends the advice for the only full voter, if the others form a quorum without
-// it. A server blocks the cluster's writes only while it runs.
+// suggestStopping advises stopping a voter that is out of disk space or memory, if it is the only
+// one and the others form a quorum. A full server blocks the cluster's writes only while it runs.
 func (c *Cluster) suggestStopping() {
 	isFull := func(p Problem) bool { return p.Code == DiskFull || p.Code == MemoryFull }
 	var full []uint64

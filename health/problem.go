@@ -8,27 +8,33 @@ import (
 	"time"
 )
 
-// Code names a kind of problem for programs, such as alert rules. Codes never change their meaning.
+// Code is a machine-readable problem type, for use in alert rules and scripts. The meaning of a
+// code never changes.
 type Code string
 
-// The kinds of problems.
+// Problem codes.
 const (
-	NoQuorum           Code = "no-quorum"           // the server knows no leader, and refuses reads and writes
-	DiskFull           Code = "disk-full"           // the server has less free disk than --disk-watermark
-	MemoryFull         Code = "memory-full"         // the data of the server need more than two thirds of --memory-limit
-	WritesRefused      Code = "writes-refused"      // the cluster refuses writes that need room, because of another server
-	DiskSlow           Code = "disk-slow"           // the disk takes long to sync the log
-	MemberSilent       Code = "member-silent"       // a member does not answer
-	MemberBehind       Code = "member-behind"       // a member answers, but lacks what the leader has had for long
-	CertificateExpires Code = "certificate-expires" // a certificate of the server is near its end, or past it
-	TokenExpires       Code = "token-expires"       // a token that clients use is near its end, or past it
-	AuditLogFailing    Code = "audit-log-failing"   // the audit log cannot be written
-	BackupFailing      Code = "backup-failing"      // the newest periodic backup has failed or hangs
-	ConnectionsFull    Code = "connections-full"    // nearly as many clients are connected as the server takes
-	HTTPFull           Code = "http-full"           // the HTTP port rejects requests at one of its limits
-	LimitReached       Code = "limit-reached"       // the server rejects clients or requests at one of its limits
-	QuotaReached       Code = "quota-reached"       // the server rejects requests at a quota or a namespace limit
-	UnsafeLockMix      Code = "unsafe-lock-mix"     // a ZooKeeper library ignores the native holders of a shared lock
+	NoQuorum Code = "no-quorum" // the server knows no leader, and refuses reads and writes
+	DiskFull Code = "disk-full" // the server has less free disk than --disk-watermark
+	// The server's data exceeds two thirds of --memory-limit.
+	MemoryFull Code = "memory-full"
+	// Writes that add data are rejected because another server is full.
+	WritesRefused Code = "writes-refused"
+	DiskSlow      Code = "disk-slow"     // log syncs are slow
+	MemberSilent  Code = "member-silent" // a member does not respond
+	// A member responds, but has lagged behind the leader for long.
+	MemberBehind Code = "member-behind"
+	// A server certificate expires soon, or has expired.
+	CertificateExpires Code = "certificate-expires"
+	// A token that clients use expires soon, or has expired.
+	TokenExpires    Code = "token-expires"
+	AuditLogFailing Code = "audit-log-failing" // the audit log cannot be written
+	BackupFailing   Code = "backup-failing"    // the newest periodic backup has failed or hangs
+	ConnectionsFull Code = "connections-full"  // the server is close to its connection limit
+	HTTPFull        Code = "http-full"         // the HTTP port rejects requests at one of its limits
+	LimitReached    Code = "limit-reached"     // the server rejects clients or requests at one of its limits
+	QuotaReached    Code = "quota-reached"     // the server rejects requests at a quota or a namespace limit
+	UnsafeLockMix   Code = "unsafe-lock-mix"   // a ZooKeeper library ignores the native holders of a shared lock
 
 	NotReady             Code = "not-ready"              // the server responds but does not serve clients
 	DataDamaged          Code = "data-damaged"           // a stored snapshot or the log failed its checksum
@@ -36,10 +42,12 @@ const (
 	CommitsStalled       Code = "commits-stalled"        // the server knows a leader, but its requests do not complete
 	LeaderUnstable       Code = "leader-unstable"        // elections are frequent
 	RemovedMemberRunning Code = "removed-member-running" // a server that was left out of a recovery still runs
-	ClusterSplit         Code = "cluster-split"          // a cluster of one is a member of another cluster, too
-	MigrationLostWrites  Code = "migration-lost-writes"  // a client saw ZooKeeper writes that were not taken over
-	MigrationSplit       Code = "migration-split"        // ZooKeeper serves clients after the take-over
-	MigrationPaused      Code = "migration-paused"       // neither ZooKeeper nor this cluster serves clients
+	// A single-server cluster is also a member of another cluster.
+	ClusterSplit Code = "cluster-split"
+	// A client saw ZooKeeper writes that were not migrated.
+	MigrationLostWrites Code = "migration-lost-writes"
+	MigrationSplit      Code = "migration-split"  // ZooKeeper serves clients after the take-over
+	MigrationPaused     Code = "migration-paused" // neither ZooKeeper nor this cluster serves clients
 
 	ClientCertificateExpires Code = "client-certificate-expires" // a certificate that clients use expires soon, or has expired
 
@@ -51,18 +59,20 @@ const (
 	ShareLow       Code = "share-low"        // a namespace has nearly used its share of the server's memory
 	FailoverAtRisk Code = "failover-at-risk" // the other servers lack the memory for this one's clients
 
-	MirrorStalled       Code = "mirror-stalled"       // a standby lags, or its mirror has failed or stopped
-	MirrorIncomplete    Code = "mirror-incomplete"    // a standby matches no state of its source
+	MirrorStalled Code = "mirror-stalled" // a standby lags, or its mirror has failed or stopped
+	// A standby's data is not a consistent copy of its source.
+	MirrorIncomplete    Code = "mirror-incomplete"
 	PromotionUnfinished Code = "promotion-unfinished" // a standby accepts neither batches nor writes
 	SwitchUnfinished    Code = "switch-unfinished"    // a source is read-only until its switch-over is finished or undone
 	SourceSuperseded    Code = "source-superseded"    // a source is read-only, and not yet a standby of its successor
 	MirrorSplit         Code = "mirror-split"         // a promoted standby and its source both accept writes
-	RevocationPending   Code = "revocation-pending"   // a right was revoked in a standby, but not in its source
+	// A permission was revoked in a standby, but not in its source.
+	RevocationPending Code = "revocation-pending"
 )
 
-// Codes are all kinds of problems: causes before their effects, and otherwise the gravest first. It
-// omits the notices [QuotaReached] and [ShareLow], and [FailoverAtRisk], which no single server can
-// tell. Those have no series in coxswain_problem.
+// Codes lists the problem codes, with causes before their effects and otherwise the most severe
+// first. It omits the notices [QuotaReached] and [ShareLow], and [FailoverAtRisk], which no single
+// server can detect. Those have no series in coxswain_problem.
 var Codes = []Code{
 	DataDamaged, DiskStalled, DescriptorsExhausted, LinkBroken, NoQuorum, DiskFull, MemoryFull, WritesRefused,
 	MigrationPaused, MigrationSplit, MigrationLostWrites, ClusterSplit, RemovedMemberRunning,
@@ -81,13 +91,13 @@ func (c Code) Critical() bool {
 // Problem is something that is wrong with a server.
 type Problem struct {
 	Code   Code      `json:"code"`
-	Server uint64    `json:"server"` // that has it
+	Server uint64    `json:"server"` // ID of the affected server
 	Since  time.Time `json:"since"`
 	What   string    `json:"what"` // one sentence without a full stop
-	Do     string    `json:"do"`   // how to mend it
+	Do     string    `json:"do"`   // the suggested remedy
 }
 
-// String returns the problem in one line, with how long it has lasted at now.
+// String formats the problem on one line, including its duration as of now.
 func (p *Problem) String(now time.Time) string {
 	return fmt.Sprintf("%s, for %s: %s (%s)", p.What, Lasted(now.Sub(p.Since)), p.Do, p.Code)
 }
@@ -102,7 +112,7 @@ func (p *Problem) Attributed() string {
 	return fmt.Sprintf("server %d: %s", p.Server, p.What)
 }
 
-// Lasted writes a duration in one unit or two: 41s, 3m20s, 5h10m, 12d.
+// Lasted formats a duration with one or two units: 41s, 3m20s, 5h10m, 12d.
 func Lasted(d time.Duration) string {
 	d = max(d, 0)
 	switch {
@@ -123,7 +133,7 @@ func Sort(all []Problem) {
 	})
 }
 
-// rank is the place of a code in Codes. Codes of later releases come last.
+// rank returns the index of c in Codes. Unknown codes, such as those of later releases, sort last.
 func rank(c Code) int {
 	if i := slices.Index(Codes, c); i >= 0 {
 		return i

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// This file checks each server's view of its peers against the other reports. A server that is cut
-// off or stalled sees its own fault as theirs.
+// This file checks each server's view of its peers against the other reports, because a server that
+// is partitioned or stalled blames its peers for its own fault.
 
 // reports yields the available reports with their servers' IDs.
 func (c *Cluster) reports() iter.Seq2[uint64, *Report] {
@@ -47,7 +47,7 @@ func (c *Cluster) adoptRelayed() {
 	}
 }
 
-// adoptLeader replaces the asked server's leader if a majority of the voters follows another.
+// adoptLeader corrects c.Leader if a majority of the voters follows a different leader.
 func (c *Cluster) adoptLeader() {
 	voters, followers := 0, map[uint64]int{}
 	for _, s := range c.Servers {
@@ -81,8 +81,8 @@ func (c *Cluster) responded(id uint64) bool {
 	return c.server(id).Answers || c.hasBrokenLink(id)
 }
 
-// reconcile returns a problem from the report of server from as it applies to the cluster, or false
-// if the other reports refute or explain it.
+// reconcile adjusts p, which server from reported, in the light of the other servers' reports. It
+// returns false if they refute or explain p.
 func (c *Cluster) reconcile(from uint64, p Problem) (Problem, bool) {
 	switch p.Code {
 	case LinkBroken:
@@ -93,7 +93,7 @@ func (c *Cluster) reconcile(from uint64, p Problem) (Problem, bool) {
 		}
 		return c.reconcileSilence(from, p)
 	case NoQuorum:
-		// Every release lists the servers that it misses in this form, and nowhere else.
+		// All releases name unreachable servers in this form, and use it for nothing else.
 		misjudged := func(s Server) bool {
 			return strings.Contains(p.Do, fmt.Sprintf("server %d at ", s.ID)) && c.responded(s.ID)
 		}
@@ -123,7 +123,8 @@ func (c *Cluster) reconcileSilence(from uint64, p Problem) (Problem, bool) {
 	return p, true
 }
 
-// failedQuery describes the asked server's failure to query s, unless another problem explains it.
+// failedQuery returns the problem for a failed query from server c.Asked to s. It returns false if
+// another problem explains the failure.
 func (c *Cluster) failedQuery(s *Server) (Problem, bool) {
 	p := Problem{
 		Code: MemberSilent, Server: s.ID, What: fmt.Sprintf("server %d does not answer", s.ID),

@@ -1,16 +1,16 @@
 package health
 
-// Watchers lists the clients that have watches on one server, the largest first.
+// Watchers lists the clients that have watches on one server, heaviest users first.
 type Watchers struct {
 	List      []Watcher `json:"list"`
-	Truncated bool      `json:"truncated,omitempty"` // the smallest ones are missing
+	Truncated bool      `json:"truncated,omitempty"` // the lightest users are omitted
 }
 
 // Watcher is a client that has watches.
 type Watcher struct {
 	Session uint64 `json:"session,omitempty"` // 0 for an etcd client
 	Watches int    `json:"watches"`
-	Bytes   int    `json:"bytes"` // the memory that they are charged for
+	Bytes   int    `json:"bytes"` // memory charged for the watches
 
 	// These identify an etcd client.
 	Addr      string `json:"addr,omitempty"`
