@@ -66,9 +66,10 @@ func (r *request) readableRoots() ([]string, error) {
 }
 
 type permissionsJSON struct {
-	Path    string            `json:"path"`
-	Allowed string            `json:"allowed"`
-	Why     map[string]string `json:"why,omitempty"` // by the word of each permission that is missing
+	Path    string `json:"path"`
+	Allowed string `json:"allowed"`
+	// Reason for each denial, keyed by permission name.
+	Why map[string]string `json:"why,omitempty"`
 }
 
 func getPermissions(r *request) error {
@@ -97,7 +98,7 @@ func getPermissions(r *request) error {
 	return r.reply(http.StatusOK, answer)
 }
 
-// aclJSON is an access control list, of entries as cox writes them.
+// aclJSON is an access control list, with entries in the format that cox uses.
 type aclJSON struct {
 	Path     string   `json:"path,omitempty"`
 	ACL      []string `json:"acl"`

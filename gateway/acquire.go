@@ -64,8 +64,9 @@ func (r *request) acquire(path string, enter enterFunc) (hold, error) {
 	return holdOf(ticket), r.await(path, ticket.Via(w.client), slot, r.began.Add(w.duration))
 }
 
-// await returns nil if ticket holds by the deadline. Otherwise it withdraws the ticket, or reports
-// the outcome as unknown, because a ticket that stays queued would hold the lock later.
+// await returns nil if ticket is granted by the deadline. Otherwise it withdraws the ticket,
+// because a ticket left in the queue would acquire the lock later. If that fails, it reports the
+// outcome as unknown.
 func (r *request) await(path string, ticket recipes.Ticket, slot *slot, deadline time.Time) error {
 	waiting, cancel := context.WithDeadline(r.lifetime, deadline)
 	defer cancel()
@@ -78,7 +79,8 @@ func (r *request) await(path string, ticket recipes.Ticket, slot *slot, deadline
 	switch {
 	case held:
 		if !r.caller.strict && time.Since(r.began) > yieldMax {
-			_ = r.renewSession(ctx) // the TTL counts from the end of the wait; the grant stands either way
+			// Restart the TTL after the wait. The grant is valid even if this fails.
+			_ = r.renewSession(ctx)
 		}
 		return nil
 	case errors.Is(err, recipes.ErrLost):
@@ -147,7 +149,7 @@ func (r *request) withTicket(path string, purpose recipes.Purpose, change func(r
 	return &problem{Status: http.StatusNotFound, Code: "NotHeld", Path: path, Detail: "this session does not hold " + path}
 }
 
-// release deletes the session's ticket at path, whether it holds or waits.
+// release deletes the session's ticket at path, whether granted or still queued.
 func (r *request) release(path string, purpose recipes.Purpose) error {
 	if r.query.Has(leaveParam.name) {
 		return r.leave(path, purpose)

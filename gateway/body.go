@@ -70,7 +70,7 @@ func (r *request) readBody() error {
 	return nil
 }
 
-// read reads a body of the announced size, -1 if unknown. source must fail after limit bytes.
+// read reads a body of the declared size, or -1 if unknown. source must fail after limit bytes.
 func (b *body) read(r *request, source io.Reader, size, limit int64) (err error) {
 	if b.data, err = io.ReadAll(io.LimitReader(source, smallBodyBytes)); err != nil || len(b.data) < smallBodyBytes {
 		return err
@@ -109,7 +109,7 @@ func (b *body) blank() bool {
 	return false
 }
 
-// limitBodyTime bounds the time for receiving a body, also one that net/http only discards.
+// limitBodyTime sets a deadline for receiving the body, even if net/http will only discard it.
 func limitBodyTime(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength != 0 || isMultiplexed(r) { // an HTTP/2 body can stay open with length 0
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyMax)) // unsupported without a connection

@@ -19,11 +19,13 @@ var changeRoutes = []route{{
 
 const (
 	changePathsMax = 500
-	changesEvery   = 200 * time.Millisecond // at most: a page cannot show more
+	// Minimum interval between events; a web page cannot show more.
+	changesEvery = 200 * time.Millisecond
 )
 
-// getChanges follows several nodes with one stream, because a browser has few connections. Its client reads the nodes again, so a
-// node is named once however often it has changed.
+// getChanges watches several nodes on one stream, because a browser allows few connections per
+// host. The client rereads the changed nodes, so an event lists a node once however often it
+// changed.
 func getChanges(r *request) error {
 	since, given, err := r.since()
 	if err != nil {
@@ -53,7 +55,7 @@ func getChanges(r *request) error {
 
 type changesJSON struct {
 	Changed    []string `json:"changed"`
-	Unreadable []string `json:"unreadable,omitempty"` // requested paths that are not followed
+	Unreadable []string `json:"unreadable,omitempty"` // requested paths that are not watched
 }
 
 func (r *request) streamChanges(paths, unreadable []string, options []client.WatchOption) error {
@@ -75,7 +77,7 @@ func (r *request) streamChanges(paths, unreadable []string, options []client.Wat
 	}
 	s := r.stream()
 	for changed := []string{}; changed != nil; changed = nextChanges(r, watches) {
-		complete := watches[0].Zxid() // the transaction up to which nothing is missing
+		complete := watches[0].Zxid() // all changes through this zxid have been received
 		for _, watch := range watches[1:] {
 			complete = min(complete, watch.Zxid())
 		}
@@ -87,8 +89,9 @@ func (r *request) streamChanges(paths, unreadable []string, options []client.Wat
 	return nil
 }
 
-// nextChanges waits for changes, and a moment longer for more of them. It returns an empty list if there are none for a while, and nil when the
-// stream is to end.
+// nextChanges waits for a change, collects further changes for changesEvery, and returns their
+// paths. It returns an empty list after streamAlive without changes, and nil if the stream must
+// end.
 func nextChanges(r *request, watches []*client.PersistentWatch) []string {
 	cases := []reflect.SelectCase{{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(r.ctx.Done())}, {Dir: reflect.SelectRecv}}
 	for _, w := range watches {

@@ -28,15 +28,15 @@ const (
 	allChecksMax = 10 * checksMax
 )
 
-// checkRetry is how long a check waits at most after it could not write the health.
+// checkRetry is the maximum delay before a check retries a failed read or write.
 const checkRetry = 5 * time.Second
 
-// checks are the health checks of instances whose sessions this server has. A check is a part of its instance's record, so the next server that
-// gets the session continues it.
+// checks runs the health checks of the instances whose sessions are attached to this server. A
+// check is stored in its instance's record, so the next server to attach the session resumes it.
 type checks struct {
 	clients *clients
-	prober  *healthcheck.Prober // nil: only instances that report themselves are checked
-	closing context.Context     // ends all checks; [clients] waits for them
+	prober  *healthcheck.Prober // nil if only TTL checks are enabled
+	closing context.Context     // canceled to stop all checks; [clients] waits for them
 
 	mu      sync.Mutex
 	running map[sessionPath]*runningCheck
@@ -45,16 +45,17 @@ type checks struct {
 type runningCheck struct {
 	sessionPath
 	plan    healthcheck.Plan
-	who     caller          // who has registered the instance
-	shared  *shared         // the client that has the session here: the check ends with it
-	reports chan assessment // has the newest report
+	who     caller          // the caller that registered the instance
+	shared  *shared         // the client attached to the session; the check stops when it closes
+	reports chan assessment // holds the latest report
 	began   time.Time
 	stop    context.CancelFunc
-	written *assessment // the last one, unless the instance has reported itself since; nil: none
-	settled bool        // written is too recent for the previous server to have overwritten it
+	written *assessment // last health written; nil if none, or if the instance has reported since
+	// Written was stored after handoverMax, so the previous server cannot overwrite it.
+	settled bool
 }
 
-// assessment is the health of an instance, and why it is critical.
+// An assessment is an instance's health and, if it is critical, the reason.
 type assessment struct {
 	health recipes.Health
 	note   string
@@ -64,7 +65,7 @@ func (c *checks) init(closing context.Context, all *clients, prober *healthcheck
 	c.closing, c.clients, c.prober, c.running = closing, all, prober, map[sessionPath]*runningCheck{}
 }
 
-// accept returns the plan of a check, or why this server does not run it.
+// accept validates spec and returns its plan. It fails if this server cannot run the check.
 func (c *checks) accept(spec *healthcheck.Spec) (healthcheck.Plan, error) {
 	plan, err := spec.Plan()
 	if err != nil {
@@ -106,7 +107,8 @@ func (c *checks) has(of sessionPath) bool {
 	return c.running[of] != nil
 }
 
-// start runs a check in place of the one that the instance had. One that runs already goes on, and takes it for a report that the instance passes.
+// start starts a check for an instance, replacing any previous one. If the same check is already
+// running, it continues, and the call counts as a passing report.
 func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.Plan) {
 	c.mu.Lock()
 	k := c.running[of]
@@ -116,7 +118,7 @@ func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.
 		return
 	}
 	ctx, stop := context.WithCancel(c.closing)
-	// What the check writes does not keep the session alive.
+	// Write without the session, so that the check does not keep the session alive.
 	k = &runningCheck{sessionPath: of, plan: *plan, who: who.withoutSession(), shared: s, reports: make(chan assessment, 1), began: time.Now(), stop: stop}
 	c.mu.Lock()
 	if old := c.running[of]; old != nil {
@@ -127,7 +129,7 @@ func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.
 	started := c.clients.attend(s, func() {
 		holder := s.peer().NewHolder(nil)
 		defer holder.Close()
-		_ = holder.Charge(checkBytes, budget.Always) // its registration was admitted
+		_ = holder.Charge(checkBytes, budget.Always) // already admitted at registration
 		c.run(ctx, k)
 		c.end(k)
 	})
@@ -136,7 +138,7 @@ func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.
 	}
 }
 
-// end forgets a check.
+// end stops k and removes it from the running checks.
 func (c *checks) end(k *runningCheck) {
 	k.stop()
 	c.mu.Lock()
@@ -146,7 +148,7 @@ func (c *checks) end(k *runningCheck) {
 	}
 }
 
-// stop ends the check of an instance.
+// stop stops an instance's check, if it has one.
 func (c *checks) stop(of sessionPath) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -156,7 +158,7 @@ func (c *checks) stop(of sessionPath) {
 	}
 }
 
-// asks reports whether the server asks an instance for its health.
+// asks reports whether the instance has an HTTP or TCP check, which the server probes.
 func (c *checks) asks(of sessionPath) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -164,7 +166,7 @@ func (c *checks) asks(of sessionPath) bool {
 	return k != nil && !k.plan.Reports
 }
 
-// report notes what an instance has reported.
+// report passes an instance's own health report to its TTL check, if it has one.
 func (c *checks) report(of sessionPath, health assessment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -173,10 +175,10 @@ func (c *checks) report(of sessionPath, health assessment) {
 		return
 	}
 	select {
-	case <-k.reports: // an older one
+	case <-k.reports: // discard the previous report
 	default:
 	}
-	k.reports <- health // it has room: only this function sends, and it holds mu
+	k.reports <- health // cannot block: only this function sends, and it holds mu
 }
 
 // resume starts the checks of a session that this server has attached.
@@ -243,8 +245,8 @@ func (c *checks) load(ctx context.Context, s *shared, who caller, path string) {
 	}
 }
 
-// run checks an instance until it is gone, or its session has expired or moved. If the session's
-// login is revoked, the client has until the next check to use the session with another.
+// run checks an instance until it is deregistered or its session expires or moves. If the session's
+// login is revoked, the client has until the next check to present new credentials.
 func (c *checks) run(ctx context.Context, k *runningCheck) {
 	timer := time.NewTimer(k.firstDelay())
 	defer timer.Stop()
@@ -261,8 +263,9 @@ func (c *checks) run(ctx context.Context, k *runningCheck) {
 		case <-changed:
 			continue
 		case reported := <-k.reports:
-			if k.written != nil { // perhaps after the report
-				_ = c.write(ctx, k, reported) // the next report, or its absence, is written again
+			if k.written != nil { // the check's last write may have overwritten the report
+				// On failure, the next report or TTL expiry writes again.
+				_ = c.write(ctx, k, reported)
 			}
 			k.written = nil
 			timer.Reset(k.plan.Every)
@@ -292,7 +295,8 @@ func (k *runningCheck) loggedOut() bool {
 	return errors.Is(k.shared.client.Err(), client.ErrAuthFailed)
 }
 
-// assess returns the health of an instance that has to be probed, or should have reported it.
+// assess probes an instance and returns its health. For a TTL check it is called only when the TTL
+// has expired, so the result is critical.
 func (c *checks) assess(ctx context.Context, k *runningCheck, loggedOut bool) assessment {
 	var wrong string
 	switch {
@@ -311,8 +315,8 @@ func (c *checks) assess(ctx context.Context, k *runningCheck, loggedOut bool) as
 	return assessment{recipes.HealthCritical, wrong}
 }
 
-// write writes the health of an instance if it has changed. If its user cannot, for whatever
-// reason, the gateway itself marks it critical, but never passing.
+// write stores an instance's health if it has changed. If the write fails as the instance's user,
+// the gateway uses its own permissions, but only to mark the instance critical.
 func (c *checks) write(ctx context.Context, k *runningCheck, health assessment) error {
 	if ctx.Err() != nil || k.written != nil && *k.written == health && k.settled {
 		return nil
@@ -363,7 +367,8 @@ func (c *checks) asGateway(ctx context.Context, f func(*client.Client) error) er
 	return f(s.client)
 }
 
-// checkSession fails if the session has ended, or ours reports that another server checks it now.
+// checkSession returns [recipes.ErrNotRegistered] if the session has ended, or if ours returns
+// false, which means that another server now runs its checks.
 func (k *runningCheck) checkSession(ctx context.Context, cl *client.Client, ours func(client.SessionEntry) bool) error {
 	for e, err := range cl.SessionsAfter(ctx, k.session-1) {
 		if err != nil || e.ID == k.session && ours(e) {
@@ -388,7 +393,7 @@ func (k *runningCheck) setHealth(ctx context.Context, cl *client.Client, health 
 	})
 }
 
-// isOver reports whether a check has no instance to write any more.
+// isOver reports whether err means that the check's instance is gone or invalid.
 func isOver(err error) bool {
 	return errors.Is(err, recipes.ErrNotRegistered) || errors.Is(err, recipes.ErrInvalid)
 }

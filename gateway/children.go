@@ -65,7 +65,7 @@ func getChildren(r *request) error {
 			answer.Names = append(answer.Names, child.Name)
 		} else {
 			one := childJSON{Name: child.Name}
-			if child.Stat != (client.Stat{}) { // the client may read it
+			if child.Stat != (client.Stat{}) { // zero if the caller may not read the child
 				one.Stat = nodejson.NewStat(child.Stat)
 			}
 			answer.Children = append(answer.Children, one)
@@ -77,7 +77,8 @@ func getChildren(r *request) error {
 	return r.reply(http.StatusOK, answer)
 }
 
-// limit returns the parameter limit; 0: as many as the server gives at once.
+// limit returns the limit parameter. If it is absent, the result is 0, which selects the default
+// page size.
 func (r *request) limit() (int, error) {
 	limit, given, err := r.number("limit")
 	if err == nil && given && limit == 0 {

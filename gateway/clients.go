@@ -24,28 +24,30 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// clientsMax is the largest number of callers that have a client at the same time. Each has a session in the cluster.
+// clientsMax limits the number of open clients. Each has a session in the cluster.
 const clientsMax = 4096
 
-// aloneFor is how long a caller uses one client for all requests after a limit has refused its second.
-// Trying again for each request would delay them all.
+// aloneFor is how long a caller uses one client for all requests after a limit has rejected its
+// second client. Retrying on each request would delay them all.
 const aloneFor = time.Minute
 
-// caller is who makes a request.
+// A caller identifies the sender of a request.
 type caller struct {
-	user, secret string // with a password or a token; empty: nobody, or whom the certificate names
+	user, secret string // password or token login; empty if anonymous or identified by certificate
 	bearer       bool   // the secret is a token
 	certificate  *x509.Certificate
 	from         net.Addr
 
-	session client.Handover // in which the request acts; zero: in one that the requests of the caller share
-	token   string          // of that session
-	strict  bool            // the session was opened with renew=requests
-	pooled  bool            // the session is the gateway's; set by [clients.join]
-	uploads bool            // its request has a large body, which must not delay its other requests
-	stale   bool            // it reads without a session, so without a quorum, too
+	// The session that the request names; zero to use the caller's pooled session.
+	session client.Handover
+	token   string // text form of session
+	strict  bool   // the session was opened with renew=requests
+	pooled  bool   // the session is the gateway's; set by [clients.join]
+	// The request has a large body, which must not delay the caller's other requests.
+	uploads bool
+	stale   bool // the request reads without a session, and so needs no quorum
 
-	priority budget.Priority // of its request; a connection has at least [budget.Connect]
+	priority budget.Priority // the request's priority; a connection has at least [budget.Connect]
 	gateway  bool            // the gateway itself, with every permission
 
 	// If delegator is set, the gateway reads on behalf of the users of a namespace: see [feed].
@@ -59,13 +61,13 @@ var theGateway = caller{gateway: true}
 // isReader reports whether c is a delegate or the anonymous reader: see [feed].
 func (c caller) isReader() bool { return c.delegator != nil || c.from == net.Addr(nowhere) }
 
-// withoutSession returns the same caller, who acts in no session of his own.
+// withoutSession returns a copy of c that uses the pooled session.
 func (c caller) withoutSession() caller {
 	c.session, c.token = client.Handover{}, ""
 	return c
 }
 
-// callerOf returns who makes a request.
+// callerOf returns the caller of r, without verifying its credentials.
 func callerOf(r *http.Request) (caller, error) {
 	c := caller{priority: priorityOf(r)}
 	if c.token = r.Header.Get(sessionHeader); c.token != "" {
@@ -105,18 +107,18 @@ func callerOf(r *http.Request) (caller, error) {
 	return c, problemOf(wire.CodeAuthFailed, "Authorization: want Basic with a user and a password, or Bearer with a token, which has the form USER:TEXT")
 }
 
-// key distinguishes callers. Two with the same key may do the same.
+// A key identifies a caller. Callers with the same key have the same permissions.
 type key struct {
-	login       [sha256.Size]byte // a hash with the key of this process: nobody can find a secret by trying
+	login       [sha256.Size]byte // HMAC under a per-process key, so secrets cannot be brute-forced
 	certificate [sha256.Size]byte
 	from        netip.Addr
 }
 
-// clients has a client for each caller.
+// clients is the pool of clients, keyed by caller.
 type clients struct {
 	server  Server
 	secret  [32]byte
-	closing context.Context       // ends the opening of clients
+	closing context.Context       // canceled to abort dials in progress
 	resume  func(*shared, caller) // called when a client has attached a session
 
 	// cleanup bounds the closing of dropped clients, which without a quorum takes a session timeout.
@@ -128,26 +130,27 @@ type clients struct {
 	mu     sync.Mutex
 	open   map[key]*shared
 	closed bool
-	work   sync.WaitGroup // clients that are being opened or closed, and what attends to their sessions
+	work   sync.WaitGroup // goroutines that open or close clients, or run health checks
 }
 
-// shared is the client of one caller, or of a session, which its requests share.
+// shared is a client that the requests of one caller or one session share.
 type shared struct {
 	key     key
 	opened  chan struct{} // closed when client or err is set
 	client  *client.Client
 	err     error
-	took    time.Duration        // to open it
-	lasting bool                 // the session is to live on when the client is closed
-	reader  bool                 // it only serves feeds, and is closed with the last
+	took    time.Duration        // how long the dial took
+	lasting bool                 // the session outlives the client
+	reader  bool                 // the client only serves feeds, and is closed with the last one
 	end     atomic.Pointer[peer] // see [shared.peer]
 
-	// Guarded by the mutex of clients.
-	users int         // the requests that use it
-	idle  *time.Timer // closes it, while it has no users
+	// Guarded by clients.mu.
+	users int         // reference count
+	idle  *time.Timer // closes the client; set only while users is 0
 	since time.Time   // when it became idle
 	lost  bool        // another server has taken the session while it was in use
-	alone time.Time   // until when it also replaces its caller's other client: see [clients.share]
+	// Until then, this client also stands in for the caller's other one; see [clients.share].
+	alone time.Time
 }
 
 func (c *clients) init(s Server, closing context.Context) {
@@ -170,8 +173,8 @@ func (c *clients) keyOf(who caller) (k key) {
 	return k
 }
 
-// acquire returns the client of a caller whose login is right at this moment. The caller of acquire calls release when it no longer uses the
-// client.
+// acquire verifies who's credentials and returns its client. Call release when the client is no
+// longer needed.
 func (c *clients) acquire(ctx context.Context, who caller) (s *shared, release func(), err error) {
 	check := c.server.CheckLogin
 	if s, ok := c.server.(fullServer); ok && who.stale {
@@ -189,8 +192,9 @@ func (c *clients) checksLogins() bool {
 	return !ok || s.ChecksLogins()
 }
 
-// share is acquire for a caller whose login was already checked. A caller has one client for uploads and one for its other
-// requests. If a limit refuses the second of them, the first serves both kinds.
+// share is like acquire for a caller whose credentials were already verified. A caller has one
+// client for uploads and one for other requests. If a limit rejects the second client, the first
+// serves both kinds.
 func (c *clients) share(ctx context.Context, who caller) (s *shared, release func(), err error) {
 	other := who
 	other.uploads = !who.uploads
@@ -205,7 +209,7 @@ func (c *clients) share(ctx context.Context, who caller) (s *shared, release fun
 	return s, release, err
 }
 
-// isAlone reports whether the client with that key serves both kinds of its caller's requests.
+// isAlone reports whether the client with key k serves both uploads and other requests.
 func (c *clients) isAlone(k key) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -213,7 +217,8 @@ func (c *clients) isAlone(k key) bool {
 	return s != nil && time.Now().Before(s.alone) && !s.ended()
 }
 
-// markAlone makes the client with that key serve both kinds of requests. It reports false if there is no usable one.
+// markAlone makes the client with key k serve both uploads and other requests. It reports false if
+// there is no such client, or it has ended.
 func (c *clients) markAlone(k key) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -225,7 +230,7 @@ func (c *clients) markAlone(k key) bool {
 	return true
 }
 
-// use joins the client with that key, and waits until it is open.
+// use takes a reference to the client with key k and waits until it is open.
 func (c *clients) use(ctx context.Context, k key, who caller) (s *shared, release func(), err error) {
 	s, err = c.join(k, who)
 	if err != nil {
@@ -244,7 +249,7 @@ func (c *clients) use(ctx context.Context, k key, who caller) (s *shared, releas
 	return s, func() { c.leave(k, s) }, nil
 }
 
-// join counts one more user of the client with that key, and opens it if there is none.
+// join takes a reference to the client with key k, and starts opening one if necessary.
 func (c *clients) join(k key, who caller) (*shared, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -281,15 +286,17 @@ func (c *clients) join(k key, who caller) (*shared, error) {
 	return s, nil
 }
 
-// interrupted notes that another server has taken a session while it was in use here. It gets time for its own requests before this one takes the
-// session back: several times as long as that takes.
+// interrupted records that another server took s's session while it was in use here. Before taking
+// the session back, join then pauses for several times the dial time, so that the other server can
+// finish its requests.
 func (c *clients) interrupted(s *shared) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.lost = true
 }
 
-// attend runs f in a goroutine that uses the client, so that it is not closed as idle. It reports false if the gateway is being closed.
+// attend runs f in a goroutine that holds a reference to s, so that s is not closed as idle. It
+// reports false if the gateway is closing.
 func (c *clients) attend(s *shared, f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -308,7 +315,8 @@ func (c *clients) attend(s *shared, f func()) bool {
 	return true
 }
 
-// leave counts one user less. The last one leaves an idle client.
+// leave drops a reference to s. After the last one, a reader is closed at once and any other client
+// after idleMax.
 func (c *clients) leave(k key, s *shared) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -329,7 +337,7 @@ func (c *clients) leave(k key, s *shared) {
 	})
 }
 
-// dropIdle drops the client that is idle for the longest time, and reports whether there is one. The caller holds mu.
+// dropIdle drops the longest-idle client and reports whether there was one. The caller holds mu.
 func (c *clients) dropIdle() bool {
 	var oldest key
 	for k, s := range c.open {
@@ -344,7 +352,8 @@ func (c *clients) dropIdle() bool {
 	return s != nil
 }
 
-// drop removes a client and closes it. Requests that still use it go on until then. The caller holds mu.
+// drop removes a client from the pool and closes it in the background. Requests can use it until it
+// is closed. The caller holds mu.
 func (c *clients) drop(k key, s *shared) {
 	delete(c.open, k)
 	if s.idle != nil {
@@ -372,7 +381,7 @@ func (c *clients) close(ctx context.Context) {
 	c.work.Wait()
 }
 
-// dial opens the client after a pause. It ends in time.
+// dial waits for pause and then opens the client, with a timeout of openMax.
 func (s *shared) dial(ctx context.Context, config client.Config, pause time.Duration) {
 	defer close(s.opened)
 	_ = sleep.For(ctx, pause)
@@ -397,7 +406,7 @@ func (s *shared) ended() bool {
 	return state.Final()
 }
 
-// close closes the client when it has been opened.
+// close waits for the dial to finish and closes the client.
 func (s *shared) close(ctx context.Context) {
 	<-s.opened
 	switch {
@@ -405,7 +414,7 @@ func (s *shared) close(ctx context.Context) {
 	case s.lasting:
 		s.client.Detach()
 	default:
-		_ = s.client.Close(ctx) // its session ends by itself if that fails
+		_ = s.client.Close(ctx) // on failure, the session expires on its own
 	}
 }
 

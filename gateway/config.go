@@ -15,7 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Configuration by HTTP is that of package recipes: cox config get NAME.
+// HTTP configurations are stored by package recipes, so "cox config get NAME" reads them too.
 
 const configPath = "/v1/config/{name...}"
 
@@ -51,13 +51,13 @@ type (
 type versionJSON struct {
 	Path    string          `json:"path,omitempty"`
 	Version int64           `json:"version"`
-	Value   json.RawMessage `json:"value,omitempty"` // absent if it is no JSON
+	Value   json.RawMessage `json:"value,omitempty"` // absent if the stored value is not JSON
 	Zxid    string          `json:"zxid"`
 	TimeMS  int64           `json:"time_ms"`
-	By      string          `json:"by,omitempty"` // the session that has written it
+	By      string          `json:"by,omitempty"` // ID of the session that wrote it
 	User    string          `json:"user,omitempty"`
 	Comment string          `json:"comment,omitempty"`
-	Error   string          `json:"error,omitempty"` // why it has no value
+	Error   string          `json:"error,omitempty"` // why Value is absent
 }
 
 func newVersion(path string, v *configVersion) versionJSON {

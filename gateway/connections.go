@@ -23,7 +23,7 @@ type connections struct {
 
 	mu           sync.Mutex
 	open         map[net.Conn]*list.Element // the element in idle or excess; nil while active
-	rejected     map[net.Conn]bool          // those in excess
+	rejected     map[net.Conn]bool          // the connections in the excess list
 	idle, excess list.List                  // of net.Conn, oldest first
 }
 

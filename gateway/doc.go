@@ -1,4 +1,4 @@
-// Package gateway serves the data of a cluster over HTTP, for programs without a client of their own.
+// Package gateway serves a cluster's data over HTTP, for programs without a native client library.
 //
 //	HTTP request ──▶ Gateway ──▶ route ──▶ client of its caller ──▶ server in this process
 //	                              │                                    (Server.Connect)
@@ -32,12 +32,14 @@
 // # Limits
 //
 // The HTTP port gets an eighth of the file descriptors. Streams and lock waits may use 87% of its
-// connections, and a namespace 87% of what the others leave. HTTP/2 requests are counted apart: a
-// client address gets 87% of what the others leave, and streams are reset while 500 rejections are
-// unread. The buffers of large HTTP/2 bodies are charged to the budget until they are read; a full
-// server allows them 8 MiB, shared likewise.
-// Bodies over 4 KiB and responses over 64 KiB wait for memory. A logged-in user whose roles
-// do not grant a feed's whole subtree shares it only with the same login and address.
+// connections, and one namespace may use 87% of the slots that other namespaces are not using.
+// HTTP/2 requests are counted separately, with the same 87% rule per client address. Excess HTTP/2
+// streams are reset while 500 rejections are unread.
+//
+// The buffers of large HTTP/2 bodies are charged to the memory budget until they are read. When the
+// budget is exhausted they may use 8 MiB, again shared by client address. Bodies over 4 KiB and
+// responses over 64 KiB wait for memory. A logged-in user whose roles do not cover a feed's whole
+// subtree shares the feed only with requests from the same login and address.
 //
 // Streams share one cache per service, configuration or election.
 //
@@ -56,5 +58,6 @@
 //
 // # Concurrency
 //
-// A request runs in the goroutine of the HTTP server. The gateway has one goroutine for each client that it closes, and each [journal] has one; Close waits for them.
+// A request runs on its HTTP server goroutine. The gateway starts a goroutine to open or close a
+// client, and one for each health check and each [journal]. Close waits for them.
 package gateway

@@ -11,7 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// Elections by HTTP are those of package recipes, so programs with a client of their own take part: cox elect NAME.
+// HTTP elections use package recipes, so native clients such as "cox elect NAME" can take part.
 
 const electionPath = "/v1/elections/{name...}"
 
@@ -40,15 +40,16 @@ var electionRoutes = []route{
 	},
 }
 
-// termJSON says who leads.
+// termJSON describes an election's current leader.
 type termJSON struct {
 	Election string `json:"election"`
-	Term     uint64 `json:"term,omitempty"` // larger than that of every leader before; absent: nobody leads
-	Session  string `json:"session,omitempty"`
-	Hold     string `json:"hold,omitempty"`   // for holdHeader
-	Ticket   string `json:"ticket,omitempty"` // if the campaign had one
+	// Greater than all earlier terms; absent if there is no leader.
+	Term    uint64 `json:"term,omitempty"`
+	Session string `json:"session,omitempty"`
+	Hold    string `json:"hold,omitempty"`   // value for the Coxswain-Hold header
+	Ticket  string `json:"ticket,omitempty"` // set if the campaign used a ticket
 	valueJSON
-	At     string `json:"at,omitempty"`     // the transaction that led to this
+	At     string `json:"at,omitempty"`     // zxid as of which this state is reported
 	Missed bool   `json:"missed,omitempty"` // there may have been other leaders since the last event
 }
 
@@ -102,7 +103,7 @@ func (r *request) leader(path string) (recipes.Term, error) {
 	return term, err
 }
 
-// followElection reports who leads, and each change.
+// followElection streams the current leader and each change of leader.
 func (r *request) followElection(path string) error {
 	zxid, resumed, err := r.position()
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 //     least what it can.
 //   - The follower's own client, which it shares with requests of the same login and address.
 //
-// A follower falls back on its own client if another reader will not do.
+// A follower falls back on its own client if the shared reader is unavailable or is denied access.
 type feed struct {
 	source    source
 	holder    *budget.Holder
@@ -68,15 +68,16 @@ var errRejoin = errors.New("an older feed can serve this stream")
 
 // seat is one stream's use of a feed.
 type seat struct {
-	r                   *request
-	path                string // absolute
-	topic               *topic
-	borrowed, delegated bool // the reader is not the follower's own client; it is a delegate
+	r     *request
+	path  string // absolute
+	topic *topic
+	// The reader is not the follower's own client; the reader is a delegate.
+	borrowed, delegated bool
 	filtered            bool // the feed has had an event that the follower may not see
 }
 
-// authorized returns [client.ErrNoAuth] unless the follower may see all that the feed has read so
-// far. The caller then loses the seat.
+// authorized returns [client.ErrNoAuth] unless the follower may see everything that the feed has
+// read so far. After that error, the stream must leave the feed.
 func (s *seat) authorized() error {
 	if s.delegated && !s.r.shared.peer().Granted(s.path) {
 		return client.ErrNoAuth
@@ -208,7 +209,7 @@ func (fs *feeds) tryEach(t *topic, tried map[*feed]bool, join func(source) bool)
 	}
 }
 
-// unfollow closes f after its last follower.
+// unfollow removes a follower from f, and closes f if it was the last.
 func (fs *feeds) unfollow(t *topic, f *feed) {
 	fs.mu.Lock()
 	f.followers--

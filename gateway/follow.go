@@ -66,7 +66,7 @@ func (r *request) follow(paths []string, serve func() error) error {
 func (r *request) position() (zxid client.Zxid, resumed bool, err error) {
 	if zxid, resumed, err = r.since(); resumed && err == nil {
 		return zxid, true, r.client.Ping(r.ctx, client.AtLeast(zxid))
-	} else if err == nil { // the probe has made this server current
+	} else if err == nil { // the probe has brought this server up to date
 		err = r.client.Ping(r.ctx, client.AtLevel(client.Session), client.WithZxid(&zxid))
 	}
 	return zxid, false, err

@@ -15,7 +15,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/clientcerts"
 )
 
-// Server is the server of this process. [github.com/coxswain-io/coxswain/server.Server] implements it and documents its methods.
+// Server is the in-process server that a gateway uses.
+// [github.com/coxswain-io/coxswain/server.Server] implements it and documents its methods.
 type Server interface {
 	Connect(from net.Addr, certificate *x509.Certificate) (net.Conn, error)
 	CheckLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error
@@ -44,7 +45,7 @@ type trackingServer interface {
 	ClientCertificates() *clientcerts.Tracker
 }
 
-// Gateway is an [http.Handler] for the data of a cluster.
+// Gateway is an [http.Handler] that serves a cluster's data.
 type Gateway struct {
 	clients     clients
 	checks      checks
@@ -53,13 +54,14 @@ type Gateway struct {
 	limits      *limits
 	mux         *http.ServeMux
 	origins     *http.CrossOriginProtection
-	description json.RawMessage // of the interface, as OpenAPI has it
+	description json.RawMessage // the OpenAPI document
 
-	closing context.Context // ends streams and whatever waits
+	closing context.Context // canceled to end streams and waits
 	close   context.CancelFunc
 }
 
-// New returns a gateway to the server s, which is to be closed before s. The prober asks services about their health; nil: nobody does.
+// New returns a gateway to s. Close the gateway before closing s. prober runs HTTP and TCP health
+// checks; if it is nil, they are disabled.
 func New(s Server, prober *healthcheck.Prober) *Gateway { return newGateway(s, prober, streamsDefault) }
 
 func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
@@ -71,7 +73,8 @@ func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
 	g.checks.init(g.closing, &g.clients, prober)
 	g.clients.resume = g.checks.resume
 	all := routes()
-	g.description = encodeJSON(describe(all)) // once, because requests without a login are not charged
+	// Encode it once, because public requests are not charged to the memory budget.
+	g.description = encodeJSON(describe(all))
 	for _, r := range all {
 		answer := func(w http.ResponseWriter, hr *http.Request) { g.answer(w, hr, r) }
 		g.mux.HandleFunc(r.method+" "+r.path, answer)
@@ -90,11 +93,11 @@ func (g *Gateway) pool() *budget.Pool {
 	return &g.clients.foreignPool
 }
 
-// endStreams ends the answers that have no end of their own.
+// endStreams cancels all event streams and waits, which would otherwise block a shutdown.
 func (g *Gateway) endStreams() { g.close() }
 
-// Close ends the gateway's streams and closes its clients. Requests fail from then on. Sessions that HTTP clients have opened go on at another
-// server.
+// Close ends the gateway's streams and closes its clients. Later requests fail. Sessions opened by
+// HTTP clients survive and can be used through another server.
 func (g *Gateway) Close(ctx context.Context) {
 	g.endStreams()
 	g.clients.close(ctx)
@@ -116,7 +119,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.unknownPath(r).write(w, r)
 }
 
-// refusal returns why a request is not looked at.
+// refusal returns the reason to reject r before routing it, or nil.
 func (g *Gateway) refusal(r *http.Request) *problem {
 	if err := g.origins.Check(r); err != nil {
 		return &problem{Status: http.StatusForbidden, Code: "CrossOrigin", Detail: "write request from another site rejected: " + err.Error()}
@@ -145,7 +148,7 @@ func (g *Gateway) hostAllowed(r *http.Request) bool {
 	return net.ParseIP(host) != nil || host == "localhost" || strings.HasSuffix(host, ".localhost")
 }
 
-// unknownPath returns the answer to a request for which there is no route.
+// unknownPath returns the 404 or 405 response for a request that matches no route.
 func (g *Gateway) unknownPath(r *http.Request) *problem {
 	var allowed []string
 	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete} {
@@ -162,19 +165,20 @@ func (g *Gateway) unknownPath(r *http.Request) *problem {
 	return &problem{Status: http.StatusNotFound, Code: "UnknownResource", Detail: "no such resource; see GET / for examples. Nodes are under /v1/nodes/"}
 }
 
-// Times of the gateway.
+// Timeouts.
 const (
-	answerMax = 10 * time.Second // for the answer of the cluster
-	bodyMax   = 30 * time.Second // for the body of a request
-	openMax   = 5 * time.Second  // for the first connection of a caller
-	idleMax   = 2 * time.Minute  // after which the client of a caller is closed
-	yieldMax  = time.Second      // for which a session is left to the server that has taken it
+	answerMax = 10 * time.Second // waiting for the cluster's response
+	bodyMax   = 30 * time.Second // reading a request body
+	openMax   = 5 * time.Second  // opening a caller's client
+	idleMax   = 2 * time.Minute  // idle time before a caller's client is closed
+	yieldMax  = time.Second      // longest pause before taking a session back from another server
 
-	shutdownGrace = 2 * time.Second // for cleaning up while the server stops
+	shutdownGrace = 2 * time.Second // cleaning up during shutdown
 )
 
-// answer answers a request to a route. If another server takes the session of the request meanwhile, the request takes it back and is carried out
-// again, but for a write that may have been applied.
+// answer serves a request to a route. If another server takes the request's session in the
+// meantime, answer reattaches the session and retries, unless a write may already have been
+// applied.
 func (g *Gateway) answer(w http.ResponseWriter, hr *http.Request, to route) {
 	began, body := time.Now(), new(body)
 	defer body.release()
@@ -184,7 +188,7 @@ func (g *Gateway) answer(w http.ResponseWriter, hr *http.Request, to route) {
 		if err == nil {
 			return
 		}
-		if clientcerts.CloseIfExpired(hr) { // during the request; the client must retry with its new certificate
+		if clientcerts.CloseIfExpired(hr) { // the client must retry with a renewed certificate
 			return
 		}
 		began = r.began

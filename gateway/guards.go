@@ -62,7 +62,7 @@ type hold struct {
 	fence client.Zxid
 }
 
-// String returns the value for holdHeader.
+// String formats h as a value of the Coxswain-Hold header.
 func (h hold) String() string { return (&url.URL{Path: h.path}).EscapedPath() + "@" + h.fence.String() }
 
 func parseHold(text string) (hold, error) {

@@ -34,7 +34,8 @@ const (
 	// exceeds the 4 MiB that Go documents as the maximum, so a test checks that it takes effect.
 	connectionWindowBytes = connectionRequestsMax * receiveWindowBytes
 
-	// unreadBytesMax is what large bodies may buffer on a port while the memory budget has no room.
+	// unreadBytesMax limits the bytes that large bodies may buffer on a port while the memory
+	// budget is exhausted.
 	unreadBytesMax = 8 << 20
 
 	// bufferCopies allows for the buffers of rejected uploads, which stay until they are collected.
@@ -130,7 +131,8 @@ func unreadBytes(r *http.Request) int {
 		io.Reader
 		io.Closer
 	}{ahead, r.Body}
-	if head, err := ahead.Peek(smallBodyBytes + 1); err != nil { // the body repeats its error
+	// The handler's next read returns the error again.
+	if head, err := ahead.Peek(smallBodyBytes + 1); err != nil {
 		return len(head)
 	}
 	return receiveWindowBytes

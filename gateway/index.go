@@ -8,7 +8,7 @@ var indexRoutes = []route{{
 	returns: []response{{http.StatusOK, mediaText, ""}},
 }}
 
-// index is for people who have found the port.
+// index is the help text served at /.
 const index = `coxswain by HTTP
 
 curl http://HOST/v1/nodes/greeting -X PUT -d hello    create a node, or replace its value

@@ -12,9 +12,9 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// A journal keeps entries for a slow follower until both their number and their size exceed these
-// limits. The highest applies while the namespace has plenty of memory for output, and the lowest
-// while it has used that up.
+// A journal keeps entries for a slow follower until both their count and their size exceed these
+// limits. The Roomy limit applies while the namespace has plenty of memory for output, and the
+// Tight limits while that memory is exhausted.
 const (
 	journalBytesRoomy                      = 64 << 20
 	journalEntries, journalBytes           = 16, 4 << 20
@@ -34,8 +34,8 @@ type journal struct {
 	entries   []*entry
 	first     uint64      // position of entries[0]
 	floor     client.Zxid // entries contains all later transactions that have arrived
-	events    int         // in entries
-	bytes     int         // of their data
+	events    int         // total events in entries
+	bytes     int         // total data size of entries
 	followers int
 	grown     chan struct{} // closed and replaced when an entry is added or err is set
 	err       error
@@ -122,7 +122,8 @@ func (j *journal) covers(zxid client.Zxid) bool {
 	return j.err == nil && j.floor <= zxid
 }
 
-// attach adds a follower if j covers its position. If mayAdvance is set, any later position will do.
+// attach adds a follower and reports whether j covers its position. If mayAdvance is set, a
+// follower that is too far behind starts at j's oldest position instead.
 func (j *journal) attach(c *cursor, mayAdvance bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -168,16 +169,16 @@ func (j *journal) take(c *cursor) (_ *entry, missed bool, grown <-chan struct{},
 	return nil, false, j.grown, j.err
 }
 
-// journalReader contains what differs between the streams of journals.
+// A journalReader is a stream's cursor in a journal, with the callbacks specific to its resource.
 type journalReader struct {
 	cursor
 	// visible returns which events of e the follower may see, or nil for all. If known is false,
 	// e counts as missed.
 	visible func(*seat, *entry) (visible []bool, known bool, err error)
-	// missed reports that the transactions after zxid and through to are lost, and advances zxid at
-	// least that far.
+	// missed tells the client that the transactions in (zxid, to] were lost, and advances zxid to
+	// at least to.
 	missed func(to client.Zxid) error
-	// idle adds something to a silent stream.
+	// idle adds a keep-alive to an idle stream.
 	idle func(*stream)
 }
 
@@ -215,7 +216,9 @@ func (r *request) streamJournal(j *journal, seat *seat, from *journalReader) err
 // part of a transaction gets all of it again.
 func (from *journalReader) send(s *stream, seat *seat, e *entry, missed bool) error {
 	if seat.filtered && (missed || len(e.events) > 0 && e.events[0].Type == wire.EventGap) {
-		return client.ErrNoAuth // hidden changes may be the cause, and the follower's own client gets none
+		// Changes hidden from the follower may have caused the gap. Fall back on the follower's own
+		// client, which does not receive them.
+		return client.ErrNoAuth
 	}
 	if missed {
 		return from.missed(e.zxid)

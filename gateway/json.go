@@ -69,7 +69,7 @@ func invalidJSON(err error) error {
 	return badRequest("invalid JSON body: %s", strings.TrimPrefix(err.Error(), "json: "))
 }
 
-// kindOf names what a field of that type is in JSON.
+// kindOf describes the JSON type that decodes into t, for error messages.
 func kindOf(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.String:
@@ -142,9 +142,10 @@ func memberOf(t reflect.Type, name string) jsonField {
 	return jsonField{name: name, typ: rawJSONType}
 }
 
-// halfCharacter reports whether a text in JSON has an escape such as \ud800 without its second half, which would be replaced silently.
+// halfCharacter reports whether body contains an unpaired surrogate escape such as \ud800, which
+// encoding/json would silently replace.
 func halfCharacter(body []byte) bool {
-	unit := func(at int) rune { // of the escape there; 0 if there is none
+	unit := func(at int) rune { // the code unit of the \u escape at that offset, or 0
 		if at+6 > len(body) || body[at] != '\\' || body[at+1] != 'u' {
 			return 0
 		}
@@ -161,7 +162,7 @@ func halfCharacter(body []byte) bool {
 			}
 			i += 6
 		}
-		i++ // the character after the backslash
+		i++ // skip the escaped character
 	}
 	return false
 }

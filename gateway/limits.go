@@ -19,8 +19,8 @@ const (
 	// bodyWaitMax is how long a request waits for the memory to read its body.
 	bodyWaitMax = 5 * time.Second
 
-	// responseWaitMax is how long it waits for the memory to respond, which slow clients may be using. It
-	// leaves time for the request itself within a proxy's usual timeout of a minute.
+	// responseWaitMax is how long a request waits for response memory, which slow clients may be
+	// holding. It leaves time for the request itself within a typical proxy timeout of one minute.
 	responseWaitMax = 45 * time.Second
 
 	// streamsDefault limits the event streams and lock waits of a gateway without a Listener.
@@ -43,8 +43,8 @@ type limits struct {
 	server   Server
 	rejected [len(limitNames)]atomic.Uint64
 
-	dedicated   streamCount // over HTTP/1, where each takes a connection
-	multiplexed streamCount // over HTTP/2
+	dedicated   streamCount // HTTP/1 streams, each of which occupies a connection
+	multiplexed streamCount // HTTP/2 streams
 }
 
 // streamCount shares a limit on streams, or on their buffers, among their owners: namespaces or client addresses.
@@ -74,7 +74,7 @@ func (l *limits) reject(which limit, format string, args ...any) *problem {
 	return problemOf(wire.CodeBusy, reason+"; retry later or use another server")
 }
 
-// rejectBodies is reject for request bodies or responses that have found no memory.
+// rejectBodies is like reject, for a request body or response for which there is no memory.
 func (l *limits) rejectBodies(what string) *problem {
 	return l.reject(limitBodies, "HTTP %s have used up their share of --memory-limit", what)
 }
@@ -108,8 +108,8 @@ func (r *request) admitStream() (release func(), err error) {
 // streamsScarce reports whether streams whose clients have stopped reading should give up their slots.
 func (l *limits) streamsScarce() bool { return max(l.dedicated.load(), l.multiplexed.load()) > 0.75 }
 
-// add counts n more unless that exceeds the returned limit. A named owner may use seven eighths of
-// what the others leave.
+// add reserves n units for owner and reports whether they fit within the returned limit. A
+// non-empty owner may use seven eighths of the capacity that other owners are not using.
 func (l *streamCount) add(owner string, n int) (limit int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -23,7 +23,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Times and sizes of the HTTP server. Bodies and answers have their own.
+// HTTP server timeouts and size limits. Bodies and responses have separate limits.
 const (
 	headerTimeout = 5 * time.Second
 	keepAlive     = 2 * time.Minute
@@ -35,23 +35,24 @@ const (
 	longHeadsBytesMax = 32 << 20
 )
 
-// FilesPerConnection is how many files a connection to the port takes: itself, and a client of the server.
+// FilesPerConnection is the number of file descriptors budgeted per HTTP connection: one for its
+// socket and one for its client of the server.
 const FilesPerConnection = 2
 
 // Listener serves a gateway on a port.
 type Listener struct {
 	http    http.Server
 	gateway atomic.Pointer[Gateway] // nil while the server starts
-	answers [6]atomic.Uint64        // by the first digit of their status
+	answers [6]atomic.Uint64        // response counts, indexed by the status code's first digit
 	addr    net.Addr
 	conns   connections
 	certs   clientcerts.HTTP
 	ended   chan struct{}
-	err     error // of serving; valid when ended is closed
+	err     error // the error from Serve; valid once ended is closed
 
 	multiplexed streamCount  // HTTP/2 requests in progress, by client address
 	rejections  atomic.Int64 // HTTP/2 requests beyond that limit whose response is being sent
-	longHeads   atomic.Int64 // bytes, of the requests in progress
+	longHeads   atomic.Int64 // total size of the long request heads in progress
 	unread      streamCount  // bytes that HTTP/2 bodies buffer outside the budget, by client address
 }
 
@@ -95,7 +96,7 @@ func serve(socket net.Listener, connections int, config *tls.Config) *Listener {
 	l.http = http.Server{
 		ConnContext: l.conns.admit, ConnState: l.conns.track, DisableGeneralOptionsHandler: true,
 		Handler: l, ReadHeaderTimeout: headerTimeout, IdleTimeout: keepAlive, MaxHeaderBytes: headerBytesMax,
-		ErrorLog: log.New(io.Discard, "", 0), // anybody can cause any number of lines
+		ErrorLog: log.New(io.Discard, "", 0), // any client could flood the log
 	}
 	l.certs.Install(&l.http, "HTTP")
 	enableHTTP2(&l.http)
@@ -115,7 +116,7 @@ func serve(socket net.Listener, connections int, config *tls.Config) *Listener {
 // Addr returns the address of the port.
 func (l *Listener) Addr() string { return l.addr.String() }
 
-// Started serves the data of the server s from now on. The prober is as for [New].
+// Started starts serving requests from s. See [New] for prober.
 func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
 	g := newGateway(s, prober, max(1, l.conns.limit-l.conns.limit/8))
 	if s, ok := s.(inprocess.OrphanLister); ok {
@@ -130,14 +131,14 @@ func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
 // ServeHTTP implements [http.Handler].
 func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 	w := &countingWriter{ResponseWriter: to, listener: l}
-	defer w.count(http.StatusOK) // an event stream, which writes no header of its own
+	defer w.count(http.StatusOK) // counts event streams, which never call WriteHeader
 	limit, admitted := 0, true
 	if isMultiplexed(r) {
 		var release func()
 		limit, admitted, release = l.admitMultiplexed(r)
 		defer release()
 		defer flush(w)       // net/http would otherwise wait for the client after the release
-		defer r.Body.Close() // or it would keep buffering the body during that wait
+		defer r.Body.Close() // otherwise it keeps buffering the body during the flush
 	}
 	tooLong := false
 	if bytes := headBytes(r); bytes > usualHeadBytes {
@@ -150,7 +151,7 @@ func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 		p = problemOf(wire.CodeNoQuorum, "the server is starting: see its log")
 	case r.Context().Value(excessKey{}) != nil:
 		p = g.limits.reject(limitConnections, "HTTP connection limit (%d) reached", l.conns.limit)
-		w.Header().Set("Connection", "close") // also over HTTP/2
+		w.Header().Set("Connection", "close") // even for HTTP/2
 	case !admitted:
 		p = g.limits.reject(limitConnections, "HTTP/2 request limit (%d) reached", limit)
 	case tooLong:
@@ -183,7 +184,7 @@ func headBytes(r *http.Request) int64 {
 	return int64(bytes)
 }
 
-// countingWriter counts an answer, before anybody can have it.
+// countingWriter counts a response by status before the client can receive it.
 type countingWriter struct {
 	http.ResponseWriter
 	listener *Listener
@@ -219,8 +220,8 @@ func (l *Listener) WriteMetrics(w io.Writer) {
 	}
 }
 
-// Close stops listening, ends streams, waits for the other requests until ctx ends, and closes the gateway. It is to be called before the server
-// is drained.
+// Close stops listening, ends streams, waits for other requests until ctx is done, and closes the
+// gateway. Call it before draining the server.
 func (l *Listener) Close(ctx context.Context) error {
 	g := l.gateway.Load()
 	if g != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// Locks by HTTP are those of package recipes, so programs with a client of their own share them: cox lock /locks/NAME.
+// HTTP locks use package recipes, so they are shared with native clients such as "cox lock
+// /locks/NAME".
 
 const lockPath = "/v1/locks/{name...}"
 
@@ -32,13 +33,13 @@ var lockRoutes = []route{
 	},
 }
 
-// holdJSON is the answer to a client that has acquired a lock.
+// holdJSON is the response to a successful lock acquisition.
 type holdJSON struct {
 	Lock  string `json:"lock"`
-	Hold  string `json:"hold"`  // for holdHeader
-	Fence uint64 `json:"fence"` // larger than that of every hold of the lock before
+	Hold  string `json:"hold"`  // value for the Coxswain-Hold header
+	Fence uint64 `json:"fence"` // greater than the fence of every earlier hold of the lock
 
-	Ticket string `json:"ticket,omitempty"` // if the request had one
+	Ticket string `json:"ticket,omitempty"` // set if the request used a ticket
 }
 
 // lock returns the path of the node that the URL names.

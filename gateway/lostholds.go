@@ -16,8 +16,8 @@ type renewalJSON struct {
 	Holds []string `json:"holds"`
 }
 
-// lostHolds returns those of texts that are no longer held. If there is none, it waits for one for
-// as long as the request allows.
+// lostHolds returns the holds in texts that have been lost. If all are still held, it waits up to
+// the request's wait parameter for one to be lost.
 func (r *request) lostHolds(texts []string) ([]string, error) {
 	if len(texts) > holdsMax {
 		return nil, badRequest("holds: the limit is %d", holdsMax)

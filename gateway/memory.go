@@ -18,14 +18,16 @@ const (
 	feedBytes   = 32 << 10 // a feed without its data
 	entryBytes  = 512      // a listed node without its value, decoded and as JSON
 
-	// blockedResponseBytes is what a response takes besides its data, including the kernel's queue.
+	// blockedResponseBytes is a blocked response's memory overhead, including the kernel's send
+	// queue.
 	blockedResponseBytes = 128 << 10
 
-	// responseCopies is how often data is in memory between the server and an encoded response.
+	// responseCopies is the number of copies made of data between the server and the encoded
+	// response.
 	responseCopies = 4
 
-	// largeResponseBytes is the size from which a response needs free memory. Smaller ones pass, so
-	// that large reads cannot starve renewals and lock requests.
+	// largeResponseBytes is the minimum size of a response that must wait for free memory. Smaller
+	// ones never wait, so that large reads cannot starve renewals and lock requests.
 	largeResponseBytes = 64 << 10
 )
 
@@ -48,10 +50,11 @@ func (r *request) keep(bytes int) error {
 	return r.gateway.limits.rejectIfFull(r.memory().Charge(bytes, r.priority()))
 }
 
-// priority classifies the memory that r keeps. A renewal that waits leaves the last of it to repairs.
+// priority returns the budget priority of the memory that r keeps. It is capped at [budget.Resume],
+// so that a waiting renewal cannot use the memory reserved for repairs.
 func (r *request) priority() budget.Priority { return min(r.caller.priority, budget.Resume) }
 
-// priorityOf classifies a request, and with it the connection that its caller may need.
+// priorityOf returns the budget priority of a request and of any connection opened for it.
 func priorityOf(r *http.Request) budget.Priority {
 	switch {
 	case r.Method == http.MethodDelete, r.URL.Path == "/v1/session":
@@ -157,7 +160,7 @@ func (w *meteredWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 func (w *meteredWriter) block(write func() error) error {
 	w.writing.Store(true)
 	defer w.writing.Store(false)
-	if w.holder.Evicted() { // the deadline that the eviction has set may have been extended
+	if w.holder.Evicted() { // a later write may have extended the eviction's deadline
 		return http.ErrAbortHandler
 	}
 	w.holder.Block(budget.Output)

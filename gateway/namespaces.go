@@ -36,7 +36,8 @@ func (r *request) enterNamespace() error {
 	return nil
 }
 
-// mayOmitNamespace reports whether a logged-in caller has selected no namespace.
+// mayOmitNamespace reports whether the caller is logged in and may have forgotten to select a
+// namespace.
 func (r *request) mayOmitNamespace() bool {
 	return r.client != nil && r.scope == "" && (r.caller.user != "" || r.caller.certificate != nil)
 }

@@ -57,7 +57,8 @@ func getNode(r *request) error {
 		return err
 	}
 	node, err := r.client.Get(r.ctx, r.node(), options...)
-	if errors.Is(err, client.ErrNoNode) && r.zxid != 0 { // a watch can start there
+	// The client can start a watch at this zxid.
+	if errors.Is(err, client.ErrNoNode) && r.zxid != 0 {
 		r.w.Header().Set("Coxswain-Zxid", r.zxid.String())
 	}
 	if err != nil {
@@ -83,7 +84,8 @@ func getNode(r *request) error {
 	return r.sendValue(r.node(), node.Data)
 }
 
-// contentType returns the type of a value. It is never one that a browser would run.
+// contentType returns the media type for a node's value. It is never a type that a browser
+// executes.
 func contentType(data []byte) string {
 	if utf8.Valid(data) {
 		return "text/plain; charset=utf-8"
@@ -91,7 +93,7 @@ func contentType(data []byte) string {
 	return mediaBinary
 }
 
-// describeStat adds the headers that say what is known about a node.
+// describeStat sets the response headers that carry a node's stat.
 func (r *request) describeStat(s client.Stat) {
 	h := r.w.Header()
 	h.Set("ETag", etag(s.Mzxid))
@@ -104,7 +106,7 @@ func (r *request) describeStat(s client.Stat) {
 	h.Set("Coxswain-Children", strconv.FormatInt(s.NumChildren, 10))
 }
 
-// writtenJSON is the answer to a write.
+// writtenJSON is the response to a node write.
 type writtenJSON struct {
 	Path    string         `json:"path"`
 	Created bool           `json:"created"`
@@ -155,7 +157,7 @@ func postNode(r *request) error {
 	return r.written(result.Path, true, result.Stat)
 }
 
-// written answers a write of a node.
+// written sends the response to a node write.
 func (r *request) written(path string, created bool, stat client.Stat) error {
 	status := http.StatusOK
 	if created {

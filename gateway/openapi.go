@@ -18,10 +18,10 @@ var openapiRoutes = []route{{
 
 func getOpenAPI(r *request) error { return r.send(http.StatusOK, mediaJSON, r.gateway.description) }
 
-// wildcard is a part of a path that names something.
+// wildcard matches a wildcard in a route's path, such as {name} or {path...}.
 var wildcard = regexp.MustCompile(`\{(\w+)(?:\.\.\.)?\}`)
 
-// describe returns the description of routes as OpenAPI 3.1 has it.
+// describe returns the OpenAPI 3.1 document for routes.
 func describe(routes []route) json.RawMessage {
 	paths, types := map[string]object{}, schemas{}
 	for _, r := range routes {
@@ -45,7 +45,7 @@ func describe(routes []route) json.RawMessage {
 		"security": []object{{}, {"password": []string{}}, {"token": []string{}}},
 	})
 	if err != nil {
-		panic(err) // it has texts only
+		panic(err) // the document contains only encodable types
 	}
 	return text
 }

@@ -17,13 +17,15 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
-// Only its client can attach a session that has lost its server. Until it does, or the session
-// expires, a gateway runs the session's checks and writes their results in its own name.
+// An orphan is an instance whose session has lost its server. Only the session's client can
+// reattach it. Until it does, or the session expires, a gateway runs the session's checks and
+// writes the results with its own permissions.
 const (
 	// adoptEvery is how often a gateway looks for orphans. It is the shortest interval of a check.
 	adoptEvery = time.Second
 
-	// handoverMax is how long after a check has started a write of its previous server may land.
+	// handoverMax is how long after a check starts that a write from its previous server may still
+	// be applied.
 	handoverMax = 2 * answerMax
 )
 
@@ -52,7 +54,7 @@ func (g *Gateway) adopt(o inprocess.Orphan) (stop context.CancelFunc) {
 	g.clients.work.Go(func() {
 		holder := g.pool().NewHolder("", nil)
 		defer holder.Close()
-		_ = holder.Charge(checkBytes, budget.Always) // its registration was admitted
+		_ = holder.Charge(checkBytes, budget.Always) // already admitted at registration
 		g.checks.runOrphan(ctx, o)
 	})
 	return stop
@@ -94,7 +96,7 @@ func targetsLoopback(spec *healthcheck.Spec) bool {
 
 // writeOrphan writes an instance's health if it has changed and the session is still detached.
 func (c *checks) writeOrphan(ctx context.Context, k *runningCheck, health assessment) error {
-	if ctx.Err() != nil { // it may have interrupted the probe
+	if ctx.Err() != nil { // the cancellation may have made the probe fail
 		return ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerMax)

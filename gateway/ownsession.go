@@ -11,11 +11,14 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// sessionHeader names the session in which a request acts. It is a secret: every client that knows it can use the session.
+// sessionHeader carries the token of the request's session. The token is a secret: anyone who knows
+// it can use the session.
 const sessionHeader = "Coxswain-Session"
 
-// A session of an HTTP client is one without a process of its own, see [client.Handover.Lasting]. The server that gets a request of it attaches it,
-// and keeps it attached for the next ones. So it survives the death of that server, and ends when no request has come for its time to live.
+// An HTTP client's session is not tied to a process or connection; see [client.Handover.Lasting].
+// The server that receives a request for the session attaches it, and keeps it attached for later
+// requests. The session therefore survives that server's failure, and expires when no request has
+// arrived for its TTL.
 
 var ownSessionRoutes = []route{
 	{
@@ -43,20 +46,21 @@ var ownSessionRoutes = []route{
 	},
 }
 
-// Times to live of sessions.
+// Session TTL default and limits.
 const (
 	ttlDefault = 30 * time.Second
 	ttlMin     = time.Second
 	ttlMax     = 10 * time.Minute
 )
 
-// ownSessionJSON is a session of an HTTP client.
+// ownSessionJSON describes an HTTP client's session.
 type ownSessionJSON struct {
-	Secret     string   `json:"session,omitempty"` // only when it is opened
+	// Set only in the response that opens the session.
+	Secret     string   `json:"session,omitempty"`
 	ID         string   `json:"id"`
 	TTLMS      int64    `json:"ttl_ms"`
 	Ephemerals []string `json:"ephemerals,omitzero"`
-	Lost       []string `json:"lost,omitzero"` // of the holds that a renewal named
+	Lost       []string `json:"lost,omitzero"` // the lost holds among those named in a renewal
 }
 
 // Renewal modes. An open connection does not prove that its client still runs, but released
@@ -121,7 +125,8 @@ func postSession(r *request) error {
 		return badRequest("the request already has a session; omit the header %s", sessionHeader)
 	}
 	if _, err := r.client.WhoAmI(r.ctx); errors.Is(err, client.ErrUnimplemented) {
-		// Below this level a write of the server before could still be applied when the next one has attached the session.
+		// Below this feature level, a write sent through the previous server could still be applied
+		// after the next server has attached the session.
 		return problemOf(wire.CodeNoQuorum, "HTTP sessions need a higher feature level; retry if the cluster has just started, or see coxswain members level")
 	} else if err != nil {
 		return err
@@ -187,12 +192,12 @@ func deleteOwnSession(r *request) error {
 		return err
 	}
 	if r.moved(nil) {
-		return r.client.Err() // it goes on elsewhere
+		return r.client.Err() // the session is still open on another server
 	}
 	return r.reply(http.StatusOK, answer)
 }
 
-// session describes the session in which the request acts.
+// session describes the request's session.
 func (r *request) session() ownSessionJSON {
 	info := r.client.Session()
 	return ownSessionJSON{ID: r.caller.session.Session().String(), TTLMS: info.Timeout.Milliseconds()}

@@ -15,19 +15,22 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// problem is a problem document, RFC 9457. As an error it is the answer to a request.
+// A problem is an RFC 9457 problem document. A handler returns one as an error to send it as the
+// response.
 type problem struct {
-	Type      string `json:"type"`
-	Title     string `json:"title"`
-	Status    int    `json:"status"`
-	Detail    string `json:"detail"`
-	Code      string `json:"code"`                // of the service, or of the gateway
-	Path      string `json:"path,omitempty"`      // of the node at fault
-	Branch    string `json:"branch,omitempty"`    // of a transaction: if, then or else
-	Operation *int   `json:"operation,omitempty"` // of a transaction: which one, from 0
-	Outcome   string `json:"outcome,omitempty"`   // unknown: the change may have been applied, or may still be
+	Type   string `json:"type"`
+	Title  string `json:"title"`
+	Status int    `json:"status"`
+	Detail string `json:"detail"`
+	Code   string `json:"code"`             // a service or gateway error code
+	Path   string `json:"path,omitempty"`   // the node that caused the error
+	Branch string `json:"branch,omitempty"` // the failed transaction branch: if, then or else
+	// Zero-based index of the failed operation in Branch.
+	Operation *int `json:"operation,omitempty"`
+	// "unknown" if the change may have been applied, or may still be.
+	Outcome string `json:"outcome,omitempty"`
 
-	allow      string // the methods that there are
+	allow      string // value of the Allow header
 	retryAfter int    // seconds
 	disconnect bool   // close the connection after the response
 }
@@ -43,7 +46,7 @@ func (p *problem) Is(target error) bool {
 	return ok && p.Status == http.StatusTooManyRequests && code.Name() == p.Code
 }
 
-// write answers with the problem.
+// write sends p as the response.
 func (p *problem) write(w http.ResponseWriter, r *http.Request) {
 	p.Type, p.Title = "about:blank", http.StatusText(p.Status)
 	h := w.Header()
@@ -72,12 +75,12 @@ func (p *problem) transient() bool {
 	return p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable || p.Status == http.StatusGatewayTimeout
 }
 
-// badRequest is the problem of a request that cannot be understood.
+// badRequest returns a 400 problem for a malformed request.
 func badRequest(format string, args ...any) *problem {
 	return &problem{Status: http.StatusBadRequest, Code: client.Code(wire.CodeBadArguments).Name(), Detail: fmt.Sprintf(format, args...)}
 }
 
-// statuses are the HTTP statuses of the service's codes; all others are 500.
+// statuses maps service error codes to HTTP statuses. Any other code maps to 500.
 var statuses = map[client.Code]int{
 	wire.CodeMarshalling: http.StatusBadRequest, wire.CodeBadArguments: http.StatusBadRequest, wire.CodeInvalidACL: http.StatusBadRequest,
 	wire.CodeTooMany: http.StatusBadRequest, wire.CodeUnimplemented: http.StatusNotImplemented,
@@ -173,25 +176,25 @@ func (r *request) classify(err error) *problem {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return problemOf(wire.CodeNoQuorum, "timed out waiting for the cluster")
 	}
-	if code, ok := errors.AsType[client.Code](err); ok { // found by a recipe
+	if code, ok := errors.AsType[client.Code](err); ok { // a recipe detected the error itself
 		return problemOf(code, err.Error())
 	}
 	return &problem{Status: http.StatusInternalServerError, Code: wire.CodeRuntimeInconsistency.Name(), Detail: err.Error()}
 }
 
-// moved reports whether a request has failed because another server has its session now.
+// moved reports whether the request failed because another server has taken its session.
 func (r *request) moved(err error) bool {
 	return errors.Is(err, wire.CodeSessionMoved) || r.client != nil && errors.Is(r.client.Err(), wire.CodeSessionMoved)
 }
 
-// stopping returns the answer for a request that has failed because the server stops.
+// stopping returns the response to a request that failed because the server is shutting down.
 func stopping(err error) *problem {
 	p := problemOf(wire.CodeDraining, "this server is stopping; try another server")
 	p.Outcome = outcome(err)
 	return p
 }
 
-// problemOf returns the problem of a code.
+// problemOf returns the problem for a service error code.
 func problemOf(code client.Code, detail string) *problem {
 	p := &problem{Status: statuses[code], Code: code.Name(), Detail: detail}
 	p.Status = cmp.Or(p.Status, http.StatusInternalServerError)
@@ -201,7 +204,7 @@ func problemOf(code client.Code, detail string) *problem {
 	return p
 }
 
-// limitProblem returns the problem of a request that may succeed once others use less.
+// limitProblem returns a 429 problem for a request that may succeed once usage drops.
 func limitProblem(code client.Code, detail string) *problem {
 	return &problem{Status: http.StatusTooManyRequests, Code: code.Name(), Detail: detail, retryAfter: 1}
 }
@@ -209,7 +212,7 @@ func limitProblem(code client.Code, detail string) *problem {
 // watchOps are the calls that fail with [client.ErrTooMany] only at a watch limit.
 var watchOps = []string{"add watch", "get", "exists", "children"}
 
-// rejected returns the answer for a request that the service has rejected.
+// rejected returns the response to a request that the service rejected.
 func (r *request) rejected(e *client.Error) *problem {
 	detail := e.Code.Error() + ": " + cmp.Or(e.Path, e.Op)
 	switch {
@@ -227,7 +230,8 @@ func (r *request) rejected(e *client.Error) *problem {
 		p = limitProblem(e.Code, detail)
 	}
 	p.Path, p.Outcome = e.Path, outcome(e)
-	// The client's address for this cluster may lead to the writable one by now.
+	// Make the client reconnect, because its address for this read-only cluster may now resolve to
+	// the writable one.
 	p.disconnect = wire.IsReadOnly(e.Detail) && e.Code != wire.CodeThrottled
 	if r.parted && e.Branch != "" {
 		p.Branch, p.Operation = string(e.Branch), &e.Index
@@ -238,7 +242,7 @@ func (r *request) rejected(e *client.Error) *problem {
 	return p
 }
 
-// unanswered returns the answer for a request that the cluster has not answered in time.
+// unanswered returns the response to a request that timed out waiting for the cluster.
 func unanswered(e *client.WaitError) *problem {
 	p := problemOf(wire.CodeNoQuorum, "timed out waiting for the cluster; nothing was changed")
 	if e.Last != nil {
@@ -251,7 +255,8 @@ func unanswered(e *client.WaitError) *problem {
 	return p
 }
 
-// outcome returns "unknown" if the change that failed with err may be applied.
+// outcome returns "unknown" if the change that failed with err may have been applied or may still
+// be, and "" otherwise.
 func outcome(err error) string {
 	if wait, ok := errors.AsType[*client.WaitError](err); ok && !client.NotApplied(wait) || client.Unknown(err) {
 		return outcomeUnknown

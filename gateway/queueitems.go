@@ -20,9 +20,9 @@ import (
 
 const (
 	queuesListedMax = 1000
-	itemsCountedMax = 100_000 // in one list of queues
-	itemsPerState   = 50      // in one page of items
-	readyListedMax  = 1000    // in all pages, because the delivery order has no cursor
+	itemsCountedMax = 100_000 // total per queue listing
+	itemsPerState   = 50      // per page of items
+	readyListedMax  = 1000    // total over all pages, because the delivery order has no cursor
 	payloadBytesMax = 4 << 10 // so that a page's payloads fit one MultiRead
 )
 
@@ -75,7 +75,7 @@ func (c *itemCountsJSON) add(item recipes.ItemInfo) {
 
 type queuesJSON struct {
 	Queues  []queueSummaryJSON `json:"queues"`
-	Partial bool               `json:"partial,omitempty"` // there may be more
+	Partial bool               `json:"partial,omitempty"` // more queues may exist
 }
 
 type queueSummaryJSON struct {
@@ -147,10 +147,11 @@ func (r *request) summarizeQueue(path string, countable int64) (s queueSummaryJS
 }
 
 type itemsJSON struct {
-	Queue   string            `json:"queue"`
-	Counts  itemCountsJSON    `json:"counts"`
-	Items   []listedItemJSON  `json:"items"`
-	Next    map[string]string `json:"next"`              // by state, if it has more items
+	Queue  string           `json:"queue"`
+	Counts itemCountsJSON   `json:"counts"`
+	Items  []listedItemJSON `json:"items"`
+	// Cursor for each state that has more items.
+	Next    map[string]string `json:"next"`
 	Partial bool              `json:"partial,omitempty"` // other items are unreadable
 }
 
@@ -255,7 +256,8 @@ func (o itemOrder) cursor(item recipes.ItemInfo) string {
 	return item.Name
 }
 
-// addToPage inserts item in cursor order. It keeps one item too many, to show that there are more.
+// addToPage inserts item in cursor order. It keeps one extra item, to detect that there is another
+// page.
 func (o itemOrder) addToPage(page []recipes.ItemInfo, item recipes.ItemInfo) []recipes.ItemInfo {
 	at, _ := slices.BinarySearchFunc(page, o.cursor(item), func(other recipes.ItemInfo, cursor string) int {
 		return cmp.Compare(o.cursor(other), cursor)
@@ -264,7 +266,8 @@ func (o itemOrder) addToPage(page []recipes.ItemInfo, item recipes.ItemInfo) []r
 	return page[:min(len(page), itemsPerState+1)]
 }
 
-// deliveryRanks numbers the names of a queue's next ready items in delivery order, from 1.
+// deliveryRanks maps the names of a queue's next ready items to their positions in delivery order,
+// starting at 1.
 func (r *request) deliveryRanks(queue string) (map[string]int, error) {
 	page, err := r.client.ChildrenPage(r.ctx, nodepath.Join(queue, layout.ItemsName), "", readyListedMax, client.PreferReadyItems())
 	if err != nil && !errors.Is(err, client.ErrNoNode) {

@@ -58,8 +58,8 @@ type itemJSON struct {
 	Path string `json:"path"`
 	ID   string `json:"id"` // the path under which it was added; a release with a delay changes Path
 	valueJSON
-	Attempt int64  `json:"attempt"` // from 1
-	Hold    string `json:"hold"`    // for holdHeader
+	Attempt int64  `json:"attempt"` // starts at 1
+	Hold    string `json:"hold"`    // value for the Coxswain-Hold header
 	Fence   uint64 `json:"fence"`
 }
 

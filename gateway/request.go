@@ -22,21 +22,23 @@ type request struct {
 	w       http.ResponseWriter
 	gateway *Gateway
 	route   route
-	began   time.Time // of the first attempt, plus the time spent on the body or waiting for memory
-	query   url.Values
-	body    *body
-	hold    hold  // from holdHeader
-	match   match // from If-Match
-	writes  int   // number of idempotency keys used
+	// Start of the first attempt, plus time spent reading the body or waiting for memory.
+	began  time.Time
+	query  url.Values
+	body   *body
+	hold   hold  // from holdHeader
+	match  match // from If-Match
+	writes int   // number of idempotency keys used
 
 	lifetime context.Context // canceled when the client disconnects or the gateway closes
 	ctx      context.Context // for calls to the cluster; expires at the deadline, except in a stream
-	caller   caller          // unless the route is public
-	client   *client.Client  // of the caller, or of the session that the request names; nil if the route is public
-	shared   *shared         // which has the client
-	zxid     client.Zxid     // of the answer: calls get client.WithZxid(&r.zxid)
-	upToDate time.Time       // of a stale read: it shows everything until then; zero: unknown
-	creates  string          // the path of the node that the request is to create
+	caller   caller          // zero if the route is public
+	// The caller's or the named session's client; nil if the route is public.
+	client   *client.Client
+	shared   *shared     // the pool entry that owns client
+	zxid     client.Zxid // the response's zxid; set through client.WithZxid(&r.zxid)
+	upToDate time.Time   // a stale read reflects all changes up to this time; zero if unknown
+	creates  string      // path of the node that the request creates
 
 	scope namespace.Scope
 
@@ -44,8 +46,10 @@ type request struct {
 	expecting bool           // see [request.expect]
 	events    *stream        // nil until the response has begun as an event stream
 
-	parted       bool  // the caller has named the operations of the transaction, and errors refer to them
-	precondition error // what the service answers if a condition in the header of the request does not hold; nil: there is none
+	// The request is an explicit transaction, so errors name the failed operation.
+	parted bool
+	// The service error that means a conditional header failed; nil if there is none.
+	precondition error
 }
 
 // deadline returns when the request stops waiting for the cluster.
@@ -121,7 +125,7 @@ func needsSession() *problem {
 	return badRequest("this needs a session; open one with POST /v1/sessions and pass it in the header %s", sessionHeader)
 }
 
-// readQuery reads the parameters and rejects those that the route does not have.
+// readQuery parses the query string and rejects unknown or repeated parameters.
 func (r *request) readQuery() error {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -149,10 +153,10 @@ func (r *request) readQuery() error {
 	return nil
 }
 
-// number returns a parameter that is a whole number from 0, and whether it is given.
+// number parses a non-negative integer parameter and reports whether it is present.
 func (r *request) number(name string) (uint64, bool, error) { return value(r, name, usertext.Uint) }
 
-// flag returns a parameter that is true or false; given without a value it is true.
+// flag parses a boolean parameter. A parameter without a value is true.
 func (r *request) flag(name string) (bool, error) {
 	if r.query.Has(name) && r.query.Get(name) == "" {
 		return true, nil
@@ -161,12 +165,12 @@ func (r *request) flag(name string) (bool, error) {
 	return yes, err
 }
 
-// duration returns a parameter that is a time with its unit, and whether it is given.
+// duration parses a duration parameter, such as 30s, and reports whether it is present.
 func (r *request) duration(name string) (time.Duration, bool, error) {
 	return value(r, name, usertext.Duration)
 }
 
-// value returns a parameter as parse understands it, and whether it is given.
+// value parses a query parameter with parse and reports whether it is present.
 func value[T any](r *request, name string, parse func(string) (T, error)) (v T, given bool, err error) {
 	if !r.query.Has(name) {
 		return v, false, nil
@@ -197,7 +201,8 @@ func namedPath(what, root, name string) (string, error) {
 	return root + "/" + name, nil
 }
 
-// freshness returns the options of a read for level and at_least, and the one that notes the zxid of the answer.
+// freshness returns the read options for the level and at_least parameters, plus one that records
+// the response's zxid in r.zxid.
 func (r *request) freshness() ([]client.ReadOption, error) {
 	options := []client.ReadOption{client.WithZxid(&r.zxid)}
 	switch level := r.query.Get("level"); level {
@@ -235,13 +240,13 @@ func (r *request) queryLevel() error {
 	}
 }
 
-// prefers reports whether the header Accept prefers one type to another, which is the usual one.
+// prefers reports whether the Accept header ranks the media type one above the default type usual.
 func (r *request) prefers(one, usual string) bool { return r.accepts(one) > r.accepts(usual) }
 
-// accepts returns the weight of a type in the header Accept, 0 if it is not there.
+// accepts returns the quality value of contentType in the Accept header, or 0 if it is not listed.
 func (r *request) accepts(contentType string) (weight float64) {
 	group, _, _ := strings.Cut(contentType, "/")
-	exact := -1 // how exactly a part names the type; the most exact one counts
+	exact := -1 // specificity of the best match so far; the most specific match wins
 	for part := range strings.SplitSeq(strings.Join(r.Header.Values("Accept"), ","), ",") {
 		name, parameters, _ := strings.Cut(part, ";")
 		at := slices.Index([]string{"*/*", group + "/*", contentType}, strings.ToLower(strings.TrimSpace(name)))
@@ -250,7 +255,8 @@ func (r *request) accepts(contentType string) (weight float64) {
 		}
 		exact, weight = at, 1
 		if _, text, given := strings.Cut(parameters, "q="); given {
-			weight, _ = strconv.ParseFloat(strings.TrimSpace(text), 64) // anything else is 0
+			// A malformed value counts as 0.
+			weight, _ = strconv.ParseFloat(strings.TrimSpace(text), 64)
 		}
 	}
 	return weight

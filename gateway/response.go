@@ -55,7 +55,7 @@ func (r *request) sendValue(path string, value []byte) error {
 	return r.send(http.StatusOK, contentType(value), value)
 }
 
-// sendCharged is send for data that takes the given memory.
+// sendCharged is like send, but charges the given number of bytes to the memory budget.
 func (r *request) sendCharged(status int, contentType string, data []byte, bytes int) error {
 	r.body.release()
 	if len(data) > smallBodyBytes && r.shared != nil {

@@ -7,12 +7,12 @@ import (
 
 // route is one method of one resource.
 type route struct {
-	method, path string // as [http.ServeMux] has them
-	summary      string // one line, for the description of the interface
+	method, path string // in [http.ServeMux] pattern syntax
+	summary      string // one line for the OpenAPI document
 	params       []param
-	body         string   // what the body of the request is; empty: there is none
-	public       bool     // it needs no client, and so no login
-	session      bool     // it requires sessionHeader
+	body         string   // description of the request body; empty if there is none
+	public       bool     // needs no client, and so no login
+	session      bool     // requires the Coxswain-Session header
 	id           string   // OpenAPI operationId
 	guards       []string // supported guard headers; others are rejected
 	accepts      any      // a value of the JSON body's type; nil if the body is raw bytes

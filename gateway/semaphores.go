@@ -56,7 +56,7 @@ func postSemaphore(r *request) error {
 	return err
 }
 
-// count returns a positive parameter, or absent if it is not given.
+// count parses a positive integer parameter. If it is missing, count returns the default, absent.
 func (r *request) count(name string, absent int) (int, error) {
 	switch n, given, err := r.number(name); {
 	case err != nil || !given:

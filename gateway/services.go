@@ -12,7 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// Services by HTTP are those of package recipes, which cox service and DNS find, too.
+// HTTP services use the registry in package recipes, so "cox service" and DNS find them too.
 
 var serviceRoutes = []route{
 	{
@@ -61,12 +61,13 @@ type instanceJSON struct {
 	Tags     []string          `json:"tags,omitempty"`
 	Metadata map[string]string `json:"metadata,omitempty"`
 	Health   recipes.Health    `json:"health"`
-	Note     string            `json:"note,omitempty"`    // why it is critical
-	SinceMS  int64             `json:"since_ms"`          // when it was registered, or its health has changed
-	Session  string            `json:"session,omitempty"` // that it belongs to
+	Note     string            `json:"note,omitempty"` // why it is critical
+	// Time of registration or of the last health change.
+	SinceMS int64  `json:"since_ms"`
+	Session string `json:"session,omitempty"` // ID of the owning session
 }
 
-// serviceJSON is a service and its instances, if they are asked for.
+// serviceJSON is a service and, if requested, its instances.
 type serviceJSON struct {
 	Name       string         `json:"name"`
 	Instances  []instanceJSON `json:"instances,omitzero"`

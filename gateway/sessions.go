@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// sessionRoutes are for people who look after the cluster: all sessions, whoever opened them.
+// sessionRoutes let operators list and terminate sessions, including those of other clients.
 var sessionRoutes = []route{
 	{
 		method: "GET", path: "/v1/sessions", summary: "list the cluster's sessions, oldest first",
@@ -32,7 +32,7 @@ var sessionRoutes = []route{
 
 const (
 	sessionsPage  = 1000
-	ephemeralsMax = 1000 // paths in one answer
+	ephemeralsMax = 1000 // paths per response
 )
 
 type sessionsJSON struct {
@@ -74,7 +74,8 @@ func getSessions(r *request) error {
 	return r.reply(http.StatusOK, answer)
 }
 
-// sessionID returns the id in the path of the URL, unless that session is outside the namespace.
+// sessionID returns the session ID in the URL path. It fails if that session is outside the
+// request's namespace.
 func (r *request) sessionID() (client.SessionID, error) {
 	id, err := usertext.Uint(r.PathValue("id"))
 	if err != nil || id == 0 {
@@ -85,7 +86,7 @@ func (r *request) sessionID() (client.SessionID, error) {
 
 type sessionDetailJSON struct {
 	*nodejson.Session
-	Paths []string `json:"paths"` // of its ephemeral nodes, without those that the caller may not read
+	Paths []string `json:"paths"` // the session's ephemeral nodes that the caller may read
 }
 
 func getSession(r *request) error {

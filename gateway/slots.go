@@ -63,7 +63,7 @@ func (s *slot) join(ctx context.Context, enter func() error) error {
 	return err
 }
 
-// leave reports whether ticket holds. If it does not, the last waiter withdraws it.
+// leave reports whether ticket has been granted. If not, the last waiter to leave withdraws it.
 func (s *slot) leave(ctx context.Context, ticket recipes.Ticket, granted bool) (held bool, err error) {
 	if granted {
 		s.waiters.Add(-1)

@@ -27,8 +27,8 @@ type snapshots struct {
 
 	mu        sync.Mutex
 	state     snapshot
-	encoded   map[instanceFilter]*encoding // of state; nil before the first load
-	bytes     int                          // of state and its encodings
+	encoded   map[instanceFilter]*encoding // encodings of state; nil before the first load
+	bytes     int                          // size of state and its encodings
 	followers map[instanceFilter]int
 }
 
@@ -40,7 +40,8 @@ type snapshot struct {
 	changed <-chan struct{}
 }
 
-// encoding is a line of JSON. Followers remember its digest, which saves keeping it.
+// An encoding is a line of JSON. Followers detect changes by its digest, so they need not retain
+// the data.
 type encoding struct {
 	data   []byte
 	digest [sha256.Size]byte
@@ -68,7 +69,8 @@ func (s *snapshots) use(filter instanceFilter) (done func()) {
 	}
 }
 
-// latest returns the encoding of the current state, and that state's changed and err.
+// latest returns the encoding of the current state, a channel that is closed when the state
+// changes, and the reason that the state may be stale, if any.
 func (s *snapshots) latest(filter instanceFilter) (_ *encoding, changed <-chan struct{}, stale, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,7 +102,7 @@ func isClosed(c <-chan struct{}) bool {
 // followLatest streams the latest state of the node at path from a shared source. open gets the
 // node's stat from before the call.
 func (r *request) followLatest(path, kind string, filter instanceFilter, open func(*client.Client, client.Stat) (*snapshots, error)) error {
-	var zxid client.Zxid // the probe has made this server current
+	var zxid client.Zxid // the probe has brought this server up to date
 	node, _, err := r.client.Exists(r.ctx, path, client.AtLevel(client.Session), client.WithZxid(&zxid))
 	if err != nil {
 		return err

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// streamAlive is how long a stream is silent at most: proxies close connections that are silent for longer, often after a minute.
+	// streamAlive is the longest a stream stays silent. Proxies close idle connections, often after
+	// a minute.
 	streamAlive = 15 * time.Second
 
 	// reconnectDelay is the retry field that EventSource receives after a transient error.
@@ -26,11 +27,12 @@ const (
 	gapEvent = "gap"
 )
 
-// stream is a response of server-sent events. What is added is sent by flush at the latest.
+// A stream is a server-sent events response. Events are buffered until flush is called or the
+// buffer is full.
 type stream struct {
 	r      *request
 	buffer bytes.Buffer
-	err    error // of the first write that failed
+	err    error // the first write error
 }
 
 // stream begins the response, if it has not begun. No error can be reported afterwards.
@@ -38,8 +40,8 @@ func (r *request) stream() *stream {
 	if r.events == nil {
 		h := r.w.Header()
 		h.Set("Content-Type", mediaEvents)
-		h.Set("X-Accel-Buffering", "no")   // nginx would keep events back
-		closeAfterResponse(r.w, r.Request) // the deadlines of the stream are not for other requests
+		h.Set("X-Accel-Buffering", "no")   // stop nginx from buffering events
+		closeAfterResponse(r.w, r.Request) // the stream's deadlines must not affect later requests
 		r.events = &stream{r: r}
 		if r.Method == http.MethodHead {
 			r.events.err = http.ErrBodyNotAllowed
@@ -48,8 +50,9 @@ func (r *request) stream() *stream {
 	return r.events
 }
 
-// add adds an event with data in JSON. Without a name it is a message, which is what most events are. The id is where the client can continue;
-// 0 if it cannot after this event.
+// add adds an event with data encoded as JSON. Most events have an empty name, which means
+// "message". id is the position from which the client can resume, or 0 if it cannot resume after
+// this event.
 func (s *stream) add(name string, id client.Zxid, data any) {
 	line := encodeJSON(data)
 	defer s.share(line)()
@@ -89,13 +92,13 @@ func (s *stream) write(data []byte) {
 	}
 }
 
-// addID adds no event, only where the client can continue.
+// addID updates the client's resume position without adding an event.
 func (s *stream) addID(id client.Zxid) { fmt.Fprintf(&s.buffer, "id: %s\n\n", id) }
 
-// addNothing keeps proxies from closing a silent stream.
+// addNothing adds an empty comment, which keeps proxies from closing an idle stream.
 func (s *stream) addNothing() { s.buffer.WriteString(":\n\n") }
 
-// flush sends what was added, and reports whether the stream goes on.
+// flush sends the buffered events and reports whether the stream is still usable.
 func (s *stream) flush() bool {
 	if s.write(s.buffer.Next(s.buffer.Len())); s.err == nil {
 		s.err = http.NewResponseController(s.r.w).Flush()
@@ -103,7 +106,7 @@ func (s *stream) flush() bool {
 	return s.err == nil
 }
 
-// end says why the stream ends, if the client still reads it.
+// end sends a comment that explains why the stream is ending, in case the client is still reading.
 func (s *stream) end() {
 	if s.r.gateway.closing.Err() != nil {
 		s.buffer.WriteString(": this server is shutting down: continue at another one\n\n")
@@ -114,12 +117,13 @@ func (s *stream) end() {
 	}
 }
 
-// sinceParam says where a stream continues.
+// sinceParam is the position from which a stream resumes.
 var sinceParam = param{"since", "start after this zxid or event ID; equivalent to Last-Event-ID", stringSchema}
 
-// since returns where the stream of an earlier request stopped, and whether the request says so.
+// since returns the position from which to resume a stream, and whether the request specifies one.
 func (r *request) since() (client.Zxid, bool, error) {
-	if last := r.Header.Get("Last-Event-ID"); last != "" { // a browser sends it when it connects again, with the URL of the first time
+	// Last-Event-ID takes precedence, because a browser reconnects with the original URL.
+	if last := r.Header.Get("Last-Event-ID"); last != "" {
 		id, err := usertext.Uint(last)
 		if err != nil {
 			return 0, false, badRequest("Last-Event-ID: want an event ID such as 0x1f, not %q", last)

@@ -24,10 +24,10 @@ var (
 	leaveParam  = param{"ticket", "the contender to release or withdraw", stringSchema}
 )
 
-// contenderJSON is a contender that holds (200) or is queued (202).
+// contenderJSON is a contender that has been granted (200) or is still queued (202).
 type contenderJSON struct {
 	Ticket string `json:"ticket"`
-	Hold   string `json:"hold,omitempty"` // for holdHeader
+	Hold   string `json:"hold,omitempty"` // value for the Coxswain-Hold header
 	Fence  uint64 `json:"fence,omitempty"`
 }
 
@@ -158,7 +158,7 @@ type wait struct {
 	duration time.Duration   // the value of ?wait=
 	waits    bool            // the duration is not zero
 	client   *client.Client
-	owner    *client.Client // of the request's session
+	owner    *client.Client // the client of the request's session
 	undo     []func()
 }
 
@@ -195,8 +195,8 @@ func (w *wait) end() {
 	}
 }
 
-// interrupted returns instead if err only says that the wait is over. It also keeps the expiry of the
-// pooled session from being reported as that of the request's.
+// interrupted returns instead if err only means that the wait is over. It also prevents an expired
+// pooled session from being reported as the expiry of the request's own session.
 func (w *wait) interrupted(err, instead error) error {
 	switch state, _ := w.owner.State(); {
 	case w.waits && w.ctx.Err() != nil && errors.Is(err, w.ctx.Err()) && outcome(err) == "":

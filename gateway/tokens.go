@@ -21,8 +21,8 @@ var tokenRoutes = []route{{
 
 type tokenJSON struct {
 	Token     string `json:"token"`
-	EndMS     int64  `json:"end_ms"`              // when it expires
-	Shortened bool   `json:"shortened,omitempty"` // that is earlier than requested
+	EndMS     int64  `json:"end_ms"`              // expiry time in Unix milliseconds
+	Shortened bool   `json:"shortened,omitempty"` // the lifetime is shorter than requested
 }
 
 func postToken(r *request) error {

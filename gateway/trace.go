@@ -11,7 +11,8 @@ import (
 // traceKey is the key of a request's trace in its context.
 type traceKey struct{}
 
-// traceOf returns the trace that a header traceparent names (W3C Trace Context), and that the servers continue; zero if it is none.
+// traceOf parses a W3C Trace Context traceparent header. It returns the zero Trace if the header is
+// missing or invalid.
 func traceOf(header string) (t client.Trace) {
 	parts := strings.Split(header, "-")
 	if len(parts) < 4 || len(parts[0]) != 2 || parts[0] == "ff" || parts[0] == "00" && len(parts) > 4 {
@@ -31,7 +32,8 @@ func traceOf(header string) (t client.Trace) {
 	return t
 }
 
-// observe is the [client.Config].Observe of all clients: a call belongs to the trace of the request that makes it.
+// observe is the [client.Config].Observe hook of every client. It adds each call to the trace of
+// the HTTP request that made it.
 func observe(ctx context.Context, _, _ string) (client.Trace, func(client.CallEnd)) {
 	t, _ := ctx.Value(traceKey{}).(client.Trace)
 	return t, nil

@@ -20,7 +20,8 @@ var transactionRoutes = []route{{
 	returns: []response{{http.StatusOK, mediaJSON, transactionResultJSON{}}},
 }}
 
-// transactionJSON applies Then if all conditions in If hold, which are check and absent, and otherwise Else.
+// transactionJSON applies Then if all conditions in If hold, and Else otherwise. A condition is a
+// check or absent operation.
 type transactionJSON struct {
 	If   []operationJSON `json:"if"`
 	Then []operationJSON `json:"then"`
@@ -32,19 +33,20 @@ type operationJSON struct {
 	Create  *createJSON  `json:"create"`
 	Set     *setJSON     `json:"set"`
 	Delete  *deleteJSON  `json:"delete"`
-	Check   *guardJSON   `json:"check"`  // the node exists, and is as the guards say
+	Check   *guardJSON   `json:"check"`  // the node exists and satisfies the guards
 	Absent  *pathJSON    `json:"absent"` // there is no such node
 	Get     *pathJSON    `json:"get"`
 	Incr    *incrJSON    `json:"incr"`
 	Enqueue *enqueueJSON `json:"enqueue"`
-	Put     *setJSON     `json:"put" api:"rejected"` // rejected, with what does the same
+	// Always rejected, with an error that suggests an equivalent.
+	Put *setJSON `json:"put" api:"rejected"`
 }
 
 type pathJSON struct {
 	Path string `json:"path" api:"required"`
 }
 
-// guardJSON is a node that must be as it says.
+// guardJSON is a node path with optional preconditions.
 type guardJSON struct {
 	pathJSON
 	Version *int64 `json:"version" api:"guard"`
@@ -70,7 +72,7 @@ type setJSON struct {
 // incrJSON adds to the number in a node, and creates it and its parents if it is absent.
 type incrJSON struct {
 	pathJSON
-	By *int64 `json:"by"` // nil: 1
+	By *int64 `json:"by"` // defaults to 1
 }
 
 type deleteJSON struct {
@@ -165,8 +167,8 @@ type resultJSON struct {
 }
 
 type transactionResultJSON struct {
-	Held    bool         `json:"held"`             // all conditions
-	Failed  *int         `json:"failed,omitempty"` // the first condition that did not hold
+	Held    bool         `json:"held"`             // all conditions held
+	Failed  *int         `json:"failed,omitempty"` // index of the first condition that failed
 	Results []resultJSON `json:"results"`
 }
 
@@ -182,7 +184,7 @@ func postTransaction(r *request) error {
 func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 	var parts [3][]client.Op
 	var starts [3][]int // the index in parts of each of the request's operations
-	read := 0           // bytes
+	read := 0           // total size of the values read, in bytes
 	for i, part := range [3][]operationJSON{t.If, t.Then, t.Else} {
 		for at := range part {
 			ops, err := part[at].ops(r, fmt.Sprint(i, at))

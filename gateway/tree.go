@@ -18,7 +18,7 @@ var treeRoutes = []route{{
 
 type treeJSON struct {
 	Path  string     `json:"path"`
-	Zxid  string     `json:"zxid"` // the point in time
+	Zxid  string     `json:"zxid"` // the snapshot that all pages are read from
 	Nodes []nodeJSON `json:"nodes"`
 	Next  string     `json:"next,omitempty"`
 }

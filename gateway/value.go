@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodejson"
 )
 
-// valueJSON is the value of a node in JSON, in one of three forms; without any it is empty.
+// valueJSON is a node's value in one of three encodings. If no field is set, the value is empty.
 type valueJSON struct {
 	Text   *string         `json:"text,omitempty"`
 	JSON   json.RawMessage `json:"json,omitempty"`
@@ -58,7 +58,8 @@ type nodeJSON struct {
 	Stat *nodejson.Stat `json:"stat,omitempty"`
 }
 
-// setValue sets the value in the form that is asked for: text, json, base64, or as it fits.
+// setValue stores data in the encoding named by as: text, json or base64. If as is empty, it uses
+// text for valid UTF-8 and base64 otherwise.
 func (n *nodeJSON) setValue(data []byte, as string) error {
 	switch {
 	case as == "json" && !json.Valid(data), as == "json" && !utf8.Valid(data):

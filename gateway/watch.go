@@ -21,12 +21,12 @@ var watchRoutes = []route{{
 	returns: []response{{http.StatusOK, mediaEvents, eventJSON{}}},
 }}
 
-// eventJSON is a change of a node, or a gap: changes that are not known any more.
+// eventJSON is a change to a node, or a gap, which stands for changes that are no longer available.
 type eventJSON struct {
 	Type string `json:"type"`
 	nodeJSON
 	Zxid string `json:"zxid"`
-	From string `json:"from,omitempty"` // of a gap: changes after it and up to zxid are missing
+	From string `json:"from,omitempty"` // in a gap, the changes in (From, Zxid] are missing
 }
 
 // watchIdleEvery is how often the position of a watch advances while its nodes do not change.

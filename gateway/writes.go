@@ -40,7 +40,7 @@ func (r *request) writeOne(op client.Op) (client.Result, error) {
 	return done.Results[0], nil
 }
 
-// createOptions returns which kind of node the parameters of a request ask for, and how it is created.
+// createOptions returns the create options selected by the query parameters.
 func (r *request) createOptions() ([]client.CreateOption, error) {
 	parents, err := r.flag("parents")
 	if err != nil {
@@ -53,7 +53,7 @@ func (r *request) createOptions() ([]client.CreateOption, error) {
 	return r.kindOptions(&createJSON{Kind: r.query.Get("kind"), TTL: r.query.Get("ttl"), Parents: parents, Sequential: sequential})
 }
 
-// kindOptions returns the options of a create.
+// kindOptions validates c and converts it to create options.
 func (r *request) kindOptions(c *createJSON) (options []client.CreateOption, err error) {
 	if c.Parents {
 		options = append(options, client.Parents())
