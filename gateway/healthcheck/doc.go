@@ -1,8 +1,9 @@
-// Package healthcheck asks services whether they are well, for those that cannot report it themselves.
+// Package healthcheck probes the health of services that cannot report it themselves.
 //
-// A check is what a user has written, and it makes this machine connect somewhere. So a [Prober] asks only the addresses that the operator has
-// named: it looks at each address after its name was resolved, at the moment of the connection. It follows no redirect, and returns whether the
-// service is well, or else in two words why not; never what was answered.
+// Checks are written by users and make this machine open connections, so a [Prober] connects only
+// to addresses that the operator has allowed. It checks each address at dial time, after name
+// resolution, and does not follow redirects. A failed probe yields a short reason, never the
+// response's content.
 //
-// All methods may be called from any goroutine. The package starts none.
+// All methods are safe for concurrent use. The package starts no goroutines.
 package healthcheck

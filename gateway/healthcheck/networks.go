@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Networks are the addresses that checks may ask. The zero value has none.
+// Networks is the set of addresses that checks may probe. The zero value is empty.
 type Networks struct {
 	prefixes []netip.Prefix
 	named    []netip.AddrPort
@@ -30,20 +30,22 @@ func ParseNetworks(text string) (n Networks, err error) {
 	return n, nil
 }
 
-// Empty reports whether there is no address.
+// Empty reports whether n contains no addresses.
 func (n *Networks) Empty() bool { return len(n.prefixes)+len(n.named) == 0 }
 
-// allow reports whether an address may be asked. Ports of servers like this one may be only if they are named with their address.
+// allow reports whether to may be probed. A port in serverPorts is allowed only if the exact
+// address and port are listed.
 func (n *Networks) allow(to netip.AddrPort, serverPorts []uint16) bool {
 	addr := to.Addr().Unmap().WithZone("")
 	if slices.Contains(n.named, netip.AddrPortFrom(addr, to.Port())) {
 		return true
 	}
-	if addr.IsUnspecified() || slices.Contains(serverPorts, to.Port()) { // the unspecified address is this machine
+	// The unspecified address reaches this machine.
+	if addr.IsUnspecified() || slices.Contains(serverPorts, to.Port()) {
 		return false
 	}
 	return slices.ContainsFunc(n.prefixes, func(p netip.Prefix) bool {
-		// A large network does not include what each machine has for itself, such as the data that a cloud gives to its machines.
+		// Link-local addresses, such as a cloud's metadata service, match only a link-local prefix.
 		return p.Contains(addr) && (!addr.IsLinkLocalUnicast() || p.Addr().IsLinkLocalUnicast())
 	})
 }

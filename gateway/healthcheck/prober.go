@@ -11,20 +11,21 @@ import (
 	"syscall"
 )
 
-// probesMax is how many services are asked at the same time for one group.
+// probesMax limits the concurrent probes per group.
 const probesMax = 64
 
-// Prober asks services. A nil Prober asks nothing.
+// A Prober runs HTTP and TCP checks. A nil *Prober means that they are disabled.
 type Prober struct {
 	networks    Networks
 	serverPorts []uint16
 	dialer      net.Dialer
 	http        http.Client
-	turns       sync.Map // by group, a channel with a value for each probe in progress
+	turns       sync.Map // maps a group to its semaphore, a chan struct{}
 }
 
-// NewProber returns a prober for some networks; nil if there are none. serverPorts are the ports of this server, which its neighbours usually have,
-// too.
+// NewProber returns a prober restricted to networks, or nil if networks is empty. serverPorts lists
+// this server's ports, which its peers usually use too. They are probed only if networks lists the
+// exact address and port.
 func NewProber(networks Networks, serverPorts []uint16) *Prober {
 	if networks.Empty() {
 		return nil
@@ -34,7 +35,7 @@ func NewProber(networks Networks, serverPorts []uint16) *Prober {
 	p.http = http.Client{
 		Transport: &http.Transport{
 			DialContext: p.dialer.DialContext, DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10,
-		}, // no Proxy: it would connect for us, to any address
+		}, // Proxy stays nil, because a proxy would bypass the address check.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return p
@@ -45,7 +46,7 @@ const Forbidden = "not in --check-networks"
 
 var errForbidden = errors.New(Forbidden)
 
-// control is called with each address to which a connection is about to be made.
+// control implements [net.Dialer].Control. It rejects addresses that are not allowed.
 func (p *Prober) control(_, address string, _ syscall.RawConn) error {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil || !p.networks.allow(to, p.serverPorts) {
@@ -54,7 +55,8 @@ func (p *Prober) control(_, address string, _ syscall.RawConn) error {
 	return nil
 }
 
-// Probe asks a service once. It returns "" if the service is well, and otherwise why not: "refused", "timed out", "status 503".
+// Probe runs a check once. It returns "" if the service is healthy, and otherwise a reason such as
+// "refused", "timed out" or "status 503".
 func (p *Prober) Probe(ctx context.Context, plan *Plan) string { return p.ProbeFor(ctx, "", plan) }
 
 // ProbeFor is like Probe, but waits only for the probes of the same group. Services that do not
@@ -87,21 +89,21 @@ func (p *Prober) ProbeFor(ctx context.Context, group string, plan *Plan) string 
 	if err != nil {
 		return reason(err)
 	}
-	_ = answer.Body.Close() // it is not read
+	_ = answer.Body.Close() // only the status matters
 	if answer.StatusCode < 200 || answer.StatusCode > 299 {
 		return "status " + strconv.Itoa(answer.StatusCode)
 	}
 	return ""
 }
 
-// What is said about a service that has not answered.
+// Probe results for a service that did not respond.
 const (
 	timedOut = "timed out"
 	refused  = "refused"
 	noAnswer = "no answer"
 )
 
-// reason returns why there was no answer, without what the error says about the network.
+// reason converts err to a short probe result that reveals no details of the network.
 func reason(err error) string {
 	var timeout net.Error
 	switch {

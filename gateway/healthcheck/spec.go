@@ -13,24 +13,25 @@ import (
 
 // Spec is a check as a user writes it. One of HTTP, TCP and TTL is set.
 type Spec struct {
-	HTTP     string `json:"http,omitempty"`     // a URL that answers with a status from 200 to 299
-	TCP      string `json:"tcp,omitempty"`      // HOST:PORT that accepts a connection
-	TTL      string `json:"ttl,omitempty"`      // the service reports itself, at least once in this time
-	Interval string `json:"interval,omitempty"` // from one question to the next; default 10s
-	Timeout  string `json:"timeout,omitempty"`  // for the answer; default 2s
+	HTTP string `json:"http,omitempty"` // URL that must return a 2xx status
+	TCP  string `json:"tcp,omitempty"`  // HOST:PORT that must accept a connection
+	// The service must report its own health at least this often.
+	TTL      string `json:"ttl,omitempty"`
+	Interval string `json:"interval,omitempty"` // time between probes; default 10s
+	Timeout  string `json:"timeout,omitempty"`  // probe timeout; default 2s
 }
 
-// Plan is a valid check.
+// A Plan is a validated check.
 type Plan struct {
-	Every   time.Duration // from one question to the next; of a TTL: how long a report counts
-	Reports bool          // the service reports itself: there is no question
+	Every   time.Duration // time between probes, or the TTL of a report
+	Reports bool          // the service reports its own health and is not probed
 
-	url     string // HTTP
-	address string // TCP
+	url     string // set for an HTTP check
+	address string // set for a TCP check
 	timeout time.Duration
 }
 
-// Bounds of checks.
+// Limits and defaults for a [Spec].
 const (
 	everyMin, everyMax, everyDefault       = time.Second, time.Hour, 10 * time.Second
 	timeoutMin, timeoutMax, timeoutDefault = 10 * time.Millisecond, 10 * time.Second, 2 * time.Second
@@ -38,7 +39,7 @@ const (
 	targetBytesMax = 1 << 10
 )
 
-// Plan returns what the check does, or what is wrong with it.
+// Plan validates s and returns the resulting plan.
 func (s *Spec) Plan() (p Plan, err error) {
 	kinds := 0
 	for _, text := range []string{s.HTTP, s.TCP, s.TTL} {
