@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// ttlSeconds is how long others may keep an answer. With it an instance that has gone is not found for much longer than a second.
+	// ttlSeconds is the TTL of all records. It is short, so that resolvers drop a removed instance
+	// within about a second.
 	ttlSeconds = 1
 
 	// queryBytesMax is the largest UDP query, and the size that responses advertise.
@@ -21,21 +22,21 @@ const (
 	// aliasesMax bounds a chain of CNAMEs within the zone.
 	aliasesMax = 8
 
-	// recordBytesMin is the size of the smallest record, an A record for a name that was in the message before.
+	// recordBytesMin is the size of the smallest record: an A record with a compressed name.
 	recordBytesMin = 16
 )
 
-// query is a question and the answer to it.
+// A query is a DNS question and the response being built for it.
 type query struct {
 	*dns.Msg
 	catalog *catalog
-	name    string // as the client writes it
+	name    string // in the client's original letter case
 	qtype   uint16
-	size    int        // of the answer at most
+	size    int        // maximum response size
 	local   netip.Addr // address of this server; invalid if it is not known
 }
 
-// respond returns the answer to a query. from is the address that it came to.
+// respond returns the response to request, which arrived at the address local.
 func (c *catalog) respond(request *dns.Msg, udp bool, local net.Addr) *dns.Msg {
 	q := query{Msg: new(dns.Msg).SetReply(request), catalog: c, size: dns.MaxMsgSize}
 	if udp {
@@ -69,7 +70,7 @@ func (c *catalog) respond(request *dns.Msg, udp bool, local net.Addr) *dns.Msg {
 		q.Truncate(q.size) // the order affects compression
 	}
 	q.Compress = true
-	q.Truncated = len(q.Answer) < answers // the records in other sections are a service to the client
+	q.Truncated = len(q.Answer) < answers // records in the other sections are optional
 	return q.Msg
 }
 
@@ -98,7 +99,8 @@ func (q *query) answer(opcode int, class uint16) int {
 	return dns.RcodeSuccess
 }
 
-// below returns the labels of a name below the domain, in lower case, and whether it is in the domain.
+// below returns the lowercase labels of name that precede the domain, and reports whether name is
+// in the domain.
 func (c *catalog) below(name string) (labels []string, inside bool) {
 	labels, domain := dns.SplitDomainName(strings.ToLower(name)), dns.SplitDomainName(c.domain)
 	n := len(labels) - len(domain)
@@ -145,10 +147,10 @@ func (q *query) addBelow(labels []string) bool {
 	}
 	switch last {
 	case 0:
-		return true // resolvers may ask for it on their way to the names below
+		return true // an empty non-terminal, which resolvers may query before the names below it
 	case 1:
 		if strings.HasPrefix(labels[0], "_") {
-			return true // the same
+			return true // also an empty non-terminal
 		}
 		if s := services.find(labels[0]); s != nil {
 			q.addGroup(&s.group)
@@ -163,7 +165,8 @@ func (q *query) addBelow(labels []string) bool {
 	return false
 }
 
-// findBelow returns the instances of a name of two labels; nil if it does not exist. It may be in the form of RFC 2782.
+// findBelow returns the instances for a two-label name such as eu.web or the RFC 2782 form
+// _web._tcp. It returns nil if the name does not exist.
 func (c *catalog) findBelow(first, second string) *group {
 	name, byProtocol := strings.CutPrefix(first, "_")
 	if byProtocol {
@@ -193,7 +196,7 @@ func (q *query) addGroup(g *group) {
 		for _, i := range some(g.instances, q.size) {
 			q.Answer = append(q.Answer, &dns.TXT{Hdr: q.header(q.name, dns.TypeTXT), Txt: i.text})
 		}
-	case dns.TypeSRV, dns.TypeANY: // RFC 8482: some records are enough for ANY
+	case dns.TypeSRV, dns.TypeANY: // RFC 8482 allows a subset of the records for ANY
 		for _, i := range g.endpoints[:min(len(g.endpoints), q.size/recordBytesMin+1)] {
 			q.Answer = append(q.Answer, &dns.SRV{Hdr: q.header(q.name, dns.TypeSRV), Weight: i.weight, Port: i.port, Target: i.target})
 			q.addAddress(&q.Extra, i.target, i.ip)
@@ -201,8 +204,8 @@ func (q *query) addGroup(g *group) {
 	}
 }
 
-// addAddresses adds A or AAAA records. If no instance has an IP address the name is an alias of a host. Nobody may keep that, because an alias
-// has no other records, and this name has.
+// addAddresses adds A or AAAA records. If no instance has an IP address, it adds a CNAME for one
+// instance's host. The CNAME must not be cached, because it would hide the name's other records.
 func (q *query) addAddresses(g *group, addresses []netip.Addr) {
 	for _, ip := range some(addresses, q.size) {
 		q.addAddress(&q.Answer, q.name, ip)
@@ -226,7 +229,8 @@ func (q *query) addAlias(target string) {
 	}
 }
 
-// some returns values in random order: all, or of a large number those that follow a random one, at least one more than an answer has room for.
+// some returns a shuffled sample of all for a response of size bytes. If all is too long, the
+// sample is a run from a random offset, with at least one more value than fits in the response.
 func some[T any](all []T, size int) []T {
 	if len(all) == 0 {
 		return nil
@@ -250,7 +254,7 @@ func (q *query) addAddress(section *[]dns.RR, name string, ip netip.Addr) {
 	}
 }
 
-// soa returns the record that says how long others may keep that there is nothing.
+// soa returns the zone's SOA record, which sets the TTL of negative responses.
 func (q *query) soa() dns.RR {
 	domain := q.catalog.domain
 	return &dns.SOA{Hdr: q.header(domain, dns.TypeSOA), Ns: "ns." + domain, Mbox: "hostmaster." + domain,

@@ -18,7 +18,8 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// textBytesMax is how much of an instance's tags and metadata a TXT record has, and stringBytesMax the length of one text in it.
+// textBytesMax limits the total size of an instance's TXT record, and stringBytesMax each string in
+// it.
 const (
 	textBytesMax   = 1024
 	stringBytesMax = 255
@@ -27,39 +28,42 @@ const (
 // nameBytesMax is the length of the longest DNS name, with its final dot.
 const nameBytesMax = 254
 
-// catalog has the services by label. It computes the records of a service when somebody asks for it, once after each change.
+// A catalog indexes services by DNS label. It builds a service's records on the first query after
+// each change.
 type catalog struct {
-	domain  string // with a dot at the end
+	domain  string // fully qualified, with a trailing dot
 	udpSize int    // see Config.UDPSize
 
 	namespaces atomic.Pointer[map[string]*catalog]    // only in the top-level catalog
 	moves      atomic.Pointer[inprocess.MoveReporter] // likewise
 
-	mu       sync.RWMutex
-	cache    *recipes.Cache      // of layout.ServicesRoot; nil until it has been read once
-	names    map[string][]string // names of services by label; nil: a service was created or deleted
-	services map[string]*service // by label; without those that nobody has asked for since they have changed
+	mu    sync.RWMutex
+	cache *recipes.Cache // mirrors layout.ServicesRoot; nil until the first load
+	// Service names by label; reset to nil when a service is created or deleted.
+	names    map[string][]string
+	services map[string]*service // by label; filled on demand and invalidated by changes
 }
 
 // service is what is registered under one label: one service, or several whose names differ in case.
 type service struct {
 	group                   // all instances
-	below map[string]*group // by the label of an id or a tag
+	below map[string]*group // keyed by the label of an instance ID or tag
 }
 
-// group is a number of instances that are found by one name. Those that are not healthy only make that the name exists.
+// A group is the set of healthy instances under one DNS name. A name whose instances are all
+// unhealthy has an empty group.
 type group struct {
 	instances []*instance
 	endpoints []*instance  // one per SRV target and port, sorted
-	ipv4      []netip.Addr // of the instances, each once
+	ipv4      []netip.Addr // deduplicated instance addresses
 	ipv6      []netip.Addr
-	hosts     []string // the same for those that have no IP address
+	hosts     []string // deduplicated host names of the instances without an IP address
 }
 
 // instance is a healthy instance.
 type instance struct {
-	target string     // its name in SRV records
-	ip     netip.Addr // invalid if it has a host name
+	target string     // target name in SRV records
+	ip     netip.Addr // invalid if the address is a host name
 	port   uint16
 	weight uint16
 	text   []string
@@ -85,14 +89,14 @@ func (c *catalog) mirror(ctx context.Context, cl *client.Client, root string) er
 	return cmp.Or(ctx.Err(), changes.Err())
 }
 
-// follow makes the catalog one of another copy.
+// follow switches the catalog to a new cache and discards the derived records.
 func (c *catalog) follow(cache *recipes.Cache) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cache, c.names, c.services = cache, nil, map[string]*service{}
 }
 
-// apply notes a change, which the view of the copy includes.
+// apply invalidates the records affected by change. The cache's view already includes the change.
 func (c *catalog) apply(change *recipes.Change) {
 	path := cmp.Or(change.New.Path, change.Old.Path)
 	name, instance, _ := strings.Cut(strings.TrimPrefix(path, layout.ServicesRoot+"/"), "/")
@@ -115,7 +119,7 @@ func (c *catalog) loaded() bool {
 	return c.cache != nil
 }
 
-// find returns the service with a label; nil if there is none.
+// find returns the service with the given label, or nil.
 func (c *catalog) find(label string) *service {
 	c.mu.RLock()
 	found, names := c.services[label], c.names
@@ -162,8 +166,8 @@ func newService(all []recipes.ServiceInstance, domain string) *service {
 			s.groupBelow(label).add(healthy[i])
 		}
 	}
-	ids := maps.Clone(s.below) // targets of SRV records come before tags of the same name
-	newest := map[string]int{} // the last instance with a tag, which may have it twice
+	ids := maps.Clone(s.below) // an instance ID, as an SRV target, takes precedence over a tag
+	newest := map[string]int{} // last instance added per tag, plus 1, to skip duplicate tags
 	for i := range all {
 		for _, tag := range all[i].Tags {
 			for _, label := range labelsOf(tag) {
@@ -190,7 +194,7 @@ func (s *service) groupBelow(label string) *group {
 	return g
 }
 
-// add adds an instance; nil is one that is not healthy.
+// add adds i to g. It ignores nil, which stands for an unhealthy instance.
 func (g *group) add(i *instance) {
 	if i == nil {
 		return
@@ -206,7 +210,7 @@ func (g *group) add(i *instance) {
 	}
 }
 
-// unique removes addresses that several instances have.
+// unique builds g.endpoints, and sorts and deduplicates g's addresses.
 func (g *group) unique() {
 	g.endpoints = slices.DeleteFunc(slices.Clone(g.instances), func(i *instance) bool { return i.port == 0 })
 	order := func(a, b *instance) int { return cmp.Or(cmp.Compare(a.target, b.target), cmp.Compare(a.port, b.port)) }
@@ -218,7 +222,8 @@ func (g *group) unique() {
 	g.ipv4, g.ipv6, g.hosts = slices.Compact(g.ipv4), slices.Compact(g.ipv6), slices.Compact(g.hosts)
 }
 
-// newInstance returns an instance; nil if its address has neither an IP address nor a host name of DNS.
+// newInstance converts s. It returns nil if the address is neither a usable IP address nor a valid
+// host name.
 func newInstance(s *recipes.ServiceInstance, domain string) *instance {
 	host, port, err := net.SplitHostPort(s.Address)
 	if err != nil {
@@ -237,7 +242,7 @@ func newInstance(s *recipes.ServiceInstance, domain string) *instance {
 			i.target, i.port = "", 0 // keep the address records, but omit the SRV record
 		}
 		if ip.Zone() != "" {
-			return nil // it means something on one machine only
+			return nil // a zoned address is meaningful only on one machine
 		}
 		return i
 	}
@@ -248,14 +253,16 @@ func newInstance(s *recipes.ServiceInstance, domain string) *instance {
 	return i
 }
 
-// textOf returns the texts of an instance's TXT record: id, tags and metadata as key=value. Those that are too long are missing.
+// textOf returns the strings of an instance's TXT record: its ID, tags and metadata as key=value.
+// It omits strings that do not fit.
 func textOf(s *recipes.ServiceInstance) (texts []string) {
 	left := textBytesMax
 	add := func(key, value string) {
 		text := key + "=" + value
 		if len(text) <= min(stringBytesMax, left) {
 			left -= len(text)
-			texts = append(texts, strings.ReplaceAll(text, `\`, `\\`)) // as the library wants it
+			// Package dns expects escaped backslashes.
+			texts = append(texts, strings.ReplaceAll(text, `\`, `\\`))
 		}
 	}
 	add("id", s.ID)

@@ -14,21 +14,25 @@
 //	web-1.web.service.coxswain    the instance web-1, which is the target of its SRV record
 //	coxswain                      SOA, NS
 //
-// Instances with an IP address have A or AAAA records. One whose address has a host name is an alias of that, and its SRV record has the
-// host name as target: the server looks up no names. Of a service that has both, A and AAAA give the IP addresses only.
+// An instance with an IP address has an A or AAAA record. An instance with a host name has a CNAME
+// for that host, which is also the target of its SRV record; the server never resolves host names.
+// For a service with both kinds, A and AAAA queries return only the IP addresses.
 //
-// Names that are no label of a host name, such as the id 10.0.0.7:80, are found by a label with a hash: see [Label].
+// A name that is not a valid DNS label, such as the ID 10.0.0.7:80, is mapped to a label with a
+// hash suffix; see [Label].
 //
 // # Invariants
 //
-//   - Queries are answered from memory, whether or not the cluster has a quorum. Before the services have been read once the answer is
-//     SERVFAIL.
-//   - A name that exists, but has no records of the type or no healthy instance, has an empty answer; others are NXDOMAIN. Both have the SOA
-//     record with it, whose time to live is that of the others.
-//   - Any packet gets a fitting response code, or no answer if it is none to a query. Nothing outside the domain is answered, and nothing is
-//     forwarded.
+//   - Queries are answered from memory, whether or not the cluster has a quorum. Until the services
+//     have been loaded, the response is SERVFAIL.
+//   - A name that exists but has no healthy instance, or no records of the requested type, gets an
+//     empty answer. An unknown name gets NXDOMAIN. Both include the SOA record, which has the same
+//     TTL as other records.
+//   - Every packet gets an appropriate response code, or is ignored if it is not a query. Queries
+//     outside the domain are refused, never forwarded.
 //
 // # Concurrency
 //
-// One goroutine follows the services. The library has one for each packet and connection. Close waits for all.
+// One goroutine follows the services, and one more follows those of each namespace. Package dns
+// starts one for each packet and connection. Close waits for all of them.
 package nameserver

@@ -6,12 +6,13 @@ import (
 	"strings"
 )
 
-// labelBytesMax is the length of a label in DNS.
+// labelBytesMax is the maximum length of a DNS label.
 const labelBytesMax = 63
 
-// Label returns the label by which a service, an instance or a tag is found. It is the name itself if that has only lower-case letters,
-// digits, "-" and "_", no more than 63, and begins and ends with a letter or digit. Otherwise it has "-" for all other characters, and ends
-// with the first 8 hex digits of the name's SHA-256, so that no two names have the same:
+// Label returns the DNS label for a service name, instance ID or tag. A name is its own label if it
+// consists of at most 63 lowercase letters, digits, "-" and "_", and begins and ends with a letter
+// or digit. Otherwise Label lowercases it, replaces other characters with "-", and appends the
+// first 8 hex digits of the name's SHA-256 to avoid collisions:
 //
 //	10.0.0.7:80 ──▶ 10-0-0-7-80-55e62f4a
 func Label(name string) string {
@@ -33,7 +34,8 @@ func Label(name string) string {
 	return readable + "-" + hash
 }
 
-// labelsOf returns all labels by which a name is found. DNS ignores case, so one with capital letters is also found as it is.
+// labelsOf returns all labels that resolve to name. DNS is case-insensitive, so a name with capital
+// letters also resolves under its lowercase form.
 func labelsOf(name string) []string {
 	labels := []string{Label(name)}
 	if lower := strings.ToLower(name); lower != name && isLabel(lower) {
@@ -42,7 +44,7 @@ func labelsOf(name string) []string {
 	return labels
 }
 
-// isLabel reports whether a text is a label that needs no change.
+// isLabel reports whether text can be used as a label unchanged.
 func isLabel(text string) bool {
 	if text == "" || len(text) > labelBytesMax || strings.ContainsAny(text[:1]+text[len(text)-1:], "-_") {
 		return false
@@ -59,7 +61,8 @@ func inLabel(c byte) bool {
 	return 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || c == '-' || c == '_'
 }
 
-// hostName returns a host name as DNS writes it, with a dot at the end, and whether it is one.
+// hostName returns text in lowercase with a trailing dot, and reports whether it is a valid host
+// name.
 func hostName(text string) (string, bool) {
 	text = strings.TrimSuffix(strings.ToLower(text), ".")
 	for label := range strings.SplitSeq(text, ".") {

@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// connectionsMax is the number of TCP connections. Further ones wait until one of them ends, which idle ones do after eight seconds.
+	// connectionsMax limits the TCP connections. Further clients wait until one closes. Idle
+	// connections are closed after eight seconds.
 	connectionsMax = 256
 
-	// writeTimeout is how long a client may take to accept an answer by TCP.
+	// writeTimeout limits the time to write a response over TCP.
 	writeTimeout = 2 * time.Second
 
-	// portAttempts is how often a port is picked that must be free for both TCP and UDP.
+	// portAttempts limits the attempts to find an ephemeral port that is free for both TCP and UDP.
 	portAttempts = 20
 )
 
@@ -40,7 +41,7 @@ func listen(addr string) (net.PacketConn, net.Listener, error) {
 	}
 }
 
-// listener gives its connections a limit for writing, which the library does not do.
+// listener adds a write timeout to its connections, because package dns does not set one.
 type listener struct{ net.Listener }
 
 func (l listener) Accept() (net.Conn, error) {

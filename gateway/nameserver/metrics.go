@@ -10,10 +10,11 @@ import (
 	"github.com/coxswain-io/coxswain/internal/metric"
 )
 
-// counts has the number of answers by response code.
+// counts holds the number of responses, indexed by response code.
 type counts [16]atomic.Uint64
 
-// countedWriter counts the answers that it writes, also those of the library to packets that are no queries.
+// countedWriter counts responses, including those that package dns itself sends for malformed
+// packets.
 type countedWriter struct {
 	dns.Writer
 	counts *counts
@@ -22,7 +23,7 @@ type countedWriter struct {
 func (c *counts) decorate(w dns.Writer) dns.Writer { return countedWriter{w, c} }
 
 func (w countedWriter) Write(p []byte) (int, error) {
-	w.counts[p[3]&0xf].Add(1) // p has a header
+	w.counts[p[3]&0xf].Add(1) // the low 4 bits of header byte 3 are the response code
 	return w.Writer.Write(p)
 }
 

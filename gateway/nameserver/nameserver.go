@@ -23,13 +23,15 @@ import (
 )
 
 const (
-	// domainBytesMax leaves room for two labels and "service" in a name of DNS, which has 255 bytes at most.
+	// domainBytesMax leaves space for two labels and "service" within the 255-byte limit on DNS
+	// names.
 	domainBytesMax = 110
 
 	// retryPause is the time between two attempts to follow the services.
 	retryPause = time.Second
 
-	// closeTimeout is for how long Close tries to end the session. Otherwise it ends by its timeout.
+	// closeTimeout is how long Close tries to close the session. After that, the session is left to
+	// expire.
 	closeTimeout = time.Second
 )
 
@@ -42,7 +44,7 @@ const (
 	udpSizeDefault = 8192
 )
 
-// Config of a [Server].
+// Config configures a [Server].
 type Config struct {
 	Addr   string // host:port, for UDP and TCP
 	Domain string // such as "coxswain" or "svc.example.org"
@@ -60,14 +62,15 @@ type Server struct {
 	tcp       net.Listener
 	listeners []*dns.Server
 	counts    counts
-	client    atomic.Pointer[client.Client] // that follows the services; nil: none yet
-	closing   context.Context
-	end       context.CancelFunc // of closing
-	close     func() error       // shutdown, once
-	running   sync.WaitGroup
+	// The client that follows the services; nil until connected.
+	client  atomic.Pointer[client.Client]
+	closing context.Context
+	end     context.CancelFunc // cancels closing
+	close   func() error       // calls shutdown once
+	running sync.WaitGroup
 }
 
-// ParseDomain returns a domain in lower case and with a dot at its end.
+// ParseDomain validates a domain and returns it in lowercase with a trailing dot.
 func ParseDomain(text string) (string, error) {
 	domain, ok := hostName(text)
 	if !ok || len(domain) > domainBytesMax {
@@ -76,7 +79,8 @@ func ParseDomain(text string) (string, error) {
 	return domain, nil
 }
 
-// Listen opens the ports and returns a server that answers there. It knows no services until [Server.Follow].
+// Listen opens the UDP and TCP ports and starts serving. The server has no services until
+// [Server.Follow] is called.
 func Listen(config Config) (*Server, error) {
 	domain, err := ParseDomain(config.Domain)
 	if err != nil {
@@ -99,7 +103,7 @@ func Listen(config Config) (*Server, error) {
 				s.config.Log.Error().Err(err).Msg("DNS listener failed; restart the server")
 			}
 		})
-		<-started // Close can end it from then on
+		<-started // Shutdown fails unless the listener has started
 		s.listeners = append(s.listeners, l)
 	}
 	s.closing, s.end = context.WithCancel(context.Background())
@@ -107,9 +111,9 @@ func Listen(config Config) (*Server, error) {
 	return s, nil
 }
 
-// Follow begins to follow the services in the background. connect connects to a server of the cluster, where the node at a path and all below it
-// may be read; namespaces are published if that connection can also read their records.
-// Call Follow once, and not after Close.
+// Follow starts following the services in the background. connect must return a connection to a
+// cluster server that can read the subtree at path. Namespaces are published if that connection can
+// also read their records. Call Follow once, and not after Close.
 func (s *Server) Follow(connect func(path string) (net.Conn, error)) {
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: "DNS", Renew: true,
@@ -133,7 +137,7 @@ func (s *Server) retry(ctx context.Context, follow func() error) {
 		if ctx.Err() != nil {
 			return
 		}
-		if !isSuperseded(err) { // which the server reports as a problem
+		if !isSuperseded(err) { // the server already reports this case as a problem
 			s.config.Log.Warn().Err(err).Msg("DNS service watch failed; retrying")
 		}
 		if sleep.For(ctx, retryPause) != nil {
@@ -150,7 +154,7 @@ func isSuperseded(err error) bool {
 // Addr returns the address, with the port that was picked for port 0.
 func (s *Server) Addr() string { return s.tcp.Addr().String() }
 
-// Close stops answering, and waits for all goroutines. It may be called again.
+// Close stops serving and waits for all goroutines. It is idempotent.
 func (s *Server) Close() error { return s.close() }
 
 func (s *Server) shutdown() error {
@@ -163,7 +167,8 @@ func (s *Server) shutdown() error {
 	return err
 }
 
-// followClient keeps the catalog up to date with one client, and returns why it has ended.
+// followClient keeps the catalog up to date through one client, and returns the error that stopped
+// it.
 func (s *Server) followClient(ctx context.Context, config client.Config) error {
 	c, err := client.Dial(ctx, config)
 	if err != nil {
@@ -177,7 +182,7 @@ func (s *Server) followClient(ctx context.Context, config client.Config) error {
 	s.client.Store(c)
 	group, following := errgroup.WithContext(ctx)
 	group.Go(func() error {
-		for { // the namespaces may not have moved, and need the client
+		for { // keep the client open for the namespaces, which may not have moved
 			err := s.catalog.mirror(following, c, "/")
 			if !isSuperseded(err) || sleep.For(following, retryPause) != nil {
 				return err
@@ -212,7 +217,8 @@ func (s *Server) localAddr(w dns.ResponseWriter, request *dns.Msg) net.Addr {
 	return w.LocalAddr()
 }
 
-// respond returns the answer to a query. A mistake in the code costs one answer, and not the process.
+// respond returns the response to request. It turns a panic into SERVFAIL, so that a bug does not
+// crash the process.
 func (s *Server) respond(request *dns.Msg, udp bool, local net.Addr) (response *dns.Msg) {
 	defer func() {
 		if failure := recover(); failure != nil {

@@ -18,7 +18,8 @@ const namespaceLabel = "ns"
 // followNamespaces maintains a catalog for each published namespace until ctx is done or c fails.
 func (s *Server) followNamespaces(ctx context.Context, c *client.Client) error {
 	records, err := recipes.NewCache(ctx, c, access.NamespaceRoot)
-	if errors.Is(err, client.ErrNoAuth) { // the function given to Follow does not offer namespaces
+	// The connection from Follow's connect cannot read namespaces.
+	if errors.Is(err, client.ErrNoAuth) {
 		s.catalog.namespaces.Store(new(map[string]*catalog))
 		return nil
 	} else if err != nil {
@@ -72,7 +73,8 @@ func (c *catalog) publish(records recipes.View) map[string]*catalog {
 	return published
 }
 
-// namespace returns the catalog of a namespace, or nil. known is false until they are listed.
+// namespace returns the catalog of a namespace, or nil. known is false until the namespaces have
+// been loaded.
 func (c *catalog) namespace(name string) (_ *catalog, known bool) {
 	if all := c.namespaces.Load(); all != nil {
 		return (*all)[name], true
@@ -91,7 +93,8 @@ func (c *catalog) route(labels []string) (_ *catalog, below []string, ready bool
 	return found, labels[:n-2], known && (found == nil || found.loaded() && !c.moved(access.NamespacePath(labels[n-2])))
 }
 
-// moved reports whether the services under prefix register in another cluster, and so only look absent.
+// moved reports whether the services under prefix have moved to another cluster, in which case
+// their absence here does not mean that they are gone.
 func (c *catalog) moved(prefix string) bool {
 	moves := c.moves.Load()
 	return moves != nil && (*moves).Moved(prefix+layout.ServicesRoot)
