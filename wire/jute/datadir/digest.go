@@ -46,7 +46,7 @@ func (e *evidence) digestOf(nodes iter.Seq[*Node], charset func(rune) rune) uint
 	input := e.system.appendDigestInput(nil, charset)
 	sum := uint64(crc32.ChecksumIEEE(input))
 	for n := range nodes {
-		if within(n.Path, systemPath) { // ZooKeeper hashes nothing below it
+		if within(n.Path, systemPath) { // ZooKeeper excludes descendants of /zookeeper
 			continue
 		}
 		input = n.appendDigestInput(input[:0], charset)

@@ -103,10 +103,11 @@ func (f *Follower) Zxid() znode.Zxid { return f.b.zxid }
 // Node returns the node at path, or nil. Poll modifies it.
 func (f *Follower) Node(path string) *Node { return f.b.nodes[path] }
 
-// Nodes returns those of [Tree.Nodes] and [Tree.Reserved], in no particular order.
+// Nodes returns the union of [Tree.Nodes] and [Tree.Reserved], in no particular order.
 func (f *Follower) Nodes() iter.Seq[*Node] { return maps.Values(f.b.nodes) }
 
-// Sessions returns the timeouts of the open sessions, in milliseconds. Only Poll may modify it.
+// Sessions returns the timeouts of the open sessions, in milliseconds. The caller must not modify
+// the map; Poll updates it.
 func (f *Follower) Sessions() map[uint64]int32 { return f.b.sessions }
 
 // HadQuotas reports whether there are nodes below /zookeeper/quota.

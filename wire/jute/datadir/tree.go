@@ -32,7 +32,7 @@ type Node struct {
 
 // Tree is the state of a server.
 type Tree struct {
-	Zxid     znode.Zxid // of the last transaction
+	Zxid     znode.Zxid // zxid of the last transaction
 	nodes    []*Node    // ordered by path
 	reserved []*Node
 
@@ -51,7 +51,7 @@ func (t *Tree) Reserved() iter.Seq[*Node] { return slices.Values(t.reserved) }
 
 // builder builds a Tree from a snapshot and the transactions that follow it.
 type builder struct {
-	zxid       znode.Zxid // of the last transaction applied
+	zxid       znode.Zxid // zxid of the last transaction applied
 	nodes      map[string]*Node
 	ephemerals map[uint64]map[string]bool // paths by session
 	lists      map[string][]jute.ACL      // interned ACLs, keyed by encoding
@@ -61,8 +61,8 @@ type builder struct {
 	own        map[string]bool            // ZooKeeper's nodes below /zookeeper
 	evidence
 
-	// For a Follower.
-	offset          int64 // of the next record in lastLog
+	// The remaining fields are used by a Follower.
+	offset          int64 // offset of the next record in lastLog
 	changedPaths    map[string]struct{}
 	changedSessions map[uint64]struct{}
 	reconfigured    bool
@@ -86,7 +86,8 @@ const (
 	quotaPath  = systemPath + "/quota"
 )
 
-// The owner field of a container, and the top 24 bits of that of a TTL node.
+// Special values of the ephemeral owner field: containerOwner marks a container, and ttlOwner in
+// the top 24 bits marks a TTL node.
 const containerOwner, ttlOwner = 1 << 63, 0xff0000
 
 // internal reports whether path belongs to ZooKeeper itself.

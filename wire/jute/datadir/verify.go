@@ -16,15 +16,15 @@ const inFlightMax = 1000
 
 // evidence records what the files reveal about their completeness.
 type evidence struct {
-	snapshot znode.Zxid // in the name of the snapshot that was loaded
-	previous znode.Zxid // likewise for the one before it, if any
+	snapshot znode.Zxid // zxid in the loaded snapshot's file name
+	previous znode.Zxid // zxid in the preceding snapshot's file name, if any
 	expected znode.Zxid // the newest transaction that a snapshot refers to
 	lastLog  file
 	padded   bool        // lastLog ends with preallocated zeros
-	last     transaction // in the logs
-	digest   *uint64     // of the tree after last, if the server recorded it
+	last     transaction // the last transaction in the logs
+	digest   *uint64     // tree digest after last, if the server recorded one
 	system   *Node       // /zookeeper, which the digest covers; nil if the log may have changed it
-	problem  error       // the first one found while reading
+	problem  error       // the first inconsistency found while reading
 }
 
 func (e *evidence) suspect(format string, args ...any) {
@@ -50,17 +50,18 @@ func (t *Tree) Verify() (digestMatches bool, err error) {
 	case e.last.zxid < e.expected:
 		return false, fmt.Errorf("a log is missing: a snapshot contains transaction %v, but %s ends at %v", e.expected, e.lastLog.name, e.last.zxid)
 	}
-	// lacksRoll is a heuristic that the operator may override. It is checked last, so that no
-	// certain error is overridden with it.
+	// lacksRoll is a heuristic that the operator may override. It is checked last, so that
+	// overriding it cannot hide a definite error.
 	if digestMatches, err = e.verifyDigest(t.Nodes(), t.Zxid); err == nil && e.lacksRoll(t.Zxid) {
 		return false, fmt.Errorf("log.%x is probably missing: ZooKeeper starts a new log with each snapshot; all other checks passed", uint64(t.Zxid+1))
 	}
 	return digestMatches, err
 }
 
-// lacksRoll reports whether the logs end where the roll that accompanied the snapshot should be.
-// ZooKeeper names a snapshot in another thread, so that roll can also precede it slightly. A log
-// that starts closer to the previous snapshot belongs to that one.
+// lacksRoll reports whether the logs end about where ZooKeeper would have started a new log for the
+// snapshot, which suggests that this log is missing. ZooKeeper names a snapshot in another thread,
+// so the roll can also slightly precede it. A log that starts closer to the previous snapshot
+// belongs to that snapshot.
 func (e *evidence) lacksRoll(end znode.Zxid) bool {
 	if counter(e.snapshot) == 0 || e.lastLog.zxid > e.snapshot || end <= e.snapshot || end-e.snapshot > inFlightMax {
 		return false
