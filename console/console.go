@@ -14,15 +14,16 @@ import (
 //go:embed site
 var embedded embed.FS
 
-// policy lets a page use its own files and nothing else. Trusted types without a policy forbid scripts to parse text as HTML.
+// policy is the Content-Security-Policy. It lets the page load only its own files. Requiring
+// trusted types without allowing any policy stops scripts from parsing text as HTML.
 const policy = "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; object-src 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// Config says where the console is served.
+// Config configures a [Console].
 type Config struct {
-	Gateway http.Handler // answers to requests below /v1/
-	Remote  bool         // other machines reach the address: a login or a certificate is required
+	Gateway http.Handler // serves requests under /v1/
+	Remote  bool         // reachable from other machines; requires a login or certificate
 
-	// CheckLogin reports why a user cannot log in with a password.
+	// CheckLogin verifies a user's password.
 	CheckLogin func(r *http.Request, user, password string) error
 
 	// CertificateRequired rejects requests without a verified client certificate, with or without
@@ -34,13 +35,13 @@ type Config struct {
 type Console struct {
 	config Config
 	mux    *http.ServeMux
-	key    [32]byte // of cookies and tokens
+	key    [32]byte // encrypts cookies and signs CSRF tokens
 }
 
 // New returns a console.
 func New(config Config) *Console {
 	c := &Console{config: config, mux: http.NewServeMux()}
-	rand.Read(c.key[:]) // never fails: crypto/rand ends the process instead
+	rand.Read(c.key[:]) // never returns an error
 	c.mux.Handle("GET /console/", pages())
 	c.mux.HandleFunc("GET /console/token", c.giveToken)
 	c.mux.HandleFunc("POST /console/login", c.logIn)
@@ -52,7 +53,7 @@ func New(config Config) *Console {
 // ServeHTTP implements [http.Handler].
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) { c.mux.ServeHTTP(w, r) }
 
-// pages serves the embedded files. Browsers ask each time whether they are still the same.
+// pages serves the embedded files. Browsers revalidate them by ETag on every load.
 func pages() http.Handler {
 	site, err := fs.Sub(embedded, "site")
 	if err != nil {
@@ -85,7 +86,7 @@ func pages() http.Handler {
 	})
 }
 
-// ask passes a request to the gateway, on behalf of the user who has logged in.
+// ask forwards a request to the gateway on behalf of the logged-in user.
 func (c *Console) ask(w http.ResponseWriter, r *http.Request) {
 	login, loggedIn := c.loginOf(r)
 	switch safe := r.Method == http.MethodGet || r.Method == http.MethodHead; {
@@ -99,9 +100,9 @@ func (c *Console) ask(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusForbidden, "StaleToken", "This port accepts writes only from the console. Applications should use --http-addr.")
 		return
 	}
-	// The gateway has limits of its own. Those of the admin port are too short for event streams.
+	// The gateway sets its own deadlines. The admin port's are too short for event streams.
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Time{}) // fails only in tests, whose answers go into memory
+	_ = control.SetReadDeadline(time.Time{}) // fails only with in-memory test writers
 	_ = control.SetWriteDeadline(time.Time{})
 	asked := r.Clone(r.Context())
 	asked.Header.Del("Authorization")
@@ -131,9 +132,10 @@ func (w formLogin) WriteHeader(status int) {
 // Unwrap supports [http.ResponseController].
 func (w formLogin) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// refuse answers as the gateway does, with a problem document (RFC 9457).
+// refuse sends an RFC 9457 problem document, as the gateway does.
 func refuse(w http.ResponseWriter, status int, code, detail string) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]any{"type": "about:blank", "title": http.StatusText(status), "status": status, "detail": detail, "code": code}) // fails only if the client has gone
+	// Encoding fails only if the client has disconnected.
+	_ = json.NewEncoder(w).Encode(map[string]any{"type": "about:blank", "title": http.StatusText(status), "status": status, "detail": detail, "code": code})
 }

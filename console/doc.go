@@ -1,11 +1,11 @@
-// Package console serves the web page on which people look at a cluster and change it.
+// Package console serves the web UI for browsing and editing a cluster.
 //
 //	browser ──▶ /console/        the page: files of the directory site, embedded
 //	        ──▶ /console/login   a user and a password for a sealed cookie
 //	        ──▶ /v1/…            the gateway, on behalf of the user in the cookie
 //
-// The page has no framework and no build step: browsers load the modules as they are. It shows what the gateway says, and offers only
-// changes that the user may make.
+// The page has no framework and no build step: browsers load the modules unchanged. It displays the
+// gateway's data, and offers only the changes that the user is permitted to make.
 //
 // From the node filter, Tab moves to the tree, the arrow keys expand and collapse nodes, and Enter
 // opens one.
@@ -19,13 +19,15 @@
 //
 // # Invariants
 //
-//   - Text of users is text. The page makes elements without a parser of HTML, and the Content-Security-Policy forbids one, as well as scripts
-//     and styles that are not files of this package.
-//   - Each change has a token, which only pages of this origin can read and which is good for one user only.
-//   - A password is in no script, and in the browser only inside a cookie that this process alone can open. A restart logs everybody out.
-//   - On an address that other machines reach, nobody gets data without a certificate or a login.
+//   - User data is never interpreted as HTML. The page builds elements without an HTML parser. The
+//     Content-Security-Policy forbids one, and also any script or style from outside this package.
+//   - Every write carries a CSRF token, which only same-origin pages can read and which is valid
+//     for one user.
+//   - Scripts never keep a password. The browser stores it only in a cookie that only this process
+//     can decrypt, so a restart logs everyone out.
+//   - On an address that other machines can reach, all data requires a certificate or a login.
 //
 // # Concurrency
 //
-// A [Console] is an [http.Handler] without goroutines and without state that changes.
+// A [Console] is an [http.Handler] that starts no goroutines and has no mutable state.
 package console

@@ -18,17 +18,17 @@ import (
 )
 
 const (
-	loginLasts = 12 * time.Hour // a shift
-	loginMax   = 4 << 10        // bytes of a login form
+	loginLasts = 12 * time.Hour // cookie lifetime: about one work shift
+	loginMax   = 4 << 10        // maximum size of the login form, in bytes
 )
 
-// login is what a cookie has in it.
+// login is the content of the login cookie.
 type login struct {
 	User, Password string
 	Until          time.Time
 }
 
-// logIn checks a user and a password, and answers with a cookie.
+// logIn verifies a user name and password, and sets the login cookie.
 func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 	if err := http.NewCrossOriginProtection().Check(r); err != nil {
 		http.Error(w, err.Error(), http.StatusForbidden)
@@ -70,12 +70,13 @@ func (c *Console) logOut(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// cookieOf returns the cookie for the address by which the browser reaches this server, without a value. Browsers send the cookies of a host to
-// all its ports, and there may be tunnels to several servers: so the name has the port.
+// cookieOf returns the login cookie, without a value, for the address that the browser used. Its
+// name includes the port, because browsers send a host's cookies to all of its ports, which may be
+// tunnels to different servers.
 func cookieOf(r *http.Request) *http.Cookie {
 	_, port, err := net.SplitHostPort(r.Host)
 	if err != nil {
-		port = "0" // the usual one
+		port = "0" // the scheme's default port
 	}
 	cookie := &http.Cookie{Name: "coxswain-" + port, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode}
 	if r.TLS != nil {
@@ -84,7 +85,7 @@ func cookieOf(r *http.Request) *http.Cookie {
 	return cookie
 }
 
-// seal returns the cipher of cookies, which adds a random nonce.
+// seal returns the cookie cipher, which generates its own random nonces.
 func (c *Console) seal() cipher.AEAD {
 	block, err := aes.NewCipher(c.key[:])
 	if err == nil {
@@ -93,10 +94,10 @@ func (c *Console) seal() cipher.AEAD {
 			return aead
 		}
 	}
-	panic(err) // only for a key of another size
+	panic(err) // only for an invalid key size
 }
 
-// loginOf returns the login that the cookie of a request has.
+// loginOf returns the login in r's cookie, and reports whether it is valid and unexpired.
 func (c *Console) loginOf(r *http.Request) (l login, ok bool) {
 	cookie, err := r.Cookie(cookieOf(r).Name)
 	if err != nil {
@@ -113,7 +114,8 @@ func (c *Console) loginOf(r *http.Request) (l login, ok bool) {
 	return l, true
 }
 
-// token returns what a change by the user of a request must have with it. It depends on the user, so that nobody can fetch one for others.
+// token returns the CSRF token that writes by r's user must carry. It depends on the user, so that
+// nobody can fetch another user's token.
 func (c *Console) token(r *http.Request) string {
 	h := hmac.New(sha256.New, c.key[:])
 	l, _ := c.loginOf(r)
@@ -128,11 +130,11 @@ func (c *Console) hasToken(r *http.Request) bool {
 	return hmac.Equal([]byte(r.Header.Get("Coxswain-Console")), []byte(c.token(r)))
 }
 
-// giveToken answers with the token. Browsers do not let pages of other origins read it.
+// giveToken responds with the CSRF token. Browsers do not let pages from other origins read it.
 func (c *Console) giveToken(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/plain")
 	w.Header().Set("Cache-Control", "no-store")
-	_, _ = w.Write([]byte(c.token(r))) // fails only if the client has gone
+	_, _ = w.Write([]byte(c.token(r))) // fails only if the client has disconnected
 }
 
 // certificateOf returns the verified certificate of a client, or nil.
