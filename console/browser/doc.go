@@ -1,3 +1,3 @@
-// Package browser tests the console in a real browser. It is a module of its own, so that programs that use coxswain do not get the modules
-// that drive a browser.
+// Package browser tests the console in a real browser. It is a separate module, so that programs
+// that import coxswain do not depend on the browser driver.
 package browser
