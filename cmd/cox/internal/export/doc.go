@@ -1,10 +1,11 @@
-// Package export reads and writes subtrees as text: the files of cox export, and what etcdctl and consul print.
+// Package export reads and writes subtrees as text. It handles the files of cox export, and reads
+// the output of etcdctl and consul.
 //
 // # Format
 //
-// A file has one JSON object a line. The first line has the version of the format and the path that was exported. Each other line is a
-// node. A node comes before its children, and siblings are in the order of their names' bytes, so that two files can be compared line by
-// line.
+// A file has one JSON object per line. The first line holds the format version and the exported
+// path. Every other line is a node. Parents precede their children and siblings are in byte order,
+// so that two files can be compared line by line.
 //
 //	{"coxswain_export":1,"root":"/app"}
 //	{"path":"."}
@@ -21,11 +22,11 @@
 //	acl      the access control list, such as user:alice:rw,world:anyone:r; absent if the node has none
 //	mzxid    only with export --zxids, which also adds "zxid" to the first line: see [Header]
 //
-// A line {"path": PATH, "unreadable": true} stands for a node that the user of the export could not read. Nodes below that are not in the file
-// are unknown, too.
+// A line {"path": PATH, "unreadable": true} stands for a node that the exporting user could not
+// read. Any of its descendants that are not in the file are unknown too.
 //
-// A last line {"incomplete": REASON} says that the export failed there. A reader rejects such a file, and each field that it does not
-// know: it would lose what the field means.
+// A final line {"incomplete": REASON} means that the export failed at that point. Readers reject
+// such a file. They also reject unknown fields, whose meaning would be lost.
 //
 // # Reading
 //
@@ -39,5 +40,5 @@
 //
 // # What it does not do
 //
-// It knows no servers: package main reads and writes the nodes there. Values are not safe for concurrent use.
+// It does not talk to servers; package main does. Values are not safe for concurrent use.
 package export

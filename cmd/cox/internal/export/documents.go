@@ -11,7 +11,7 @@ import (
 // documents reads a sequence of etcd responses or Consul exports, up to the end of the input.
 type documents struct {
 	source      *source
-	start       int64 // of the current document, which input and decoder read
+	start       int64 // offset of the current document, which input and decoder read
 	input       *boundedReader
 	decoder     *json.Decoder
 	visit       func(value []byte, at int64) error
@@ -165,7 +165,8 @@ func (p etcdPage) continues(previous etcdPage) bool {
 	return order > 0 && *p.count == remaining || order == 0 && *p.count == remaining+1
 }
 
-// boundedReader ends with an error after so many bytes, so that a decoder does not keep more than that of a value that never ends.
+// A boundedReader fails after most bytes, which limits how much of an unterminated value a decoder
+// can buffer.
 type boundedReader struct {
 	in   io.Reader
 	read int64

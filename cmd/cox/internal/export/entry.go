@@ -13,8 +13,8 @@ import (
 type entry struct {
 	path   string
 	at     int64
-	length int32  // of the JSON value; 0 if the node has none
-	sum    uint32 // its checksum
+	length int32  // length of the JSON value; 0 if the node has none
+	sum    uint32 // checksum of the JSON value
 
 	// Most nodes have only data, which appears in the value verbatim or in base64. Loading it from
 	// there is faster than decoding the JSON again.

@@ -14,22 +14,22 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// File is a subtree in a file, whose nodes are read when they are needed.
+// A File is an indexed export file. Its nodes are read on demand.
 type File struct {
-	Root     string      // where the subtree belongs
-	Zxid     client.Zxid // of [Header]; 0 if the file has none
-	Foreign  string      // the service whose keys these are, "etcd" or "Consul"; "" for an export of cox
-	Leased   int         // keys of etcd with a lease, which are left out
+	Root     string      // the path at which the subtree is imported
+	Zxid     client.Zxid // from the [Header]; 0 if the file has none
+	Foreign  string      // "etcd" or "Consul"; empty for a cox export
+	Leased   int         // count of leased etcd keys, which are skipped
 	Revision client.Zxid // the highest etcd revision in the file
 
-	Unreadable int // nodes that the user of the export could not read
+	Unreadable int // count of nodes that the exporting user could not read
 	Skipped    int // keys that match Options.Skip
 	Stripped   int // keys that lost a field through Options.DropFields
 
 	options Options
 	source  *source
 	decode  func(value []byte) (Node, error)
-	index   []entry // in the order of paths, without duplicates and with all parents
+	index   []entry // sorted by path, deduplicated, and including all ancestors
 }
 
 // Options control how a file is read.
@@ -43,10 +43,10 @@ type Options struct {
 	CompareOnly bool
 }
 
-// Read indexes and validates a whole file.
-// The error is of type [*Mistakes] if the file is no export, or would make illegal nodes.
+// Read indexes and validates a whole file. The error is a [*Mistakes] if the file contains
+// malformed lines or invalid nodes.
 //
-// in is read until [File.Close], which closes it if it is a regular file.
+// in must stay readable until [File.Close], which closes it if it is a regular file.
 func Read(in io.Reader, options Options) (*File, error) {
 	if err := checkRoot(options.Root); options.Root != "" && err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func Read(in io.Reader, options Options) (*File, error) {
 	return f, nil
 }
 
-// Close closes the file, and removes the copy of what was no regular file.
+// Close closes the file, and removes the temporary copy if the input was not a regular file.
 func (f *File) Close() { f.source.close() }
 
 // Len returns the number of nodes, including implied ones.
@@ -83,7 +83,7 @@ func (f *File) Nodes() iter.Seq2[Node, error] {
 	}
 }
 
-// read recognises the form of the file and makes the index.
+// read detects the file's format and builds the index.
 func (f *File) read() error {
 	var each func(visit func(value []byte, at int64) error) error
 	switch form, err := recognise(f.source); {
@@ -148,7 +148,8 @@ func (f *File) read() error {
 	return mistakes.err()
 }
 
-// afterHeader returns a visitor of lines that takes the first one for the header.
+// afterHeader returns a line visitor that parses the first line as the header and passes the others
+// to visit.
 func (f *File) afterHeader(visit func(line []byte, at int64) error) func(line []byte, at int64) error {
 	begun := false
 	return func(line []byte, at int64) error {
@@ -188,7 +189,7 @@ func (f *File) readHeader(line []byte) error {
 		return err
 	}
 	if f.Root == "" || f.Root == h.Root {
-		f.Root, f.Zxid = h.Root, zxid // elsewhere there are other changes
+		f.Root, f.Zxid = h.Root, zxid // the zxid is meaningless under a different root
 	}
 	return nil
 }
@@ -231,10 +232,10 @@ func (f *File) sameData(a, b entry) bool {
 	return err1 == nil && err2 == nil && first.SameData(&second)
 }
 
-// addParents adds the nodes for which there is no value, but one for a node below.
+// addParents adds implied entries for ancestors that are missing from the file.
 func (f *File) addParents() {
 	all := make([]entry, 0, len(f.index)+1)
-	// In this order, a node is there already if the last one is the node or below it.
+	// In path order, a node is already present if the last entry is that node or a descendant.
 	add := func(path string, e entry) {
 		if len(all) == 0 || path != "" && !nodepath.Within(all[len(all)-1].path, path) {
 			all = append(all, e)

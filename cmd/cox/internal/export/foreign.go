@@ -13,7 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 )
 
-// form is what has written a file.
+// form identifies the program that wrote a file.
 type form uint8
 
 const (
@@ -22,11 +22,11 @@ const (
 	formConsul      // consul kv export: [{"key":TEXT,"flags":0,"value":BASE64},…]
 )
 
-// errUnknownForm is the error for files of other programs.
+// errUnknownForm reports an unrecognized file format.
 var errUnknownForm = errors.New(`not an export file: the first line must be {"coxswain_export":1,"root":PATH}. ` +
 	`The output of "etcdctl get --prefix -w json" and "consul kv export" is also accepted`)
 
-// recognise returns the form of a file, by its first field.
+// recognise detects a file's format from its first field.
 func recognise(s *source) (form, error) {
 	start := json.NewDecoder(io.NewSectionReader(s.SectionReader, s.skipMarks(0), startBytes))
 	first, err := start.Token()
@@ -47,7 +47,8 @@ func recognise(s *source) (form, error) {
 	return 0, errUnknownForm
 }
 
-// errLeased is the error of a key of etcd with a lease: like an ephemeral node, it belongs to a process that lives there.
+// errLeased marks an etcd key with a lease. Like an ephemeral node, such a key belongs to a client
+// of the source cluster.
 var errLeased = errors.New("the key has a lease")
 
 func (f *File) decodeEtcd(value []byte) (Node, error) {
@@ -84,7 +85,7 @@ func decodeConsul(value []byte) (Node, error) {
 	if err := json.Unmarshal(value, &kv); err != nil {
 		return Node{}, explainType(err)
 	}
-	if kv.Revision != nil { // its key is in base64, and it may have a lease
+	if kv.Revision != nil { // an etcd entry: its key is in base64, and it may have a lease
 		return Node{}, errors.New(`this is a list of etcd keys; import the whole output of "etcdctl get --prefix -w json"`)
 	}
 	if halves(value, kv.Key) {

@@ -7,7 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// What one line holds is shared with package main of cmd/coxswain.
+// The line format is shared with cmd/coxswain.
 type (
 	Node       = shared.Node
 	Header     = shared.Header
@@ -21,7 +21,8 @@ var (
 	NewLine   = shared.NewLine
 )
 
-// Compare returns the nodes of two subtrees side by side. Both must be in the order of paths. An error of either is the last element.
+// Compare pairs the nodes of two subtrees by path. Both must be in path order. An error from either
+// ends the sequence.
 func Compare(before, after iter.Seq2[Node, error]) iter.Seq2[Pair, error] {
 	return shared.Compare(before, after, nodepath.Compare)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 )
 
-// placedError is an error at a byte of a value.
+// A placedError is an error at a byte offset in a value.
 type placedError struct {
 	at      int
 	mistake string
@@ -21,7 +21,7 @@ type placedError struct {
 
 func (e *placedError) Error() string { return e.mistake }
 
-// eachLine calls visit for each line that is not blank, with the place where it begins.
+// eachLine calls visit with each non-blank line and its offset.
 func eachLine(s *source, visit func(line []byte, at int64) error) error {
 	in := bufio.NewReaderSize(io.NewSectionReader(s.SectionReader, 0, s.Size()), 64<<10)
 	var line []byte
@@ -64,8 +64,8 @@ func decodeLine(line []byte) (Node, error) {
 	return l.Node()
 }
 
-// decodeStrictly decodes one JSON object. It rejects fields that v does not have: they are typing errors, or the file is newer than this
-// program.
+// decodeStrictly decodes one JSON object. It rejects unknown fields, which are typos or come from a
+// newer release.
 func decodeStrictly(line []byte, v any) error {
 	if !utf8.Valid(line) {
 		at := firstInvalid(line)
@@ -84,7 +84,7 @@ func decodeStrictly(line []byte, v any) error {
 	return explainType(err)
 }
 
-// firstInvalid returns the index of the first byte that is not UTF-8; there is one.
+// firstInvalid returns the index of the first invalid UTF-8 byte in line, which must contain one.
 func firstInvalid(line []byte) int {
 	for i := 0; ; {
 		r, size := utf8.DecodeRune(line[i:])
@@ -95,7 +95,7 @@ func firstInvalid(line []byte) int {
 	}
 }
 
-// explainType explains an error of valid JSON that is not what was expected.
+// explainType rewords the error for valid JSON with an unexpected type or field.
 func explainType(err error) error {
 	mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err)
 	switch {
@@ -107,7 +107,8 @@ func explainType(err error) error {
 	return fmt.Errorf("%q cannot be a %s", mismatch.Field, mismatch.Value)
 }
 
-// halves reports whether a string of line has a half of a surrogate pair. Package json replaces it by U+FFFD, which would change the data.
+// halves reports whether a string in line contains an unpaired surrogate. Package json replaces
+// those with U+FFFD, which would change the data.
 func halves(line []byte, decoded ...string) bool {
 	const replacement = "\ufffd"
 	n := 0

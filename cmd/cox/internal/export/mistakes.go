@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// Mistakes are what is wrong in a file.
+// Mistakes is an error that lists the problems in a file.
 type Mistakes struct {
-	List  []string // each with its line; at most mistakesMax of them
+	List  []string // messages with their positions; at most mistakesMax
 	Count int
 }
 
@@ -18,7 +18,7 @@ func (m *Mistakes) Error() string {
 	return fmt.Sprintf("%s; %d more lines or keys have mistakes", m.List[0], m.Count-1)
 }
 
-// add adds a mistake at a byte of s.
+// add records a mistake at offset at in s.
 func (m *Mistakes) add(s *source, at int64, err error) {
 	if m.Count++; m.Count <= mistakesMax {
 		m.List = append(m.List, s.position(at)+": "+abbreviate(err.Error()))

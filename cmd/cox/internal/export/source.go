@@ -14,11 +14,11 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
-// source is the text of a file in UTF-8 without a byte order mark. It can be read at any place, and more than once.
+// A source provides random access to a file's text, as UTF-8 without a byte order mark.
 type source struct {
 	*io.SectionReader
-	file      *os.File // from which it is read; nil if it is in memory
-	temporary bool     // file is removed at the end
+	file      *os.File // the underlying file; nil if the text is in memory
+	temporary bool     // close removes the file
 
 	window   []byte // what peek read last
 	windowAt int64
@@ -87,9 +87,9 @@ func (s *source) close() {
 	if s.file == nil {
 		return
 	}
-	_ = s.file.Close() // it was only read, or is removed
+	_ = s.file.Close() // there are no writes to lose
 	if s.temporary {
-		_ = os.Remove(s.file.Name()) // the system removes it later otherwise
+		_ = os.Remove(s.file.Name()) // on failure, the system cleans it up later
 	}
 }
 
@@ -98,7 +98,8 @@ const boltMagic, boltMagicAt = "\xed\xda\x0c\xed", 16
 
 const byteOrderMark = "\ufeff"
 
-// decode skips a byte order mark. It converts UTF-16, in which PowerShell saves the output of a command, and line ends of the old Mac OS.
+// decode skips a byte order mark. It converts UTF-16, which PowerShell uses for redirected output,
+// and CR line endings.
 func (s *source) decode() error {
 	start := make([]byte, startBytes)
 	n, err := s.ReadAt(start, 0)
@@ -118,7 +119,7 @@ func (s *source) decode() error {
 	return nil
 }
 
-// convert replaces the text by the same in UTF-8 and with \n at the end of its lines.
+// convert replaces the text with an in-memory copy in UTF-8 with LF line endings.
 func (s *source) convert() error {
 	if s.Size() > convertMax {
 		return fmt.Errorf("a file larger than %d MiB must be UTF-8 with LF or CRLF line endings", convertMax>>20)
@@ -138,7 +139,7 @@ func (s *source) skipMarks(at int64) int64 {
 	for {
 		r, size, err := in.ReadRune()
 		if err != nil || !strings.ContainsRune(byteOrderMark+" \t\r\n", r) {
-			return at // the caller's next read repeats an error
+			return at // the caller's next read returns any error again
 		}
 		at += int64(size)
 	}
