@@ -2,7 +2,7 @@ package parse
 
 import "github.com/coxswain-io/coxswain/access"
 
-// ACL reads an access control list: entries SCHEME:NAME:PERMISSIONS, separated by commas. "none" is no list.
+// ACL parses comma-separated SCHEME:NAME:PERMISSIONS entries. It returns nil for "none".
 func (c *Command) ACL(text string) (access.List, error) {
 	if text == "none" {
 		return nil, nil

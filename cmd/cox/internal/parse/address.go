@@ -12,8 +12,9 @@ import (
 // ServersDefault is a server on the same machine with default settings.
 const ServersDefault = "127.0.0.1:7181"
 
-// Servers reads a list of addresses, and the path of the node below which all others are, if one follows as in ZooKeeper:
-// HOST:PORT,HOST:PORT/app. Without one root is "". An empty list is the default: an environment variable may be set and empty.
+// Servers parses a list of addresses with an optional chroot, as in ZooKeeper:
+// HOST:PORT,HOST:PORT/app. Without a chroot, root is "". An empty list selects the default, because
+// an environment variable may be set but empty.
 func Servers(list string) (servers []string, root string, err error) {
 	servers, root, err = addr.ParseCluster(list)
 	if err == nil && len(servers) == 0 {
@@ -27,7 +28,8 @@ func Servers(list string) (servers []string, root string, err error) {
 	return servers, root, err
 }
 
-// SessionID reads the id of a session as cox prints it. The 0x is required: 10 could mean two sessions.
+// SessionID parses a session ID as cox prints it. The 0x is required, because 10 could be decimal
+// or hexadecimal.
 func SessionID(text string) (id client.SessionID, ok bool) {
 	text = strings.ToLower(text)
 	n, err := usertext.Uint(text)

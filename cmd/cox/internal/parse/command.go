@@ -14,7 +14,7 @@ import (
 // Command is a command's arguments and options as they were given.
 type Command struct {
 	Args    []string
-	Values  map[string]string // of the given options, by long name
+	Values  map[string]string // option values, keyed by long name
 	Program []string          // what follows "--", if the syntax has a program; nil if there is none
 
 	syntax *Syntax
@@ -37,7 +37,8 @@ func (c *Command) Arg(i int) string {
 	return ""
 }
 
-// Number returns the value of an option that takes a whole number from 1 to most, or otherwise if the option was not given.
+// Number returns the value of an integer option, which must be between 1 and most. If the option is
+// absent, it returns the default, otherwise.
 func (c *Command) Number(long string, most, otherwise int) (int, error) {
 	text, ok := c.Values[long]
 	if !ok {
@@ -96,7 +97,7 @@ func (c *Command) Zxid(long string) (client.Zxid, bool, error) {
 	return client.Zxid(n), true, nil
 }
 
-// Duration returns the value of an option that takes a time with its unit, and whether the option was given.
+// Duration parses a duration option, which must have a unit, and reports whether it was given.
 func (c *Command) Duration(long string) (time.Duration, bool, error) {
 	text, ok := c.Values[long]
 	if !ok {
@@ -109,7 +110,7 @@ func (c *Command) Duration(long string) (time.Duration, bool, error) {
 	return d, true, nil
 }
 
-// Guard returns the conditions under which a write is carried out; see [Guards].
+// Guard returns the write preconditions that the [Guards] options select.
 func (c *Command) Guard() ([]client.WriteOption, error) {
 	var all []client.WriteOption
 	expected, ok, err := c.Version()
@@ -137,7 +138,7 @@ func (c *Command) Guard() ([]client.WriteOption, error) {
 	return all, nil
 }
 
-// Level returns how fresh the data that a read returns must be; see [Freshness].
+// Level returns the read options that the [Freshness] options select.
 func (c *Command) Level() ([]client.ReadOption, error) {
 	z, ok, err := c.Zxid(atLeast.Long)
 	switch text := strings.ToLower(c.Values[level.Long]); {
@@ -160,7 +161,8 @@ func (c *Command) Level() ([]client.ReadOption, error) {
 	}
 }
 
-// ReadStale makes a read one of level stale, unless it needs a session or its options ask for another level.
+// ReadStale switches a read command to level stale, unless it needs a session or its options select
+// another level.
 func (c *Command) ReadStale() {
 	reads := slices.ContainsFunc(c.syntax.Options, func(o Option) bool { return o.Long == level.Long })
 	if reads && c.syntax.Name != "getEphemerals" && !c.Has(level.Long) && !c.Has(atLeast.Long) && !c.Has(Watch.Long) {

@@ -2,7 +2,7 @@ package parse
 
 import "github.com/coxswain-io/coxswain/client"
 
-// Creation are the options of a create, also inside a multi; see [Command.Creation].
+// Creation lists the options of create, also in a multi; see [Command.Creation].
 var Creation = []Option{
 	Flag("s", "sequential", "append a ten-digit sequence number to the name"),
 	Flag("e", "ephemeral", "delete the node when this session ends; it cannot have children"),
@@ -13,7 +13,7 @@ var Creation = []Option{
 	Flag("", "if-absent", "succeed without changes if the node exists"),
 }
 
-// Creation returns what kind of node is to be created. It rejects options that exclude each other.
+// Creation returns the selected create options. It rejects conflicting ones.
 func (c *Command) Creation() ([]client.CreateOption, error) {
 	switch {
 	case c.Has("container") && (c.Has("ephemeral") || c.Has("sequential")):

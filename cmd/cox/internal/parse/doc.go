@@ -1,13 +1,15 @@
-// Package parse reads what users of cox type and save: command lines, scripts, options, numbers, times, JSON and the operations of
-// transactions. It asks no server and prints nothing.
+// Package parse parses cox's input: command lines, scripts, options, numbers, durations, JSON and
+// transaction operations. It contacts no server and prints nothing.
 //
 //	text ──Lines──▶ line ──Split──▶ words ──Syntax.Parse──▶ Command ──▶ Zxid, Guard, Level, …
 //	                                  └───Operations──▶ client.Op
 //
 // # Invariants
 //
-//   - Options may stand before or after arguments, as in zkCli.
-//   - Text is accepted in every form in which editors save it. Text that is ambiguous or damaged is rejected with its position.
-//   - [Quote] writes any string so that [Split] reads it back as one word. What [Quote] and [Escape] return is safe to show on a terminal.
-//   - A command line that cannot be understood gives a [*UsageError].
+//   - Options may come before or after arguments, as in zkCli.
+//   - Text is accepted in any encoding and line ending that editors commonly produce. Ambiguous or
+//     corrupt text is rejected, with its position.
+//   - [Quote] formats any string so that [Split] reads it back as one word. The results of [Quote]
+//     and [Escape] are safe to show on a terminal.
+//   - An invalid command line yields a [*UsageError].
 package parse

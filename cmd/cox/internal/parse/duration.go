@@ -8,7 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
-// Duration reads a time with its unit. A number alone is milliseconds, as in zkCli, unless it is so small that seconds were meant.
+// Duration parses a duration. A bare number means milliseconds, as in zkCli, but is rejected if it
+// is so small that the user probably meant seconds.
 func Duration(text string) (time.Duration, error) {
 	if ms, err := usertext.Uint(text); err == nil && ms > 0 {
 		switch {

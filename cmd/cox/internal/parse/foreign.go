@@ -27,16 +27,17 @@ func (c *Command) takeTrailing(arg string) bool {
 	return option == Watch.Long && arg == "false"
 }
 
-// subtreeOptions are the options by which other shells include all nodes below another.
+// subtreeOptions are the options that other shells use to select a whole subtree.
 var subtreeOptions = []string{"r", "R", "rf", "fr", "Rf", "recurse", "recursive", "prefix", "from-key"}
 
-// subtreeCommands always include all nodes below.
+// subtreeCommands always apply to a whole subtree.
 var subtreeCommands = []string{"deleteall", "cp", "mv", "export", "import", "diff", "find", "du", "tree"}
 
-// InsteadOfLease says what cox has instead of etcd's leases.
+// InsteadOfLease is the hint for users who look for etcd's leases.
 const InsteadOfLease = "use create -e for an ephemeral node, or create -t for a TTL"
 
-// foreignOptions are other options of etcdctl and consul, by command, with what cox has instead.
+// foreignOptions maps etcdctl and consul options, keyed by "COMMAND OPTION", to hints about the cox
+// equivalent.
 var foreignOptions = map[string]string{
 	"get keys-only": "ls -R prints the paths of all nodes", "get count-only": "du counts the nodes", "get print-value-only": "get prints only the data",
 	"get limit": "use ls --page to limit the output", "watch rev": "--since begins after a transaction", "watch prev-kv": "--before prints the data before the change",

@@ -11,7 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
-// JSONValue reads a JSON value as an editor has saved it. Its errors name the line and the column.
+// JSONValue parses a JSON value in any encoding that an editor may use. Syntax errors include the
+// line and column.
 func JSONValue(data []byte) (json.RawMessage, error) {
 	text, err := usertext.Decode(data)
 	if err != nil {
@@ -28,7 +29,8 @@ func JSONValue(data []byte) (json.RawMessage, error) {
 	return value, err
 }
 
-// JSONMistake explains the error of parsing text, and returns the byte where it is. ok is false if err is no syntax error.
+// JSONMistake explains err, a syntax error in text, and returns its byte offset. ok is false if err
+// is not a syntax error.
 func JSONMistake(text string, err error) (at int, mistake string, ok bool) {
 	syntax, ok := errors.AsType[*json.SyntaxError](err)
 	switch {
@@ -48,7 +50,7 @@ func position(text string, at int) string {
 	return fmt.Sprintf("line %d, column %d", strings.Count(before, "\n")+1, column+1)
 }
 
-// jsonMistake explains what is wrong at a byte. The common mistakes have an explanation of their own.
+// jsonMistake explains the syntax error at a byte offset, with specific advice for common mistakes.
 func jsonMistake(text string, at int, syntax *json.SyntaxError) string {
 	r, _ := utf8.DecodeRuneInString(text[at:])
 	before := strings.TrimSpace(text[:at])

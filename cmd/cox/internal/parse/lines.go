@@ -10,19 +10,19 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
-// Lines reads the lines of a text from any editor: UTF-8 or UTF-16, with or without a byte order mark, with the line ends of any system,
-// the last of which may be missing. It returns a line as soon as it has arrived, because the program that writes it may wait for the
-// answer before it writes the next one.
+// Lines reads lines of UTF-8 or UTF-16 text, with or without a byte order mark, and with LF, CRLF
+// or CR line endings. The last line need not be terminated. Each line is returned as soon as it
+// arrives, because the writer may wait for the result before sending the next.
 type Lines struct {
 	input   *bufio.Reader
 	decoded bool     // input is UTF-8
-	parts   []string // that are left of the last line, which had line ends of the old Mac OS inside
+	parts   []string // remaining lines from the last read, which contained CR line endings
 }
 
 // NewLines returns the lines of r.
 func NewLines(r io.Reader) *Lines { return &Lines{input: bufio.NewReader(r)} }
 
-// Next returns the next line without its end, and [io.EOF] after the last one.
+// Next returns the next line without its line ending, or [io.EOF] after the last one.
 func (l *Lines) Next() (string, error) {
 	if !l.decoded {
 		l.decoded = true
@@ -39,12 +39,13 @@ func (l *Lines) Next() (string, error) {
 	}
 	line := l.parts[0]
 	l.parts = l.parts[1:]
-	return strings.TrimPrefix(line, "\ufeff"), nil // joined files have byte order marks in the middle, too
+	return strings.TrimPrefix(line, "\ufeff"), nil // concatenated files may have a mark on any line
 }
 
-// decodeUTF16 reads the whole input if it is UTF-16: only files are.
+// decodeUTF16 converts the input if it is UTF-16. It may read to the end, because only files use
+// that encoding.
 func (l *Lines) decodeUTF16() error {
-	start, _ := l.input.Peek(2) // reading the line returns the error
+	start, _ := l.input.Peek(2) // the next read returns any error again
 	if len(start) < 2 || start[0] < 0xfe && start[0] != 0 && start[1] != 0 {
 		return nil
 	}
@@ -57,7 +58,7 @@ func (l *Lines) decodeUTF16() error {
 	return err
 }
 
-// readLine reads one line without its end; the last one may lack it. It keeps no more than lineMax bytes.
+// readLine reads one line and strips its line ending, if any. It fails beyond lineMax bytes.
 func readLine(r *bufio.Reader) (string, error) {
 	var b strings.Builder
 	for {
@@ -75,7 +76,7 @@ func readLine(r *bufio.Reader) (string, error) {
 	}
 }
 
-// ReadData reads the data of a node from r, which errors call name.
+// ReadData reads a node's data from r. Errors refer to r by name.
 func ReadData(r io.Reader, name string) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, dataMax+1))
 	if err == nil && len(data) > dataMax {

@@ -34,13 +34,14 @@ func operationSyntax(name string) *Syntax {
 type Operation struct {
 	Op       client.Op
 	Name     string // create, set, incr, delete, check, get, deleteall, cp or mv
-	Path     string // the first one
-	Text     string // as it was written, for errors; long ones are cut
-	IfAbsent bool   // of a create
+	Path     string // the first path argument
+	Text     string // the source text, truncated for error messages
+	IfAbsent bool   // create --if-absent
 }
 
-// Operations reads operations from the words of a command line. Each word is a whole operation, unless the first word is only the name
-// of one.
+// Operations parses operations from the words of a command line. If the first word is a bare
+// operation name, the words form operations separated by ";". Otherwise each word is parsed as a
+// line of operations.
 func Operations(words []Word) ([]Operation, error) {
 	if len(words) > 0 && operationSyntax(words[0].Text) != nil {
 		return splitOperations(words)
@@ -110,7 +111,7 @@ func parseOperation(words []Word) (Operation, error) {
 	return o, err
 }
 
-// operationText writes an operation so that it is read back as the same one.
+// operationText formats an operation for error messages, quoting words as needed.
 func operationText(words []Word) string {
 	var parts []string
 	for _, w := range words {

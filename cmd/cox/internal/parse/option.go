@@ -4,10 +4,10 @@ package parse
 type Option struct {
 	Short string // without the "-"; may be empty
 	Long  string // without the "--"; also the key of its value
-	Value string // what the usage calls its value; empty if it takes none
+	Value string // placeholder for the value in usage text; empty for a flag
 	Help  string
 
-	Choices []string // the values that it takes; nil: others than completion can offer
+	Choices []string // values offered by completion; nil if they are not a fixed set
 
 	Default, Env string // default value and environment variable; global options only
 }
@@ -62,8 +62,8 @@ var (
 	ifData  = Setting("", "if-data", "DATA", "only if the node's data matches exactly")
 )
 
-// Freshness are the options of reads; see [Command.Level].
+// Freshness lists the options that select a read's consistency; see [Command.Level].
 var Freshness = []Option{level, atLeast}
 
-// Guards are the options of writes that depend on the state of the node; see [Command.Guard].
+// Guards lists the options that make a write conditional; see [Command.Guard].
 var Guards = []Option{version, ifCzxid, ifMzxid, ifData}

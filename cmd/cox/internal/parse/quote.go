@@ -59,7 +59,7 @@ func Quote(s string) string {
 	return `"` + Escape(s) + `"`
 }
 
-// clip shortens a text so that an error that repeats it fits into a line.
+// clip truncates s, so that an error message that quotes it fits on a line.
 func clip(s string) string {
 	if runes := []rune(s); len(runes) > repeatedMax {
 		return string(runes[:repeatedMax]) + "…"

@@ -11,24 +11,24 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
-// Syntax is how a command is called.
+// Syntax describes a command's arguments and options.
 type Syntax struct {
 	Name      string
-	Args      string // as the usage shows them, required ones first: "PATH [DATA]"
+	Args      string // usage text, with required arguments first: "PATH [DATA]"
 	ArgsMin   int
-	ArgsMax   int      // -1: any number
-	Paths     int      // that many arguments are paths,
-	FirstPath int      // beginning with this one
+	ArgsMax   int      // -1 means unlimited
+	Paths     int      // number of arguments that are paths
+	FirstPath int      // index of the first path argument
 	Program   bool     // what follows "--" is a program with its arguments
 	Trailing  string   // long name of the option that zkCli also accepts as a last argument
 	Options   []Option // without [JSON] and [Timeout], which all commands have
-	Global    []Option // that precede the command, for hints
+	Global    []Option // the options that precede the command, for hints
 }
 
-// UsageError is a command line that cannot be understood.
+// A UsageError reports an invalid command line.
 type UsageError struct {
 	Text   string
-	Syntax *Syntax // whose usage follows the text; nil: none
+	Syntax *Syntax // if not nil, its usage is appended to Text
 }
 
 func (e *UsageError) Error() string {
@@ -38,7 +38,7 @@ func (e *UsageError) Error() string {
 	return e.Text + " (usage: " + e.Syntax.Usage() + ")"
 }
 
-// HelpRequest is the error of a command line with --help.
+// A HelpRequest is the error returned for a command line with --help.
 type HelpRequest struct{ Command string }
 
 func (e *HelpRequest) Error() string { return "type help " + e.Command }
@@ -48,7 +48,8 @@ func (s *Syntax) Misuse(format string, args ...any) error {
 	return &UsageError{fmt.Sprintf(format, args...), s}
 }
 
-// Usage is one line: the name, the options with short names, and the arguments.
+// Usage returns a one-line synopsis: the name, the options that have short names, and the
+// arguments.
 func (s *Syntax) Usage() string {
 	parts := []string{s.Name}
 	for _, o := range s.Options {
@@ -73,8 +74,8 @@ func (s *Syntax) Usage() string {
 // AllOptions returns the command's own options and those of all commands.
 func (s *Syntax) AllOptions() []Option { return slices.Concat(s.Options, []Option{JSON, Timeout}) }
 
-// Parse reads the words that follow the command's name. Options may stand anywhere, as in zkCli. A quoted word is an argument, and so is
-// every word after "--".
+// Parse parses the words that follow the command's name. Options may appear anywhere, as in zkCli.
+// Quoted words and all words after "--" are arguments.
 func (s *Syntax) Parse(words []Word) (Command, error) {
 	c := Command{syntax: s, Values: map[string]string{}}
 	for i := 0; i < len(words); i++ {
@@ -127,8 +128,8 @@ func (s *Syntax) Parse(words []Word) (Command, error) {
 		if (c.Has("stat") || c.Has("sequential")) && namesServers(path) { // -s HOST:PORT
 			return c, s.serversMisplaced()
 		}
-		if len(path) > 1 && !c.Has("sequential") { // the name of a sequential node may be the number alone
-			c.Args[i] = strings.TrimSuffix(path, "/") // completion leaves one
+		if len(path) > 1 && !c.Has("sequential") { // a sequential node's path may end in a slash
+			c.Args[i] = strings.TrimSuffix(path, "/") // tab completion appends a slash
 		}
 	}
 	return c, s.countArgs(c.Args)
@@ -222,7 +223,8 @@ func (s *Syntax) longNames() []string {
 	return names
 }
 
-// optionInstead returns the option that takes the place of a last argument which zkCli had before its options: get /app watch, delete /app 3.
+// optionInstead returns a hint about the option that replaces one of zkCli's legacy trailing
+// arguments, as in "get /app watch" or "delete /app 3".
 func (s *Syntax) optionInstead(arg string) string {
 	_, err := usertext.Uint(arg)
 	for _, o := range s.Options {

@@ -18,7 +18,7 @@ type Word struct {
 	Bare bool // not quoted: it may be an option, or the ";" between the operations of a multi
 }
 
-// Bare returns arguments that another shell has already split as words.
+// Bare converts arguments that another shell has already split into unquoted words.
 func Bare(args ...string) []Word {
 	words := make([]Word, len(args))
 	for i, a := range args {
@@ -36,7 +36,8 @@ func Texts(words []Word) []string {
 	return all
 }
 
-// CommandLine splits a line into the words of a command. It drops a leading "cox", as pasted examples have it.
+// CommandLine splits a line into the words of a command. It drops a leading "cox", so that pasted
+// examples work.
 func CommandLine(line string) ([]Word, error) {
 	words, err := Split(line)
 	if err != nil {
@@ -104,8 +105,8 @@ func split(line string, escaped func(typed string)) ([]Word, error) {
 	}
 }
 
-// checkPasted rejects typographic quotes and invisible characters that were pasted from a document or a web page. Inside data such
-// characters may be meant, inside a command, an option or a path they are not.
+// checkPasted rejects typographic quotes and invisible characters pasted from a document or web
+// page. Invisible characters may be intended inside data, but not in a command, option or path.
 func checkPasted(text string, command bool) error {
 	first, _ := utf8.DecodeRuneInString(text)
 	if strings.ContainsRune(typographicQuotes, first) {
