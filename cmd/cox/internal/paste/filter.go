@@ -81,7 +81,7 @@ func (f *filter) appendPasted(out []byte, c byte) []byte {
 	switch {
 	case c == '\n' && afterCR:
 		return out
-	case c == ctrlC: // restores the keys if a program has consumed the end marker
+	case c == ctrlC: // recovers if another program has consumed the end marker
 		f.pasting = false
 	case c == del, c < ' ' && c != '\r' && c != '\n':
 		return append(out, Encode(string(c))...)

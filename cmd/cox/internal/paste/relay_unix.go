@@ -54,7 +54,8 @@ func (r *Relay) Start() (stop func()) {
 	}()
 	return func() {
 		var token [1]byte
-		_ = r.editor.SetWriteDeadline(time.Now()) // a long paste fills the pipe
+		// Unblock a write, since a long paste fills the pipe.
+		_ = r.editor.SetWriteDeadline(time.Now())
 		_, _ = r.waking.Write(token[:])
 		<-done
 		_, _ = r.wake.Read(token[:])
@@ -69,7 +70,7 @@ func (r *Relay) copy() error {
 		if err != nil {
 			return err
 		}
-		var ready unix.FdSet // macOS cannot poll every terminal
+		var ready unix.FdSet // use select, because poll fails for some terminals on macOS
 		ready.Set(unix.Stdin)
 		ready.Set(r.wakeFD)
 		_, err = unix.Select(r.wakeFD+1, &ready, nil, nil, nil)
