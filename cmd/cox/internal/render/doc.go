@@ -1,4 +1,5 @@
-// Package render prints the answers, notes and errors of cox: as text for people, as lines for programs, or as JSON.
+// Package render prints cox's results, notes and errors, as human-readable text, as lines for
+// programs, or as JSON.
 //
 //	Answer ──▶ Output.Print ──┬── text: Answer.PrintText ──▶ Printf, Table, PrintStat, … ──┬──▶ stdout
 //	                          └── --json: one object on one line ──────────────────────────┘
@@ -7,12 +8,12 @@
 //
 // # Invariants
 //
-//   - Text from the servers never reaches a terminal as it is: characters that are not printable are escaped. Only
-//     [Output.PrintBytes] prints bytes unchanged.
-//   - With JSON every line, on stdout and on stderr, is one object.
-//   - On a terminal no line is wider than the terminal, and none is broken inside a word. For programs each name or node has a line of
-//     its own.
-//   - Methods that return no error leave it to [Output.Flush].
+//   - Unprintable characters in text from the servers are escaped before they reach a terminal.
+//     Only [Output.PrintBytes] prints bytes unchanged.
+//   - In JSON mode, every line on stdout and stderr is one object.
+//   - On a terminal, lines are wrapped at word boundaries to fit its width. Otherwise each name or
+//     node has its own line.
+//   - Methods without an error result defer write errors to [Output.Flush].
 //
 // An [Output] is used by one goroutine at a time.
 package render

@@ -17,13 +17,13 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// explanation is the answer of why for one node.
+// explanation is the output of the why command for one node.
 type explanation struct {
 	nodejson.Explanation
 	source recipes.Explanation
 }
 
-// NewExplanation returns the answer of why for one node.
+// NewExplanation returns the output of the why command for one node.
 func NewExplanation(e recipes.Explanation) Answer {
 	return &explanation{nodejson.NewExplanation(e), e}
 }
@@ -98,7 +98,7 @@ func sessionEnd(c recipes.Claim) string {
 	}
 }
 
-// age returns the time since then, rounded for people.
+// age formats the time elapsed since the given time, rounded for display.
 func age(since time.Time) string {
 	d := max(0, time.Since(since))
 	if d < time.Minute {
@@ -107,7 +107,7 @@ func age(since time.Time) string {
 	return d.Round(time.Second).String()
 }
 
-// shorten cuts a text to so many characters as people see them: one of them may consist of several runes.
+// shorten truncates text to at most the given number of grapheme clusters.
 func shorten(text string, most int) string {
 	end, shown := 0, 0
 	for g := graphemes.FromString(text); shown < most && g.Next() && g.End() <= utf8.UTFMax*most; shown++ {
@@ -139,7 +139,7 @@ func Holders(e recipes.Explanation, self client.SessionID) string {
 	return strings.Join(all, ", ")
 }
 
-// deadlock is a circle of sessions that wait for each other.
+// A deadlock is a cycle of sessions that wait for each other.
 type deadlock struct {
 	Circle []nodejson.Claim `json:"circle"`
 
@@ -147,7 +147,8 @@ type deadlock struct {
 	stall  time.Duration
 }
 
-// NewDeadlock returns the answer of why for sessions that have waited for each other for stall.
+// NewDeadlock returns the output of the why command for sessions that have waited for each other
+// for the duration stall.
 func NewDeadlock(circle []recipes.Claim, stall time.Duration) Answer {
 	return &deadlock{nodejson.NewClaims(circle), circle, stall}
 }

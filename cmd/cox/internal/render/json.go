@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// encodeJSON returns v as one line. It also escapes what is not printable and allowed in JSON, such as DEL, the C1 controls and
-// bidirectional overrides: the line may be shown on a terminal.
+// encodeJSON encodes v as one line. It also escapes unprintable characters that JSON allows, such
+// as DEL, C1 controls and bidirectional overrides, because the line may be shown on a terminal.
 func encodeJSON(v any) ([]byte, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
@@ -44,16 +44,16 @@ func (o *Output) PrintJSON(v any) error {
 	return err
 }
 
-// Object prints one JSON object on one line, part by part, so that an array in it may have any length. A command that fails in between
-// calls [Output.BreakLine]: no reader takes half a line for an object.
+// An Object streams one JSON object on one line, so that it can contain an array of any length. A
+// command that fails midway calls [Output.BreakLine], and the truncated line is not valid JSON.
 type Object struct {
 	out    *Output
 	fields int
 	length int   // elements of the open array
-	err    error // the first one; End returns it
+	err    error // the first error; End returns it
 }
 
-// NewObject returns an object of which nothing is printed yet.
+// NewObject returns an Object that has not printed anything yet.
 func (o *Output) NewObject() *Object { return &Object{out: o} }
 
 // Begun reports whether a part of the object was printed.

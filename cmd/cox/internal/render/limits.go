@@ -6,8 +6,8 @@ const (
 	WidthDefault = 80
 
 	columnGap = 2  // spaces between the columns of a table
-	columnMin = 12 // width that a column with longer words keeps when it is narrowed
-	wordMax   = 20 // length of a word that a table never breaks, such as a lock's node name
+	columnMin = 12 // minimum width of a narrowed column that has words longer than wordMax
+	wordMax   = 20 // longest word that a table never breaks, such as a lock's node name
 
-	labelMax = 64 // length of a label in a line
+	labelMax = 64 // longest label shown
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodejson"
 )
 
-// The records of the commands have these parts.
+// These types are embedded in the commands' JSON records.
 type (
 	StatJSON = nodejson.Stat
 	DataJSON = nodejson.Data
@@ -16,13 +16,13 @@ type (
 // NewStatJSON returns a stat for JSON.
 func NewStatJSON(s client.Stat) *StatJSON { return nodejson.NewStat(s) }
 
-// NewDataJSON returns data for JSON: as text if they are UTF-8, else in base64.
+// NewDataJSON returns the JSON form of data: text if it is valid UTF-8, and base64 otherwise.
 func NewDataJSON(data []byte) DataJSON { return nodejson.NewData(data) }
 
 // zkCliTime is how zkCli shows times.
 const zkCliTime = "Mon Jan 02 15:04:05 MST 2006"
 
-// PrintStat prints the fields of zkCli in the order of zkCli, then what zkCli does not have.
+// PrintStat prints zkCli's stat fields in zkCli's order, followed by coxswain's own.
 func (o *Output) PrintStat(s client.Stat) {
 	line := func(name string, value any) { o.Printf("%-14s = %v\n", name, value) }
 	line("cZxid", s.Czxid)

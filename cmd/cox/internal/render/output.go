@@ -21,10 +21,10 @@ type Output struct {
 
 	JSON        bool
 	Terminal    bool // stdout is a terminal
-	Interactive bool // stderr is a terminal, and JSON was not asked for: progress is shown
+	Interactive bool // stderr is a terminal and JSON is off, so progress is shown
 	EtcdNames   bool // show etcd keys even if stdout is not a terminal
 
-	buffer *bufio.Writer // of Stdout
+	buffer *bufio.Writer // buffers Stdout
 }
 
 // New returns an output for text.
@@ -47,7 +47,7 @@ func (o *Output) WithJSON() *Output {
 	return &other
 }
 
-// Width returns how many characters fit into a line of stdout, 0 if it is no terminal.
+// Width returns the width of stdout in characters, or 0 if it is not a terminal.
 func (o *Output) Width() int { return terminalWidth(o.Stdout) }
 
 // Print prints an answer and flushes it.
@@ -68,7 +68,7 @@ func (o *Output) Printf(format string, args ...any) {
 	_, _ = fmt.Fprintf(o.buffer, format, escaped(args)...) // Flush returns its error
 }
 
-// PrintSentence prints a line that a terminal does not break inside words.
+// PrintSentence prints a line, word-wrapped if stdout is a terminal.
 func (o *Output) PrintSentence(format string, args ...any) {
 	text := fmt.Sprintf(format, escaped(args)...)
 	if width := o.Width(); width > 0 {
@@ -77,7 +77,7 @@ func (o *Output) PrintSentence(format string, args ...any) {
 	o.PrintBytes([]byte(text + "\n"))
 }
 
-// PrintNames prints names: on a terminal as zkCli does, for programs one on each line.
+// PrintNames prints names in zkCli's bracketed form on a terminal, and one per line otherwise.
 func (o *Output) PrintNames(names []string) {
 	if o.Terminal {
 		o.PrintSentence("[%s]", strings.Join(names, ", "))
@@ -88,13 +88,13 @@ func (o *Output) PrintNames(names []string) {
 	}
 }
 
-// PrintBytes prints bytes as they are: data for a program, or text of cox itself.
+// PrintBytes prints b without escaping. It is for raw data and for cox's own text.
 func (o *Output) PrintBytes(b []byte) { _, _ = o.buffer.Write(b) } // Flush returns its error
 
-// Flush writes what was printed, and returns the first error of printing.
+// Flush writes the buffered output and returns the first write error.
 func (o *Output) Flush() error { return o.buffer.Flush() }
 
-// BreakLine ends a line whose command has failed, so that what follows begins on a line of its own.
+// BreakLine terminates the partial line of a failed command.
 func (o *Output) BreakLine() {
 	_ = o.buffer.WriteByte('\n')
 	_ = o.buffer.Flush() // the command returns an error already

@@ -89,7 +89,7 @@ func describePlainNode(e recipes.Explanation) string {
 	return fmt.Sprintf("a %s node with %s, %s", e.Stat.Kind, Count(e.Stat.NumChildren, "child"), none)
 }
 
-// timeLeft returns the rest of a lease or of a lock-delay.
+// timeLeft formats the remaining time of a lease or lock-delay.
 func timeLeft(e recipes.Explanation) string {
 	return max(0, e.Left).Round(100 * time.Millisecond).String()
 }

@@ -8,13 +8,14 @@ import (
 
 // Failure is an error as it is printed.
 type Failure struct {
-	Code    int32  `json:"code,omitempty"` // of the server's error; absent for other errors
-	Name    string `json:"name"`           // of the server's error, or Usage, Unreachable, NoQuorum, …
+	Code int32 `json:"code,omitempty"` // the server's error code; absent for other errors
+	// The server's error name, or Usage, Unreachable, NoQuorum, ….
+	Name    string `json:"name"`
 	Path    string `json:"path,omitempty"`
 	Message string `json:"message"`
 
-	Hint string `json:"-"` // what to do, a second line for people
-	Exit int    `json:"-"` // the exit status of a command that fails by it
+	Hint string `json:"-"` // advice, printed on a second line in text mode
+	Exit int    `json:"-"` // the exit status for this failure
 
 	TimedOut bool `json:"-"` // a server did not respond within --timeout
 }
@@ -38,7 +39,7 @@ func (o *Output) PrintFailure(f Failure, line int) {
 	}
 }
 
-// Note prints to stderr what the user should know and is no error.
+// Note prints an informational message or warning to stderr.
 func (o *Output) Note(format string, args ...any) {
 	if !o.JSON {
 		o.printToStderr("cox: "+format, args...)
@@ -49,14 +50,14 @@ func (o *Output) Note(format string, args ...any) {
 	}{fmt.Sprintf(format, args...)})
 }
 
-// ShowProgress replaces the current line of the terminal by text, if a user looks on.
+// ShowProgress overwrites the current line of stderr with text, in interactive mode only.
 func (o *Output) ShowProgress(text string) {
 	if o.Interactive {
 		_, _ = io.WriteString(o.Stderr, "\r"+text) // there is nowhere to report an error of stderr
 	}
 }
 
-// printToStderr prints a line that a terminal does not break inside words; continuation lines are indented.
+// printToStderr prints a line. On a terminal it is word-wrapped, with continuation lines indented.
 func (o *Output) printToStderr(format string, args ...any) {
 	text := fmt.Sprintf(format, escaped(args)...)
 	if width := terminalWidth(o.Stderr); width > 0 {

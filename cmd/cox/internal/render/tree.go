@@ -2,8 +2,8 @@ package render
 
 import "strings"
 
-// TreeBranch returns the lines before a name in a drawing of a tree. lasts has for each node from the root to this one whether it is the
-// last of its siblings.
+// TreeBranch returns the box-drawing prefix for a node in a tree. lasts records, for each node from
+// the root to this one, whether it is the last of its siblings.
 func TreeBranch(lasts []bool) string {
 	if len(lasts) == 1 {
 		return ""

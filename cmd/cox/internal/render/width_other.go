@@ -2,7 +2,7 @@
 
 package render
 
-// terminalWidth returns how many characters fit into a line of a terminal, 0 if stream is none.
+// terminalWidth returns the width of stream in characters, or 0 if it is not a terminal.
 func terminalWidth(stream any) int {
 	if !IsTerminal(stream) {
 		return 0
