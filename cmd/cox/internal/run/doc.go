@@ -1,5 +1,5 @@
-// Package run runs the programs of cox's users: for each event of a watch, as the health check of a service, and while a session holds
-// something.
+// Package run runs user programs for cox: for each watch event, as a service's health check, or
+// while a session holds a lock or similar resource.
 //
 //	                       lost ──▶ SIGTERM, later SIGKILL ─┐
 //	Holding.Run ── starts ─────────────────────────────▶ program and its process group
@@ -8,11 +8,15 @@
 //
 // # Invariants
 //
-//   - A program that runs under a lock, a permit or a leadership has ended before another session can hold it, as far as the clocks of
-//     client and servers agree; see [Holding.Run].
-//   - What is held is released only after the program has ended.
-//   - Signals that were ignored when cox was started (nohup) stay ignored, also for the programs that it starts.
-//   - At a terminal the program gets the keyboard, and the terminal returns to cox afterwards.
+//   - A program that runs under a lock, permit or leadership exits before another session can
+//     acquire it, provided that the client and server clocks run at similar rates; see
+//     [Holding.Run].
+//   - A resource is released only after the program has exited.
+//   - Signals that were ignored when cox started, as under nohup, stay ignored in cox and its
+//     programs.
+//   - On a terminal, the program receives the keyboard input, and cox takes the terminal back
+//     afterwards.
 //
-// Every goroutine is waited for: those that wait for a program end with it, those of a registration with its release.
+// Goroutines do not leak: those that wait for a program exit with it, and those of a registration
+// exit when it is released.
 package run

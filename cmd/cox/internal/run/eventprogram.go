@@ -19,8 +19,9 @@ type EventProgram struct {
 	failed int
 }
 
-// Run runs the program for one event and waits for it. hasData tells whether e has the node's data and stat. A program that fails is
-// reported on stderr and is no error. When ctx ends, the program gets SIGTERM.
+// Run runs the program for one event and waits for it. hasData indicates whether e has the node's
+// data and stat. If the program fails, Run prints a note but returns nil. When ctx is done, the
+// program gets SIGTERM.
 func (p *EventProgram) Run(ctx context.Context, e client.Event, hasData bool) error {
 	cmd := exec.CommandContext(ctx, p.path, p.Args[1:]...)
 	cmd.Env = p.environment(eventVariables(e, hasData)...)

@@ -23,7 +23,7 @@ type HealthCheck struct {
 	instance *recipes.Instance // nil until it is registered
 }
 
-// HoldChecked returns the holding of an instance with a health check.
+// HoldChecked returns a Holding for a service instance with a health check.
 func (s Session) HoldChecked(path string, k *HealthCheck) *Holding {
 	ctx, end := context.WithCancelCause(context.Background())
 	registered := make(chan struct{})
@@ -53,7 +53,8 @@ func (s Session) HoldChecked(path string, k *HealthCheck) *Holding {
 	}
 }
 
-// register registers the instance when the check has passed. Until then it checks often, because the service is just starting.
+// register registers the instance once the check passes. Until then it checks frequently, because
+// the service is probably still starting.
 func (k *HealthCheck) register(ctx context.Context) error {
 	noted := ""
 	for next := time.Tick(min(k.Interval, firstCheckEvery)); ; {
@@ -77,7 +78,7 @@ func (k *HealthCheck) register(ctx context.Context) error {
 	}
 }
 
-// note has the holding print a text on stderr.
+// note sends text to the Holding, which prints it on stderr.
 func (k *HealthCheck) note(ctx context.Context, text string) {
 	select {
 	case k.notes <- text:
@@ -105,8 +106,8 @@ func (k *HealthCheck) repeat(ctx context.Context) {
 	}
 }
 
-// check runs the command once and returns what is wrong, "" if nothing is. A command that takes longer than the interval is killed and
-// has failed.
+// check runs the command once and returns the reason for its failure, or "" if it passed. A command
+// that outlasts the interval is killed and counts as failed.
 func (k *HealthCheck) check(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, k.Interval)
 	defer cancel()

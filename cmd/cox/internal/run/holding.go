@@ -13,37 +13,39 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// Holding is what a command holds until its program ends or its user interrupts it: a lock, a permit, a leadership or a registration.
+// A Holding is a lock, permit, leadership or registration that a command holds until its program
+// exits or the user interrupts it.
 type Holding struct {
-	Path string // of what is held, for messages
+	Path string // path of the resource, for messages
 
-	exclusive bool // another session may get it when it is lost: then the program must have ended
+	exclusive bool // another session may acquire it once lost, so the program must stop by then
 	session   Session
 	status    *StatusReporter
 
-	ctx     context.Context // ends when it is lost
-	err     func() error    // why it is lost, nil while it is held; it looks at the clock and may know before ctx ends
+	ctx     context.Context // canceled when the resource is lost
+	err     func() error    // why it was lost, or nil; checks the clock, so it may know before ctx
 	release func(context.Context) error
 
-	// Of a registration that waits for a health check; nil for others.
+	// These are set only for a registration with a health check.
 	registered <-chan struct{} // closed when the check has passed
 	notes      <-chan string   // why it has not passed yet
 }
 
-// Hold returns the holding of a lock, a permit or a leadership.
+// Hold returns a Holding for a lock, permit or leadership.
 func (s Session) Hold(path string, h *recipes.Hold) *Holding {
 	status := s.Report(path)
 	status.exclusive = true
 	return &Holding{Path: path, exclusive: true, session: s, status: status, ctx: h.Context(), err: h.Err, release: h.Release}
 }
 
-// Keep leaves what is held to the session: Release does nothing.
+// Keep makes Release a no-op, so that the session keeps the resource.
 func (h *Holding) Keep() { h.release = func(context.Context) error { return nil } }
 
-// Release gives back what is held.
+// Release releases the resource.
 func (h *Holding) Release(ctx context.Context) error { return h.release(ctx) }
 
-// Wait calls announce once it is held, and waits until ctx ends, which is the usual end, or until it is lost.
+// Wait calls announce once the resource is held. It then returns nil when ctx is done, or an error
+// if the resource is lost.
 func (h *Holding) Wait(ctx context.Context, announce func() error) error {
 	registered := h.registered
 	if registered == nil {
@@ -64,7 +66,8 @@ func (h *Holding) Wait(ctx context.Context, announce func() error) error {
 		case <-ctx.Done():
 			return nil
 		case <-h.ctx.Done():
-			// The error is printed after the release, which waits for a server while others may acquire.
+			// Report the loss now. The error is printed only after the release, which waits for a
+			// server while other sessions may already acquire the resource.
 			if state, _ := h.session.Client.State(); state != client.Connected && h.exclusive {
 				h.session.Out.Note("%s is lost", h.Path)
 			}
@@ -73,8 +76,9 @@ func (h *Holding) Wait(ctx context.Context, announce func() error) error {
 	}
 }
 
-// Run runs a program with variables added to its environment. It passes signals to cox on to the program. When what is held is lost, the
-// program gets SIGTERM and then SIGKILL. Run returns when the program has ended.
+// Run runs a program with variables added to its environment, and forwards termination signals to
+// it. If the resource is lost, the program gets SIGTERM and then SIGKILL. Run returns when the
+// program has exited.
 func (h *Holding) Run(ctx context.Context, p *Program, variables []string) (Exit, error) {
 	signals := make(chan os.Signal, 8)
 	Notify(signals, slices.Concat(TerminationSignals, stopSignals)...)
@@ -88,15 +92,15 @@ func (h *Holding) Run(ctx context.Context, p *Program, variables []string) (Exit
 	}
 	defer r.finish()
 	lost, interrupted := h.ctx.Done(), ctx.Done()
-	passed := false        // a signal was passed on
-	var expected os.Signal // was passed on when it had ended ctx, and may still come
+	passed := false        // a signal was forwarded
+	var expected os.Signal // already forwarded as ctx's cause; may still arrive on signals
 	var kill, resume <-chan time.Time
 	for {
 		select {
 		case <-h.status.Changed():
 		case note := <-h.notes:
 			h.session.Out.Note("%s", note)
-		case <-interrupted: // perhaps by a signal that came just before signals was ready
+		case <-interrupted: // the signal may have arrived just before Notify
 			interrupted = nil
 			if i, ok := context.Cause(ctx).(*interruption); ok && !passed {
 				expected = i.signal
@@ -126,13 +130,13 @@ func (h *Holding) Run(ctx context.Context, p *Program, variables []string) (Exit
 			if h.err() == nil {
 				return Exit{Err: err, Interrupted: passed || ctx.Err() != nil}, nil
 			}
-			r.signal(syscall.SIGKILL) // processes that it has left in its group
+			r.signal(syscall.SIGKILL) // kill any processes left in its group
 			return Exit{}, h.lost(h.err())
 		}
 	}
 }
 
-// grace returns how long the program may still run after what it depends on was lost.
+// grace returns how long the program may keep running after the resource is lost.
 func (h *Holding) grace() time.Duration {
 	if !h.exclusive {
 		return programEndMax
@@ -148,7 +152,7 @@ func (h *Holding) grace() time.Duration {
 	return max(0, min(most, time.Until(info.ValidUntil.Add(most))))
 }
 
-// lost returns the error of a holding that has ended, which may be one that never began.
+// lost returns a [*LostError], or the bare cause if the registration never succeeded.
 func (h *Holding) lost(cause error) error {
 	if h.registered != nil {
 		select {
@@ -160,7 +164,7 @@ func (h *Holding) lost(cause error) error {
 	return &LostError{h.Path, cause}
 }
 
-// LostError is something that was held, and is lost or may be.
+// A LostError reports that a held resource was lost, or may have been.
 type LostError struct {
 	Path  string
 	cause error

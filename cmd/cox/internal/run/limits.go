@@ -3,18 +3,20 @@ package run
 import "time"
 
 const (
-	// sameRequestMax is the longest time between the signals of one request to end. The command timeout sends its signal to cox and then to
-	// the process group; a terminal that is closed sends SIGHUP, and so does the shell in it.
+	// sameRequestMax is the interval within which several signals count as one termination request.
+	// timeout(1) signals cox and then its process group. Closing a terminal sends SIGHUP, and so
+	// does the shell in it.
 	sameRequestMax = 200 * time.Millisecond
 
 	// programEndMax is how long a program has to end after SIGTERM before it is killed.
 	programEndMax = 5 * time.Second
 
-	// graceDivisor is the part of the session timeout for which a program may go on after its lock has become uncertain. At that moment
-	// 1/8 of the timeout is left until another session can get the lock: one half is for the program, the other for clocks that differ.
+	// A program may run for 1/graceDivisor of the session timeout after its lock becomes uncertain.
+	// At that point 1/8 of the timeout remains until another session can get the lock. Half of that
+	// goes to the program, and half allows for clock drift.
 	graceDivisor = 16
 
-	// resumeEvery is the time between two attempts to give the terminal to a program that waits for it.
+	// resumeEvery is the interval between attempts to give the terminal to a program that needs it.
 	resumeEvery = 100 * time.Millisecond
 
 	// firstCheckEvery is the longest time between two health checks until the first one has passed.
@@ -24,9 +26,9 @@ const (
 	checkOutputMax = 200
 )
 
-// Exit statuses of a program, as shells have them.
+// Exit statuses, following shell conventions.
 const (
-	SignalStatus = 128 // and the number of the signal that ended it
+	SignalStatus = 128 // plus the number of the signal that killed the program
 
 	notExecutable = 126
 	notFound      = 127

@@ -7,16 +7,17 @@ import (
 	"syscall"
 )
 
-// process is a running program. It is the head of a process group of its own, so that it can be ended with all that it starts.
+// A process is a running program. It leads its own process group, so that it can be killed together
+// with its children.
 type process struct {
 	program *Program
 	cmd     *exec.Cmd
-	done    chan error     // what Wait has returned
+	done    chan error     // receives the result of cmd.Wait
 	stopped chan os.Signal // the program may have been stopped at the terminal
 
-	terminal    *os.File // of cox; nil if it has none
-	hasTerminal bool     // the program is in the foreground of it
-	reported    bool     // that the program is stopped and waits for the terminal
+	terminal    *os.File // cox's controlling terminal; nil if there is none
+	hasTerminal bool     // the program is in the terminal's foreground
+	reported    bool     // the user was told that the program is stopped
 }
 
 // start starts the program. The caller calls finish in the same goroutine.
@@ -35,7 +36,7 @@ func (p *Program) start(variables []string) (*process, error) {
 	if r.terminal != nil {
 		notifyStopped(r.stopped) // before the start: it may stop at once
 	}
-	runtime.LockOSThread() // the kernel kills the program when the thread that has started it ends
+	runtime.LockOSThread() // The kernel kills the program when the thread that started it exits.
 	if err := cmd.Start(); err != nil {
 		r.close()
 		return nil, p.startError(err)
@@ -44,7 +45,8 @@ func (p *Program) start(variables []string) (*process, error) {
 	return r, nil
 }
 
-// finish takes the terminal back. It is called when the program has ended, or is not waited for any more.
+// finish takes the terminal back. Call it when the program has exited or is no longer being waited
+// for.
 func (r *process) finish() {
 	if r.hasTerminal {
 		takeForeground(r.terminal)
@@ -56,7 +58,7 @@ func (r *process) close() {
 	runtime.UnlockOSThread()
 	if r.terminal != nil {
 		ignoreStopped(r.stopped)
-		_ = r.terminal.Close() // of no further use
+		_ = r.terminal.Close()
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// Without process groups only the program itself is ended, and it shares the terminal with cox.
+// Without process groups, only the program itself is signaled, and it shares the terminal with cox.
 
 var stopSignals []os.Signal
 

@@ -14,12 +14,14 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
-// stopSignals are the signals by which a user at a terminal stops a program. A stopped cox could not end its program.
+// stopSignals are the job control signals that cox intercepts, because it could not kill its
+// program while stopped.
 var stopSignals = []os.Signal{syscall.SIGTSTP}
 
-// openTerminal returns the terminal of this process, nil if it has none. foreground reports whether the program gets the terminal at
-// once: its stdin is the terminal, and cox is in the foreground. Otherwise others in a pipeline with cox may read from the terminal, and
-// the program gets it when it asks for it.
+// openTerminal returns the controlling terminal, or nil. foreground reports whether the program
+// should get the terminal immediately, because its stdin is the terminal and cox is in the
+// foreground. Otherwise other commands in cox's pipeline may be reading the terminal, and the
+// program gets it only when it tries to use it.
 func openTerminal(stdin io.Reader) (terminal *os.File, foreground bool) {
 	f, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
 	if err != nil {
@@ -29,8 +31,8 @@ func openTerminal(stdin io.Reader) (terminal *os.File, foreground bool) {
 	return f, err == nil && group == unix.Getpgrp() && render.IsTerminal(stdin)
 }
 
-// setGroup makes the program the head of a process group. If terminal is not nil, it puts the group into the foreground, because others
-// cannot read from the terminal.
+// setGroup makes the program a process group leader. If terminal is not nil, it also puts the group
+// in the foreground, because background groups cannot read from the terminal.
 func setGroup(cmd *exec.Cmd, terminal *os.File) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if terminal != nil {
@@ -40,7 +42,8 @@ func setGroup(cmd *exec.Cmd, terminal *os.File) {
 
 // takeForeground puts cox into the foreground of the terminal again.
 func takeForeground(terminal *os.File) {
-	signal.Ignore(syscall.SIGTTOU)                                                  // it stops a process that does this from the background
+	// SIGTTOU would stop cox, which is in the background.
+	signal.Ignore(syscall.SIGTTOU)
 	_ = unix.IoctlSetPointerInt(int(terminal.Fd()), unix.TIOCSPGRP, unix.Getpgrp()) // the terminal may be gone
 	signal.Reset(syscall.SIGTTOU)
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
-// Program is a program of the user.
+// A Program is a user-supplied command to run.
 type Program struct {
 	Args    []string  // its name, then its arguments
-	Stdin   io.Reader // nil: none
+	Stdin   io.Reader // nil for no input
 	Servers string    // COXSWAIN_SERVERS
 	TLS     []string  // COX_CA=FILE, COX_USER=NAME and the like, if the servers need them
 	Out     *render.Output
@@ -31,12 +31,12 @@ func (p *Program) Find() (err error) {
 	return nil
 }
 
-// environment is that of cox with variables added.
+// environment returns cox's environment plus the connection settings and variables.
 func (p *Program) environment(variables ...string) []string {
 	return slices.Concat(os.Environ(), []string{"COXSWAIN_SERVERS=" + p.Servers}, p.TLS, variables)
 }
 
-// StartError is a program that cannot be run.
+// A StartError reports that a program could not be started.
 type StartError struct {
 	name  string
 	cause error
@@ -44,14 +44,14 @@ type StartError struct {
 
 func (p *Program) startError(err error) error {
 	if cause := errors.Unwrap(err); cause != nil {
-		err = cause // without the name, which precedes it
+		err = cause // drop the program name, which StartError adds
 	}
 	return &StartError{p.Args[0], err}
 }
 
 func (e *StartError) Error() string { return e.name + " cannot be run: " + e.cause.Error() }
 
-// Status is the exit status of a command that cannot run its program, as env has it.
+// Status returns the exit status for e, following env(1): 127 if not found, and 126 otherwise.
 func (e *StartError) Status() int {
 	if errors.Is(e.cause, exec.ErrNotFound) || errors.Is(e.cause, fs.ErrNotExist) {
 		return notFound
@@ -59,9 +59,9 @@ func (e *StartError) Status() int {
 	return notExecutable
 }
 
-// Exit is how a program has ended.
+// Exit describes how a program exited.
 type Exit struct {
-	Err error // nil: with status 0
+	Err error // nil for exit status 0
 
 	// Interrupted means that cox was asked to end meanwhile. Many programs then exit with status 0
 	// without having finished.

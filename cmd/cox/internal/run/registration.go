@@ -14,7 +14,7 @@ type Registration interface {
 	Err() error
 }
 
-// HoldRegistration returns the holding of a registration, which release ends.
+// HoldRegistration returns a Holding for r. release must remove the registration.
 func (s Session) HoldRegistration(path string, r Registration, release func(context.Context) error) *Holding {
 	ctx, end := context.WithCancelCause(context.Background())
 	var watching sync.WaitGroup
@@ -31,7 +31,7 @@ func (s Session) HoldRegistration(path string, r Registration, release func(cont
 	}
 }
 
-// registrationEnd waits until a registration has ended, or ctx, and returns why.
+// registrationEnd waits until r has ended or ctx is done, and returns the reason.
 func registrationEnd(ctx context.Context, r Registration) error {
 	for {
 		state, changed := r.State()

@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Session is the session of a command that takes long.
+// Session is the session of a long-running command.
 type Session struct {
 	Client *client.Client
 	Server func() string // the address of the server to which it is connected
@@ -20,12 +20,12 @@ type Session struct {
 // taken for the absence of changes.
 type StatusReporter struct {
 	session   Session
-	what      string // continues: "the watch", "/groups/web/a"
-	exclusive bool   // it is lost with the session
+	what      string // the subject of the notes, such as "the watch" or "/groups/web/a"
+	exclusive bool   // the resource is lost if the session expires
 	reported  client.State
-	explainAt time.Time // when to report why no server is reached
+	explainAt time.Time // when to next report why no server is reachable
 
-	changed <-chan struct{} // of the state that was last seen
+	changed <-chan struct{} // change channel of the last state seen
 }
 
 // A lost connection is explained once it outlasts an ordinary failover, and then periodically.
@@ -36,8 +36,9 @@ func (s Session) Report(what string) *StatusReporter {
 	return &StatusReporter{session: s, what: what, reported: client.Connected}
 }
 
-// Changed reports the state of the session if it is new, and returns a channel that is closed when there is more to report. The end of the session
-// is not reported: it is an error of the command.
+// Changed prints the session's state if it has changed, and returns a channel that is closed when
+// there is more to report. It does not report the end of the session, which the command returns as
+// an error.
 func (r *StatusReporter) Changed() <-chan struct{} {
 	state, changed := r.session.Client.State()
 	if state.Final() {

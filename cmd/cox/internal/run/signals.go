@@ -12,14 +12,14 @@ import (
 // TerminationSignals are the signals that ask cox, and the program that it runs, to end.
 var TerminationSignals = []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
 
-// interruption is the cause of a context that a signal has ended.
+// An interruption is the cause of a context that a signal has canceled.
 type interruption struct{ signal os.Signal }
 
 func (i *interruption) Error() string { return "interrupted" }
 func (i *interruption) Unwrap() error { return context.Canceled }
 
-// WithSignals returns a context that the first of some signals ends. Another one ends the process at once if it comes more than
-// sameRequestMax later: until then it belongs to the same request.
+// WithSignals returns a context that is canceled by the first of signals to arrive. A second signal
+// terminates the process immediately, unless it arrives within sameRequestMax of the first.
 func WithSignals(parent context.Context, signals ...os.Signal) (context.Context, func()) {
 	return withSignals(parent, sameRequestMax, signals...)
 }
@@ -43,12 +43,13 @@ func withSignals(parent context.Context, sameRequest time.Duration, signals ...o
 // Notify sends signals to a channel, as [signal.Notify] does, but leaves alone those that were ignored when cox was started.
 func Notify(c chan<- os.Signal, signals ...os.Signal) {
 	signals = slices.DeleteFunc(slices.Clone(signals), signal.Ignored)
-	if len(signals) > 0 { // signal.Notify takes none for all
+	if len(signals) > 0 { // an empty list would subscribe to all signals
 		signal.Notify(c, signals...)
 	}
 }
 
-// InterruptedStatus returns the exit status of a command whose context a signal has ended, or otherwise if no signal has.
+// InterruptedStatus returns 128+N if signal N canceled ctx. If no signal did, it returns the
+// default, otherwise.
 func InterruptedStatus(ctx context.Context, otherwise int) int {
 	if i, ok := context.Cause(ctx).(*interruption); ok {
 		if number, ok := i.signal.(syscall.Signal); ok {

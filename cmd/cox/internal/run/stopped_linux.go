@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dieWithParent has the kernel kill the program when cox is killed and cannot do it itself.
+// dieWithParent makes the kernel kill the program if cox itself is killed.
 func dieWithParent(cmd *exec.Cmd) { cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL }
 
 // notifyStopped sends a signal when the program may have been stopped.
@@ -18,9 +18,10 @@ func notifyStopped(c chan<- os.Signal) { signal.Notify(c, syscall.SIGCHLD) }
 
 func ignoreStopped(c chan<- os.Signal) { signal.Stop(c) }
 
-// resume continues a program that was stopped at the terminal. Nobody else would: cox itself was not stopped, and still holds what the
-// program depends on. So Ctrl-Z has no effect, and a program that reads from the terminal in the background gets the terminal as soon as
-// cox is in the foreground (fg). It returns a channel that says when to try again, nil if there is no need.
+// resume continues a program that job control has stopped. Nothing else would, because cox itself
+// keeps running and still holds the resource. As a result Ctrl-Z has no effect, and a background
+// program that reads from the terminal gets it as soon as cox is in the foreground (fg). resume
+// returns a channel that fires when it should be called again, or nil.
 func (r *process) resume(held string) <-chan time.Time {
 	if !isStopped(r.cmd.Process.Pid) {
 		return nil

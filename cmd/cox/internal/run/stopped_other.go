@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// Other systems cannot kill a program when its parent ends, nor report that it is stopped without taking its exit status.
+// Other systems cannot kill a program when its parent exits, or detect that it is stopped without
+// reaping it.
 
 func dieWithParent(*exec.Cmd) {}
 
