@@ -52,7 +52,7 @@ func run(bin string) int {
 	}
 	server.Env = slices.Concat(httpEnv(), os.Environ(), serverEnv)
 	server.Stdout, server.Stderr = log, log
-	server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C at the terminal does not reach it
+	server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // shield the server from Ctrl-C
 	if err := server.Start(); err != nil {
 		return failed(err)
 	}
@@ -81,7 +81,7 @@ func run(bin string) int {
 	return status
 }
 
-// httpEnv returns the environment that opens the HTTP port, unless another program has taken it.
+// httpEnv returns the environment that enables the HTTP port, unless the port is in use.
 func httpEnv() []string {
 	l, err := net.Listen("tcp", httpAddr)
 	if err != nil {

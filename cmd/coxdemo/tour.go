@@ -19,7 +19,7 @@ const (
 	writers = 16
 )
 
-// guide has what the steps of the tour share.
+// guide holds the state that the steps of the tour share.
 type guide struct {
 	ctx     context.Context
 	cluster *process.Cluster
