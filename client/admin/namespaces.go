@@ -27,7 +27,7 @@ type Namespaces struct{ c *client.Client }
 func NamespacesOf(c *client.Client) Namespaces { return Namespaces{c} }
 
 // A NamespaceSpec is a namespace with its hard quota. A zero Nodes or Bytes selects the default,
-// except that [Namespaces.Change] does not bring back a limit that was removed.
+// except that [Namespaces.Change] does not restore a limit that was removed.
 type NamespaceSpec struct {
 	access.Namespace
 	Nodes, Bytes int64
@@ -83,7 +83,9 @@ func (n Namespaces) Create(ctx context.Context, spec NamespaceSpec) error {
 		failed.Path, failed.Detail = p.root, cmp.Or(failed.Detail, "namespace "+spec.Name+" already exists")
 	case errors.Is(err, client.ErrNodeExists):
 		failed.Detail = "a namespace needs a new root, roles and quota; remove this one or choose another name"
-	case strings.HasPrefix(failed.Detail, "below "+access.ReservedRoot): // recorded texts never change
+	case strings.HasPrefix(failed.Detail, "below "+access.ReservedRoot):
+		// Older feature levels reject the path as reserved. Matching the text is safe, because
+		// messages recorded by Apply never change.
 		return fmt.Errorf("%w: namespaces require feature level 8; run coxswain members level 8", client.ErrUnimplemented)
 	}
 	return explain(ctx, n.c, standalone(failed, "create namespace"))
@@ -103,7 +105,7 @@ func (n Namespaces) checkNoHeirs(ctx context.Context, p namespacePaths) error {
 			continue
 		}
 		if _, exists, err := n.c.Exists(ctx, path); err != nil || exists {
-			return err // the transaction reports an existing role
+			return err // if the role exists, the transaction reports that
 		}
 		return &client.Error{Code: wire.CodeNodeExists, Op: "create namespace", Path: p.root, Detail: fmt.Sprintf(
 			"user %s still has the deleted role %s and would gain access; change the user's roles first", users[i].Name, role)}
@@ -193,7 +195,8 @@ func replaceOp(path string, read client.Node, data fmt.Stringer) client.Op {
 	return client.SetOp(path, []byte(data.String()), client.IfMzxid(read.Stat.Mzxid))
 }
 
-// standalone drops the position in a transaction that the caller did not write.
+// standalone removes the operation index from the error of an internal transaction, which would
+// mean nothing to the caller.
 func standalone(e *client.Error, op string) error {
 	if client.Unknown(e) {
 		return e

@@ -12,7 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// kind names what is below a root.
+// kind returns the name of the record type that is stored below root.
 func kind(root string) string {
 	switch root {
 	case access.UserRoot:
@@ -25,7 +25,7 @@ func kind(root string) string {
 	return "role"
 }
 
-// all returns everything below a root, by name.
+// all returns the parsed records below root, sorted by name.
 func all[T any](ctx context.Context, c *client.Client, root string, parse func(name, data string) (T, error)) (found []T, err error) {
 	for child, err := range c.ChildrenSeq(ctx, root, client.WithData()) {
 		if errors.Is(err, client.ErrNoNode) {
@@ -127,7 +127,7 @@ func isConflict(e *client.Error) bool {
 	return slices.ContainsFunc([]error{client.ErrNodeExists, client.ErrNoNode, client.ErrMismatch}, e.Is)
 }
 
-// missing returns err with the name of the user or role that does not exist.
+// missing adds the name of the missing record to err if it is [client.ErrNoNode].
 func missing(err error, root, name string) error {
 	if absent, ok := errors.AsType[*client.Error](err); ok && errors.Is(absent, client.ErrNoNode) {
 		absent.Detail = "there is no " + kind(root) + " " + name

@@ -13,7 +13,7 @@ import (
 // Clearing all limits removes the quota. Existing nodes are kept even if they exceed it.
 // [client.Client.Quotas] reports limits and usage.
 func ChangeQuota(ctx context.Context, c *client.Client, path string, f func(*access.Quota)) error {
-	if _, err := c.Quotas(ctx, path); err != nil { // such as for an invalid path
+	if _, err := c.Quotas(ctx, path); err != nil { // rejects an invalid path
 		return err
 	}
 	node, none := access.QuotaNode(path), false
@@ -50,7 +50,8 @@ func Quotas(ctx context.Context, c *client.Client) ([]client.QuotaUse, error) {
 		if err != nil {
 			return nil, err
 		}
-		if last := len(above) - 1; last >= 0 && above[last].Path == quota.Path { // else it has just been deleted
+		// Skip a quota that has just been deleted.
+		if last := len(above) - 1; last >= 0 && above[last].Path == quota.Path {
 			used = append(used, above[last])
 		}
 	}
