@@ -15,30 +15,30 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Conn is one connection to a server that has welcomed the client.
+// A Conn is a connection to a server that has completed the handshake.
 type Conn struct {
-	Addr     string // as it was dialed; set by the Attach function before it shares the connection
+	Addr     string // dialed address; set by the Attach function before it shares the Conn
 	server   int    // index in the dialer's list
-	Moved    bool   // the client has left a working server for this one
-	previous int    // that server
+	Moved    bool   // the client left a working server for this one
+	previous int    // if Moved, the index of the server that it left
 
 	cluster wire.Cluster
 	can     wire.Capabilities
-	rtt     time.Duration // the shortest round trip to the server, at first that of the handshake
+	rtt     time.Duration // shortest round trip to the server; initially the handshake's
 	better  candidate     // the server that [Dialer.Seek] has found
 
 	nc     net.Conn
 	frames *wire.FrameReader // owned by Receive
-	direct *direct           // nil: only Transmit can write
+	direct *direct           // nil if only Transmit can write
 
-	wake    chan struct{} // for Transmit: there is something to send
-	writing atomic.Bool   // Transmit has taken frames, or is about to, and has not written them yet
+	wake    chan struct{} // signals Transmit that there is output
+	writing atomic.Bool   // Transmit is taking or writing frames
 
 	partial atomic.Bool // bytes have arrived since the last complete frame
 
 	close sync.Once
 	done  chan struct{} // closed by Close
-	err   error         // set before
+	err   error         // set before done is closed
 }
 
 func newConn(nc net.Conn, frames *wire.FrameReader) *Conn {
@@ -55,7 +55,7 @@ func (c *Conn) Close(err error) {
 	})
 }
 
-// Err waits until the connection was closed and returns why.
+// Err waits until the connection is closed and returns the reason.
 func (c *Conn) Err() error {
 	<-c.done
 	return c.err
@@ -68,7 +68,7 @@ func (c *Conn) Revoke(seq, acked session.Seq) {
 	}
 }
 
-// Wake makes [Conn.Transmit] take what there is to send.
+// Wake tells [Conn.Transmit] that there is output to send.
 func (c *Conn) Wake() {
 	select {
 	case c.wake <- struct{}{}:
@@ -96,14 +96,17 @@ func (c *Conn) Transmit(take func(spare []byte) []byte) error {
 		case <-c.done:
 			return net.ErrClosed
 		}
-		runtime.Gosched() // callers that were woken together put their requests into the same write
+		runtime.Gosched() // let concurrent callers add their requests to this write
 		c.writing.Store(true)
 		full := take(spare)
 		if len(full) > 0 {
 			if _, err := c.nc.Write(full); err != nil {
-				_ = c.nc.SetReadDeadline(time.Now().Add(lastWordsMax)) // fails only on a closed connection, as reading does then
+				// Give Receive time to read what the server has already sent, such as its reason
+				// for closing. Setting the deadline fails only on a closed connection, where reads
+				// fail too.
+				_ = c.nc.SetReadDeadline(time.Now().Add(lastWordsMax))
 				select {
-				case <-c.done: // Receive has read what the server had sent before, such as why it has closed the connection
+				case <-c.done:
 				case <-time.After(lastWordsMax):
 				}
 				return fmt.Errorf("sending: %w", err)
@@ -119,13 +122,13 @@ func (c *Conn) Transmit(take func(spare []byte) []byte) error {
 // Receive calls handle for each frame until the connection closes or handle returns an error. The
 // frame is valid only during the call; at is its arrival time.
 func (c *Conn) Receive(handle func(f *wire.ServerFrame, at time.Time) error) error {
-	var f wire.ServerFrame // one for all, because handle may be any function
+	var f wire.ServerFrame // shared by all frames, because passing it to handle makes it escape
 	var decoder wire.Decoder
 	var at time.Time
 	for {
 		fresh := !c.frames.Complete()
 		if fresh {
-			runtime.Gosched() // the callers that were answered go first: mostly there is nothing to read yet
+			runtime.Gosched() // let woken callers run first; usually there is nothing to read yet
 		}
 		body, err := c.frames.Next()
 		if err != nil {
@@ -137,7 +140,7 @@ func (c *Conn) Receive(handle func(f *wire.ServerFrame, at time.Time) error) err
 		}
 		err = f.Decode(body, &decoder)
 		if unknown, ok := errors.AsType[*wire.UnknownKind](err); ok && unknown != nil {
-			continue // a kind of frame that a newer server sends to clients that know it
+			continue // ignore frame kinds that newer servers have added
 		}
 		if err == nil {
 			err = handle(&f, at)

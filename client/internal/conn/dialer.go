@@ -18,11 +18,11 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Attempt is one address that was tried and did not become a connection.
+// An Attempt describes a failure to connect to one address.
 type Attempt struct {
-	Server string // as it was configured
-	Addr   string // the address that its name gave; the same as Server if it was not resolved
-	Err    error  // an [*addr.Error] if the server is no address
+	Server string // as configured
+	Addr   string // resolved address, or Server if it was not resolved
+	Err    error  // an [*addr.Error] if Server is not a valid address
 }
 
 // An Attach function attaches a session to a new connection to addr. It sets final if the error
@@ -34,25 +34,25 @@ type Attach func(nc net.Conn, addr string) (c *Conn, final bool, err error)
 // use.
 type Dialer struct {
 	*reach.Dialer
-	TLS      *tls.Config           // nil: plaintext, or what Dial makes of it
-	Roots    func() *x509.CertPool // replaces TLS.RootCAs for each connection, unless nil
+	TLS      *tls.Config           // if nil, connections are used as Dial returns them
+	Roots    func() *x509.CertPool // if set, replaces TLS.RootCAs for each connection
 	Trace    reach.Trace
 	Progress func() // if set, called during Connect whenever Failures has changed
-	Nearest  bool   // without preferred servers, Seek looks for the nearest
+	Nearest  bool   // Seek looks for the nearest server if none is preferred
 
 	servers   []string
 	next      int // index of the server to try next
-	preferred int // how many servers, the first ones, are tried before the others
+	preferred int // number of preferred servers, at the front of servers
 
-	failures    int         // servers in a row that did not give a steady connection
-	roundFailed bool        // the newest failures completed a round of all servers
+	failures    int         // consecutive servers that gave no steady connection
+	roundFailed bool        // the latest failures completed a round of all servers
 	timeouts    int         // handshakes that timed out since the last steady connection
-	falseStarts int         // races since then whose winner overtook an address and then failed
-	backoff     Backoff     // after each round of failures
-	tried       [][]Attempt // per server, the newest failures
+	falseStarts int         // races since then whose winner overtook an address, then failed
+	backoff     Backoff     // delay after each failed round
+	tried       [][]Attempt // latest failures, per server
 
 	surveyPause time.Duration // see surveyPauseMin
-	better      *candidate    // for the next Connect to try first
+	better      *candidate    // server for the next Connect to try first
 	penalties   []penalty     // per server
 }
 
@@ -66,7 +66,8 @@ func NewDialer(servers []string, dial reach.DialFunc) *Dialer {
 	d.Timeout = dialTimeout
 	d.penalties = make([]penalty, len(servers))
 	for _, server := range servers {
-		d.servers = append(d.servers, strings.TrimSpace(server)) // where a list was split at its commas
+		// The list may have been split at commas that are followed by spaces.
+		d.servers = append(d.servers, strings.TrimSpace(server))
 	}
 	rand.Shuffle(len(d.servers), func(i, j int) { d.servers[i], d.servers[j] = d.servers[j], d.servers[i] })
 	return d
@@ -90,10 +91,12 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 		return c, nil
 	}
 	d.roundFailed = false
-	failed := map[int][]Attempt{} // during this call, by server
+	failed := map[int][]Attempt{} // failures during this call, by server
 	overtook := false
 	record := func(t reach.Target, err error) {
-		if _, wrong := addr.Parse(t.Server); wrong != nil && noAddress(err) { // a DialFunc may take other texts
+		// A custom DialFunc may accept other formats, so blame the address only if package net
+		// rejected it.
+		if _, wrong := addr.Parse(t.Server); wrong != nil && noAddress(err) {
 			err = wrong
 		}
 		a := Attempt{t.Server, cmp.Or(t.Addr, t.Server), err}
@@ -125,7 +128,7 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 			c.server, d.tried[t.Index] = t.Index, nil
 			d.next = (t.Index + 1) % len(d.servers)
 			for _, other := range d.rotation()[:len(d.servers)-1] {
-				d.Prefetch(other.Server) // the name servers may be down when it is needed
+				d.Prefetch(other.Server) // DNS may be down by the time of a failover
 			}
 			return c, nil
 		case ctx.Err() != nil:
@@ -152,8 +155,8 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 	}
 }
 
-// headStart returns [reach.HeadStart], doubled for each time that it has proved too short, until it
-// exceeds dialTimeout.
+// headStart returns [reach.HeadStart], doubled tooShort times, but only until it exceeds
+// dialTimeout.
 func headStart(tooShort int) time.Duration { return reach.HeadStart << min(tooShort, 4) }
 
 // rotation returns all servers, starting with the next.
@@ -207,10 +210,10 @@ func (d *Dialer) handshake(ctx context.Context, nc net.Conn, t reach.Target, att
 	return nil, final, responsive, err
 }
 
-// noAddress reports whether the standard library has refused to dial a text at all.
+// noAddress reports whether err means that package net rejected the address without dialing it.
 func noAddress(err error) bool {
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
-		return strings.HasPrefix(dns.Name, "tcp/") // the port, not the host
+		return strings.HasPrefix(dns.Name, "tcp/") // unknown port name, not unknown host
 	}
 	_, malformed := errors.AsType[*net.AddrError](err)
 	op, ok := errors.AsType[*net.OpError](err)
@@ -225,7 +228,7 @@ func (d *Dialer) Patience(usual, most time.Duration) time.Duration {
 	return max(usual, min(usual<<min(d.failures/len(d.servers)+d.timeouts, 8), most))
 }
 
-// Lost records the end of a connection that lived for that long.
+// Lost records that c has failed with err after being open for the duration lived.
 func (d *Dialer) Lost(c *Conn, lived time.Duration, err error) {
 	d.Demote(c.Addr)
 	d.surveyPause = 0
@@ -235,7 +238,7 @@ func (d *Dialer) Lost(c *Conn, lived time.Duration, err error) {
 	if lived >= steadyAfter {
 		d.resetFailures()
 		if d.preferred > 0 && c.server >= d.preferred {
-			d.next = 0 // they may be back
+			d.next = 0 // the preferred servers may be available again
 		}
 	} else {
 		d.countFailures(1)
@@ -264,10 +267,11 @@ func (d *Dialer) resetFailures() {
 // session rather than to a server.
 func (d *Dialer) Forgive() { clear(d.tried) }
 
-// RoundFailed reports whether the newest attempt has ended a round of all servers without success.
+// RoundFailed reports whether the latest attempt completed a round in which all servers failed.
 func (d *Dialer) RoundFailed() bool { return d.roundFailed }
 
-// Backoff returns how long to wait before the next attempt: nothing within a round of all servers.
+// Backoff returns how long to wait before the next attempt. It is 0 until a round of all servers
+// has failed.
 func (d *Dialer) Backoff() time.Duration {
 	if !d.RoundFailed() {
 		return 0
@@ -284,7 +288,7 @@ func (b *Backoff) Next() time.Duration {
 	return b.last - rand.N(b.last/2)
 }
 
-// Failures returns the newest failures of all servers.
+// Failures returns the latest failures of all servers.
 func (d *Dialer) Failures() []Attempt { return slices.Concat(d.tried...) }
 
 // AllFailed reports whether every server has failed and hopeless is true for every failure. An

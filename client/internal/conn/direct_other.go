@@ -4,7 +4,8 @@ package conn
 
 import "net"
 
-// direct is for systems whose sockets are known to take what they can without waiting.
+// direct is a placeholder on systems without non-blocking socket writes. newDirect returns nil, so
+// only Transmit writes.
 type direct struct{}
 
 func newDirect(net.Conn) *direct { return nil }

@@ -10,9 +10,9 @@ import (
 // direct performs non-blocking writes to a socket.
 type direct struct {
 	raw     syscall.RawConn
-	attempt func(fd uintptr) bool // made once, and not for each write
+	attempt func(fd uintptr) bool // allocated once rather than per write
 
-	// of the attempt
+	// The argument and result of attempt.
 	p []byte
 	n int
 }
@@ -25,7 +25,7 @@ func newDirect(nc net.Conn) *direct {
 	}
 	raw, err := tcp.SyscallConn()
 	if err != nil {
-		return nil // it is closed: the next write returns the error
+		return nil // the connection is closed; the next write reports that
 	}
 	d := &direct{raw: raw}
 	d.attempt = func(fd uintptr) bool {

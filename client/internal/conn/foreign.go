@@ -24,13 +24,14 @@ const welcomeHead = 5
 // explainForeign guesses from the first response bytes and the read error what other service is
 // listening, and returns an error naming it. It returns nil if the peer may be a coxswain server.
 func explainForeign(nc net.Conn, head string, err error) error {
-	if head == "" && errors.Is(err, os.ErrDeadlineExceeded) { // an HTTP server waits for the end of a line
+	if head == "" && errors.Is(err, os.ErrDeadlineExceeded) {
+		// An HTTP server would still be waiting for the end of the request line.
 		head = provoke(nc)
 	}
 	switch {
 	case strings.HasPrefix(head, "HTTP"):
 		return errHTTP
-	case strings.HasPrefix(head, "\x15\x03"): // an alert
+	case strings.HasPrefix(head, "\x15\x03"): // a TLS alert record
 		return errTLS
 	case head == "" && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
 		return fmt.Errorf("%w: is it the raft port, the ZooKeeper port, or another service? Clients connect to --client-addr", err)

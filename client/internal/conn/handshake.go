@@ -23,7 +23,9 @@ func Handshake(nc net.Conn, hello *wire.Hello, patience time.Duration) (*Conn, *
 	}
 	_, byTLS := nc.(secured)
 	sent := time.Now()
-	if _, err := nc.Write(wire.AppendHello(nil, hello)); err != nil && !byTLS { // by TLS a server says why it has closed the connection
+	// With TLS, keep reading after a failed write, because the server's alert explains why it
+	// closed the connection.
+	if _, err := nc.Write(wire.AppendHello(nil, hello)); err != nil && !byTLS {
 		return nil, nil, fmt.Errorf("sending the hello: %w", err)
 	}
 	head := make([]byte, welcomeHead)
@@ -39,11 +41,11 @@ func Handshake(nc net.Conn, hello *wire.Hello, patience time.Duration) (*Conn, *
 		body, err = frames.Next()
 	}
 	if refused, ok := errors.AsType[*TLSError](explainTLS(err)); ok {
-		return nil, nil, refused // a server refuses the client's certificate after the handshake
+		return nil, nil, refused // TLS 1.3 reports a rejected client certificate on the first read
 	}
 	if err != nil {
 		err = fmt.Errorf("waiting for the welcome: %w", err)
-		if hello.SessionID == 0 { // else one of the servers was a coxswain server a moment ago
+		if hello.SessionID == 0 { // a client with a session has already reached a coxswain server
 			err = cmp.Or(explainForeign(nc, string(head[:n]), err), err)
 		}
 		return nil, nil, err
@@ -52,7 +54,8 @@ func Handshake(nc net.Conn, hello *wire.Hello, patience time.Duration) (*Conn, *
 	if err != nil {
 		return nil, nil, fmt.Errorf("not a coxswain server: %w", err)
 	}
-	if welcome.Code == wire.CodeOK { // otherwise the server closes the connection, and this might fail
+	// After a rejection the server closes the connection, so SetDeadline might fail.
+	if welcome.Code == wire.CodeOK {
 		if err := nc.SetDeadline(time.Time{}); err != nil {
 			return nil, nil, err
 		}

@@ -10,7 +10,7 @@ const (
 	// provokeTimeout bounds the wait for a response from a suspected HTTP server.
 	provokeTimeout = 500 * time.Millisecond
 
-	// lastWordsMax is how long a client reads on from a server that takes nothing more.
+	// lastWordsMax is how long a client keeps reading from a server after a write to it has failed.
 	lastWordsMax = time.Second
 
 	// backoffMin and BackoffMax bound the delay after a failed round of all servers or a rejected
@@ -27,22 +27,23 @@ const (
 	// differ by less.
 	nearMargin = 5 * time.Millisecond
 
-	// The mean pause before a survey of the servers quadruples from surveyPauseMin, which spares
-	// short-lived clients, to surveyPauseMax. It starts at no less than surveyPausePerHandshake times
-	// the duration of the handshake.
+	// The mean pause before a survey of the servers starts at surveyPauseMin, so that short-lived
+	// clients never survey, and quadruples up to surveyPauseMax. It starts at no less than
+	// surveyPausePerHandshake times the duration of the handshake.
 	surveyPauseMin          = 4 * time.Second
 	surveyPauseMax          = time.Minute
 	surveyPausePerHandshake = 20
 
-	// A client does not move to a server for penaltyMin after its failure. That doubles with each
-	// further failure up to penaltyMax, and starts over after penaltyMemory without one. Failures
-	// within sameOutage count once, since a client may reconnect several times during an election.
+	// A client does not move to a server for penaltyMin after that server has failed. The penalty
+	// doubles with each further failure up to penaltyMax, and is reset after penaltyMemory without
+	// a failure. Failures within sameOutage count once, since a client may reconnect several times
+	// during an election.
 	penaltyMin    = 5 * time.Minute
 	penaltyMax    = 80 * time.Minute
 	penaltyMemory = 24 * time.Hour
 	sameOutage    = 10 * time.Second
 
-	// probeRoundTrips is what a probe takes: one round trip each for TCP, TLS and the hello.
+	// probeRoundTrips is the duration of a probe: one round trip each for TCP, TLS and the hello.
 	probeRoundTrips = 3
 
 	// A server must be better in surveyRounds rounds in a row, which noise rarely achieves.

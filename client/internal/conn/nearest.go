@@ -36,8 +36,9 @@ func (d *Dialer) Seek(ctx context.Context, c *Conn, leave func(wire.Capabilities
 	}
 }
 
-// visit attaches to the better server, if there is one, or to the next in the rotation if that is
-// faster to connect to. It returns nil after any failure, which is left to the rotation to judge.
+// visit attaches to the better server that Seek has found, if any, or to the next in the rotation
+// if that connects faster. It returns nil after any failure, and Connect then falls back on the
+// rotation.
 func (d *Dialer) visit(ctx context.Context, attach Attach) *Conn {
 	if d.better == nil {
 		return nil
@@ -118,8 +119,8 @@ func (d *Dialer) survey(ctx context.Context, c *Conn) (candidate, bool) {
 // unreachable is the distance of a server that does not respond.
 const unreachable = time.Duration(math.MaxInt64)
 
-// distance times the rejection of a probe. The time to connect would be that of a proxy, if there
-// is one.
+// distance measures the round trip to t by timing the rejection of a probe. Timing the TCP connect
+// would measure only the distance to a proxy, if there is one.
 func (d *Dialer) distance(ctx context.Context, t reach.Target) time.Duration {
 	welcome, rtt := d.ask(ctx, t, &wire.Hello{})
 	if welcome == nil || welcome.Code != wire.CodeVersionMismatch {
@@ -128,8 +129,8 @@ func (d *Dialer) distance(ctx context.Context, t reach.Target) time.Duration {
 	return rtt
 }
 
-// ready reports whether t belongs to cluster and is in contact with a quorum. It claims to have
-// seen a future transaction, which a server denies only after a read barrier, but before any login.
+// ready reports whether t belongs to cluster and is in contact with a quorum. Its hello claims a
+// zxid from the future, which a server rejects after a read barrier but before checking any login.
 func (d *Dialer) ready(ctx context.Context, t reach.Target, cluster wire.Cluster) (wire.Capabilities, bool) {
 	welcome, _ := d.ask(ctx, t, &wire.Hello{Version: wire.ProtocolVersion, LastZxid: math.MaxInt64})
 	if welcome == nil {
@@ -138,7 +139,8 @@ func (d *Dialer) ready(ctx context.Context, t reach.Target, cluster wire.Cluster
 	return welcome.Capabilities, welcome.Code == wire.CodeZxidAhead && welcome.Cluster == cluster
 }
 
-// ask sends hello on a connection of its own. It returns the response, or nil, and its round trip.
+// ask sends hello on a separate connection. It returns the response, or nil, and the round-trip
+// time.
 func (d *Dialer) ask(ctx context.Context, t reach.Target, hello *wire.Hello) (*wire.Welcome, time.Duration) {
 	nc, t, _ := d.Run(ctx, reach.Race{Targets: []reach.Target{t}, HeadStart: reach.HeadStart})
 	if nc == nil {

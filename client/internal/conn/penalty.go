@@ -2,8 +2,8 @@ package conn
 
 import "time"
 
-// A penalty keeps a client from moving to a server that has failed it. A flapping server passes
-// every probe between its outages.
+// A penalty keeps a client from moving to a server that has recently failed. Probes are not enough,
+// because a flapping server passes them between its outages.
 type penalty struct {
 	since  time.Time
 	length time.Duration

@@ -13,7 +13,8 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// errFrozen is the timeout of a handshake that was abandoned for a server that responds.
+// errFrozen is the timeout error for a handshake that was abandoned in favor of a server that
+// responds.
 var errFrozen = fmt.Errorf("waiting for the welcome: %w", os.ErrDeadlineExceeded)
 
 // probeIfSlow distinguishes a frozen server from one that waits for a quorum or a disk, since the

@@ -15,8 +15,8 @@ import (
 )
 
 // A server warns about a client certificate in the last fifth of its lifetime, and closes its
-// connections at the end. A client avoids both by looking for a successor in the last third. It
-// pauses for a twentieth of the remaining time, within the limits below.
+// connections when it expires. A client avoids both by polling for a renewed certificate in the
+// last third. The polling interval is a twentieth of the remaining time, within the limits below.
 const (
 	renewalShare      = 3
 	renewalPauseShare = 20
@@ -30,8 +30,9 @@ type presented struct {
 	reload func() (*tls.Certificate, error)
 }
 
-// record makes a handshake with config fill in p, if config has both a certificate and a callback, as
-// that of LoadTLS does. Other callbacks may be slow, or need the context of a running handshake.
+// record makes a handshake with config fill in p. It does so only if config has both a certificate
+// and a callback, as a config from LoadTLS does. Other callbacks may be slow, or need the context
+// of a running handshake.
 func (p *presented) record(config *tls.Config) {
 	get := config.GetClientCertificate
 	if get == nil || len(config.Certificates) == 0 {
@@ -44,7 +45,8 @@ func (p *presented) record(config *tls.Config) {
 	}
 }
 
-// parseChain returns the subject of cert, and the part of its chain that expires first, or nil.
+// parseChain returns the subject of cert, and the certificate in its chain that expires first. Both
+// are nil if cert is nil or invalid.
 func parseChain(cert *tls.Certificate) (subject []byte, first *x509.Certificate) {
 	if cert == nil {
 		return nil, nil
@@ -88,8 +90,9 @@ func (c *Conn) AwaitRenewal(ctx context.Context) bool {
 	}
 }
 
-// Renew is like [Dialer.Seek] for a move to a new connection with the same server. It calls leave only
-// if that server accepts the current certificate, so that a faulty one costs no working connection.
+// Renew is like [Dialer.Seek], but for reconnecting to the same server with a renewed certificate.
+// It calls leave only if that server accepts the new certificate, so that a faulty certificate does
+// not end a working connection.
 func (d *Dialer) Renew(ctx context.Context, c *Conn, leave func(wire.Capabilities)) {
 	if can, ok := d.ready(ctx, reach.Target{Server: d.servers[c.server], Addr: c.Addr}, c.cluster); ok {
 		c.better = candidate{c.server, c.rtt, can}

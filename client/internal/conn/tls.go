@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// secured is a connection with TLS. Close does not wait for the server, as that of a tls.Conn does.
+// secured is a TLS connection. Unlike that of a tls.Conn, its Close never blocks on the server.
 type secured struct {
 	*tls.Conn
 	presented *presented
@@ -44,7 +44,8 @@ func (d *Dialer) secure(nc net.Conn, server string) net.Conn {
 	return secured{tls.Client(nc, config), certificate}
 }
 
-// ErrInsecureLogin is the error of a connection on which others could read a password.
+// ErrInsecureLogin means that credentials would have to be sent over a connection that is open to
+// eavesdropping.
 var ErrInsecureLogin error = &TLSError{
 	"refusing to send credentials in plaintext to another machine; enable TLS with --ca (Go: Config.TLS), or pass --insecure-login (Go: Config.InsecureLogin)",
 	errors.New("plaintext"),
@@ -64,7 +65,7 @@ func Private(nc net.Conn) bool {
 	return err == nil && server.Addr().Unmap().IsLoopback()
 }
 
-// shakeHands does the TLS handshake if nc has TLS.
+// shakeHands performs the TLS handshake if nc uses TLS.
 func shakeHands(nc net.Conn, limit time.Duration) error {
 	s, ok := nc.(secured)
 	if !ok {
@@ -78,16 +79,17 @@ func shakeHands(nc net.Conn, limit time.Duration) error {
 	return nil
 }
 
-// TLSError is a connection that client and server cannot make with their certificates or settings.
+// A TLSError reports that the client's and server's certificates or TLS settings are incompatible.
 type TLSError struct {
 	advice string
-	cause  error // without the addresses around it
+	cause  error // the underlying error, without net.OpError's addresses
 }
 
 func (e *TLSError) Error() string { return e.advice }
 func (e *TLSError) Unwrap() error { return e.cause }
 
-// ErrCertificateExpired matches a server's rejection of the client's certificate for its dates.
+// ErrCertificateExpired matches a server's rejection of a client certificate that is expired or not
+// yet valid.
 var ErrCertificateExpired = errors.New("client certificate expired")
 
 func (e *TLSError) Is(target error) bool {
@@ -145,7 +147,7 @@ func explainTLS(err error) error {
 	return err
 }
 
-// namesOf lists the names of a certificate that count.
+// namesOf lists the DNS names and IP addresses for which a certificate is valid.
 func namesOf(cert *x509.Certificate) string {
 	names := cert.DNSNames
 	for _, ip := range cert.IPAddresses {
