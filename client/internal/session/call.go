@@ -11,23 +11,23 @@ import (
 // A Call is a single request. The caller fills it in and passes it to [Session.Submit]. The session
 // owns it until it is returned in [Ready].Calls.
 type Call struct {
-	// set by the caller
+	// Set by the caller.
 	Kind  wire.Kind
-	Body  []byte   // encoded
-	Watch *Watch   // to be set by this read; nil: none
-	Arms  WatchKey // the key of Watch; it stays when the caller has given up
+	Body  []byte   // encoded request body
+	Watch *Watch   // the watch that this read sets, or nil
+	Arms  WatchKey // key of Watch; kept even if the call is abandoned
 
 	Keyed wire.Kind  // if nonzero, the [wire.Idempotency.Wrapper] that Body is wrapped in
-	Trace wire.Trace // that the call belongs to; zero: none
+	Trace wire.Trace // trace context; zero if there is none
 
 	Revocable bool // if the write is abandoned, an empty transaction is resent in its place
 
-	// of no concern to the session
-	Done     chan struct{} // one signal, when the call has ended
-	Renewals int           // how many sessions had ended when it was submitted
+	// For the caller's use; the session ignores these.
+	Done     chan struct{} // signaled once, when the call completes
+	Renewals int           // value of [Session.Renewals] when the call was submitted
 
-	// set when the call has ended
-	End    *End // there is no reply, because the session has ended
+	// Set when the call completes.
+	End    *End // set if the session ended before a reply arrived
 	Code   wire.Code
 	Zxid   znode.Zxid
 	Result []byte
@@ -36,44 +36,45 @@ type Call struct {
 	// unknown. It is set only for sessionless reads.
 	UpToDate time.Time
 
-	// owned by the session
+	// Owned by the session.
 	place     place
-	seq       session.Seq // 0: not a write, or not numbered yet
-	xid       wire.Xid    // of the newest sending
-	firstXid  wire.Xid    // of the first sending on this connection; the session's validity counts from it
-	sentAt    time.Time   // its newest sending
+	seq       session.Seq // 0 for a read, or a write that is not numbered yet
+	xid       wire.Xid    // xid of the latest transmission
+	firstXid  wire.Xid    // xid of the first transmission on this connection; bounds validity
+	sentAt    time.Time   // time of the latest transmission
 	sendings  int
-	sent      bool // at least once
+	sent      bool // sent at least once
 	deferred  bool // not sent on this connection yet: see [Session.send]
 	abandoned bool // no caller waits for it
 
-	// of the session's own requests
-	restores []WatchKey // SetWatches: what it sets again
-	replays  bool       // AddWatches: a watch resumes from an earlier position
-	adds     []*Stream  // AddWatches: what it sets
-	query    *query     // Outcomes: what it asks for. Of a write whose session has ended: the query that it is part of
+	// Used by the session's internal requests.
+	restores []WatchKey // the watches that a SetWatches restores
+	replays  bool       // an AddWatches resumes a watch from an earlier position
+	adds     []*Stream  // the watches that an AddWatches sets
+	query    *query     // the query that an Outcomes request or a queried write belongs to
 }
 
 // place is a call's location within the session.
 type place uint8
 
 const (
-	outside  place = iota // not submitted yet, or ended
-	waiting               // for room
-	inFlight              // in the queue of unanswered calls
-	queried               // a write of a session that has ended; the service is asked for its outcome
+	outside  place = iota // not yet submitted, or completed
+	waiting               // waiting for capacity
+	inFlight              // awaiting a reply
+	queried               // a write of an ended session, whose outcome is being queried
 )
 
-// End is the reason why a call has ended without a reply: its session has ended.
+// An End explains why a call completed without a reply. The cause is always the end of its session.
 type End struct {
 	State   State // Expired or Closed
 	Detail  string
-	Login   bool  // it has ended because a server has refused the user
+	Login   bool  // the session ended because a server rejected the login
 	Unknown bool  // the call is a write that was sent and may have been applied
-	Write   Write // of an unknown write
+	Write   Write // identifies the write if Unknown is set
 }
 
-// Write names a write: its session, with the password, and its number. The zero value names none.
+// A Write identifies a write by its session, the session's password, and its sequence number. The
+// zero value identifies no write.
 type Write struct {
 	Session  session.ID
 	Password wire.Password
@@ -81,7 +82,7 @@ type Write struct {
 	Kind     wire.Kind
 }
 
-// Size is what the call counts for in queueBytesMax, and at most how long its frame is.
+// Size returns an upper bound on the size of the call's frame, which counts against queueBytesMax.
 func (cl *Call) Size() int { return len(cl.Body) + wire.RequestHeadMax }
 
 // Sendings returns how many times the call was sent.
@@ -99,7 +100,7 @@ func (cl *Call) Again() {
 // write is retried for as long as the session lives.
 func (cl *Call) Numbered() bool { return cl.seq != 0 }
 
-// request returns a call of the session's own, for which no caller waits.
+// request returns an internal call, for which no caller waits.
 func request(r *wire.Request) *Call {
 	return &Call{Kind: r.Kind, Body: wire.AppendRequestBody(nil, r), abandoned: true}
 }

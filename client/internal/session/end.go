@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Rejection is a code with which a server has rejected the whole session, or the connection.
+// A Rejection is a server's error for the whole session or connection, rather than for one call.
 type Rejection struct {
 	Code   wire.Code
 	Detail string
@@ -23,10 +23,10 @@ func (r *Rejection) Error() string {
 	return r.Code.Error() + ": " + r.Detail
 }
 
-// Is reports whether target is the code.
+// Is reports whether target is r.Code.
 func (r *Rejection) Is(target error) bool { return target == error(r.Code) }
 
-// OtherCluster is the error for a server of another cluster than that of the session.
+// OtherCluster is the error for a server that belongs to a different cluster than the session.
 type OtherCluster struct{ Own, Reached wire.Cluster }
 
 func (o *OtherCluster) Error() string {
@@ -41,16 +41,17 @@ func DetailOf(err error) string {
 	return ""
 }
 
-// EndBecause returns the end of a call whose session has ended because of err.
+// EndBecause returns the [End] for a call whose session has ended because of err.
 func EndBecause(state State, err error) *End {
 	return &End{State: state, Detail: DetailOf(err), Login: errors.Is(err, wire.CodeAuthFailed)}
 }
 
-// BeginClose notes that the user is closing the session. Whatever ends it now, cause is the reason.
+// BeginClose records that the user is closing the session. From now on, cause is reported as the
+// reason however the session ends.
 func (s *Session) BeginClose(cause error) { s.closing = cause }
 
-// SetExporting records whether the session is being handed over. While it is, the session issues no
-// writes of its own, because the token records the write count.
+// SetExporting records whether the session is being handed over. Meanwhile the session issues no
+// internal writes, because the handover token records the write count.
 func (s *Session) SetExporting(yes bool) { s.exporting = yes }
 
 // Expire handles termination of the session by the service. If [Config].Renew is set a new session

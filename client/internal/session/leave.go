@@ -7,21 +7,21 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// ErrLeaving closes a connection after [Session.Leave].
+// ErrLeaving is the reason for closing a connection after [Session.Leave].
 var ErrLeaving = errors.New("moving to a better server")
 
-// Movable reports whether the session may leave a server that works. Attaching a lasting session
-// again could take it from another process.
+// Movable reports whether the session may leave a working server. A lasting session may not,
+// because reattaching it could take it from another process.
 func (s *Session) Movable() bool { return !s.lasting() && s.timeout >= leaveTimeoutMin }
 
 // Leave asks [Session.Step] to return [ErrLeaving] at a good moment within the next seconds.
 //
-// That moment is a reply: unlike a pong, it follows the events before it, so the next server has
-// little to replay. The first that leaves no call in flight is best. A client that always has calls
-// in flight resends them, as after any lost connection.
+// Step does so after a reply, because a reply, unlike a pong, follows all earlier events, so the
+// next server has little to replay. It prefers the first reply that leaves no call in flight. A
+// client that always has calls in flight resends them, as after any lost connection.
 //
-// can describes the next server. If it cannot replay one-shot watches, a watch on an absent node
-// cancels the move, because the node could come and go unnoticed.
+// can holds the next server's capabilities. If that server cannot replay one-shot watches, a watch
+// on an absent node cancels the move, because the node could be created and deleted unnoticed.
 func (s *Session) Leave(can wire.Capabilities, now time.Time) {
 	s.at(now)
 	if !s.link.up {
@@ -30,7 +30,7 @@ func (s *Session) Leave(can wire.Capabilities, now time.Time) {
 	s.link.leaveBy = s.now.Add(leavePatience)
 	s.link.nextCan = can
 	kind := wire.Sync
-	if s.config.Stale { // it has no events, and may not sync
+	if s.config.Stale { // a stale client has no events and may not send Sync
 		kind = wire.Ping
 	}
 	s.Submit(request(&wire.Request{Kind: kind}), now)
@@ -53,7 +53,7 @@ func (s *Session) mayLeave() bool {
 	return left >= s.timeout/2
 }
 
-// Restoring reports whether the server has yet to accept watches of the previous connection.
+// Restoring reports whether watches from the previous connection are still being restored.
 func (s *Session) Restoring() bool {
 	cl := s.queue.head()
 	return s.link.restoring > 0 || cl != nil && len(cl.adds) > 0 && cl.adds[0].added

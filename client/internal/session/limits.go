@@ -12,12 +12,12 @@ const (
 	// Further callers block.
 	queueCallsMax = 1 << 16
 
-	// callsBehindEventsMax replaces it while replies wait behind events. A server stops reading at
-	// 4,096 pending requests, and would then miss the pings.
+	// callsBehindEventsMax replaces queueCallsMax while replies wait behind events. A server stops
+	// reading at 4,096 pending requests, and would then miss the pings.
 	callsBehindEventsMax = 4000
 
-	// leavePatience is how long a move waits for the calls in flight. If no reply allows it for as
-	// long again, the move is dropped.
+	// leavePatience is how long a move waits for the calls in flight to complete. If no suitable
+	// reply arrives within twice that time, the move is abandoned.
 	leavePatience = 2 * time.Second
 
 	// leaveTimeoutMin is the shortest timeout of a session that moves. Half of it is enough to find
@@ -27,7 +27,7 @@ const (
 	// pingsMax limits the unanswered pings.
 	pingsMax = 8
 
-	// readyKeepMax is the most calls that may end in one step for their list to be used again.
+	// readyKeepMax is the largest length at which the slice Ready.Calls is kept for reuse.
 	readyKeepMax = 1 << 10
 
 	// pingsPerTimeout is the number of pings an idle client sends per session timeout, enough to

@@ -8,42 +8,46 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// link is what belongs to the connection to which the session is attached.
+// link is the state of the connection to which the session is attached.
 type link struct {
 	up           bool
-	attempt      session.Attempt // that has attached it
-	out          []byte          // frames that are still to be sent
-	pipelined    bool            // more than one request has been in flight since there was none
-	pings        []wire.Xid      // not answered yet, in the order of their sending
-	pingedAt     time.Time       // the newest
-	behindEvents bool            // an event has arrived since the newest reply, and calls were in flight
+	attempt      session.Attempt // the attempt that attached the session
+	out          []byte          // frames not yet sent
+	pipelined    bool            // requests have overlapped since the queue was last empty
+	pings        []wire.Xid      // unanswered pings, oldest first
+	pingedAt     time.Time       // when the latest ping was sent
+	behindEvents bool            // an event arrived since the latest reply, with calls in flight
 
-	ageMS int64 // how old the next reply is at most; without a session
+	ageMS int64 // maximum staleness of the next reply; only without a session
 
-	leaveBy time.Time         // until when [Session.Leave] waits for the calls in flight; zero if it was not called
-	nextCan wire.Capabilities // as passed to it
+	leaveBy time.Time         // until when [Session.Leave] waits for calls in flight, or zero
+	nextCan wire.Capabilities // the capabilities passed to Leave
 
-	replays   int  // calls that replay events and are not answered yet
-	deferring bool // the last calls in flight wait for those: see [Session.send]
+	replays   int  // unanswered calls that replay events
+	deferring bool // new calls wait for the replays: see [Session.send]
 
-	restoring int      // SetWatches requests that are not answered yet
-	resends   int      // in a row, without a write being answered
-	resentXid wire.Xid // replies up to this xid are to sendings that were repeated since, but for those of adding
-	adding    []*Call  // AddWatches that were not sent again with the rest, in order: a watch is set once on a connection
+	restoring int // unanswered SetWatches requests
+	resends   int // consecutive resends without a reply to a write
+	// Replies up to resentXid belong to requests that have since been resent, except for those in
+	// adding.
+	resentXid wire.Xid
+	// adding holds the AddWatches calls that were left out of a resend, in order, because a watch
+	// can be set only once per connection.
+	adding []*Call
 
-	quietSince time.Time    // the server has sent nothing since, or nothing was outstanding before
-	stuckSince time.Time    // the server has sent only pongs since, or no call was in flight before
-	sentAt     time.Time    // the newest sending
-	reading    session.Mono // of the client's clock at sentAt
-	idle       bool         // nothing is outstanding, and the next tick comes when a ping is due
+	quietSince time.Time    // when the last frame arrived or the wait began, if later
+	stuckSince time.Time    // like quietSince, but ignoring pings and pongs
+	sentAt     time.Time    // time of the latest transmission
+	reading    session.Mono // the client's clock at sentAt
+	idle       bool         // nothing is outstanding; the next tick is when a ping is due
 }
 
-// begin starts on a connection on which the hello was just answered.
+// begin resets l for a connection that has just completed its handshake.
 func (l *link) begin(now time.Time, attempt session.Attempt) {
 	*l = link{up: true, attempt: attempt, quietSince: now, stuckSince: now, sentAt: now, ageMS: wire.AgeUnknown}
 }
 
-// end drops what belongs to the connection.
+// end discards the state of the connection.
 func (l *link) end() { *l = link{} }
 
 // errSilent closes a connection whose server is presumed dead or suspended. errStuck closes one
@@ -54,7 +58,8 @@ var (
 	errStuck  = errors.New("the server responds to pings but not to requests")
 )
 
-// expectReply notes that a request is about to be sent, after others that are outstanding or not.
+// expectReply records that a request is about to be sent. outstanding is true if other calls are in
+// flight.
 func (s *Session) expectReply(outstanding bool) {
 	if outstanding {
 		return
@@ -63,28 +68,30 @@ func (s *Session) expectReply(outstanding bool) {
 	if len(s.link.pings) > 0 {
 		return
 	}
-	s.link.quietSince = s.now // silence begins only now
+	s.link.quietSince = s.now // the server had nothing to respond to until now
 	if s.link.idle {
 		s.link.idle = false
 		s.tickIn(quietLimit(s.timeout) / 2)
 	}
 }
 
-// PingInterval is how often a client pings whose session has the timeout and nothing else to send.
+// PingInterval returns how often an idle client pings, given its session timeout.
 func PingInterval(timeout time.Duration) time.Duration {
 	return min(max(timeout/pingsPerTimeout, pingEveryMin), pingEveryMax)
 }
 
-// quietLimit is how long a server may leave something unanswered before it is pinged.
+// quietLimit returns how long a request may go unanswered before the server is pinged.
 func quietLimit(timeout time.Duration) time.Duration { return min(timeout/6, quietMax) }
 
-// SilenceLimit is how long it may then send nothing before the client leaves it.
+// SilenceLimit returns how long a server may stay silent with requests outstanding before the
+// client disconnects.
 func SilenceLimit(timeout time.Duration) time.Duration {
 	return min(max(timeout/3, silenceMin), silenceMax)
 }
 
-// uploadGrace extends the wait for a server after a connection timed out with large requests
-// outstanding. On a narrow link they delay the ping behind them, and would time out on every retry.
+// uploadGrace returns the extra time to wait for a server after a connection has timed out with
+// large requests outstanding. On a slow link such requests delay the ping behind them, and would
+// time out on every retry.
 func (s *Session) uploadGrace() time.Duration {
 	if !s.uploadCut {
 		return 0
@@ -123,7 +130,8 @@ func (s *Session) Tick(now time.Time) error {
 	return nil
 }
 
-// checkServer does what the silence of the server asks for, and returns when to check again.
+// checkServer pings the server if necessary, or returns an error if it is unresponsive. It also
+// returns when to check again.
 func (s *Session) checkServer() (time.Duration, error) {
 	l := &s.link
 	quiet, every := quietLimit(s.timeout), PingInterval(s.timeout)
@@ -133,13 +141,14 @@ func (s *Session) checkServer() (time.Duration, error) {
 	outstanding := len(s.queue.inFlight)+len(l.pings) > 0
 	silence, idle := s.now.Sub(l.quietSince), s.now.Sub(l.sentAt)
 	switch {
-	case !outstanding && idle >= every && s.queue.unacked >= session.WindowShareBytes && !s.exporting: // whose token counts the writes
+	case !outstanding && idle >= every && s.queue.unacked >= session.WindowShareBytes && !s.exporting:
+		// While exporting, this write would invalidate the write count in the handover token.
 		s.acknowledge()
 	case len(l.pings) == 0 && (outstanding && silence >= quiet || idle >= every):
 		s.ping()
 	case outstanding && silence >= SilenceLimit(s.timeout)+s.uploadGrace():
 		s.uploadCut = s.queue.bytes >= uploadBytesMin
-		return 0, errSilent // it has not answered a ping either, for at least one tick
+		return 0, errSilent // a ping has also gone unanswered for at least one tick
 	case len(s.queue.inFlight) > 0 && s.now.Sub(l.stuckSince) >= s.stuckLimit():
 		return 0, errStuck
 	case outstanding && s.renewalOverdue(every):
@@ -167,7 +176,7 @@ func (l *link) callsMax() int {
 	return queueCallsMax
 }
 
-// ping asks the server for a sign of life.
+// ping sends a ping, to check the server and renew the session.
 func (s *Session) ping() {
 	s.expectReply(len(s.queue.inFlight) > 0)
 	xid := s.nextXid()

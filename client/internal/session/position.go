@@ -7,17 +7,17 @@ import "github.com/coxswain-io/coxswain/znode"
 // before z are complete. A resumed watch receives the incomplete transaction again and skips the
 // events it has seen by count, since all servers send a transaction's events in the same order.
 type position struct {
-	known    bool       // false: it begins when the service sets the watch
-	complete znode.Zxid // every event up to it has come
-	newest   znode.Zxid // the transaction of the newest event; complete >= newest-1
-	count    int        // how many events of newest have come
-	skip     int        // how many of them are still to come again
+	known    bool       // if false, the watch starts when the service sets it
+	complete znode.Zxid // all events up to this zxid have arrived
+	newest   znode.Zxid // zxid of the latest event; complete >= newest-1
+	count    int        // events of transaction newest received so far
+	skip     int        // duplicates of those events still expected after a resume
 }
 
 // reached records that all events through z have arrived.
 func (p *position) reached(z znode.Zxid) { p.known, p.complete = true, max(p.complete, z) }
 
-// resume gets ready for everything after complete to come again.
+// resume prepares for the server to resend all events after p.complete.
 func (p *position) resume() {
 	p.skip = 0
 	if p.newest > p.complete {
@@ -25,7 +25,7 @@ func (p *position) resume() {
 	}
 }
 
-// accepts notes an event of transaction z, and reports whether it is new.
+// accepts records an event of transaction z, and reports whether it is new.
 func (p *position) accepts(z znode.Zxid) bool {
 	switch {
 	case z <= p.complete:

@@ -15,12 +15,12 @@ import (
 type query struct {
 	id       session.ID
 	password wire.Password
-	calls    []*Call   // ascending by number
+	calls    []*Call   // sorted by sequence number
 	sent     bool      // a request is in flight
-	deadline time.Time // then the calls end, with an unknown outcome
+	deadline time.Time // when the remaining calls end with an unknown outcome
 }
 
-// write names one of the calls of the query.
+// write returns the [Write] for one of the query's calls.
 func (q *query) write(cl *Call) Write { return Write{q.id, q.password, cl.seq, cl.Kind} }
 
 // queryLater moves the ended session's sent writes from the queue to a query for the next session.
@@ -46,7 +46,7 @@ func (s *Session) queryLater() {
 	s.queries = append(s.queries, q)
 }
 
-// queryOutcomes puts requests in front of the queue for the queries that are not in flight.
+// queryOutcomes puts a request at the front of the queue for each query that is not in flight.
 func (s *Session) queryOutcomes() {
 	var calls []*Call
 	for _, q := range s.queries {
@@ -57,7 +57,7 @@ func (s *Session) queryOutcomes() {
 	s.queue.prepend(calls)
 }
 
-// request asks for the outcome of the first of the writes and those after it.
+// request returns a call that asks for the outcomes of the query's writes, starting at the first.
 func (q *query) request() *Call {
 	cl := request(&wire.Request{Kind: wire.Outcomes, Target: q.id, Password: q.password, FromSeq: q.calls[0].seq})
 	cl.query, q.sent = q, true
@@ -71,7 +71,7 @@ func (s *Session) outcomesReceived(q *query, f *wire.ServerFrame) {
 	if len(q.calls) == 0 {
 		return // all callers have stopped waiting
 	}
-	var newest session.Seq // with an outcome
+	var newest session.Seq // highest sequence number with an outcome
 	head, err := wire.DecodeOutcomes(f.Result, func(seq session.Seq, code wire.Code, zxid znode.Zxid, result []byte) {
 		newest = max(newest, seq)
 		i, found := slices.BinarySearchFunc(q.calls, seq, func(cl *Call, seq session.Seq) int { return cmp.Compare(cl.seq, seq) })
@@ -105,7 +105,7 @@ func (s *Session) outcomesReceived(q *query, f *wire.ServerFrame) {
 	s.closeQueries()
 }
 
-// cancelQuery takes out a call whose caller has stopped waiting.
+// cancelQuery removes an abandoned call from its query.
 func (s *Session) cancelQuery(cl *Call) {
 	q := cl.query
 	q.calls = slices.DeleteFunc(q.calls, func(other *Call) bool { return other == cl })
@@ -118,7 +118,7 @@ func (s *Session) giveUp(q *query, cl *Call) {
 	s.finish(cl, &End{State: Expired, Unknown: true, Write: q.write(cl)})
 }
 
-// giveUpQueries gives up the queries that are due.
+// giveUpQueries ends the writes of each query for which due returns true, with an unknown outcome.
 func (s *Session) giveUpQueries(due func(*query) bool) {
 	if len(s.queries) == 0 {
 		return

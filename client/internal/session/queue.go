@@ -12,12 +12,12 @@ import (
 type queue struct {
 	inFlight []*Call
 	waiting  []*Call
-	bytes    int // of the calls in flight
+	bytes    int // total size of the calls in flight
 
-	lastSeq session.Seq // number of the newest write
-	sentSeq session.Seq // number of the newest write that was sent
-	acked   session.Seq // all writes up to this one are answered
-	unacked int         // bytes of the replies that came since the newest write was sent; the service keeps them until the next
+	lastSeq session.Seq // sequence number of the latest write
+	sentSeq session.Seq // sequence number of the latest write that was sent
+	acked   session.Seq // all writes up to this number have replies
+	unacked int         // reply bytes that the service keeps until the next write acks them
 }
 
 // prepend puts calls in front of those in flight.

@@ -9,16 +9,16 @@ import (
 // Ready lists the actions required of the caller since the last [Ready.Clear]. Its slices are
 // reused.
 type Ready struct {
-	Events  []Event   // of persistent watches, in order
-	Streams []*Stream // persistent watches that the service has set for the first time, or that have ended
+	Events  []Event   // events of persistent watches, in order
+	Streams []*Stream // persistent watches that were set for the first time or have ended
 	Watches []*Watch  // one-shot watches that have fired or ended
-	Calls   []*Call   // have ended
+	Calls   []*Call   // completed calls
 	Send    Sending
-	Tick    time.Duration // call [Session.Tick] after it, instead of when it was asked for before; 0: leave it at that
-	Lapsed  bool          // for a moment at least the session could not be assumed to be alive
+	Tick    time.Duration // if nonzero, reschedule [Session.Tick] to run after this delay
+	Lapsed  bool          // the session's validity has lapsed, at least briefly
 }
 
-// Event is one of a persistent watch.
+// An Event is an event of a persistent watch.
 type Event struct {
 	Stream *Stream
 	wire.Event
@@ -28,22 +28,22 @@ type Event struct {
 type Sending uint8
 
 const (
-	SendNothing Sending = iota // nothing is new
-	SendAlone                  // a single request, and nothing else is in flight: the fastest way
-	SendQueued                 // together with what comes next
+	SendNothing Sending = iota // there is no new output
+	SendAlone                  // a lone request; write it directly for the lowest latency
+	SendQueued                 // batch the output with subsequent requests
 )
 
-// Ready returns what is to be done. It is valid until the next step.
+// Ready returns the pending actions. The result is valid until the next step.
 func (s *Session) Ready() *Ready { return &s.ready }
 
-// Clear notes that everything was done.
+// Clear resets r after the caller has performed its actions.
 func (r *Ready) Clear() {
 	if len(r.Events) > 0 {
 		clear(r.Events)
 		r.Events = r.Events[:0]
 	}
 	if len(r.Streams)+len(r.Watches) > 0 {
-		r.Streams, r.Watches = nil, nil // rare, and perhaps many
+		r.Streams, r.Watches = nil, nil // rarely used and possibly large, so not reused
 	}
 	if len(r.Calls) > readyKeepMax {
 		r.Calls = nil
@@ -57,10 +57,10 @@ func (r *Ready) Clear() {
 // close the previous connection.
 func (s *Session) Connected() bool { return s.link.up }
 
-// Output returns the frames that are to be sent on the present connection.
+// Output returns the unsent frames for the current connection.
 func (s *Session) Output() []byte { return s.link.out }
 
-// Sent notes that the first n bytes of the output were sent.
+// Sent records that the first n bytes of the output were sent.
 func (s *Session) Sent(n int) { s.link.out = s.link.out[:copy(s.link.out, s.link.out[n:])] }
 
 // TakeOutput returns the output for the caller to send and switches to another buffer.

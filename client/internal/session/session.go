@@ -11,23 +11,23 @@ import (
 
 // Config configures a session.
 type Config struct {
-	Timeout time.Duration // of the session, as the client would like it
-	Name    string        // of the client, for the operators of the service
-	Renew   bool          // open another session when the service has ended the present one
-	Stale   bool          // only read, without a session: it has no id, and its state says whether there is a connection
+	Timeout time.Duration // requested session timeout
+	Name    string        // client name, shown to operators
+	Renew   bool          // open a new session when the service ends the current one
+	Stale   bool          // read without a session; ID is 0 and State reflects the connection
 
 	// Takeover is the session of another process to continue. The zero value opens a new session.
 	Takeover Takeover
 }
 
-// Takeover is what a process needs to continue the session of another one.
+// A Takeover holds what a process needs to continue another process's session.
 type Takeover struct {
 	ID       session.ID
 	Password wire.Password
 	Timeout  time.Duration
-	Attempt  session.Attempt // above it this process counts its attempts to attach
+	Attempt  session.Attempt // the new owner's attach attempts are numbered above this
 	LastZxid znode.Zxid
-	LastSeq  session.Seq // the number of the newest write; all are answered
+	LastSeq  session.Seq // number of the latest write; all writes have replies
 
 	// Lasting means that the session is shared between processes and owned by whichever attached it
 	// last. Attempt and LastSeq are then unknown, the session ends locally when another process
@@ -35,27 +35,27 @@ type Takeover struct {
 	Lasting bool
 }
 
-// Session is the client's end of a session, and of those that follow it ([Config].Renew).
+// A Session is the client side of a session and, with [Config].Renew, of its successors.
 type Session struct {
 	config Config
-	now    time.Time // of the step under way; never goes back
+	now    time.Time // time of the current step; never decreases
 
 	state     State
 	err       error // the reason for the state
-	ended     error // why the newest of the sessions that have ended did
-	closing   error // the reason for the end once the user has called Close; nil before
+	ended     error // why the most recently ended session ended
+	closing   error // the reason to report once the user has called Close; otherwise nil
 	exporting bool  // the session is being handed over
-	renewals  int   // sessions before this one
+	renewals  int   // number of earlier sessions
 
 	identity
 	belief session.Belief
 	clock  clock
 
-	lastZxid znode.Zxid // the highest in any frame received
+	lastZxid znode.Zxid // highest zxid in any frame received
 	lastXid  wire.Xid
 
 	queue   queue
-	queries []*query // for the outcomes of writes of sessions that have ended
+	queries []*query // pending queries for the write outcomes of ended sessions
 	watches watches
 	streams streams
 	link    link
@@ -66,11 +66,11 @@ type Session struct {
 
 // identity is what the service has assigned to the session.
 type identity struct {
-	id       session.ID // 0: no session is open
+	id       session.ID // 0 if no session is open
 	password wire.Password
 	timeout  time.Duration
 	server   session.Server
-	cluster  wire.Cluster // to which the session belongs; zero: unknown
+	cluster  wire.Cluster // the session's cluster; zero if unknown
 	limits   wire.Limits
 
 	// attemptBase is added to the attach attempt count. It is nonzero after a takeover, whose
@@ -78,7 +78,7 @@ type identity struct {
 	// takeovers.
 	attemptBase session.Attempt
 
-	// unnumbered: it is not known yet how many writes a lasting session has made.
+	// unnumbered is set until the write count of a lasting session is known.
 	unnumbered bool
 
 	// foreign is set if this process took over the session and another process has since taken it,
@@ -87,7 +87,7 @@ type identity struct {
 	foreign bool
 }
 
-// New returns a session that is to be opened or taken over.
+// New returns a session that the first handshake will open or take over.
 func New(cfg Config, now time.Time) *Session {
 	s := &Session{config: cfg, now: now, identity: identity{timeout: cfg.Timeout, limits: wire.DefaultLimits()}}
 	s.clock.start(now)
@@ -108,19 +108,19 @@ func (s *Session) at(now time.Time) {
 	}
 }
 
-// Hello returns the first message for a new connection. The old one has ended.
+// Hello returns the first message for a new connection. Any previous connection must have ended.
 func (s *Session) Hello(now time.Time) *wire.Hello {
 	s.at(now)
 	if s.id == 0 {
-		s.belief = session.Belief{} // if an earlier hello has opened a session, this one opens another
+		s.belief = session.Belief{} // abandon any session that an earlier hello may have opened
 	}
 	lastZxid := s.lastZxid
 	if s.config.Stale {
-		lastZxid = 0 // any server will do
+		lastZxid = 0 // accept a server however far behind it is
 	}
 	attempt := s.attemptBase + s.belief.Begin(s.reading())
 	if s.lasting() {
-		attempt = 0 // the server chooses it
+		attempt = 0 // the server chooses the attempt number
 	}
 	return &wire.Hello{
 		Version:      s.version(),
@@ -145,13 +145,13 @@ func (s *Session) moved(answered bool) error {
 	for _, cl := range s.queue.inFlight {
 		cl.sent = cl.sent && !answered
 	}
-	s.closing = nil // it goes on elsewhere
+	s.closing = nil // the session lives on in the other process
 	err := &Rejection{wire.CodeSessionMoved, "another process has taken over the session"}
 	s.End(Closed, err)
 	return err
 }
 
-// version returns the version of the protocol that the session speaks.
+// version returns the protocol version that the session uses.
 func (s *Session) version() wire.Version {
 	if s.config.Stale {
 		return wire.StaleVersion
@@ -172,8 +172,10 @@ func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 	case w.Code.EndsSession() && s.id == 0:
 		return fmt.Errorf("the server rejected a new session: %v", w.Code)
 	case w.Code != wire.CodeOK:
-		if w.Code == wire.CodeLateAttempt { // the service knows a later attempt, and this was the latest of this process
-			s.foreign = s.attemptBase != 0 // without a takeover it was the same attempt, applied twice
+		if w.Code == wire.CodeLateAttempt {
+			// The service has seen a later attempt than this process's latest. After a takeover,
+			// that is another process's. Otherwise it is this attempt, applied twice.
+			s.foreign = s.attemptBase != 0
 		}
 		if w.Code == wire.CodeVersionMismatch && s.config.Stale {
 			return &Rejection{w.Code, "the server's release may be too old for stale reads: " + w.Detail}
@@ -183,10 +185,11 @@ func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 		return fmt.Errorf("unexpected welcome: protocol version %d, session %v", w.Version, w.SessionID)
 	case s.id == 0:
 		s.id, s.password = w.SessionID, w.Password
-	case s.unnumbered: // the process that wrote before has got the answers, or has given up waiting for them
+	case s.unnumbered: // the previous writer has received its replies or stopped waiting
 		s.unnumbered = false
 		s.queue.acked, s.queue.lastSeq, s.queue.sentSeq = w.LastSeq, w.LastSeq, w.LastSeq
-	case w.LastSeq > s.queue.acked && s.lasting(): // by writes of this process that were not answered, or by those of another one
+	case w.LastSeq > s.queue.acked && s.lasting():
+		// The extra writes are either unanswered ones of this process, or another process's.
 		return s.moved(false)
 	case w.LastSeq < s.queue.acked:
 		return &Rejection{wire.CodeSessionExpired, lostWrites(w.LastSeq, s.queue.acked)}
@@ -196,7 +199,7 @@ func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 	}
 	s.timeout = time.Duration(w.TimeoutMS) * time.Millisecond
 	s.server, s.limits = w.Server, usable(w.Limits)
-	if w.Cluster != (wire.Cluster{}) { // a server of an older release does not say it
+	if w.Cluster != (wire.Cluster{}) { // older servers do not report their cluster
 		s.cluster = w.Cluster
 	}
 	s.lastZxid = max(s.lastZxid, w.Zxid)
@@ -234,7 +237,7 @@ func (s *Session) Disconnected(err error, now time.Time) {
 	s.tickIn(0)
 }
 
-// Unreached notes why no server could be used; err is nil if none has failed.
+// Unreached records why no server could be used. err is nil if none has failed yet.
 func (s *Session) Unreached(err error) {
 	switch {
 	case s.state.Final():

@@ -8,31 +8,31 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// State is the state of the session.
+// State is the state of a session.
 type State uint8
 
 const (
-	Connecting State = iota // no server has attached it yet
+	Connecting State = iota // not yet attached to any server
 	Connected               // attached to a server
-	Suspended               // the session may be alive, and no server is reached
-	Renewing                // the service has ended the session, and the next one is not open yet
-	Expired                 // the service has ended the session; final
-	Closed                  // the user has; final
+	Suspended               // disconnected; the session may still be alive
+	Renewing                // the session has ended and its successor is not open yet
+	Expired                 // ended by the service; final
+	Closed                  // closed by the user or taken over by another process; final
 )
 
 // Final reports whether the state is terminal.
 func (s State) Final() bool { return s >= Expired }
 
-// State returns the state of the session and the reason for it; nil while connected.
+// State returns the state of the session and the reason for it, which is nil while connected.
 func (s *Session) State() (State, error) { return s.state, s.err }
 
-// Ended returns why the newest of the sessions that have ended did; nil if none has.
+// Ended returns why the most recently ended session ended, or nil if none has.
 func (s *Session) Ended() error { return s.ended }
 
-// Renewals returns how many sessions have ended and were followed by another.
+// Renewals returns how many sessions have ended and been replaced.
 func (s *Session) Renewals() int { return s.renewals }
 
-// ID returns the id of the session; 0 while none is open.
+// ID returns the session ID, or 0 while no session is open.
 func (s *Session) ID() session.ID { return s.id }
 
 // Timeout returns how long the session outlives its last contact with the service.

@@ -14,7 +14,7 @@ import (
 // caller must close the connection.
 func (s *Session) Step(f *wire.ServerFrame, now time.Time) error {
 	s.at(now)
-	if now.After(s.link.quietSince) { // unless a request was sent since
+	if now.After(s.link.quietSince) { // a request sent since may have set a later time
 		s.link.quietSince = now
 	}
 	switch f.Kind {
@@ -36,12 +36,12 @@ func (s *Session) notified(e *wire.Event) error {
 		return errors.New("the server sent an event without a zxid")
 	}
 	if e.Type == wire.EventGap {
-		s.saw(e.Zxid, 0) // it is about one watch: gaps of others may still be on their way
+		s.saw(e.Zxid, 0) // a gap concerns one watch; gaps for others may still follow
 	} else {
 		// The connection may break before the rest of this transaction's events arrive.
 		s.saw(e.Zxid, e.Zxid-1)
 	}
-	s.link.stuckSince = s.link.quietSince // the server makes progress: replies follow their events
+	s.link.stuckSince = s.link.quietSince // events are progress, because replies follow them
 	s.link.behindEvents = len(s.queue.inFlight) > 0
 	if e.Watch == 0 {
 		s.watches.fire(&s.ready, e)
@@ -60,13 +60,15 @@ func (s *Session) saw(zxid, complete znode.Zxid) {
 	s.streams.complete = max(s.streams.complete, complete)
 }
 
-// rejected handles a code that is about the whole session or server.
+// rejected handles an error code that concerns the whole session or server.
 func (s *Session) rejected(code wire.Code, detail string) error {
 	err := &Rejection{code, detail}
 	if (code == wire.CodeSessionMoved || code == wire.CodeLateAttempt) && s.lasting() {
 		return s.moved(code == wire.CodeSessionMoved)
 	}
-	if code == wire.CodeSessionMoved { // from this connection, the newest of this process
+	if code == wire.CodeSessionMoved {
+		// This is the process's latest connection, so after a takeover another process has the
+		// session.
 		s.foreign = s.attemptBase != 0
 	}
 	if code.EndsSession() {
@@ -100,7 +102,7 @@ func (s *Session) replied(f *wire.ServerFrame) error {
 	}
 	cl := s.queue.head()
 	switch {
-	case f.Xid <= l.resentXid: // to a sending that was repeated since
+	case f.Xid <= l.resentXid: // the request has been resent since
 		return nil
 	case cl == nil || cl.xid != f.Xid:
 		return fmt.Errorf("the server responded to request %d out of order", f.Xid)
@@ -144,7 +146,8 @@ func (s *Session) complete(cl *Call, f *wire.ServerFrame) {
 	}
 	cl.Code, cl.Zxid = f.Code, f.Zxid
 	if s.link.ageMS >= 0 {
-		cl.UpToDate = cl.sentAt.Add(-time.Duration(s.link.ageMS) * time.Millisecond) // the server has read its state after that
+		// The server read its state after the request was sent.
+		cl.UpToDate = cl.sentAt.Add(-time.Duration(s.link.ageMS) * time.Millisecond)
 	}
 	s.armed(cl, f.Code)
 	if !cl.abandoned {
@@ -179,7 +182,9 @@ func (s *Session) sendAgain(cl *Call, f *wire.ServerFrame) error {
 		return fmt.Errorf("the server has rejected write %d for the %dth time: %s", cl.seq, s.link.resends, f.Code.Error())
 	}
 	s.link.resentXid = s.lastXid
-	s.queue.remove(func(cl *Call) bool { // everything but writes was carried out; the others can be repeated
+	// The server has executed all requests except the writes. Reads are safe to repeat, but an
+	// AddWatches is not.
+	s.queue.remove(func(cl *Call) bool {
 		adding := cl.Kind == wire.AddWatches && !cl.deferred
 		if adding {
 			s.link.adding = append(s.link.adding, cl)

@@ -10,25 +10,26 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Stream is a persistent watch. The session sets it again on each connection, from its position.
+// A Stream is a persistent watch. The session restores it on each connection, resuming from its
+// position.
 type Stream struct {
-	// set by the caller
-	User    any // the caller's own value
+	// Set by the caller.
+	User    any // opaque value for the caller
 	Path    string
 	Mode    wire.WatchMode
 	Options wire.WatchOptions
 
-	ID       wire.WatchID // by which the service knows it
-	position position     // of what was received
-	live     bool         // the server has set it on the present connection, and has sent what was missed before
-	added    bool         // the service has set it once, or it has ended
-	end      error        // nil while it goes on
+	ID       wire.WatchID // identifies the watch to the service
+	position position     // progress of the received events
+	live     bool         // set on the current connection, with missed events replayed
+	added    bool         // the service has accepted the watch at least once, or it has ended
+	end      error        // why the watch ended; nil while it is active
 }
 
 // streams are the persistent watches that have not ended.
 type streams struct {
 	watches map[wire.WatchID]*Stream
-	lastID  wire.WatchID // ids are not used twice
+	lastID  wire.WatchID // IDs are never reused
 
 	reportsHidden bool // the connected server supports wire.ReportHidden
 
@@ -43,16 +44,16 @@ type streams struct {
 // called before [Session.AddStream].
 func (st *Stream) Since(z znode.Zxid) { st.position = position{known: true, complete: z} }
 
-// Added reports whether the service has set the watch once, or it has ended.
+// Added reports whether the service has accepted the watch at least once, or the watch has ended.
 func (st *Stream) Added() bool { return st.added }
 
-// End returns why the watch has ended; nil if it has not.
+// End returns why the watch has ended, or nil if it is active.
 func (st *Stream) End() error { return st.end }
 
 // Skip records that the caller dropped events through z. Any remaining events of z are dropped too.
 func (st *Stream) Skip(z znode.Zxid) { st.position.reached(z) }
 
-// Rewind notes that the caller has dropped the events after z of a watch that has ended.
+// Rewind records that the caller has dropped the events after z. The watch must have ended.
 func (st *Stream) Rewind(z znode.Zxid) { st.position.complete = z }
 
 // Complete returns the zxid through which all of a watch's events have arrived.
@@ -69,7 +70,7 @@ func (s *Session) Watched() (once, persistent int) {
 	return len(s.watches.table), len(s.streams.watches)
 }
 
-// AddStream begins a persistent watch. If there is no connection, the next one begins with it.
+// AddStream starts a persistent watch. If there is no connection, the watch is set on the next one.
 func (s *Session) AddStream(st *Stream, now time.Time) {
 	s.at(now)
 	s.streams.lastID++
@@ -107,7 +108,7 @@ func (s *Session) endStream(st *Stream, err error) {
 func (t *streams) notify(r *Ready, e *wire.Event) {
 	st := t.watches[e.Watch]
 	if st == nil {
-		return // closed, and the service does not know it yet
+		return // the watch was closed, but the service has not learned that yet
 	}
 	event := Event{st, *e}
 	if e.Type == wire.EventGap {
@@ -122,7 +123,8 @@ func (t *streams) notify(r *Ready, e *wire.Event) {
 	r.Events = append(r.Events, event)
 }
 
-// addStreams returns a request that sets watches on the present connection, each from its position.
+// addStreams returns a request that sets the watches in list on the current connection, each
+// resuming from its position.
 func (t *streams) addStreams(list []*Stream) *Call {
 	r := wire.Request{Kind: wire.AddWatches, WatchList: make([]wire.WatchSpec, len(list))}
 	for i, st := range list {
@@ -163,12 +165,14 @@ func (s *Session) streamsAdded(cl *Call, f *wire.ServerFrame) {
 
 // restore returns requests that set all watches again on a new connection.
 func (t *streams) restore() (chunks []*Call) {
-	t.complete = 0 // nothing has come on this connection
+	t.complete = 0 // no events have arrived on this connection
 	list := slices.SortedFunc(maps.Values(t.watches), func(a, b *Stream) int { return cmp.Compare(a.ID, b.ID) })
 	for len(list) > 0 {
 		n := chunkOf(len(list), func(i int) int { return len(list[i].Path) })
 		if i := slices.IndexFunc(list[:n], func(st *Stream) bool { return !st.added }); i >= 0 {
-			n = max(i, 1) // one that no server has accepted yet goes alone: a rejection is for all of a request
+			// Send a watch that no server has accepted yet in a request of its own, because a
+			// rejection ends all watches in the request.
+			n = max(i, 1)
 		}
 		chunks = append(chunks, t.addStreams(list[:n:n]))
 		list = list[n:]
@@ -176,7 +180,8 @@ func (t *streams) restore() (chunks []*Call) {
 	return chunks
 }
 
-// interrupt notes that the connection has ended: no watch is live, and each keeps its position.
+// interrupt records that the connection has ended. No watch is live afterward, and each keeps its
+// position.
 func (t *streams) interrupt() {
 	for _, st := range t.watches {
 		if st.live {

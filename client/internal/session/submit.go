@@ -28,7 +28,7 @@ func (s *Session) Abandon(cl *Call, now time.Time) bool {
 	case waiting:
 		s.queue.waiting = slices.DeleteFunc(s.queue.waiting, func(w *Call) bool { return w == cl })
 		cl.place = outside
-		s.admit() // those after it may have room
+		s.admit() // later calls may fit now
 	case inFlight:
 		// A numbered write must still be sent. A sent read stays queued to keep replies in order.
 		cl.abandoned, cl.Watch = true, nil
@@ -46,7 +46,7 @@ func (s *Session) Abandon(cl *Call, now time.Time) bool {
 	return true
 }
 
-// Numbers returns the number of a write, and that of the last write with a response.
+// Numbers returns the sequence number of cl, and that of the last write with a response.
 func (s *Session) Numbers(cl *Call) (seq, acked session.Seq) { return cl.seq, s.queue.acked }
 
 // WriteOf identifies a numbered write. unknown reports that its session ended and it may have been
@@ -73,7 +73,7 @@ func (s *Session) launch(cl *Call) {
 	s.queue.push(cl)
 	if s.link.up {
 		s.send(cl, true)
-		s.post(pipelined || cl.abandoned) // without a waiting caller it may as well go out with the next request
+		s.post(pipelined || cl.abandoned) // with no caller waiting, batch it with the next request
 	}
 }
 
@@ -87,7 +87,7 @@ func (s *Session) post(pipelined bool) {
 	s.link.pipelined = pipelined
 }
 
-// send appends cl to the output; first: it was not sent on this connection before.
+// send appends cl to the output. first is true if cl has not been sent on this connection before.
 //
 // A server stops reading at a write while it replays missed events, and would miss the pings behind
 // it. Such a write is deferred, with all later calls, until [Session.replayed].
@@ -169,7 +169,7 @@ func (s *Session) admit() {
 	}
 }
 
-// finish ends a call. It is given back to its caller, unless that has stopped waiting.
+// finish completes a call, and returns it to its caller unless it was abandoned.
 func (s *Session) finish(cl *Call, end *End) {
 	cl.place, cl.query, cl.End = outside, nil, end
 	if !cl.abandoned {

@@ -15,7 +15,7 @@ const suspendMin = time.Second
 // it. Setting the wall clock forward shortens validity, which is safe; setting it back has no
 // effect.
 type clock struct {
-	wall, mono time.Time // of the last reading
+	wall, mono time.Time // as of the last reading
 	reading    time.Duration
 }
 

@@ -11,38 +11,41 @@ import (
 
 // Watch is a one-shot watch. It is set by a read ([Call].Watch), and ends with its first event.
 type Watch struct {
-	User  any // the caller's own value
+	User  any // opaque value for the caller
 	Key   WatchKey
-	Event wire.Event // Zxid 0: it has ended without one
-	Err   error      // why it has; nil after an event
+	Event wire.Event // the event that fired; Zxid is 0 if the watch ended without one
+	Err   error      // why the watch ended without an event; otherwise nil
 
 	ended bool
 }
 
-// WatchKey identifies a watch at the server, for which all watches of one kind on one path are one.
+// A WatchKey identifies a watch at the server, which treats all watches of one kind on one path as
+// a single watch.
 type WatchKey struct {
-	Kind wire.WatchKind // 0: no watch
+	Kind wire.WatchKind // 0 means no watch
 	Path string
 }
 
-// watched is all watches of one key.
+// watched holds the watches that share a key.
 type watched struct {
 	watches  []*Watch
-	arming   int  // reads in flight that will set it
-	atServer bool // the server has it, on the present connection
-	absent   bool // the node was absent when it was set
+	arming   int  // reads in flight that will set the watch
+	atServer bool // the watch is set on the current connection
+	absent   bool // the node was absent when the watch was set
 }
 
 // watches are the one-shot watches.
 type watches struct {
-	table    map[WatchKey]*watched
-	complete znode.Zxid // every event up to it has come; moves on while all watches are set on the present connection
+	table map[WatchKey]*watched
+	// complete is the zxid through which all events have arrived. It advances only while all
+	// watches are set on the current connection.
+	complete znode.Zxid
 }
 
-// Ended reports whether the watch has had its event, or has ended without one.
+// Ended reports whether the watch has fired or has ended without an event.
 func (w *Watch) Ended() bool { return w.ended }
 
-// WatchRejected ends a watch that the service has rejected.
+// WatchRejected is the error of a watch that the service has rejected.
 type WatchRejected struct{ Rejection }
 
 // RemoveWatch ends a watch without an event, because of err.
@@ -76,7 +79,7 @@ func (t *watches) arming(key WatchKey) {
 	e.arming++
 }
 
-// fire ends all watches that an event concerns with it.
+// fire delivers an event to all matching watches, which ends them.
 func (t *watches) fire(r *Ready, event *wire.Event) {
 	if event.Type == wire.EventChildrenChanged {
 		t.fireKey(r, WatchKey{wire.WatchChild, event.Path}, event)
@@ -123,7 +126,7 @@ func (t *watches) endAll(r *Ready, err error) {
 	}
 }
 
-// armed notes the reply to a read that was to set a watch.
+// armed handles the reply to a read that requested a watch.
 func (s *Session) armed(cl *Call, code wire.Code) {
 	if cl.Arms.Kind == 0 {
 		return
@@ -138,7 +141,7 @@ func (s *Session) armed(cl *Call, code wire.Code) {
 	s.disarm(cl)
 }
 
-// disarm records that a read is not going to set its watch.
+// disarm records that a read which requested a watch is no longer in flight.
 func (s *Session) disarm(cl *Call) {
 	if cl.Arms.Kind == 0 {
 		return
@@ -147,7 +150,7 @@ func (s *Session) disarm(cl *Call) {
 	s.release(cl.Arms)
 }
 
-// release forgets a key without watches, and removes it from the server.
+// release forgets a key that has no watches left, and removes the watch from the server.
 func (s *Session) release(key WatchKey) {
 	e := s.watches.table[key]
 	if len(e.watches) > 0 || e.arming > 0 {
