@@ -16,13 +16,14 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
-// scope names this package to tracers and meters.
+// scope is the instrumentation scope name of the tracer and meter.
 const scope = "github.com/coxswain-io/coxswain/client/otelcoxswain"
 
-// bounds of the histogram, in seconds: those of the conventions, and finer ones below, because most calls take less than a millisecond.
+// bounds are the histogram's bucket boundaries in seconds. They add finer buckets to those of the
+// semantic conventions, because most calls take less than a millisecond.
 var bounds = []float64{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10}
 
-// operation writes the kind of a call as the servers do in their spans and metrics.
+// operation converts a call's kind to the spelling in the servers' spans and metrics.
 var operation = strings.NewReplacer(" ", "_", "-", "_")
 
 // An Option configures [Observe].
@@ -58,7 +59,7 @@ func Observe(options ...Option) func(ctx context.Context, kind, path string) (cl
 	o.durations, err = o.meters.Meter(scope).Float64Histogram("db.client.operation.duration", metric.WithUnit("s"),
 		metric.WithDescription("Duration of database client operations."), metric.WithExplicitBucketBoundaries(bounds...))
 	if err != nil {
-		otel.Handle(err) // the histogram works all the same, or does nothing
+		otel.Handle(err) // the returned histogram is still usable, possibly as a no-op
 	}
 	return o.begin
 }
@@ -82,7 +83,7 @@ func (o *observer) begin(ctx context.Context, kind, path string) (client.Trace, 
 	}
 }
 
-// outcome returns the attributes that a call has at its end.
+// outcome returns the attributes that are known only when a call has ended.
 func outcome(end client.CallEnd) []attribute.KeyValue {
 	var all []attribute.KeyValue
 	if host, port, err := net.SplitHostPort(end.Server); err == nil {
@@ -90,7 +91,7 @@ func outcome(end client.CallEnd) []attribute.KeyValue {
 		if n, err := strconv.Atoi(port); err == nil {
 			all = append(all, attribute.Int("server.port", n))
 		}
-	} else if end.Server != "" { // a DialContext may take other texts
+	} else if end.Server != "" { // a custom DialContext may use other address formats
 		all = append(all, attribute.String("server.address", end.Server))
 	}
 	if end.Err != nil {
@@ -99,9 +100,10 @@ func outcome(end client.CallEnd) []attribute.KeyValue {
 	return all
 }
 
-// errorType returns one of a few names for an error.
+// errorType returns a low-cardinality name for err, for the attribute error.type.
 func errorType(err error) string {
-	if wait, ok := errors.AsType[*client.WaitError](err); ok { // first, because it may hold an Error that is not this call's
+	// Check for a WaitError first, because it may wrap an Error that does not belong to this call.
+	if wait, ok := errors.AsType[*client.WaitError](err); ok {
 		switch {
 		case errors.Is(wait.Cause, client.ErrUnreached):
 			return "unreached"
