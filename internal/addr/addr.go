@@ -10,13 +10,13 @@ import (
 	"unicode"
 )
 
-// Error is a text that is not an address.
+// An Error describes a string that is not a valid address.
 type Error struct {
-	Given   string // as it was given
+	Given   string // the original input
 	Problem string
 }
 
-// Error says what was given, what is wrong with it and what is wanted.
+// Error returns the input, the problem and the expected format.
 func (e *Error) Error() string {
 	given := []rune(e.Given)
 	if len(given) > givenShown {
@@ -25,19 +25,22 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("address %q: %s; want HOST:PORT", e.Given, e.Problem)
 }
 
-const givenShown = 100 // characters of a text in its error
+const givenShown = 100 // maximum characters of the input in an error message
 
-// Parse reads the address of a server that this machine connects to: HOST:PORT with a port from 1 to 65535 or the name of one, and
-// IPv6 addresses in brackets. As for [net.Dial], a missing host is this machine. White space, quotes and commas around the address
-// are ignored. It returns the address in one spelling: names in lower case, IPv6 addresses in their shortest form, ports as numbers
-// without leading zeros. An error is an *[Error].
+// Parse parses a server address to connect to. The format is HOST:PORT, where PORT is a number from
+// 1 to 65535 or a service name, and an IPv6 address is in brackets. As for [net.Dial], a missing
+// host means the local machine. Surrounding white space, quotes and commas are ignored.
+//
+// The result is in canonical form: host names in lower case, IPv6 addresses in their shortest form,
+// and ports as numbers without leading zeros. Errors are of type *[Error].
 func Parse(s string) (string, error) { return parse(s, "localhost") }
 
-// ParseMember reads the address at which the servers of a cluster reach each other. It is like [Parse], but must name a host.
+// ParseMember parses the address at which the other servers of a cluster reach a member. It is like
+// [Parse], but the host is required.
 func ParseMember(s string) (string, error) { return parse(s, "") }
 
-// ParseList reads the addresses of several servers, HOST:PORT,HOST:PORT,…, each as [Parse] does. An empty text is no error
-// and gives no servers: the caller has a default.
+// ParseList parses a comma-separated list of addresses with [Parse]. For an empty string it returns
+// no addresses and no error, so that the caller can apply a default.
 func ParseList(s string) ([]string, error) {
 	if strings.TrimFunc(s, around) == "" && !strings.Contains(s, ",") {
 		return nil, nil
@@ -59,11 +62,13 @@ func ParseList(s string) ([]string, error) {
 	return list, nil
 }
 
-// ParseCluster reads addresses as [ParseList] does. A path may follow the last one, as in ZooKeeper: HOST:PORT,HOST:PORT/app. It is not
-// checked, but has no slash at its end; "" is none.
+// ParseCluster is like [ParseList], but a path may follow the last address, as in ZooKeeper:
+// HOST:PORT,HOST:PORT/app. The path is returned without a trailing slash and is not validated. It
+// is "" if there is none.
 func ParseCluster(s string) (servers []string, path string, err error) {
 	addresses, path, ok := strings.Cut(s, "/")
-	if !ok || strings.HasPrefix(path, "/") || strings.TrimFunc(addresses, around) == "" { // none, or a URL, or no server
+	// s has no path, is a URL, or names no server.
+	if !ok || strings.HasPrefix(path, "/") || strings.TrimFunc(addresses, around) == "" {
 		servers, err = ParseList(s)
 		return servers, "", err
 	}
@@ -81,7 +86,7 @@ func ParseCluster(s string) (servers []string, path string, err error) {
 	return servers, path, err
 }
 
-// parse reads an address; hostDefault takes the place of a missing host.
+// parse parses an address, using hostDefault if the host is missing.
 func parse(s, hostDefault string) (string, error) {
 	refuse := func(problem string) (string, error) { return "", &Error{s, problem} }
 	text := strings.TrimFunc(s, around)
@@ -119,7 +124,7 @@ func parse(s, hostDefault string) (string, error) {
 		return refuse(fmt.Sprintf("port %q is not a number from 1 to 65535", port))
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
-		host = ip.String() // a zone keeps its case: it is the name of a network interface
+		host = ip.String() // preserves the case of a zone, which names a network interface
 	} else {
 		host = strings.ToLower(cmp.Or(host, hostDefault))
 	}
@@ -138,7 +143,8 @@ func portNumber(port string) (int, bool) {
 	return n, err == nil && n > 0
 }
 
-// around reports whether r is ignored before and after an address: people copy it along, often without seeing it.
+// around reports whether r is ignored before and after an address. Such characters, some of them
+// invisible, are often pasted by accident.
 func around(r rune) bool {
 	return unicode.IsSpace(r) || strings.ContainsRune("\"'`“”„‘’«»,;\u200b\u200e\u200f\u2060\ufeff", r)
 }

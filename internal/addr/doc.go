@@ -1,2 +1,3 @@
-// Package addr reads addresses as people type, paste and configure them: HOST:PORT, and lists of them. It looks up no names of hosts.
+// Package addr parses HOST:PORT addresses and lists of them, tolerating the ways in which people
+// type and paste them. It does not resolve host names.
 package addr
