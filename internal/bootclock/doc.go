@@ -1,2 +1,2 @@
-// Package bootclock is the monotonic clock of the machine, which also runs while the machine is suspended.
+// Package bootclock provides a monotonic clock that keeps running while the machine is suspended.
 package bootclock
