@@ -7,28 +7,30 @@ import (
 	"slices"
 )
 
-// Priority classifies the work that asks for Resident memory.
+// A Priority classifies the work that requests Resident memory.
 type Priority int
 
 const (
-	// Ordinary is a new watch, stream or cache.
+	// Ordinary is for a new watch, stream or cache.
 	Ordinary Priority = iota
-	// Burst is a short call, which soon returns its memory. It is also rejected before it would get
-	// queued responses evicted.
+	// Burst is for a short call, which soon releases its memory. It is also rejected if it might
+	// cause queued responses to be evicted.
 	Burst
-	// Connect is a new connection, which may have come to delete something.
+	// Connect is for a new connection, whose client may want to delete something.
 	Connect
-	// Contend is what a connected client needs to get a lock: a lease, a wait, or a watch on the
-	// contender ahead. It lasts up to the point at which data is rejected.
+	// Contend is for what a connected client needs to acquire a lock: a lease, a wait, or a watch
+	// on the preceding contender. It is admitted up to the memory use at which new data is
+	// rejected.
 	Contend
-	// Restore is a watch or stream that the cluster has already accepted.
+	// Restore is for a watch or stream that the cluster has already accepted.
 	Restore
-	// Resume keeps a session, lease or lock alive. Restored watches cannot take its part.
+	// Resume is for work that keeps a session, lease or lock alive. Restored watches cannot use its
+	// part of the reserve.
 	Resume
-	// Repair is a connection that is known to release, delete or renew.
+	// Repair is for a connection that is known to release, delete or renew something.
 	Repair
-	// Always is never rejected: administrators, the server itself, and memory that is already in use.
-	// It leaves the reserve to the others.
+	// Always is never rejected. It is for administrators, the server itself, and memory that is
+	// already in use, and does not count against the reserve.
 	Always
 )
 
@@ -36,7 +38,7 @@ const (
 // the pool, that makes 79% of the limit; the collector starts to struggle at 80% of a small one.
 var reserveParts = [Always]int64{Ordinary: 0, Burst: 2, Connect: 3, Contend: 4, Restore: 6, Resume: 7, Repair: 8}
 
-// Parts of the memory limit, as divisors. The package documentation has the rules that use them.
+// Fractions of the memory limit, as divisors. The package documentation explains their use.
 const (
 	WithheldShare  = 32
 	returningShare = 8
@@ -60,8 +62,8 @@ func (e *Full) Reason() string {
 	return fmt.Sprintf("the connections, watches and streams of %s take %d MiB, their share of --memory-limit", owner, e.Held>>20)
 }
 
-// Configure sets the server's memory limit and the pool's capacity in bytes, or 0 and 0 if there is
-// no limit. shared tells whether the cluster has namespaces.
+// Configure sets the server's memory limit and the pool's capacity in bytes. Both are 0 if there is
+// no limit. shared is true if the cluster has namespaces.
 func (p *Pool) Configure(limit, capacity int64, shared bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,7 +87,8 @@ func (p *Pool) ReturningHolder() Priority {
 	return Resume
 }
 
-// share returns how much more an account that has own may take of a size of which all have total.
+// share returns how many more bytes an account may take from a region of the given size. total is
+// the usage of all accounts, and own is the usage of this one.
 func (p *Pool) share(size, total, own int64) int64 {
 	available := size - (total - own)
 	if p.shared {
@@ -107,8 +110,8 @@ func (p *Pool) reserveRoom(a *account, priority Priority) int64 {
 	return max(p.share(p.limit/128*reserveParts[priority], p.overdraft.Load()-p.forced, a.overdraft-a.forced), 0)
 }
 
-// admit decides whether a may commit n more bytes, and takes what the pool lacks from the reserve.
-// A negative n repays the reserve.
+// admit decides whether a may commit n more bytes. Bytes that do not fit in the pool come from the
+// reserve. A negative n repays the reserve.
 func (p *Pool) admit(a *account, n int64, priority Priority) error {
 	if n <= 0 {
 		p.overdraw(a, max(n, -a.overdraft))
@@ -126,7 +129,8 @@ func (p *Pool) admit(a *account, n int64, priority Priority) error {
 	return nil
 }
 
-// overdraw changes a's overdraft. A negative n repays the forced part first, or the reserve would grow.
+// overdraw adds n to a's overdraft. A negative n repays the forced part first; otherwise the
+// reserve would effectively grow.
 func (p *Pool) overdraw(a *account, n int64) {
 	repaid := min(max(-n, 0), a.forced)
 	a.forced -= repaid
@@ -166,10 +170,10 @@ func (h *Holder) Vacate() {
 
 // Usage describes a pool's Resident memory in bytes.
 type Usage struct {
-	Overdraft int64 // the part that is in the reserve, up to the reserve's size
+	Overdraft int64 // usage beyond the pool, capped at the reserve's size
 
-	// Namespace is the account that holds most. Room and RestoreRoom are how much more it may
-	// take at priorities Ordinary and Restore.
+	// Namespace names the account with the most Resident memory. Room and RestoreRoom are how much
+	// more that account may take at the priorities Ordinary and Restore.
 	Namespace         string
 	Room, RestoreRoom int64
 }

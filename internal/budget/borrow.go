@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// A loan is a buffer that its owner pays for, and that holders keep alive too.
+// A loan is a buffer that holders reference without being charged, because its owner keeps it in
+// memory anyway.
 type loan struct {
 	buffer  []byte
-	holders map[*Holder]int // how often each has borrowed it
+	holders map[*Holder]int // number of loans per holder
 }
 
 // Borrow is like [Holder.Pin] for a buffer that is in memory anyway, such as a node's current value.
@@ -80,7 +81,7 @@ func (p *Pool) abandon(l *loan) {
 		h.endLoan(l)
 		h.index()
 	}
-	for _, h := range holders { // last, because it can evict holders
+	for _, h := range holders { // settle last, because it can evict holders
 		p.settle(h.account.Load())
 	}
 }

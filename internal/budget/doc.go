@@ -2,8 +2,8 @@
 //
 //	Pool ──▶ one account per namespace ──▶ Holder: a connection, an HTTP request, a shared cache
 //
-// The server sets the pool's capacity to what its data leaves of two thirds of the memory limit,
-// plus a sixteenth of the limit that data never gets.
+// The server sets the pool's capacity to two thirds of the memory limit minus the size of its data,
+// plus a sixteenth of the limit that data can never use.
 //
 // # Admission
 //
@@ -23,7 +23,7 @@
 //     priority [Restore], or wait. If that fails, the server admits returning watches at [Always] as
 //     far as it has kept the memory of absent watches from the data, whichever namespace had them.
 //
-// Admission never evicts; only flow control does. The table in admission.go has the priorities.
+// Admission never evicts; only flow control does. The priorities are defined in admission.go.
 //
 // An HTTP stream resumes at priority [Restore], unless it follows a service or configuration and so
 // has no position. An etcd connection that cannot get [Burst] memory runs 16 reads and puts at a
@@ -53,15 +53,15 @@
 //	           3 × free                 large responses wait even then
 //	           15 × free                holders are evicted at once, because events cannot wait
 //
-// A response of under 1/32 of the free memory passes the queue, until those that have passed hold a
-// quarter of it.
+// A response smaller than 1/32 of the free memory bypasses the queue, as long as such responses
+// together hold less than about a quarter of the free memory.
 //
 // While an account is at its Input limit, its clients must send 64 KiB per [StallMax]. A client that
 // reads slowly is evicted only for a response of its account that waits for memory, and only if it has
 // not read 64 KiB for [ReadStallMax].
 //
-// Holders that share an immutable buffer pin it, and their account pays for it once. A node's value
-// is free for as long as the tree has it: see [Holder.Borrow].
+// Holders that share an immutable buffer pin it, and their account is charged for it once. A node's
+// value is not charged while it is still in the tree: see [Holder.Borrow].
 //
 // Usage below [Quantum] is part of a holder's fixed cost, so small requests neither wait nor take a
 // lock. All methods are safe for concurrent use. The pool's lock is a leaf in any lock order.

@@ -7,7 +7,7 @@ import (
 )
 
 // reclaim evicts holders of a flooded account until it is within its Output limit. It spares the
-// last one, so that a response of any size can be sent to a client that reads.
+// last holder, so that a response of any size can be sent to a client that keeps reading.
 func (p *Pool) reclaim(a *account) {
 	if !p.flooded(a) {
 		return
@@ -18,14 +18,14 @@ func (p *Pool) reclaim(a *account) {
 	}
 }
 
-// suspect is a holder and how long its client has been blocking it.
+// A suspect is a candidate for eviction, with the time for which its client has been stalled.
 type suspect struct {
 	*Holder
 	stalled time.Duration
 }
 
-// suspects returns the evictable holders of one kind: those that have been blocked longest first,
-// then those that hold most.
+// suspects returns the evictable holders with memory of kind k, sorted by longest stall and then by
+// highest usage.
 func (a *account) suspects(k Kind) (all []suspect) {
 	now := time.Now()
 	for h := range a.busy {
@@ -39,7 +39,7 @@ func (a *account) suspects(k Kind) (all []suspect) {
 	return all
 }
 
-// scheduleReview starts the timer if any account may be at a limit.
+// scheduleReview schedules a review if any account may be at a limit.
 func (p *Pool) scheduleReview() {
 	if !p.reviewing && max(p.Held(Input), p.Held(Output)) > p.Free() {
 		p.reviewing = true
@@ -47,7 +47,8 @@ func (p *Pool) scheduleReview() {
 	}
 }
 
-// review evicts stalled holders, and passes on the memory that other accounts have freed.
+// review evicts stalled holders, and grants waiting reservations with any memory that other
+// accounts have freed.
 func (p *Pool) review() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,15 +80,15 @@ func (a *account) evictStalledSenders() {
 	}
 }
 
-// reviewReaders counts a's stalled Output, and evicts as many of its holders as it takes to serve the
-// responses that wait.
+// reviewReaders recomputes a's stalled Output, and evicts as many stalled holders as necessary to
+// serve the waiting responses.
 func (p *Pool) reviewReaders(a *account) {
 	suspects := a.suspects(Output)
 	a.stalled = 0
 	for _, s := range suspects {
 		if s.stalled >= StallMax {
 			a.stalled += s.ownOutput()
-			s.setPassed(0) // or they would use up the allowance of prompt clients
+			s.setPassed(0) // leave the bypass allowance to responsive clients
 		}
 	}
 	p.grant(a)

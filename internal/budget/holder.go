@@ -28,7 +28,7 @@ type Holder struct {
 	reserved [kinds]reservation
 	pins     [][]byte // oldest first
 	pinned   int64    // their total size
-	passed   int64    // the part of its Output that has passed the queue
+	passed   int64    // Output that bypassed the queue
 	loans    map[*loan]struct{}
 }
 
@@ -38,9 +38,9 @@ type reservation struct {
 	wake    chan<- struct{}
 }
 
-// NewHolder returns a holder that is charged to a namespace, or for "" to the clients outside
-// namespaces. interrupt is called on eviction and must make the owner drop its memory. It runs under
-// the pool's lock and must not block. If it is nil, the holder is never evicted.
+// NewHolder returns a holder that is charged to namespace, or to the clients outside namespaces if
+// that is empty. interrupt is called on eviction and must make the owner release its memory. It
+// runs under the pool's lock and must not block. If it is nil, the holder is never evicted.
 func (p *Pool) NewHolder(namespace string, interrupt func()) *Holder {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,8 +65,8 @@ func (h *Holder) update(f func()) {
 	}
 }
 
-// index keeps h's entry in its account's busy set current, and returns the allowance for passing
-// as its Output drains.
+// index updates h's membership in its account's busy set, and releases its share of the bypass
+// allowance as its Output drains.
 func (h *Holder) index() {
 	h.setPassed(min(h.passed, h.holds(Output)))
 	if a := h.account.Load(); !h.closed && h.holds(Input)+h.holds(Output) > 0 {
@@ -93,7 +93,7 @@ func (h *Holder) holds(k Kind) int64 {
 	return n
 }
 
-// ownOutput returns the Output that h shares with no other holder.
+// ownOutput returns h's Output, excluding pinned buffers, which other holders may share.
 func (h *Holder) ownOutput() int64 { return h.holds(Output) - h.pinned }
 
 // Set records that h uses n bytes of Input or Output, whether or not they fit.
@@ -113,12 +113,13 @@ func (h *Holder) Flooded() bool {
 	return h.account.Load().held[Output].Load() > h.pool.outputMax(generousShare)
 }
 
-// Roomy reports whether h's account could double its Output. Buffers that merely save time should
-// stay small otherwise, because at the limit responses wait.
+// Roomy reports whether h's account could double its Output. If not, optional buffers should stay
+// small, because responses must wait once the limit is reached.
 func (h *Holder) Roomy() bool { return h.Fits(Output, int(h.account.Load().held[Output].Load())) }
 
-// Queue sets h's Input to n bytes, for a request that waits outside the budget, unless that would exceed
-// the Input limit or get queued responses evicted. It reports whether it did.
+// Queue sets h's Input to n bytes, for a request that waits in a queue outside the budget. It does
+// nothing and returns false if that would exceed the Input limit or risk the eviction of queued
+// responses.
 func (h *Holder) Queue(n int) (queued bool) {
 	h.update(func() {
 		a := h.account.Load()
@@ -133,9 +134,9 @@ func (h *Holder) Queue(n int) (queued bool) {
 // Minor reports whether h's account holds less than an eighth of all memory of one kind.
 func (h *Holder) Minor(k Kind) bool { return 8*h.account.Load().held[k].Load() < h.pool.Held(k) }
 
-// Reserve takes n bytes of Input or Output until Release, and reports whether h has them. If not,
-// h keeps its place in the queue, and wake is signaled when Reserve should be called again. A
-// holder has one reservation of each kind.
+// Reserve reserves n bytes of Input or Output until Release, and reports whether they were granted.
+// If not, h keeps its place in the queue, and wake is signaled when Reserve should be called again.
+// A holder has at most one reservation of each kind.
 func (h *Holder) Reserve(k Kind, n int, wake chan<- struct{}) (granted bool) {
 	granted = true // a closed holder must not wait
 	h.update(func() {
@@ -183,7 +184,7 @@ func (h *Holder) serve(k Kind) {
 }
 
 func (h *Holder) take(k Kind, n int64) {
-	if k == Output { // a mere estimate must not flood the account
+	if k == Output { // n is only an estimate and must not flood the account
 		n = min(n, max(h.pool.Free()/generousShare, Quantum))
 	}
 	h.reserved[k] = reservation{bytes: n}
@@ -247,7 +248,8 @@ type Progress struct {
 	at    atomic.Pointer[time.Time]
 }
 
-// Add counts n more bytes, and reports whether they complete a step.
+// Add counts n more bytes, and reports whether the total has reached another multiple of
+// [ProgressBytes].
 func (p *Progress) Add(n int) bool {
 	completed := p.bytes.Add(int64(n))%ProgressBytes < int64(n)
 	if completed {
@@ -256,7 +258,7 @@ func (p *Progress) Add(n int) bool {
 	return completed
 }
 
-// wait is a holder's wait for its client.
+// A wait is a period in which a holder is blocked on its client.
 type wait struct {
 	began    time.Time
 	progress *Progress
@@ -272,7 +274,7 @@ func (h *Holder) BlockOn(k Kind, p *Progress) { h.blocked[k].Store(&wait{time.No
 // Unblock records the end of the wait.
 func (h *Holder) Unblock(k Kind) { h.blocked[k].Store(nil) }
 
-// stalled returns how long h's client has made no progress.
+// stalled returns how long h has been blocked without progress by its client.
 func (h *Holder) stalled(now time.Time) (longest time.Duration) {
 	for k := range h.blocked {
 		if w := h.blocked[k].Load(); w != nil {
@@ -283,7 +285,7 @@ func (h *Holder) stalled(now time.Time) (longest time.Duration) {
 	return longest
 }
 
-// Reader returns a reader of one request from r. h is blocked during each read.
+// Reader wraps r for reading one request. h counts as blocked during each read.
 func (h *Holder) Reader(r io.Reader) io.Reader {
 	return &blockingReader{h, r, wait{time.Now(), new(Progress)}}
 }

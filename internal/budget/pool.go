@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Kind classifies memory by what frees it.
+// A Kind classifies memory by how it is released.
 type Kind int
 
 const (
@@ -28,12 +28,14 @@ const (
 	// Quantum is the granularity of [Holder.Charge] and [Holder.Set], in bytes.
 	Quantum = 4 << 10
 
-	// RequestCopies is how often a large request is in memory on its way through the log.
+	// RequestCopies is the number of copies of a large request that are in memory while it passes
+	// through the log.
 	RequestCopies = 4
 
-	// While its account is at the Input limit, a client must send ProgressBytes within StallMax. While
-	// responses wait for its memory, it must read as many within ReadStallMax. A steady reader's kernel
-	// announces free space only every few seconds.
+	// While its account is at the Input limit, a client must send ProgressBytes within StallMax.
+	// While other responses wait for the memory that it holds, it must read ProgressBytes within
+	// ReadStallMax. That is longer because even a steady reader's kernel advertises free space only
+	// every few seconds.
 	ProgressBytes = 64 << 10
 	StallMax      = time.Second
 	ReadStallMax  = 5 * time.Second
@@ -41,20 +43,22 @@ const (
 	// PauseMax is the write timeout for HTTP clients while memory and slots are available.
 	PauseMax = time.Hour
 
-	// Multiples of the free memory. Beside stalled readers, responses are admitted up to generousShare, and
-	// Output is reclaimed at reclaimShare, which two accounts that fill up in turn just reach.
+	// Output limits, as multiples of the free memory. If stalled readers hold the excess, responses
+	// are admitted up to generousShare. Holders are evicted above reclaimShare, which is just
+	// reached if two accounts fill up one after the other.
 	generousShare = 3
 	reclaimShare  = 15
 
-	// Responses that pass the queue may hold 1/passingShare of the free memory. One passes if
-	// passingMargin of its size would still fit.
+	// Responses that bypass the queue may together hold 1/passingShare of the free memory. A
+	// response bypasses it only if passingMargin times its size fits in the rest of that allowance.
 	passingShare  = 4
 	passingMargin = 8
 
-	// floorShare is the fraction of the pool that other accounts cannot take away, as a divisor.
+	// An account may hold 1/floorShare of the pool as Input or Output, whatever other accounts use.
 	floorShare = 64
 
-	// outputFloorBytes of Output are never reclaimed at once. They hold the largest native response.
+	// An account's Output up to outputFloorBytes never triggers immediate eviction. That fits the
+	// largest native response.
 	outputFloorBytes = 8 << 20
 
 	// unlimitedBytes bounds Input and Output on a server without a memory limit.
@@ -72,32 +76,33 @@ type Pool struct {
 	// Written under mu.
 	capacity  atomic.Int64
 	held      [kinds]atomic.Int64
-	overdraft atomic.Int64 // of all accounts
+	overdraft atomic.Int64 // sum over all accounts
 
 	mu        sync.Mutex
 	limit     int64
 	shared    bool
-	forced    int64               // by all accounts
-	accounts  map[string]*account // those that have holders
+	forced    int64               // sum over all accounts
+	accounts  map[string]*account // by namespace; only accounts with holders
 	loans     map[*byte]*loan     // by the first byte of the buffer
-	holders   uint64              // created so far
+	holders   uint64              // number created so far
 	peak      int64
 	reviewing bool // a review is scheduled
 
 	turns chan struct{} // see [Holder.Pace]; made with the first holder
 }
 
-// account is one namespace's part of a pool. All but held is guarded by the pool's lock.
+// An account is one namespace's part of a pool. All fields except held are guarded by the pool's
+// lock.
 type account struct {
 	namespace string
 	held      [kinds]atomic.Int64
-	overdraft int64 // the part of its Resident memory that the pool lacks
-	forced    int64 // the part of that from priority Always; the rest is in the reserve
-	stalled   int64 // the Output of its stalled holders, as of the latest review
-	passed    int64 // the Output that has passed its queue
+	overdraft int64 // Resident memory that did not fit in the pool
+	forced    int64 // overdraft from priority Always; the rest is in the reserve
+	stalled   int64 // Output of stalled holders, as of the latest review
+	passed    int64 // Output that bypassed the queue
 	holders   int
-	busy      map[*Holder]struct{} // those with Input or Output
-	pinned    map[*byte]int        // pins by the first byte of the buffer
+	busy      map[*Holder]struct{} // holders with Input or Output
+	pinned    map[*byte]int        // pin counts, by the first byte of the buffer
 	waiting   [kinds]list.List     // of *Holder, in arrival order
 }
 
@@ -141,8 +146,9 @@ func (p *Pool) admits(a *account, k Kind, n int64) bool {
 	return k == Output && a.draining() <= p.Free() && a.held[k].Load()+n <= generousShare*(p.Free()-n)
 }
 
-// mayPass reports whether a response of n bytes may pass a's queue and limit, so that slow readers of
-// large responses do not delay ordinary ones. A larger one must leave more of the allowance.
+// mayPass reports whether a response of n bytes may bypass a's queue and limit, so that slow
+// readers of large responses do not delay ordinary ones. The larger the response, the more of the
+// allowance must remain free.
 func (p *Pool) mayPass(a *account, n int64) bool {
 	return a.passed+passingMargin*n <= p.Free()/passingShare
 }
@@ -156,12 +162,13 @@ func (p *Pool) nearlyFlooded(a *account) bool {
 	return a.held[Output].Load() > p.outputMax(reclaimShare)*2/3
 }
 
-// outputMax returns a multiple of the free memory, or the Output that is allowed without any.
+// outputMax returns share times the free memory, but at least the Output that is allowed when
+// nothing is free.
 func (p *Pool) outputMax(share int64) int64 {
 	return max(share*p.Free(), generousShare*p.floor(), outputFloorBytes)
 }
 
-// join returns the account of a namespace for one more holder.
+// join adds a holder to the account of a namespace, creating the account if necessary.
 func (p *Pool) join(namespace string) *account {
 	a := p.accounts[namespace]
 	if a == nil {
@@ -203,7 +210,7 @@ func (p *Pool) unpin(a *account, buffer []byte) {
 // settle restores the limits after a's usage has changed.
 func (p *Pool) settle(a *account) {
 	if p.flooded(a) {
-		for _, a := range p.byOutput() { // a may be flooded only because another account is
+		for _, a := range p.byOutput() { // another account may be the cause
 			p.reclaim(a)
 		}
 	}
@@ -231,7 +238,7 @@ func (p *Pool) grant(a *account) {
 	}
 }
 
-// grantPassing serves the waiting responses that may pass by now.
+// grantPassing serves the waiting responses that may now bypass the queue.
 func (p *Pool) grantPassing(a *account) {
 	for e := a.waiting[Output].Front(); e != nil; {
 		h := e.Value.(*Holder)

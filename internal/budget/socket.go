@@ -12,8 +12,8 @@ const (
 	// one segment of up to 64 KiB.
 	unsentBytes = 16 << 10
 
-	// fixedBufferBytes is the send buffer on systems that lack that limit. It includes the data in
-	// flight, and so allows 12 MiB/s at 80 ms RTT.
+	// fixedBufferBytes is the send buffer size on systems that cannot limit unsent bytes. It
+	// includes the data in flight, and so allows 12 MiB/s at 80 ms RTT.
 	fixedBufferBytes = 1 << 20
 )
 
@@ -34,13 +34,14 @@ func (l limitedListener) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// LiftLimit lets the kernel take the last output of a connection that is closing, as far as its usual
-// buffer allows. A slow client then gets it, although the server does not wait.
-// It unwraps connections that have a NetConn method, as TLS connections do.
+// LiftLimit removes the limit of [LimitSockets] from a closing connection, so that the kernel
+// accepts as much of the remaining output as its usual buffer holds. A slow client then receives
+// that output, although the server does not wait. LiftLimit unwraps connections that have a NetConn
+// method, as TLS connections do.
 func LiftLimit(c net.Conn) {
 	switch c := c.(type) {
 	case *net.TCPConn:
-		_ = limitUnsent(c, math.MaxInt32) // on failure, the client gets less
+		_ = limitUnsent(c, math.MaxInt32) // on failure, the client may miss some output
 	case interface{ NetConn() net.Conn }:
 		LiftLimit(c.NetConn())
 	}
