@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// commitLength is how many digits of a commit are shown: as many as the versions have that the go command makes without a tag.
+// commitLength is the number of commit hash digits shown, the same as in Go's pseudo-versions.
 const commitLength = 12
 
-// Info is what the running program knows about its source.
+// Info describes the version and source of the running program.
 type Info struct {
 	Version string // such as v0.7.0
-	Commit  string // its first 12 digits; empty if unknown
-	Date    string // of the commit, in UTC, as in RFC 3339; empty if unknown
+	Commit  string // first 12 digits of the commit hash; empty if unknown
+	Date    string // commit time in UTC, in RFC 3339 format; empty if unknown
 }
 
 // Read returns this program's version and source.
@@ -27,8 +27,8 @@ func Read() Info {
 	return of(build)
 }
 
-// untagged matches the end of a version that the go command has made for a commit without a tag:
-// v0.0.0-20260102030405-0123456789ab, with +dirty if files were changed.
+// untagged matches the end of a pseudo-version, which the go command generates for an untagged
+// commit: v0.0.0-20260102030405-0123456789ab, followed by +dirty if files were modified.
 var untagged = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})(\+.*)?$`)
 
 //go:embed version.txt
@@ -55,7 +55,7 @@ func of(build *debug.BuildInfo) Info {
 // String returns the version and the source, as --version prints them.
 func (i Info) String() string { return i.Version + i.Source() }
 
-// Source returns the commit and its date in parentheses, after a space; nothing if they are unknown.
+// Source returns " (commit HASH, DATE)", or "" if the commit is unknown.
 func (i Info) Source() string {
 	if i.Commit == "" {
 		return ""
