@@ -13,15 +13,16 @@ import (
 	"time"
 )
 
-// HTTP closes each connection of an HTTP server when its client certificate expires. Status 401
-// would not do: clients retry on the same connection, but only a new one can present a renewed
-// certificate. The zero value is ready to use.
+// HTTP closes each connection of an HTTP server when its client certificate expires. Responding
+// with status 401 is not enough: clients retry on the same connection, but only a new one can
+// present a renewed certificate. The zero value is ready to use.
 type HTTP struct {
 	tracker atomic.Pointer[Tracker]
-	conns   sync.Map // of *httpConn, by *tls.Conn
+	conns   sync.Map // maps *tls.Conn to *httpConn
 }
 
-// httpConn is a connection with TLS. net/http does not report its states concurrently.
+// httpConn is the state of a TLS connection. It needs no lock, because net/http does not report one
+// connection's state changes concurrently.
 type httpConn struct {
 	expiry  *time.Timer // nil until a certificate has been seen
 	untrack func()      // nil until it is tracked
@@ -29,7 +30,8 @@ type httpConn struct {
 
 type connKey struct{}
 
-// Report passes handshakes to t from now on. A port opens before the server that owns t.
+// Report passes subsequent handshakes to t. It is separate from Install because a port opens before
+// the server that owns t has started.
 func (h *HTTP) Report(t *Tracker) { h.tracker.Store(t) }
 
 // Install wraps the handler and hooks of s, which serves the named port.
@@ -91,7 +93,8 @@ func (h *HTTP) closed(conn *tls.Conn, c *httpConn, port string) {
 	}
 }
 
-// isDisconnect reports whether a connection just ended, as that of a TCP health check does.
+// isDisconnect reports whether err only means that the connection was closed, as after a TCP health
+// check.
 func isDisconnect(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, net.ErrClosed)
 }

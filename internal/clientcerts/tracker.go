@@ -19,11 +19,12 @@ const (
 	// rememberMax is how long a certificate without connections is remembered. It covers a daily job.
 	rememberMax = 25 * time.Hour
 
-	// holdersMax is the number of holders beyond which closed connections are forgotten. They take
-	// about 5 MB.
+	// holdersMax is the number of holders beyond which certificates without open connections are
+	// forgotten. That many holders take about 5 MB.
 	holdersMax = 10_000
 
-	// Anybody can fail any number of handshakes, so each port logs logBurst of them per logPeriod.
+	// Any client can cause unlimited handshake failures, so each port logs at most logBurst of them
+	// per logPeriod.
 	logBurst, logPeriod = 5, time.Minute
 )
 
@@ -40,8 +41,8 @@ type holder struct{ subject, host string }
 
 type trackedUse struct {
 	Use
-	open     int       // connections
-	closed   time.Time // when the latest one ended
+	open     int       // number of open connections
+	closed   time.Time // when a connection last closed
 	replaced bool      // the holder has since presented a longer-lived certificate
 }
 
@@ -49,7 +50,7 @@ type trackedUse struct {
 type Tracker struct {
 	log          zerolog.Logger
 	countFailure func()
-	samplers     sync.Map // of zerolog.Sampler, by port
+	samplers     sync.Map // maps a port name to its zerolog.Sampler
 
 	mu      sync.Mutex
 	holders map[holder][]*trackedUse
@@ -65,7 +66,7 @@ func (t *Tracker) Failed(port string, from net.Addr, err error) {
 	t.countFailure()
 	sampler, _ := t.samplers.LoadOrStore(port, &zerolog.BurstSampler{Burst: logBurst, Period: logPeriod})
 	log := t.log.Sample(sampler.(zerolog.Sampler))
-	// The client chooses these texts, so they are truncated.
+	// The client controls these strings, so they are truncated.
 	event := log.Warn().Str("port", port).Stringer("client", from).Str("cause", fmt.Sprintf("%.300s", err))
 	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(e.UnverifiedCertificates) > 0 {
 		event.Str("claimed_name", fmt.Sprintf("%.64s", e.UnverifiedCertificates[0].Subject.CommonName))
@@ -73,8 +74,8 @@ func (t *Tracker) Failed(port string, from net.Addr, err error) {
 	event.Msg("client TLS handshake failed")
 }
 
-// Opened records a connection with its verified chains, of which there may be none. The caller must
-// call closed once.
+// Opened records a connection with its verified chains, which may be empty. The caller must call
+// closed exactly once.
 func (t *Tracker) Opened(from net.Addr, chains [][]*x509.Certificate) (closed func()) {
 	if len(chains) == 0 {
 		return func() {}
