@@ -11,7 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// The variables that can select a namespace for some clients only.
+// Environment variables that select a namespace for some clients, but not for others.
 const (
 	CoxNamespace = "COX_NAMESPACE"
 	Namespace    = "COXSWAIN_NAMESPACE"
@@ -21,9 +21,9 @@ const (
 
 var namespaceInAddress = regexp.MustCompile(`[^/]/namespaces/([^/,\s]+)`)
 
-// IgnoredNamespace returns a warning about those of variables that select a namespace outside of
-// which root lies, or "" if there are none. remedy is how the program can select one itself, which
-// is the only way if it names its own servers.
+// IgnoredNamespace returns a warning if any of the environment variables selects a namespace that
+// does not contain root, and otherwise "". remedy tells the user how to select a namespace in the
+// program. If the program names its own servers (ownServers), that is the only advice given.
 func IgnoredNamespace(root string, ownServers bool, remedy string, variables ...string) string {
 	var ignored []string
 	selected := ""
@@ -54,7 +54,8 @@ func IgnoredNamespace(root string, ownServers bool, remedy string, variables ...
 
 var clientWarning sync.Once
 
-// WarnOnce passes the warning for a Go client with root to warn, at most once in a process.
+// WarnOnce calls warn with the [IgnoredNamespace] warning for a Go client rooted at root, at most
+// once per process.
 func WarnOnce(root string, ownServers bool, warn func(string)) {
 	const remedy = "call Client.Namespace before the first request"
 	if warning := IgnoredNamespace(root, ownServers, remedy, CoxNamespace, Namespace, Servers, HTTPServers); warning != "" {
