@@ -13,16 +13,18 @@ import (
 )
 
 const (
-	// Stall exceeds most critical sections, and is short enough for a person to wait for. The
-	// console quotes it, as stallMS in locks.js.
+	// Stall is how long a cycle must last to count as a deadlock. It exceeds most critical
+	// sections, and is short enough for a person to wait for. The console repeats it as stallMS in
+	// locks.js.
 	Stall = 5 * time.Second
 
-	// pollEvery is the least delay that a cycle adds to a report.
+	// pollEvery is the interval between checks, and so the minimum delay that a cycle adds to a
+	// report.
 	pollEvery = 250 * time.Millisecond
 )
 
-// Suspects returns the cycles that are deadlocks unless they progress. Each claim's WaitsFor is a
-// holder, which belongs to the next claim's session.
+// Suspects returns the wait cycles, which are deadlocks unless they make progress. Each claim's
+// WaitsFor names a holder that belongs to the next claim's session.
 func Suspects(all []recipes.Explanation) [][]recipes.Claim { return cycles(waitsIn(all)) }
 
 // Confirm returns the cycles among the waiters and holders in all that last for [Stall]. It returns
@@ -34,7 +36,7 @@ func Confirm(ctx context.Context, c *client.Client, all []recipes.Explanation, t
 		if err := sleep.For(ctx, pollEvery); err != nil {
 			return nil, err
 		}
-		watched = time.Since(began) // before the reads, which may be slow
+		watched = time.Since(began) // measured before the reads, which may be slow
 		written, err := lastWrites(ctx, c, waits, timeout)
 		if err != nil {
 			return nil, err
@@ -49,8 +51,8 @@ func Confirm(ctx context.Context, c *client.Client, all []recipes.Explanation, t
 	return cycles(waits), nil
 }
 
-// lastWrites returns the Mzxid of the waiters and holders, or 0 for those that are gone. A holder
-// that downgrades its lock changes it too.
+// lastWrites returns the Mzxid of each waiter's and holder's node by path, or 0 if the node is
+// gone. Downgrading a lock also changes the holder's Mzxid.
 func lastWrites(ctx context.Context, c *client.Client, waits []wait, timeout time.Duration) (map[string]client.Zxid, error) {
 	var paths []string
 	for _, w := range waits {

@@ -34,7 +34,7 @@ type wait struct {
 // waitsIn returns the waits that may be part of a deadlock.
 func waitsIn(all []recipes.Explanation) []wait {
 	ahead := queues{}
-	held := map[string]*resource{} // by holder's node
+	held := map[string]*resource{} // keyed by the path of a holder's node
 	resources := make([]*resource, len(all))
 	for i, e := range all {
 		resources[i] = &resource{e.Holders(), e.Purpose == recipes.PurposeElection}
@@ -54,7 +54,7 @@ func waitsIn(all []recipes.Explanation) []wait {
 		}
 		for _, c := range e.Waiters() {
 			switch on := held[ahead.first(c.Path)]; { // nested etcd locks share a queue
-			case on == nil: // a lock delay
+			case on == nil: // waiting for a lock delay
 			case !on.election:
 				waits = append(waits, wait{Claim: c, on: on})
 			case c.Lease == "": // etcd service registrations look like candidates, but do not wait
@@ -72,7 +72,7 @@ func permitWaits(e recipes.Explanation, on *resource) (waits []wait) {
 	}
 	spare := max(taken, e.Permits) - 1
 	for _, c := range e.Waiters() {
-		if e.Permits > 0 { // a large request also holds up those behind it
+		if e.Permits > 0 { // a large request also blocks those behind it
 			spare = min(spare, e.Permits-permitsOf(c))
 		}
 		waits = append(waits, wait{c, on, max(spare, 0)})
@@ -102,8 +102,8 @@ func prune(waits []wait) []wait {
 		for _, w := range waits {
 			waiting[ownerOf(w.Claim)] = ownerOf(w.Claim) != owner{}
 		}
-		kept := map[*resource]int{}           // permits
-		oldestLock := map[owner]client.Zxid{} // among those that are waited for
+		kept := map[*resource]int{}           // permits that waiting owners hold
+		oldestLock := map[owner]client.Zxid{} // among locks that have waiters
 		for r := range resourcesOf(waits) {
 			r.holders = slices.DeleteFunc(r.holders, func(h recipes.Claim) bool { return !waiting[ownerOf(h)] })
 			for _, h := range r.holders {
