@@ -17,14 +17,15 @@ import (
 const (
 	entriesMax     = 8192
 	prefixBytesMax = 192
-	longBytesMax   = 1 << 20 // for all longer prefixes together; see [Record.AddWhole]
+	longBytesMax   = 1 << 20 // total for prefixes above prefixBytesMax; see [Record.AddWhole]
 )
 
-// terminator makes a path the prefix of no other, because paths cannot contain it.
+// terminator ends the prefix for a single path. Paths cannot contain it, so that prefix matches no
+// other path.
 const terminator = "\x00"
 
-// An Entry holds the two newest transactions that deleted a path with some prefix, or 0. The older one
-// lets a watch resume if the newer one is still in the history.
+// An Entry holds the zxids of the two newest transactions that deleted a path with the given
+// prefix, or 0. Previous lets a watch resume if Newest is still in the history.
 type Entry struct {
 	Prefix           string
 	Newest, Previous znode.Zxid
@@ -38,7 +39,7 @@ func (e Entry) AppendTo(b []byte) []byte {
 	return wire.AppendUint(wire.AppendUint(wire.AppendBytes(b, []byte(e.Prefix)), uint64(e.Newest)), uint64(e.Previous))
 }
 
-// DecodeEntry is the reverse of [Entry.AppendTo].
+// DecodeEntry is the inverse of [Entry.AppendTo].
 func DecodeEntry(d *wire.Decoder) Entry {
 	return Entry{string(d.Bytes()), znode.Zxid(d.Uint()), znode.Zxid(d.Uint())}
 }
@@ -60,12 +61,12 @@ func (e *Entry) absorb(other Entry) {
 	e.Newest = max(e.Newest, other.Newest)
 }
 
-// Record is a set of entries. The zero value knows of no deletion.
+// A Record is a set of entries. The zero value is an empty record.
 type Record struct {
 	entries btree.Map[string, Entry] // by prefix
 	digest  uint64
 
-	longBytes int // of the prefixes that exceed prefixBytesMax
+	longBytes int // total length of the prefixes that exceed prefixBytesMax
 }
 
 // Digest returns a hash of the entries, which is 0 if there are none.
@@ -79,7 +80,8 @@ func (r *Record) Add(path string, zxid znode.Zxid) {
 	r.add(Entry{Prefix: path + terminator, Newest: zxid})
 }
 
-// AddWhole is like Add, but keeps a long path whole for [Record.At] until newer ones need the space.
+// AddWhole is like Add, but does not truncate a long path until newer paths need the space, so that
+// [Record.At] can return it.
 func (r *Record) AddWhole(path string, zxid znode.Zxid) {
 	r.Put(Entry{Prefix: path + terminator, Newest: zxid})
 	r.limit()
@@ -131,7 +133,8 @@ func (r *Record) limit() {
 	}
 }
 
-// truncateOldest shortens long prefixes until the others take at most the given bytes.
+// truncateOldest truncates the oldest long prefixes until the remaining long ones total at most the
+// given bytes.
 func (r *Record) truncateOldest(bytes int) {
 	all := r.Entries()
 	slices.SortStableFunc(all, func(a, b Entry) int { return cmp.Compare(b.Newest, a.Newest) })
@@ -162,7 +165,7 @@ func (r *Record) shrink(limit int) {
 	r.putAtMost(limit, all)
 }
 
-// putAtMost adds up to limit entries that cover the sorted entries all.
+// putAtMost adds up to limit entries that together cover all, which must be sorted.
 func (r *Record) putAtMost(limit int, all []Entry) {
 	if len(all) <= limit {
 		for _, e := range all {
@@ -179,7 +182,7 @@ func (r *Record) putAtMost(limit int, all []Entry) {
 		r.Put(merged.truncated())
 		return
 	}
-	// Small branches go first, and leave what they do not need to the others.
+	// Handle small branches first, so that their unused share goes to the larger ones.
 	slices.SortStableFunc(branches, func(a, b []Entry) int { return len(a) - len(b) })
 	end := r.entries.Len() + limit
 	for i, branch := range branches {
@@ -202,9 +205,9 @@ func split(all []Entry) (prefix string, branches [][]Entry) {
 	return first[:n], append(branches, all[start:])
 }
 
-// MayHold reports whether a path in [from, to) may have been deleted by a transaction in
-// (after, until]. An empty to stands for the single path from. It takes the entries that it visits
-// off budget, and gives up when that is spent.
+// MayHold reports whether a path in [from, to) may have been deleted by a transaction in (after,
+// until]. An empty to selects the single path from. MayHold decrements *budget for each entry that
+// it visits, and returns true if the budget runs out.
 func (r *Record) MayHold(from, to string, after, until znode.Zxid, budget *int) (found bool) {
 	matches := func(e Entry) bool { return e.Previous > after || e.Newest > after && e.Newest <= until }
 	for n := range min(len(from), prefixBytesMax+1) {
