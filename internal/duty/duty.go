@@ -19,8 +19,8 @@ const (
 // until it is complete.
 func SyncTime(bytes uint64) time.Duration { return time.Duration(bytes/syncRateMin) * time.Second }
 
-// A Duty is failing from the moment that an attempt returns an error or stalls, until one succeeds.
-// Its methods are safe for concurrent use, but it times only one attempt at once.
+// A Duty is failing from the moment that an attempt returns an error or stalls, until an attempt
+// succeeds. Its methods are safe for concurrent use, but it times only one attempt at a time.
 type Duty struct {
 	report func(error)
 
@@ -58,7 +58,8 @@ func (d *Duty) begin(limit time.Duration) {
 	d.watchdog, d.limit = watchdog, limit
 }
 
-// Progress gives the running attempt, if any, its limit plus extra for the next step.
+// Progress restarts the timeout of the running attempt, if any, allowing its limit plus extra for
+// the next step.
 func (d *Duty) Progress(extra time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -67,7 +68,8 @@ func (d *Duty) Progress(extra time.Duration) {
 	}
 }
 
-// Finish records the result of an attempt. Call it directly for one that cannot stall.
+// Finish records the result of an attempt. Call it directly, instead of Run, for an attempt that
+// cannot stall.
 func (d *Duty) Finish(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -82,7 +84,8 @@ func (d *Duty) Finish(err error) {
 }
 
 // Background starts a goroutine that calls work after each trigger. Triggers never block, and are
-// merged while work runs. stop waits for the goroutine, and must follow the last trigger.
+// coalesced while work runs. stop waits for the goroutine to exit; trigger must not be called
+// afterwards.
 func Background(work func()) (trigger, stop func()) {
 	due, done := make(chan struct{}, 1), make(chan struct{})
 	go func() {
