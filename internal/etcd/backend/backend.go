@@ -15,14 +15,16 @@ import (
 const (
 	// LargeBytes is the size from which a request must wait for memory.
 	LargeBytes = 16 << 10
-	// LargeResponseBytes is the same for a response. Smaller ones are part of their call's charge.
+	// LargeResponseBytes is the size from which a response must wait for memory. Smaller responses
+	// are covered by their call's charge.
 	LargeResponseBytes = 4 << 10
 	// UnreadBytesMax is how much of a request a transport may buffer while it waits. It is gRPC's
 	// smallest flow control window.
 	UnreadBytesMax = 64 << 10
 )
 
-// RequestTimeout is etcd's. Most of its clients do not retry a request that times out.
+// RequestTimeout equals etcd's request timeout. Most etcd clients do not retry a request that times
+// out.
 const RequestTimeout = 7 * time.Second
 
 // ErrNoLogin is the error of an anonymous client in a cluster that requires logins.
@@ -38,14 +40,14 @@ type Server interface {
 	TxnOpsMax() int
 	// Cluster asks all members for their health.
 	Cluster(context.Context) health.Cluster
-	// Arrive returns the arrival of a request that has just been read.
+	// Arrive returns the [Arrival] of a request that has just been read.
 	Arrive() Arrival
 }
 
 // Arrival orders a request among the others that a server has received.
 type Arrival struct {
-	Number uint64 // counts arrivals
-	Writes uint64 // proposed before it
+	Number uint64 // sequence number of the request
+	Writes uint64 // number of writes proposed before the request arrived
 }
 
 // Status is the state of a server.
@@ -66,14 +68,14 @@ type Conn interface {
 	OffersHTTP1() bool
 	// Certificate returns the client's verified certificate, or nil.
 	Certificate() *x509.Certificate
-	// Established ends the handshake timeout. It fails if the client lacks the required TLS. copies is
-	// how often the transport holds a response in memory.
+	// Established ends the handshake timeout. It fails if TLS is required and the client has not
+	// used it. copies is the number of copies of a response that the transport holds in memory.
 	Established(copies int) error
 	// Authenticate checks a password and returns a token that any server accepts, and the user's header
 	// revision.
 	Authenticate(user, password string) (token string, revision znode.Zxid, err error)
-	// Client returns the client that a token identifies. Without a token, that is the user of the
-	// certificate, or the anonymous user. priority is that of the call, for a login that is new.
+	// Client returns the client that a token identifies. Without a token, that is the certificate's
+	// user, or the anonymous user. If the login is new, its memory is charged at priority.
 	Client(token string, priority budget.Priority) (Client, error)
 }
 
@@ -81,11 +83,11 @@ type Conn interface {
 type CallKind int
 
 const (
-	// ShortCall waits for no other client.
+	// ShortCall is a call that does not wait for another client.
 	ShortCall CallKind = iota
 	// LongCall is a stream.
 	LongCall
-	// LockWait waits for a lock or a leadership.
+	// LockWait is a call that waits for a lock or for leadership.
 	LockWait
 	// Renewals is a stream of lease renewals. It is admitted when other streams no longer are.
 	Renewals
@@ -99,7 +101,8 @@ type QuorumState int
 const (
 	// InQuorum includes the first seconds of an outage, in which requests are still accepted.
 	InQuorum QuorumState = iota
-	// QuorumLost means that requests are rejected, but an election or a restart may soon end that.
+	// QuorumLost means that requests are rejected, but an election or a restart may soon restore
+	// the quorum.
 	QuorumLost
 	// Isolated means that the outage has lasted so long that clients should try another server.
 	Isolated
@@ -108,19 +111,19 @@ const (
 // Client is one login on a connection. It is safe for concurrent use.
 type Client interface {
 	// Do runs an operation. A read is linearizable unless stale is set. A write that fails with
-	// [wire.CodeForgotten] may still take effect, once. quorumWait, at most [RequestTimeout], is how
-	// long it waits for a quorum that the server knows to be lost.
+	// [wire.CodeForgotten] may still take effect, at most once. quorumWait, at most
+	// [RequestTimeout], is how long Do waits if the server knows that the quorum is lost.
 	Do(ctx context.Context, op *kv.Op, stale bool, quorumWait time.Duration) (*kv.Result, Reservation, error)
 	// Quorum returns the state of the client's server.
 	Quorum() QuorumState
 	// LockedOut reports whether the client is anonymous although logins are required.
 	LockedOut() bool
-	// ChargeCall takes the memory for a [LongCall], [LockWait] or [Renewals] until release or the end
-	// of the connection. It fails if there is none.
+	// ChargeCall charges the memory for a [LongCall], [LockWait] or [Renewals] until release is
+	// called or the connection closes. It fails if no memory is available.
 	ChargeCall(CallKind) (release func(), err error)
-	// AwaitCall is like ChargeCall for the other kinds. If there is no memory, the call waits for up to
-	// [RequestTimeout] to take one of the semaphore slots, which its connection has paid for. It fails
-	// at once only if there is no memory to wait in either.
+	// AwaitCall is like ChargeCall for the other kinds. If no memory is available, the call waits
+	// for up to [RequestTimeout] to acquire the semaphore slots, whose memory is part of the
+	// connection's charge. It fails immediately only if even the memory for waiting is unavailable.
 	AwaitCall(ctx context.Context, kind CallKind, slots chan struct{}, requestBytes func() int) (release func(), err error)
 	// Admit waits until there is memory for a request. It fails if too many requests are waiting.
 	Admit(ctx context.Context, bytes int) (Admission, error)
@@ -128,10 +131,11 @@ type Client interface {
 	Reserve(ctx context.Context, bytes int) (Reservation, error)
 	// Revision returns the header revision of the client's keyspace, or 0 if it may use none.
 	Revision() znode.Zxid
-	// Share charges a response that other clients may be sending too. It is paid for once.
+	// Share charges a response that other clients may be sending too. Its bytes are counted only
+	// once.
 	Share(response []byte) Reservation
-	// Usage returns the index of the last applied entry, the estimated size of the data, and whether
-	// the cluster rejects more.
+	// Usage returns the index of the last applied entry, the estimated size of the data, and
+	// whether the cluster is full and rejects new data.
 	Usage() (index uint64, bytes int64, full bool, err error)
 	// Watch opens a stream of watches, which signals wake when it should be polled.
 	Watch(wake chan<- struct{}) Stream
@@ -139,7 +143,8 @@ type Client interface {
 
 // Admission is the memory of a request, which must be released when it has been served.
 type Admission interface {
-	// Received ends the time in which the client must keep sending if memory is short.
+	// Received reports that the request has been read, so the client can no longer be evicted for
+	// sending slowly.
 	Received()
 	Release()
 }
@@ -147,9 +152,11 @@ type Admission interface {
 // Reservation is the memory of a response, which must be released when it has been sent. It is nil
 // for a small response.
 type Reservation interface {
-	// Sending starts the time within which the client must read the response if memory is short.
+	// Sending reports that the response is being sent. If memory is short, the client may from now
+	// on be evicted for reading slowly.
 	Sending()
-	// Encoded replaces the estimate by the size of the response, if nothing else is kept of it.
+	// Encoded replaces the estimate with the encoded size. Call it only if the encoding is all that
+	// remains of the response in memory.
 	Encoded(bytes int)
 	// Sent records progress, which counts for all large responses of the connection.
 	Sent(bytes int)
@@ -158,18 +165,19 @@ type Reservation interface {
 
 // Stream is a group of watches. It is not safe for concurrent use, and must be closed.
 type Stream interface {
-	// Add starts a watch at a revision, or for 0 after the current one, which it returns.
+	// Add starts a watch at revision start, or after the current revision if start is 0. It also
+	// returns the current revision.
 	Add(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error)
 	// Start is like Add without a revision, for a request that arrived earlier. Requests that have
 	// arrived together share one barrier.
 	Start(span kv.Span, arrival Arrival) (*kv.Watch, znode.Zxid, error)
-	// Resume is like Add, for a watch that may come from a stream that has failed. If the server is
-	// full it fails with [wire.CodeBusy] for a while, so that the client tries another.
+	// Resume is like Add, for a watch that may come from a failed stream. If the server is full,
+	// Resume fails with [wire.CodeBusy] for a while, so that the client tries another server.
 	Resume(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error)
 	Remove(*kv.Watch)
 	// Poll returns the next events. A watch whose batch has an error is removed.
 	Poll() ([]kv.Batch, error)
-	// Progress returns the current revision, and calls visit with each watch that has all its events.
+	// Progress returns the current revision, and calls visit for each watch that is up to date.
 	Progress(visit func(*kv.Watch)) znode.Zxid
 	Close()
 }
