@@ -10,10 +10,10 @@
 //
 // # Names
 //
-// A name has ".~" for "/". Bytes up to "!" become "!" and two hex digits, and bytes from "}" onward
-// become "}" and two hex digits. The keys "." and ".." get a trailing "!". A key's version is one
-// higher than its node's. If the node "compacted" is empty, the revision is that of its own last
-// change.
+// In a node name, "/" is written as ".~". Bytes up to "!" become "!" and two hex digits, and bytes
+// from "}" onward become "}" and two hex digits. The keys "." and ".." get a trailing "!". A key's
+// version is one higher than its node's. If the node "compacted" is empty, the compaction revision
+// is that node's mzxid.
 //
 // # Changes through other protocols
 //

@@ -17,7 +17,8 @@ const (
 	KeysName, CompactedName = "keys", "compacted"
 )
 
-// Root returns the root of the keyspace for a namespace's members, or for "" of all other clients.
+// Root returns the root of the keyspace for a namespace's members, or for all other clients if
+// namespace is empty.
 func Root(namespace string) string {
 	if namespace == "" {
 		return defaultRoot
@@ -62,16 +63,16 @@ func At(root string) Space {
 	return Space{root + "/" + KeysName}
 }
 
-// Of returns the keyspace that path names a key of, if any.
+// Of returns the keyspace that contains path, and whether path is that of a key.
 func Of(path string) (s Space, ok bool) {
 	s.Keys = nodepath.Parent(path)
 	root, ok := strings.CutSuffix(s.Keys, "/"+KeysName)
 	return s, ok && IsRoot(root) && IsKey(nodepath.Name(path))
 }
 
-// HeadBytesMax bounds the [ChangeBytes] of a revision that response headers keep naming, because
-// servers must keep its events. It fits an overwrite of the largest value. Both are part of feature
-// level 13.
+// HeadBytesMax is the largest total [ChangeBytes] of a revision that response headers continue to
+// name. It is bounded because servers must retain that revision's events. It fits an overwrite of
+// the largest value. HeadBytesMax and ChangeBytes are part of feature level 13.
 const HeadBytesMax = 4 << 20
 
 // ChangeBytes estimates the size of a change to a key. Either version may be nil.
@@ -94,8 +95,8 @@ func (s Space) Lease(id int64) string { return znode.LeasePath(s.Keys, id) }
 // Compacted returns the path of the node that holds the compaction revision.
 func (s Space) Compacted() string { return nodepath.Join(nodepath.Parent(s.Keys), CompactedName) }
 
-// CompactedAt returns the revision in n, a version of the node at [Space.Compacted], or 0 for nil.
-// The node is writable over other protocols, and cannot compact beyond its own change.
+// CompactedAt returns the revision stored in n, a version of the node at [Space.Compacted], or 0 if
+// n is nil. Other protocols can write any value to the node, so the result is capped at its mzxid.
 func CompactedAt(n *znode.Node) znode.Zxid {
 	if n == nil {
 		return 0
@@ -131,9 +132,10 @@ func LeaseOf(path string, id int64) string {
 	return ""
 }
 
-// LockOf returns the path that stands for the etcd lock or election in which the node at path
-// contends, or "" if there is none. etcd's clients name such a key PREFIX/LEASE, with the ID of its
-// own lease in hexadecimal. The result is the path of the key "PREFIX/", which need not exist.
+// LockOf returns the path that represents the etcd lock or election for which the node at path
+// contends, or "" if there is none. etcd's clients name a contender's key PREFIX/LEASE, where LEASE
+// is the ID of the key's lease in hexadecimal. The result is the path of the key "PREFIX/", which
+// need not exist.
 func LockOf(path string, lease int64) string {
 	var digits [17]byte
 	lock, ok := strings.CutSuffix(path, string(strconv.AppendInt(digits[:0], lease, 16)))
@@ -152,13 +154,13 @@ func IsLock(path string) bool {
 	return ok
 }
 
-// Transient reports whether copies of the data must leave a node out. That includes a lease: its
-// holder could otherwise renew it, although the keys that it holds are gone.
+// Transient reports whether copies of the data must omit a node. That includes leases, because a
+// holder could otherwise renew its lease although the lease's keys are gone.
 func Transient(path string, kind znode.Kind) bool {
 	return kind == znode.Ephemeral || kind == znode.TTL && IsLease(path)
 }
 
-// Bytes up to low and from high onward are written as that byte and two hex digits. No escape starts
+// A byte <= low or >= high is escaped as low or high followed by two hex digits. No escape starts
 // with "~", so slash sorts after "." followed by anything, and before "0".
 const (
 	low, high = '!', '}'
@@ -186,8 +188,8 @@ func Name(key string) string {
 	return name.String()
 }
 
-// AppendKey appends the key of the node with that name. It returns false if [Name] yields that name
-// for no key.
+// AppendKey appends the key that a node name encodes. It returns false if name is not a possible
+// result of [Name].
 func AppendKey(key []byte, name string) ([]byte, bool) {
 	if name == "."+string(low) || name == ".."+string(low) {
 		return append(key, name[:len(name)-1]...), true
