@@ -43,7 +43,7 @@ const opFields, queryFields, compareFields = 13, 8, 8
 
 func (s Span) appendTo(b []byte) []byte { return wire.AppendString(wire.AppendString(b, s.Key), s.End) }
 
-// Decode is the reverse of [Op.Append]. opsMax limits the conditions and each branch of a
+// Decode is the inverse of [Op.Append]. opsMax limits the conditions and each branch of a
 // transaction. The result does not alias b.
 func Decode(b []byte, opsMax int) (Op, error) {
 	d := wire.NewDecoder(b)

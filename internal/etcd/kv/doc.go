@@ -16,12 +16,14 @@
 // prove that a range did not change. Otherwise the client gets etcd's compaction error; nothing is
 // ever skipped.
 //
-// A header names a revision that has no events, or the keyspace's latest change. The history keeps
-// that change until it evicts the next one, so a header is usable for as long as a new write.
+// A response header names either the keyspace's latest change or a revision without events. The
+// history keeps that change until it evicts the next one, so the revision in a header stays usable
+// for as long as that of a new write.
 //
-// An evicted revision still works if no restore, import or promotion has followed it, and the tree
-// and the record of package deletions show that nothing in the range has changed in the evicted part.
-// A watch gets the compaction error if it falls behind the history, or if one revision exceeds it.
+// An evicted revision is still usable if no restore, import or promotion has followed it, and if
+// the tree and the record of package deletions show that the range did not change in the evicted
+// part of the history. A watch gets the compaction error if it falls behind the history, or if a
+// single revision is larger than the history.
 //
 // # Leases
 //

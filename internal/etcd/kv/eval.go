@@ -48,7 +48,8 @@ func (e *evaluation) run(op *Op) (*Result, *znode.Error) {
 	return r, e.execute(op, r)
 }
 
-// choose selects the branches of op. As in etcd, even nested conditions see none of its writes.
+// choose evaluates the conditions of op and of its nested transactions, and selects their branches.
+// As in etcd, even nested conditions see none of op's writes.
 func (e *evaluation) choose(op *Op, r *Result) *znode.Error {
 	if op.Kind != Txn {
 		return nil
@@ -173,7 +174,8 @@ func (e *evaluation) pastOf(in interval, revision znode.Zxid) (past, *znode.Erro
 	}
 	if was, known := e.rewind(in, revision, &e.budget); known {
 		return was, nil
-	} else if e.budget < 0 && e.History.ArchivedSince(in.dir, revision) == 0 { // clients handle a compaction
+	} else if e.budget < 0 && e.History.ArchivedSince(in.dir, revision) == 0 {
+		// If there are archived changes, report a compaction instead, which clients handle.
 		return nil, in.tooWide()
 	}
 	return nil, &znode.Error{Code: CodeCompacted}

@@ -10,8 +10,9 @@ import (
 type Head struct {
 	Revision znode.Zxid
 
-	// Changed is set if Revision changed keys. Otherwise it is the revision after a change that
-	// cannot be described, such as a break in history, and below feature level 13 may not exist yet.
+	// Changed is set if Revision changed keys. Otherwise Revision follows a change that has no
+	// events, such as a break in history. Below feature level 13, such a revision may not exist
+	// yet.
 	Changed bool
 	Deleted []string // the paths of the keys that Revision deleted; immutable
 }
@@ -33,9 +34,10 @@ func (v *View) quietSince(revision znode.Zxid) bool {
 	return revision >= last || !v.Head.Changed && revision == last-1
 }
 
-// recoverStart finds the events of w's start revision in the tree, if the history has lost no others
-// for it, and moves w past them. The Go client and jetcd resume at the header of a watch's creation
-// until its first event, however long ago. It fails if w needs a previous version, which the tree lacks.
+// recoverStart reconstructs the events of w's start revision from the tree, and moves w past them.
+// The Go client and jetcd need that: until a watch's first event, they resume it at the revision of
+// its creation, however old. recoverStart fails if the history has lost later events for w, or if w
+// needs a previous version, which the tree lacks.
 func (w *Watch) recoverStart(v *View, start znode.Zxid, scanned *int) (events []Event, ok bool) {
 	in := w.interval
 	if !w.resumed || v.Head.Revision == 0 || start <= v.Floor {
@@ -91,8 +93,8 @@ func (w *Watch) needsPrevious(e Event) bool {
 	return w.PreviousOfPuts && e.New.Stat().Czxid != e.Revision
 }
 
-// deletedAt returns the paths that a revision has deleted, at least those in an interval. was describes
-// the interval at that revision.
+// deletedAt returns the paths that a revision deleted. The result covers the interval, and may
+// include other paths. was describes the interval at that revision.
 func (v *View) deletedAt(in interval, revision znode.Zxid, was past, budget *int) (paths []string, known bool) {
 	existed := func(path string) bool {
 		n, changed := was[path]
@@ -107,10 +109,12 @@ func (v *View) deletedAt(in interval, revision znode.Zxid, was past, budget *int
 		return nil, true
 	}
 	paths, known = v.Deletions.At(in.from, in.to, revision, budget)
-	return paths, known && !slices.ContainsFunc(paths, existed) // the record also lists changes of metadata
+	// The record also lists metadata changes, which leave the key in place.
+	return paths, known && !slices.ContainsFunc(paths, existed)
 }
 
-// resumeAt returns the revision that a compacted watch offers instead of next.
+// resumeAt returns the compaction revision to report for w, which could not continue at next. A new
+// watch can start at that revision.
 func (w *Watch) resumeAt(v *View, next znode.Zxid) znode.Zxid {
 	revision := max(v.CompactedAt(), v.History.KeysFloor(w.interval.dir)+1, v.Floor+1, v.Epoch)
 	if v.Head.Revision == 0 || w.foreign {

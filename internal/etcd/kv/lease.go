@@ -21,9 +21,9 @@ func (e *evaluation) lease(id int64) (*znode.Node, *znode.Error) {
 	return nil, nil
 }
 
-// LeaseDeadline returns the cluster time until which the TTL node n lives. If n is a lease, an election
-// at electedMS has restarted its TTL. Repeated elections must not keep a dead client's locks, so together
-// they add at most one TTL. n may be nil.
+// LeaseDeadline returns the cluster time at which the TTL node n expires. If n is a lease, an
+// election at electedMS restarts its TTL. Repeated elections must not keep a dead client's locks
+// alive, so together they add at most one TTL. n may be nil.
 func LeaseDeadline(n *znode.Node, electedMS int64) (deadlineMS int64, restarted bool) {
 	if n == nil || n.Kind() != znode.TTL {
 		return 0, false

@@ -37,7 +37,8 @@ const (
 // Kind is the kind of an [Op]. The values are part of the log format.
 type Kind uint8
 
-// The kinds, with the fields of [Op] that they use and the fields of [Result] that they set.
+// The kinds. Each comment lists the fields of [Op] that the kind uses and, after a semicolon, the
+// fields of [Result] that it sets.
 const (
 	Range   Kind = 1 // Span, Revision, Query; Nodes, Count, More
 	Put     Kind = 2 // Key, Value, Lease, KeepValue, KeepLease; Nodes has the previous version
@@ -96,7 +97,7 @@ type Op struct {
 	Value                []byte
 	Lease                int64
 	KeepValue, KeepLease bool
-	Revision             int64 // 0 is the current one
+	Revision             int64 // 0 means the current revision
 	TTL                  int64 // seconds
 	Query                Query
 	If                   []Compare

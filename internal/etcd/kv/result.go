@@ -9,7 +9,7 @@ import (
 
 // Result is the outcome of an [Op].
 type Result struct {
-	Revision  znode.Zxid // after the operation
+	Revision  znode.Zxid // header revision after the operation
 	Nodes     []*znode.Node
 	Count     int64 // keys in the span, regardless of the query
 	More      bool  // the query's limit has cut Nodes short
@@ -19,8 +19,8 @@ type Result struct {
 	Results   []Result
 }
 
-// Finish filters, sorts and cuts the ranges in r, the result of op, and estimates the memory of the
-// response. It needs no lock.
+// Finish filters, sorts and truncates the ranges in r, the result of op, and estimates the memory
+// of the response. It needs no lock.
 func (r *Result) Finish(op *Op) (bytes int) {
 	for i := range r.Results {
 		bytes += r.Results[i].Finish(&op.branch(r.Succeeded)[i])

@@ -21,11 +21,13 @@ type View struct {
 	History   *watch.Ring       // nil in Apply, because it differs between replicas
 	Deletions *deletions.Record // nil below feature level 11
 	Caller    *access.Caller
-	Revision  znode.Zxid // of the cluster; clients see [View.Header]
+	Revision  znode.Zxid // the cluster's zxid; clients see [View.Header]
 	Head      Head       // zero below feature level 12
-	Epoch     znode.Zxid // only Deletions knows whether earlier revisions may be another cluster's
+	// Epoch is the latest zxid that did not follow its predecessor. Earlier revisions may be
+	// another cluster's, which only Deletions can rule out.
+	Epoch     znode.Zxid
 	Floor     znode.Zxid // earlier revisions count as compacted
-	ClockMS   int64      // the cluster clock, padded like the touch time of a node
+	ClockMS   int64      // cluster clock, padded like a node's touch time
 	ElectedMS int64      // see [LeaseDeadline]
 }
 
@@ -143,7 +145,7 @@ func (v *View) permitNode(n *znode.Node) *znode.Error {
 	return nil
 }
 
-// CompactedAt returns the oldest revision that clients may still ask for.
+// CompactedAt returns the oldest revision that clients may still request.
 func (v *View) CompactedAt() znode.Zxid {
 	return max(keyspace.CompactedAt(v.Tree.Get(v.Compacted())), v.Floor)
 }
@@ -152,13 +154,14 @@ func (v *View) CompactedAt() znode.Zxid {
 // revision, or to nil if they were absent.
 type past map[string]*znode.Node
 
-// rewind returns the past of an interval at a revision. It returns false if the history has lost
-// changes to the interval, or may have, or if budget runs out.
+// rewind returns the [past] of an interval as of a revision. It returns false if the history may
+// have lost changes to the interval, or if budget runs out.
 func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool) {
 	if v.quietSince(revision) {
 		return past{}, true
 	}
-	// Proving that an interval was quiet visits its keys, which may be fewer than the old changes.
+	// Proving that an interval did not change requires visiting its keys. Prefer that if there are
+	// fewer keys than archived changes.
 	if int64(v.History.ArchivedSince(in.dir, revision)) > v.count(in) {
 		floor := v.History.Floor()
 		if was, ok := v.changedSince(in, floor, budget); ok && v.unchanged(in, revision, floor, was, budget) {
@@ -171,14 +174,15 @@ func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool
 		return nil, false
 	}
 	retained := revision >= max(floor, v.History.Start(in.dir))
-	watchable := revision > 0 && v.History.CoversKeys(in.dir, revision-1) // so no later change is evicted
+	// If a watch can start at revision, no later change has been evicted.
+	watchable := revision > 0 && v.History.CoversKeys(in.dir, revision-1)
 	return was, retained || watchable || v.History.Covers(in.dir, revision) || v.unchanged(in, revision, floor, was, budget)
 }
 
-// changedSince returns the past of an interval at a revision that is not below the keys' floor. It
-// returns false if budget runs out.
+// changedSince returns the [past] of an interval as of a revision, which must not be below the
+// history's KeysFloor. It returns false if budget runs out.
 func (v *View) changedSince(in interval, revision znode.Zxid, budget *int) (past, bool) {
-	const changedKeyCost = 4 // it is hashed and sorted
+	const changedKeyCost = 4 // a changed key is also hashed and sorted
 	was := past{}
 	for _, changes := range v.History.KeysSince(in.dir, revision) {
 		for c := range changes {
@@ -196,8 +200,9 @@ func (v *View) changedSince(in interval, revision znode.Zxid, budget *int) (past
 	return was, true
 }
 
-// unchanged reports whether the tree proves that no key in an interval changed between a revision
-// and until, which is the current revision or a floor of the history. was describes that point in time.
+// unchanged reports whether the tree proves that no key in an interval changed between revision and
+// until, which is the current revision or a floor of the history. was describes the interval as of
+// until.
 func (v *View) unchanged(in interval, revision, until znode.Zxid, was past, budget *int) bool {
 	if v.quietSince(revision) {
 		return true
@@ -242,8 +247,8 @@ func (v *View) unchanged(in interval, revision, until znode.Zxid, was past, budg
 	return above == in.dir && until < v.Revision && v.History.PzxidAtFloor(ancestor) <= revision
 }
 
-// scan returns the first needed keys of an interval at the point in time that was describes, and the
-// number of all keys. It takes the keys that it visits off budget.
+// scan returns up to needed keys from the start of an interval, as of the revision that was
+// describes, and the total number of keys in it. It subtracts the keys that it visits from *budget.
 func (v *View) scan(in interval, was past, needed int, budget *int) (nodes []*znode.Node, count int64, err *znode.Error) {
 	if err := v.permitInterval(in); err != nil {
 		return nil, 0, err

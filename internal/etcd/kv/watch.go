@@ -20,19 +20,19 @@ const unknownLast znode.Zxid = math.MaxUint64
 
 // Watch follows a span of keys.
 type Watch struct {
-	// These say which events need the key's previous version. Set them before the next Poll.
+	// These select the events that need the key's previous version. Set them before the next Poll.
 	PreviousOfPuts, PreviousOfDeletes bool
 
 	stream   *Stream
 	interval interval
-	slot     int // in its bucket of the index; removing another stream's watch can change it
+	slot     int // index in its bucket; removing another stream's watch can change it
 	removed  bool
 
-	next    znode.Zxid // it needs no events before this revision
-	last    znode.Zxid // no later revision has events for it so far
-	behind  bool       // it is in stream.behind; otherwise no event since next is undelivered
-	resumed bool       // next is the client's start revision, and was not checked yet
-	foreign bool       // next is a revision of another history
+	next    znode.Zxid // first revision whose events are still needed
+	last    znode.Zxid // latest revision so far that may have events for this watch
+	behind  bool       // in stream.behind; otherwise all events have been delivered
+	resumed bool       // next is the client's start revision and has not been checked yet
+	foreign bool       // next belongs to a different history
 }
 
 // Stream is a group of watches with one reader. Wake must not block.
@@ -41,19 +41,20 @@ type Stream struct {
 	behind []*Watch
 }
 
-// Batch is the next events of a watch. Each revision is complete.
+// A Batch holds the next events of a watch. It never splits a revision.
 type Batch struct {
 	Watch    *Watch
 	Events   []Event
-	Revision znode.Zxid // the watch has all events up to this one
+	Revision znode.Zxid // the watch has all events up to this revision
 
 	// Err ends the watch, which the caller must remove. For [CodeCompacted], Revision is where a new
 	// watch can start.
 	Err *znode.Error
 }
 
-// Event is a change of a key. Old is nil if it was created, and New if it was deleted. A
-// [Watch] that needs no previous version can rely only on the path of a deleted key.
+// An Event is a change to a key. Old is nil if the key was created, and New is nil if it was
+// deleted. If the [Watch] did not ask for previous versions, only the path of a deleted key's Old
+// is reliable.
 type Event struct {
 	Revision znode.Zxid
 	Old, New *znode.Node
@@ -67,8 +68,8 @@ func (b *Batch) Bytes() (bytes int) {
 	return bytes
 }
 
-// Index finds the watches that a change concerns. Each is filed under the longest prefix that all
-// its paths share. The zero value is empty.
+// An Index finds the watches that a change affects. Each watch is filed under the longest prefix
+// that all its paths share. The zero value is empty.
 //
 // Add and Remove need the shared state lock and must not run concurrently. The other methods
 // need the exclusive lock.
@@ -88,7 +89,7 @@ func (in interval) prefix() string {
 	return in.from[:n]
 }
 
-// Add starts a watch at a revision, or for 0 after the current one.
+// Add starts a watch at revision start, or after the current revision if start is 0.
 func (x *Index) Add(v *View, s *Stream, span Span, start znode.Zxid) (*Watch, *znode.Error) {
 	w := &Watch{stream: s, interval: v.interval(span), next: cmp.Or(start, v.Revision+1)}
 	if err := v.permitInterval(w.interval); err != nil {
@@ -149,8 +150,8 @@ func (x *Index) Notify(zxid znode.Zxid, changes []znode.Change) (watched bool) {
 	return watched
 }
 
-// wake makes those watches fall behind that a change of path concerns. It returns the ones that
-// transaction zxid has not woken yet. It does not modify the slice.
+// wake marks the watches that a change to path affects as behind. It returns the watches that
+// transaction zxid has not woken yet, and does not modify the slice.
 func wake(watches []*Watch, zxid znode.Zxid, path string) []*Watch {
 	woken := 0
 	for _, w := range watches {
@@ -185,8 +186,9 @@ func (x *Index) Rewind(zxid znode.Zxid) {
 	}
 }
 
-// Skip reports that revision next follows last. A client that awaits one in between got it from
-// another cluster, whose changes it would otherwise never find out about.
+// Skip reports that the revision has jumped from last to next. A watch that starts in between got
+// its revision from another cluster. It is ended as compacted, because its client would otherwise
+// never learn that it has missed changes.
 func (x *Index) Skip(last, next znode.Zxid) {
 	x.disown(func(w *Watch) bool { return last+1 < w.next && w.next < next })
 }
@@ -230,8 +232,8 @@ func (s *Stream) FarBehind(v *View) bool {
 	return false
 }
 
-// scansWithin reports whether w can catch up from at most *budget changes of the history, and takes
-// them off the budget.
+// scansWithin reports whether w can catch up by scanning at most *budget changes of the history,
+// and subtracts them from *budget.
 func (w *Watch) scansWithin(v *View, budget *int) bool {
 	if !v.History.CoversKeys(w.interval.dir, w.next-1) {
 		return false
@@ -321,7 +323,7 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 }
 
 // recover moves w past the changes that the history has evicted. It returns false if they may have
-// concerned w.
+// affected w.
 func (w *Watch) recover(v *View, scanned *int) bool {
 	covered := v.History.CoversKeys(w.interval.dir, w.next-1)
 	if covered && (!w.resumed || w.scansWithin(v, new(shortScanMax))) {
