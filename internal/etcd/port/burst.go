@@ -26,15 +26,15 @@ const burstBytes = 32 << 10
 // encoded is a message in the format of its stream.
 type encoded []byte
 
-// A burst is the responses for a batch of events.
+// A burst holds the encoded responses for a large batch of events.
 type burst struct {
 	ready     chan struct{} // closed when the other fields are set
 	responses []encoded
 	err       error
 }
 
-// burstKey determines the responses of a burst. A watch gets all events in its span or fails, so its
-// permissions do not matter.
+// A burstKey identifies the responses of a burst. It omits the watcher's permissions, because a
+// watch either gets all events in its span or fails.
 type burstKey struct {
 	request     [sha256.Size]byte // see [digestOf]
 	watchID     int64
@@ -57,7 +57,8 @@ type bursts struct {
 	pruneAt int
 }
 
-// get returns the burst for key. If it is new, the caller must make it ready.
+// get returns the burst for key. If it is new, the caller must fill it in and close its ready
+// channel.
 func (all *bursts) get(key burstKey) (_ *burst, isNew bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -76,7 +77,7 @@ func (all *bursts) get(key burstKey) (_ *burst, isNew bool) {
 	return b, true
 }
 
-// sharing is the memory of a burst's response. It keeps the burst alive for other watchers.
+// sharing is the reservation for a burst's response. It keeps the burst alive for other watchers.
 type sharing struct {
 	backend.Reservation
 	burst *burst
@@ -93,7 +94,7 @@ func (w *watchStream) sendBurst(ctx context.Context, watcher *watcher, batch *kv
 	if isNew {
 		done = w.encodeBurst(b, watcher, batch)
 	}
-	batch.Events = nil // a thousand watchers may be waiting for the first
+	batch.Events = nil // free them: a thousand watchers may be waiting for the encoding
 	select {
 	case <-b.ready:
 	case <-ctx.Done():
@@ -123,12 +124,13 @@ func (w *watchStream) sendBurst(ctx context.Context, watcher *watcher, batch *kv
 func (w *watchStream) encodeBurst(b *burst, watcher *watcher, batch *kv.Batch) (done func()) {
 	defer close(b.ready)
 	b.err = errBurstFailed // the result after a panic
-	// Other streams depend on the result, so the wait outlasts this one.
+	// Other streams depend on the result, so keep waiting even if this stream ends.
 	reservation, err := w.client.Reserve(w.closing, batch.Bytes())
 	if err != nil {
 		return func() {}
 	}
-	header := w.header(batch.Events[len(batch.Events)-1].Revision) // the current one would differ among watchers
+	// Use the last event's revision, because the current revision would differ among watchers.
+	header := w.header(batch.Events[len(batch.Events)-1].Revision)
 	events := watcher.eventsOf(batch, w.encoders)
 	defer w.encoders.acquire(len(events))()
 	marshal := proto.Marshal

@@ -25,11 +25,11 @@ import (
 // call is the context of a unary call.
 type call struct {
 	context.Context
-	reservation backend.Reservation // of its response; may be nil
+	reservation backend.Reservation // memory for the response; may be nil
 }
 
-// detach returns the context for operations whose results are not the response of a call, and so must
-// not keep their reservations while the call waits.
+// detach returns a context for intermediate operations, whose results are not the call's response.
+// Their reservations are released at once instead of being held while the call waits.
 func detach(ctx context.Context) context.Context {
 	if c, unary := ctx.(*call); unary {
 		return c.Context
@@ -58,7 +58,7 @@ func requiresLeader(ctx context.Context) bool {
 // clientOf returns the client that made a call.
 func clientOf(ctx context.Context) (backend.Client, error) { return logIn(ctx, budget.Connect) }
 
-// logIn is like clientOf, with the argument of [backend.Conn.Client].
+// logIn is like clientOf, but passes priority to [backend.Conn.Client].
 func logIn(ctx context.Context, priority budget.Priority) (backend.Client, error) {
 	token := metadataOf(ctx, rpctypes.TokenFieldNameGRPC)
 	if token == "" {
@@ -83,7 +83,8 @@ func do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, error) {
 	return result, err
 }
 
-// loginPriority lets a full server admit a client that deletes, revokes or renews, and puts nothing.
+// loginPriority returns the priority for a new login that runs op. Even a full server admits a
+// client that deletes, revokes or renews without putting anything.
 func loginPriority(op *kv.Op) budget.Priority {
 	var frees, adds bool
 	op.Each(func(op *kv.Op) {
@@ -139,7 +140,7 @@ func (p *Port) finish(method string, err error, panicked any) error {
 		return status.Error(codes.Internal, "coxswain: internal error; see the server log")
 	case err == nil:
 		return nil
-	case status.Code(err) == codes.Unimplemented: // from an embedded server
+	case status.Code(err) == codes.Unimplemented: // returned by an embedded Unimplemented*Server
 		return unimplemented(method)
 	}
 	return statusOf(err).Err()
@@ -148,8 +149,8 @@ func (p *Port) finish(method string, err error, panicked any) error {
 // messageOf accepts generated messages and those of the Lock and Election services.
 func messageOf(v any) proto.Message { return protoadapt.MessageV2Of(v.(protoadapt.MessageV1)) }
 
-// receive passes the requests of a stream to a channel, which is closed when the client has sent all
-// of them. Any other error cancels the returned context.
+// receive forwards the requests of a stream to a channel, which is closed at io.EOF. Any other
+// error cancels the returned context.
 func receive[T any](ctx context.Context, next func() (*T, error), capacity int) (<-chan *T, context.Context) {
 	requests := make(chan *T, capacity)
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -62,8 +62,8 @@ func (s clusterService) MemberList(ctx context.Context, _ *pb.MemberListRequest)
 	return response, nil
 }
 
-// clientURL returns the URL of a member's etcd port, or "". A member that is down keeps its last
-// one, or clients would drop it for good.
+// clientURL returns the URL of a member's etcd port, or "". For a member that is down it returns
+// the last known URL, because clients would otherwise drop the member permanently.
 func (p *Port) clientURL(s *health.Server) string {
 	if s.Report == nil {
 		last, _ := p.urls.Load(s.ID)
@@ -74,8 +74,9 @@ func (p *Port) clientURL(s *health.Server) string {
 	return s.Report.EtcdURL
 }
 
-// withHost completes the URL of a member that listens on all addresses. If its Raft address is on
-// loopback, it shares this server's host, which the client has reached at the given address.
+// withHost fills in the host in the URL of a member that listens on all addresses. It uses the host
+// of the member's Raft address. If that is a loopback address, the member runs on this server's
+// machine, so it uses the host of reached, the address that the client connected to.
 func withHost(text, raftAddr, reached string) string {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() != "" {
@@ -98,7 +99,7 @@ func reachedAddr(ctx context.Context) string {
 	return connOf(ctx).LocalAddr().String()
 }
 
-// learnURLs asks for the members' URLs until the port closes, so that they are known in an outage.
+// learnURLs polls the members' URLs until the port closes, so that they are known during an outage.
 func (p *Port) learnURLs() {
 	const interval = 10 * time.Second
 	for sleep.For(p.closing, interval) == nil {

@@ -11,15 +11,17 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
 
-// callsMax bounds each kind of call on a connection. gRPC's own limit would queue calls in the client,
-// behind others that may never return: etcd3 for Node has a stream for each lease.
+// callsMax bounds the concurrent calls of each kind on a connection. gRPC's own limit would queue
+// calls in the client, behind others that may never return: etcd3 for Node has a stream for each
+// lease.
 const callsMax = 100_000
 
-// allowances are how many calls of each kind a connection has without a charge. Kinds are counted
-// apart, so that lock waiters cannot keep a client from unlocking or from renewing its lease.
+// allowances lists how many concurrent calls of each kind a connection may make without a charge.
+// Kinds are counted separately, so that lock waiters cannot keep a client from unlocking or from
+// renewing its lease.
 var allowances = [...]struct {
 	free    int32
-	unknown int32 // without a valid login; a client that replaces its token makes many at once
+	unknown int32 // limit without a valid login; replacing a token causes many such calls
 	login   budget.Priority
 }{
 	backend.ShortCall: {16, 1024, budget.Connect},
@@ -47,11 +49,11 @@ func kindOf(method string, streaming bool) backend.CallKind {
 // calls are the calls of one kind on a connection.
 type calls struct {
 	count atomic.Int32
-	free  chan struct{} // a semaphore for those without a charge
+	free  chan struct{} // semaphore for the calls without a charge
 }
 
-// enter counts a call until leave, and charges it to the memory budget unless it is free. A unary call
-// may wait, for which requestBytes must return the size of its request.
+// enter counts a call until leave is called, and charges it to the memory budget unless it is free.
+// A unary call may have to wait for memory, so requestBytes must return the size of its request.
 func enter(ctx context.Context, kind backend.CallKind, requestBytes func() int) (leave func(), err error) {
 	c := &connOf(ctx).calls[kind]
 	release, err := c.admit(ctx, kind, c.count.Add(1), requestBytes)
@@ -81,7 +83,7 @@ func (c *calls) admit(ctx context.Context, kind backend.CallKind, n int32, reque
 	}
 	switch {
 	case err != nil && n <= allowances[kind].unknown:
-		return func() {}, nil // the method reports it, if it needs a login
+		return func() {}, nil // the method itself fails if it needs a login
 	case err != nil:
 		return nil, err
 	case kind == backend.ShortCall || kind == backend.Release:

@@ -43,14 +43,14 @@ func countMessages(data []byte, d protoreflect.MessageDescriptor, depth int) (co
 	return count
 }
 
-// lineBreaks removes the line breaks from JSON strings, and steps over escaped backslashes.
+// lineBreaks removes escaped line breaks from JSON strings, and preserves escaped backslashes.
 var lineBreaks = strings.NewReplacer(`\\`, `\\`, `\n`, "", `\r`, "")
 
 // unmarshalJSON ignores unknown fields, which newer clients send, but rejects unknown enum names.
 // protojson would ignore those too, so that a misspelled comparison would test something else. It
 // also rejects rounded numbers.
 func unmarshalJSON(text []byte, m proto.Message) error {
-	if bytes.Count(text, []byte("{")) > messagesMax { // keys and values are in base64
+	if bytes.Count(text, []byte("{")) > messagesMax { // keys and values are base64, without braces
 		return rpctypes.ErrGRPCTooManyOps
 	}
 	// Ruby's and Perl's encoders wrap base64 in lines. Only a login has strings that are not base64.
@@ -112,8 +112,8 @@ func checkField(d *json.Decoder, fields protoreflect.FieldDescriptors) error {
 	return checkValue(d, field.Message(), field.Enum())
 }
 
-// isRounded reports whether a number of more than 14 digits omits some, as Lua writes it. A rounded
-// revision would make a watch skip events.
+// isRounded reports whether number has more than 14 digits and is written in scientific notation
+// that omits some of them, as Lua does. A rounded revision would make a watch skip events.
 func isRounded(number string) bool {
 	mantissa, _, scientific := strings.Cut(strings.ToLower(number), "e")
 	value, _ := strconv.ParseFloat(number, 64) // protojson has accepted it

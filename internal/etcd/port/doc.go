@@ -14,15 +14,15 @@
 //
 // # Memory
 //
-// A connection's charge covers 16 calls, 2 streams or lock waiters, and 1 renewal stream. Each
-// further call takes 12 KiB, each stream or waiter 24 KiB, and each renewal stream 32 KiB. At the
-// memory limit, renewals, deletes and resumed watches are accepted longest. At the connection
-// limit, connections that have not logged in give way.
+// A connection's charge covers 16 short calls, 16 deletes or releases, 2 streams, 1 lock waiter and
+// 1 renewal stream. Each further call takes 12 KiB, each stream or waiter 24 KiB, and each renewal
+// stream 32 KiB. At the memory limit, renewals, deletes and resumed watches are the last to be
+// rejected. At the connection limit, connections that have not logged in are evicted.
 //
-// A call that gets no memory waits for up to 7 s to become one of its connection's 16. Meanwhile it
-// takes 8 KiB and its unread request from the memory for input, of which a full server has about
-// 1/64 of its limit. It is rejected at once if that is used up, or if the namespace's unread
-// responses are about to be evicted. Streams and lock waiters do not wait.
+// A call that gets no memory waits for up to 7 s for one of its connection's 16 free slots.
+// Meanwhile 8 KiB and its unread request are charged to the memory for input, which on a full
+// server is about 1/64 of the limit. The call is rejected at once if that is used up, or if the
+// namespace's unread responses are about to be evicted. Streams and lock waiters do not wait.
 //
 // Requests of 16 KiB or more and responses of 4 KiB or more wait for memory. A waiting request
 // takes 64 KiB, and is rejected if that does not fit either. A client that stops sending or reading
@@ -51,8 +51,8 @@
 // after 30 s more.
 //
 // etcd's Go client makes 100 attempts at a read, grant or revocation. After 13 retries of one call
-// have failed here, the port assumes that the client has no better server and holds further ones:
-// for up to 1 s each during those 30 s, and then for 7 s as on etcd.
+// have failed here, the port assumes that the client has no better server and delays further
+// attempts: for up to 1 s each during the first 30 s of the outage, and then for 7 s as on etcd.
 //
 // Repeated revocations of one lease always count as retries. Other retries are recognized by their
 // timing (see retries.go), and are held for at most two minutes from the first hold. Identical calls
@@ -76,23 +76,25 @@
 // to level 12 or 13, a break in history, or a write that deletes over 256 KiB of key names or
 // changes over 4 MiB.
 //
-// A header's revision works for reads and watches, with prev_kv, until the next change to a key has
-// left the history. That takes up to 16 MiB more for all namespaces; beyond that, the largest
-// revision expires. The revision of a write that changes over 4 MiB lasts only while it is in the
-// history; later headers name the next one.
+// A header's revision works for reads and watches, including prev_kv, until the next change to a
+// key has left the history. Retaining these revisions takes up to 16 MiB in addition to the
+// history, for all namespaces together; beyond that, the largest one expires. The revision of a
+// write that changes over 4 MiB is usable only while it is in the history; later headers name the
+// next revision.
 //
-// A watch can start before the history at the last change to its range, as idle clients do when
-// they reconnect, unless it needs that change's prev_kv. One that requests progress notifications
-// gets one every minute, and resumes from the latest.
+// A watch can start at the last change to its range even if that has left the history, unless it
+// needs that change's prev_kv. Idle clients do so when they reconnect. A watch that requests
+// progress notifications gets one every minute, and resumes from the latest.
 //
 // Creating a watch without a start revision takes one round trip to a quorum, shared by requests
 // that arrive together. The watch also sees the writes that its server received after the request.
 // As in etcd, the Go client resumes a watch that has had no event at the revision of its created
 // response, so after a reconnect it can report the change with that revision.
 //
-// Changes to keys outlast the rest of the history; package watch has the rule. A read at such a
-// revision gets the compaction error if it would visit too many changes. --history-age limits their
-// age too. A snapshot does not record it, so after loading one they can last up to that long again.
+// Changes to keys are retained longer than the rest of the history; see package watch. A read at
+// such a revision gets the compaction error if it would visit too many changes. --history-age also
+// limits their age. A snapshot does not record ages, so after one is loaded they can last up to
+// that long again.
 //
 // The recent changes in a snapshot are at most 8 MiB larger than the data, and number up to 65,536.
 // Older changes to keys follow until the keys' changes have that size too. These limits grow with a

@@ -15,13 +15,13 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Locks and elections use the layout of etcd's concurrency package, so they exclude its clients:
-// each contender puts NAME/LEASE, and the key with the lowest creation revision wins.
+// Locks and elections use the layout of etcd's concurrency package, so they interoperate with its
+// clients: each contender puts NAME/LEASE, and the key with the lowest creation revision wins.
 
 // defaultLeaseTTL applies to a contender that names no lease, in seconds.
 const defaultLeaseTTL = 60
 
-// etcd's errors.
+// These errors have the same text as etcd's.
 var (
 	errExpired   = errors.New("mutex: session is expired")
 	errNotLeader = errors.New("election: not leader")
@@ -62,7 +62,8 @@ func (p *Port) campaign(ctx context.Context, r *campaignRequest) (*campaignRespo
 	r.Lease = granted.ID
 	won, err := p.contend(ctx, r)
 	if err != nil {
-		_, _ = do(context.WithoutCancel(ctx), &kv.Op{Kind: kv.Revoke, Lease: r.Lease}, false) // or it expires
+		// If the revocation fails, the lease expires.
+		_, _ = do(context.WithoutCancel(ctx), &kv.Op{Kind: kv.Revoke, Lease: r.Lease}, false)
 	}
 	return won, err
 }
@@ -77,8 +78,9 @@ func (p *Port) contend(ctx context.Context, r *campaignRequest) (*campaignRespon
 	r.Value = nil
 	releaseRequest(ctx)
 	created := int64(put.Revision)
-	// Several calls may share the key, and one must not delete what another was granted. So only the
-	// latest withdraws it, and only while it waits, unless it is the only one.
+	// Several calls may share the key, and one must not delete a lock that another was granted. So
+	// only the latest call withdraws the key. If the key existed before this call, it is withdrawn
+	// only while it is not first in the queue.
 	withdraw := kv.Op{Kind: kv.Txn, If: keyIs(key, kv.FieldMod, int64(put.Revision)), Then: []kv.Op{{Kind: kv.Delete, Span: kv.Span{Key: key}}}}
 	if len(put.Nodes) > 0 {
 		created = kv.FieldCreate.Of(put.Nodes[0])
@@ -100,17 +102,18 @@ func (p *Port) contend(ctx context.Context, r *campaignRequest) (*campaignRespon
 		}
 	}
 	if p.closing.Err() == nil { // otherwise the client retries elsewhere
-		_, _ = do(context.WithoutCancel(ctx), &withdraw, false) // or the key lasts as long as its lease
+		// If the withdrawal fails, the key lasts as long as its lease.
+		_, _ = do(context.WithoutCancel(ctx), &withdraw, false)
 	}
 	return nil, err
 }
 
-// cutOffWaitMax is how long a waiter stays on a server without a quorum. A majority elsewhere may have
-// granted it the lock, which then blocks everyone else.
+// cutOffWaitMax is how long a waiter stays on a server without a quorum. The majority may have
+// granted it the lock meanwhile, which would block all other contenders.
 const cutOffWaitMax = 30 * time.Second
 
-// follow passes the events of spans to visit until it is done. It also returns nil if events were
-// lost, after which the caller must read the keys again.
+// follow passes the events of spans to visit until visit returns true or an error. It also returns
+// nil if events were lost, after which the caller must read the keys again.
 func (p *Port) follow(ctx context.Context, spans []kv.Span, start znode.Zxid, visit func(kv.Event) (done bool, _ error)) error {
 	client, err := clientOf(ctx)
 	if err != nil {
@@ -145,7 +148,7 @@ func (p *Port) follow(ctx context.Context, spans []kv.Span, start znode.Zxid, vi
 		}
 		for _, b := range batches {
 			if b.Err != nil {
-				return nil // reading again repeats any error but a compaction
+				return nil // the caller's next read repeats any error except a compaction
 			}
 			for _, e := range b.Events {
 				if done, err := visit(e); done || err != nil {
@@ -206,7 +209,7 @@ func (p *Port) observe(r *campaignRequest, stream grpc.ServerStream) error {
 	if err != nil {
 		return err
 	}
-	var leader *znode.Node // as last sent
+	var leader *znode.Node // the last leader sent
 	send := func(n *znode.Node, revision znode.Zxid) error {
 		if leader != nil && leader.Path() == n.Path() && leader.Stat().Mzxid == n.Stat().Mzxid {
 			return nil

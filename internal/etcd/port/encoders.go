@@ -11,7 +11,8 @@ type encoders chan struct{}
 
 func newEncoders() encoders { return make(encoders, max(runtime.GOMAXPROCS(0)/2, 1)) }
 
-// acquire waits until the caller may encode so many events. It must not block before it calls release.
+// acquire waits until the caller may encode the given number of events. The caller must not block
+// before it calls release.
 func (e encoders) acquire(events int) (release func()) {
 	if events <= fewEvents {
 		return func() {}

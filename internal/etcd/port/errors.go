@@ -15,7 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// etcdErrors are the failures that etcd has too.
+// etcdErrors maps error codes to their etcd equivalents.
 var etcdErrors = map[wire.Code]error{
 	wire.Code(kv.CodeKeyNotFound):    rpctypes.ErrGRPCKeyNotFound,
 	wire.Code(kv.CodeLeaseNotFound):  rpctypes.ErrGRPCLeaseNotFound,
@@ -32,11 +32,12 @@ var etcdErrors = map[wire.Code]error{
 	wire.CodeDraining:                rpctypes.ErrGRPCStopped,
 }
 
-// ownCodes classify the other failures. The default is FailedPrecondition, which clients do not retry.
+// ownCodes maps the remaining error codes to gRPC codes. The default is FailedPrecondition, which
+// clients do not retry.
 var ownCodes = map[wire.Code]codes.Code{
 	wire.CodeQuotaExceeded: codes.ResourceExhausted,
 	wire.CodeTooMany:       codes.ResourceExhausted,
-	wire.CodeThrottled:     codes.Unavailable, // by a switch-over
+	wire.CodeThrottled:     codes.Unavailable, // read-only during a switch-over
 	wire.CodeBusy:          codes.Unavailable,
 	wire.CodeUnimplemented: codes.Unimplemented,
 }
@@ -63,7 +64,7 @@ func statusOf(err error) *status.Status {
 	return status.New(cmp.Or(ownCodes[code], codes.FailedPrecondition), "coxswain: "+text)
 }
 
-// alternatives are keyed by a prefix of the method's name.
+// alternatives lists advice for unsupported methods, by prefix of the method name.
 var alternatives = [][2]string{
 	{"Member", "use coxswain members"},
 	{"MoveLeader", "a server transfers leadership when it stops"},

@@ -29,7 +29,8 @@ func newHTTPServer(handler http.Handler) *http.Server {
 			MaxConcurrentStreams: httpStreamsMax, MaxReadFrameSize: partBytes,
 			SendPingTimeout: pingAfter, PingTimeout: ioTimeout,
 			MaxReceiveBufferPerStream: backend.UnreadBytesMax,
-			// Requests that wait for memory must not use up the window of those that hold it.
+			// Requests that wait for memory must not fill the connection's window, which would
+			// block the requests that already hold memory.
 			MaxReceiveBufferPerConnection: httpStreamsMax * backend.UnreadBytesMax,
 		},
 	}

@@ -21,7 +21,7 @@ import (
 // admission is the memory of a request. The zero value holds none, as for a small request.
 type admission struct{ held backend.Admission }
 
-// admissionKey finds the admission of a unary call in its context.
+// admissionKey is the context key for the admission of a unary call.
 type admissionKey struct{}
 
 // await waits until there is memory for size bytes.
@@ -46,7 +46,8 @@ func (a *admission) release() {
 	}
 }
 
-// releaseRequest is for a unary call that has dropped its request's data and may now wait long.
+// releaseRequest releases the memory of a unary call's request early. It is for a call that has
+// dropped the request's data and may now wait for a long time.
 func releaseRequest(ctx context.Context) {
 	if a, ok := ctx.Value(admissionKey{}).(*admission); ok {
 		a.release()

@@ -31,7 +31,7 @@ import (
 )
 
 const (
-	// jsonBytesMax leaves room for base64.
+	// jsonBytesMax limits a JSON request. It allows for the overhead of base64.
 	jsonBytesMax = 2 * receiveBytesMax
 
 	// jsonCopies is the memory that encoding a response takes, as a multiple of its data.
@@ -62,8 +62,8 @@ func (p *Port) addRoutes(desc *grpc.ServiceDesc, service any) {
 	}
 }
 
-// pathsOf returns the paths that the API module declares for a method. The services that it lacks
-// use their names.
+// pathsOf returns the URL paths that etcd's API module declares for a method. For a service that
+// the module lacks, it derives the path from the service and method names.
 func pathsOf(service, method string) (paths []string) {
 	d, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service + "." + method))
 	if err != nil {
@@ -95,7 +95,8 @@ func (p *Port) serveJSON(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	s := newJSONStream(ctx, w, r.Body, r.ContentLength)
 	s.encoders = p.encoders
-	_ = s.control.SetReadDeadline(time.Now().Add(jsonReadTimeout)) // on failure, so does the read
+	// If this fails, so does the read.
+	_ = s.control.SetReadDeadline(time.Now().Add(jsonReadTimeout))
 	s.multiplexed = r.ProtoMajor == 2
 	route, known := p.routes[olderPaths.Replace(r.URL.Path)]
 	leave, err := enter(ctx, kindOf(route.method, route.stream != nil), func() int { return s.size })
@@ -148,9 +149,9 @@ type jsonStream struct {
 	reading sync.Mutex    // held during a read, which may outlast the handler
 	decoder *json.Decoder // reads from s; nil once the request is over
 	body    io.Reader
-	size    int // bounds a message
+	size    int // upper bound on the size of a message
 
-	// Of the current message:
+	// State of the current message.
 	admission
 	read     int
 	rejected error
@@ -191,7 +192,7 @@ func (s *jsonStream) awaitMemory() error {
 	if s.streaming {
 		return s.await(s.ctx, s.size)
 	}
-	_ = s.control.SetReadDeadline(time.Time{}) // on failure, so does the next call
+	_ = s.control.SetReadDeadline(time.Time{}) // if this fails, so does the call below
 	err := s.await(s.ctx, s.size)
 	return cmp.Or(err, s.control.SetReadDeadline(time.Now().Add(jsonReadTimeout)))
 }
@@ -204,13 +205,13 @@ func (s *jsonStream) serveUnary(r route, intercept grpc.UnaryServerInterceptor) 
 		if err := s.RecvMsg(request); err != nil && err != io.EOF {
 			return err
 		}
-		// Only a body that was read to its end lets the server notice a client that hangs up.
+		// net/http notices a client's disconnect only after the body was read to its end.
 		if _, err := s.decoder.Token(); err != io.EOF {
 			return cmp.Or(s.rejected, status.Error(codes.InvalidArgument, "coxswain: the body must be one JSON object"))
 		}
 		s.received()
-		s.decoder = nil                               // and its buffer
-		return s.control.SetReadDeadline(time.Time{}) // a lock may take any time
+		s.decoder = nil                               // frees its buffer
+		return s.control.SetReadDeadline(time.Time{}) // a lock call may wait indefinitely
 	}, intercept)
 	if err != nil {
 		return err
@@ -222,7 +223,7 @@ func (s *jsonStream) serveUnary(r route, intercept grpc.UnaryServerInterceptor) 
 func (s *jsonStream) beginStream() (end func()) {
 	s.streaming = true
 	if !s.multiplexed {
-		_ = s.control.EnableFullDuplex() // HTTP/1 supports it
+		_ = s.control.EnableFullDuplex() // cannot fail over HTTP/1
 		s.w.Header().Set("Connection", "close")
 	}
 	return func() {
@@ -267,7 +268,8 @@ func (s *jsonStream) SendMsg(m any) error {
 		defer r.Release()
 		r.Sending()
 		response := &s.response
-		if !s.multiplexed { // the connection splits the message, so that it remains one chunk
+		// Over HTTP/1, conn.Write reports the progress, so that the message remains one chunk.
+		if !s.multiplexed {
 			response = &connOf(s.ctx).response
 		}
 		m, *response = r.message, r.Reservation
@@ -316,7 +318,8 @@ func marshalJSON(m proto.Message, asResult bool) ([]byte, error) {
 	return text.Bytes(), err
 }
 
-// write sends one message. In a stream that is one line, and one chunk, which some clients rely on.
+// write sends one message. In a stream, each message is one line and one HTTP chunk, which some
+// clients rely on.
 func (s *jsonStream) write(text []byte) error {
 	s.sent = true
 	_ = s.control.SetWriteDeadline(time.Now().Add(budget.PauseMax))
@@ -347,5 +350,5 @@ func (s *jsonStream) fail(failure *status.Status) {
 	if s.streaming {
 		text = append(text, '\n')
 	}
-	_ = s.write(text) // the client is gone
+	_ = s.write(text) // fails only if the client is gone
 }

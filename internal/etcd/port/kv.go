@@ -47,7 +47,7 @@ func (s kvService) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*
 }
 
 func (s kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	// Conditions alone cannot ask for stale data.
+	// A transaction is serializable only if it has operations and all are serializable ranges.
 	ops := slices.Concat(r.Success, r.Failure)
 	stale := len(ops) > 0 && !slices.ContainsFunc(ops, func(op *pb.RequestOp) bool { return !op.GetRequestRange().GetSerializable() })
 	return serve(ctx, s.Port, r, stale, s.checkedTxnOp, txnResponse)
@@ -77,7 +77,7 @@ func keyOf(n *znode.Node) []byte {
 	return key
 }
 
-// keyValue returns nil if n is nil.
+// keyValue converts a node to a key-value pair. It returns nil if n is nil.
 func keyValue(n *znode.Node) *mvccpb.KeyValue {
 	if n == nil {
 		return nil

@@ -40,7 +40,7 @@ func (s leaseService) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest)
 	return &pb.LeaseRevokeResponse{Header: s.header(result.Revision)}, nil
 }
 
-// LeaseKeepAlive renews the leases whose requests have arrived in one write. A client sends all its
+// LeaseKeepAlive renews leases, batching the queued requests into one write. A client sends all its
 // renewals on one stream, and could not keep thousands of leases alive with a commit for each.
 func (s leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	requests, ctx := receive(stream.Context(), stream.Recv, kv.OpsMax)

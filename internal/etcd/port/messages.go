@@ -8,8 +8,9 @@ import (
 	"google.golang.org/grpc"
 )
 
-// etcd publishes the Lock and Election services only in its server module, which would bring all of
-// its dependencies. Package protobuf derives these messages from their tags.
+// etcd publishes the Lock and Election services only in its server module, and importing that would
+// pull in all of its dependencies. The messages are therefore declared here, and package protobuf
+// derives their descriptors from the struct tags.
 
 // message makes a struct a protoadapt.MessageV1. Messages are never reused or printed.
 type message struct{}

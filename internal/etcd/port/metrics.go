@@ -16,7 +16,7 @@ type Metrics struct {
 	// Permit returns the reason why a client may not read the metrics, or nil. certificate is the
 	// client's verified one, or nil.
 	Permit func(local, remote net.Addr, certificate *x509.Certificate) error
-	// Write writes them in Prometheus's text format.
+	// Write writes the metrics in Prometheus's text format.
 	Write func(io.Writer)
 }
 

@@ -26,8 +26,8 @@ func withReservation(message any, r backend.Reservation) any {
 	return reserved{message, r}
 }
 
-// send queues m, which may be [reserved], and calls done once gRPC has written or dropped it. That
-// takes as long as the client likes, and may never happen if the connection closes.
+// send queues m, which may be [reserved], and calls done once gRPC has written or dropped it. A
+// slow client can delay that indefinitely, and it may never happen if the connection closes.
 func send(stream grpc.ServerStream, m any, done func()) error {
 	q := &queued{done: done}
 	if r, ok := m.(reserved); ok {
@@ -47,7 +47,8 @@ type outgoing struct {
 	queued  *queued
 }
 
-// queued is a message in gRPC's queue. It poses as a buffer pool to learn when the message is freed.
+// queued is a message in gRPC's queue. It implements mem.BufferPool so that gRPC calls Put when it
+// frees the message.
 type queued struct {
 	mem.NopBufferPool
 	reservation backend.Reservation // may be nil
@@ -65,7 +66,8 @@ func (q *queued) Put(*[]byte) {
 	q.done()
 }
 
-// emptyBuffer ends each encoding. gRPC only returns buffers above 1 KiB to their pool.
+// emptyBuffer is appended to each encoded message to detect when it is freed. It needs capacity
+// because gRPC returns only buffers above 1 KiB to their pool.
 var emptyBuffer = make([]byte, 0, 2<<10)
 
 type codec struct{ encoding.CodecV2 }
@@ -104,13 +106,13 @@ func (p progress) Put(part *[]byte) { p.reservation.Sent(len(*part)) }
 // queuedMessageBytes is the memory of a queued message besides its encoding.
 const queuedMessageBytes = 256
 
-// budgetedStream reads within the memory budget, and bounds the small messages in gRPC's queue, which
-// would otherwise take 64 KiB of them from each stream.
+// budgetedStream reads within the memory budget, and bounds the small messages in gRPC's queue,
+// which would otherwise buffer 64 KiB of them per stream.
 type budgetedStream struct {
 	grpc.ServerStream
 	in      *input
 	queued  atomic.Int64  // bytes without a reservation
-	written chan struct{} // capacity 1: queued has fallen
+	written chan struct{} // capacity 1; signaled when queued decreases
 }
 
 func (s *budgetedStream) RecvMsg(m any) error {

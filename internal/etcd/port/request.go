@@ -18,7 +18,7 @@ var (
 		pb.RangeRequest_MOD: kv.FieldMod, pb.RangeRequest_VALUE: kv.FieldValue,
 	}
 
-	// etcd takes such a condition for true, which would unguard a write.
+	// etcd treats an unknown comparison as true, which would leave a write unguarded.
 	errUnknownCompare = status.Error(codes.InvalidArgument, "coxswain: unknown target or result in a comparison")
 )
 
@@ -131,8 +131,9 @@ type footprint struct {
 	deletes []kv.Span
 }
 
-// footprintOf returns what a transaction may write, or false if one of its executions may put a key
-// that it also puts or deletes elsewhere. The order of the kinds makes it as lenient as etcd.
+// footprintOf returns what a transaction may write. It returns false if some execution may put a
+// key that it also puts or deletes elsewhere. Checking deletes, nested transactions and puts in
+// that order makes it exactly as lenient as etcd.
 func footprintOf(txn *kv.Op) (either footprint, ok bool) {
 	either.puts = map[string]bool{}
 	for _, branch := range [...][]kv.Op{txn.Then, txn.Else} {

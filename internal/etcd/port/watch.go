@@ -45,9 +45,9 @@ type watchService struct {
 // watcher is one watch of a stream.
 type watcher struct {
 	*pb.WatchCreateRequest
-	digest [sha256.Size]byte // of the request
+	digest [sha256.Size]byte // digestOf the request
 	watch  *kv.Watch
-	quiet  bool // it has had no events since the last progress interval began
+	quiet  bool // no events since the last progress interval began
 }
 
 // watchStream is the state of one Watch call.
@@ -56,14 +56,14 @@ type watchStream struct {
 	out     pb.Watch_WatchServer
 	wake    chan struct{}
 	client  backend.Client // nil until the first watch
-	watches backend.Stream // likewise
+	watches backend.Stream // nil until the first watch
 
 	byID           map[int64]*watcher
 	byWatch        map[*kv.Watch]*watcher
 	nextID         int64
 	progressWanted bool
 	loginFailed    bool
-	resumed        bool // a watch without a revision was requested, which clients do after resuming
+	resumed        bool // resumption is over: the client has requested a watch without a revision
 }
 
 func (s watchService) Watch(out pb.Watch_WatchServer) error {
@@ -74,8 +74,8 @@ func (s watchService) Watch(out pb.Watch_WatchServer) error {
 		}
 	}()
 	err := w.run()
-	// Clients abandon their watches on etcd's "no leader", which only those that require one expect.
-	// On any other Unavailable they resume at the next server.
+	// Clients abandon their watches on etcd's "no leader" error, which only clients that require a
+	// leader expect. On any other Unavailable error they resume at the next server.
 	if failed, ok := err.(*znode.Error); ok && wire.Code(failed.Code) == wire.CodeNoQuorum && !requiresLeader(out.Context()) {
 		return status.Error(codes.Unavailable, "coxswain: "+failed.Detail)
 	}
@@ -120,15 +120,17 @@ func (w *watchStream) run() (err error) {
 	return err
 }
 
-// leaves reports whether the stream ends when its server loses the quorum. As in etcd, most wait,
-// because many clients never resume a watch. Those for Go and Node do, on another server.
+// leaves reports whether the stream ends when its server loses the quorum. As in etcd, most streams
+// stay open, because many clients never resume a watch. The Go and Node clients do resume, on
+// another server.
 func (w *watchStream) leaves() bool {
 	agent := metadataOf(w.out.Context(), "user-agent")
 	return requiresLeader(w.out.Context()) || strings.Contains(agent, "grpc-go") || strings.Contains(agent, "grpc-node")
 }
 
-// outlasts waits a moment if err is due to a lost quorum and the client would not retry. It
-// reports whether to try again. Only a stream with other watches stays on an isolated server.
+// outlasts reports whether to retry creating a watch after err, and if so pauses first. It retries
+// if err is due to a lost quorum and the client would not retry by itself. On an isolated server,
+// it retries only if the stream has other watches.
 func (w *watchStream) outlasts(err error) bool {
 	if statusOf(err).Code() != codes.Unavailable || w.leaves() || w.server.Status().Err == nil {
 		return false
@@ -160,7 +162,7 @@ func (w *watchStream) create(r *pb.WatchCreateRequest, arrival backend.Arrival) 
 		return w.out.Send(&pb.WatchResponse{Header: w.currentHeader(), WatchId: noWatch, Created: true, Canceled: true, CancelReason: reason})
 	}
 	span := kv.Span{Key: cmp.Or(string(r.Key), "\x00"), End: string(r.RangeEnd)}
-	switch { // with etcd's reasons
+	switch { // the reasons are etcd's
 	case r.StartRevision < 0:
 		return reject(rpctypes.ErrCompacted.Error())
 	case span.End != "" && span.End != kv.Unbounded && span.End <= span.Key:
@@ -171,7 +173,7 @@ func (w *watchStream) create(r *pb.WatchCreateRequest, arrival backend.Arrival) 
 	watcher, now := &watcher{WatchCreateRequest: r, digest: digestOf(r), quiet: true}, znode.Zxid(0)
 	if w.watches == nil {
 		priority := budget.Connect
-		if r.StartRevision != 0 { // it may come from a server that has failed
+		if r.StartRevision != 0 { // the watch may be moving from a failed server
 			priority = budget.Restore
 		}
 		if w.client, err = logIn(w.out.Context(), priority); err == nil {
@@ -221,7 +223,8 @@ func (w *watchStream) add(span kv.Span, start znode.Zxid, arrival backend.Arriva
 	return w.watches.Resume(span, start)
 }
 
-// reportLimit follows the cancellation of a watch at a limit, for the clients that mishandle it.
+// reportLimit is called after a watch was canceled at a limit. It works around clients that
+// mishandle such a cancellation.
 func (w *watchStream) reportLimit(reason string) error {
 	switch agent := metadataOf(w.out.Context(), "user-agent"); {
 	case len(w.byID) == 0, strings.Contains(agent, "grpc-node"):
@@ -307,7 +310,7 @@ func fragmentLength(events []*mvccpb.Event) int {
 func (w *watcher) eventsOf(b *kv.Batch, limit encoders) (events []*mvccpb.Event) {
 	release := limit.acquire(len(b.Events))
 	defer release()
-	var before map[string]kv.Event // by path: the first event of the latest revision
+	var before map[string]kv.Event // by path, the key's first event in its latest revision
 	if w.PrevKv && len(b.Events) > 1 {
 		before = map[string]kv.Event{}
 	}
@@ -334,7 +337,7 @@ func (w *watcher) eventsOf(b *kv.Batch, limit encoders) (events []*mvccpb.Event)
 	return events
 }
 
-// reportProgress responds to a progress request once it holds for all watches.
+// reportProgress responds to a progress request once all watches are up to date.
 func (w *watchStream) reportProgress() error {
 	current := 0
 	now := w.watches.Progress(func(*kv.Watch) { current++ })

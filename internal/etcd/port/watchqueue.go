@@ -10,21 +10,22 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
 
-// A watch stream reads ahead while it waits for a barrier, so that the next one covers all requests
-// that have arrived. It holds no more than the transport would.
+// A watch stream reads ahead while it waits for a barrier, so that the next barrier covers all
+// requests that have arrived. It buffers no more than the transport would.
 const (
 	readAheadBytes    = backend.UnreadBytesMax
-	watchRequestBytes = 256 // in memory, without the keys
+	watchRequestBytes = 256 // memory per request, excluding its keys
 )
 
 // watchRequest is a request that has been read ahead.
 type watchRequest struct {
 	*pb.WatchRequest
 	arrival backend.Arrival
-	bytes   int64 // to release when it leaves the queue
+	bytes   int64 // released from the semaphore when the request is dequeued
 }
 
-// receive reads requests while queued has capacity. The results are as those of [receive].
+// receive reads requests while queued has capacity. Its results are those of the function
+// [receive].
 func (w *watchStream) receive(queued *semaphore.Weighted) (<-chan *watchRequest, context.Context) {
 	ctx := w.out.Context()
 	return receive(ctx, func() (*watchRequest, error) {
