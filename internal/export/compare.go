@@ -7,10 +7,11 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Pair is a node in two subtrees. One of the two is nil if only the other subtree has the path.
+// A Pair holds the nodes at the same path in two subtrees. Old or New is nil if that subtree lacks
+// the path.
 type Pair struct{ Old, New *Node }
 
-// Same reports whether both subtrees have the node, and the same one.
+// Same reports whether the node exists and is equal in both subtrees.
 func (p Pair) Same() bool { return p.Old != nil && p.New != nil && p.Old.Same(p.New) }
 
 // Path returns the path of the node.
@@ -21,18 +22,19 @@ func (p Pair) Path() string {
 	return p.New.Path
 }
 
-// Unreadable reports whether it is unknown if the two are the same, because a user could not read one of them.
+// Unreadable reports whether either node was unreadable, so that the two cannot be compared.
 func (p Pair) Unreadable() bool {
 	return p.Old != nil && p.Old.Unreadable || p.New != nil && p.New.Unreadable
 }
 
-// Difference is a node that differs, as diff prints it. An absent side does not have the node.
+// A Difference describes a node that differs, as diff prints it. From or To is nil if that side
+// lacks the node.
 type Difference struct {
 	From *Line `json:"from,omitempty"`
 	To   *Line `json:"to,omitempty"`
 }
 
-// Difference returns what diff prints of a pair: the lines of an export, without the transactions.
+// Difference converts p to export lines, omitting the mzxid and the counters.
 func (p Pair) Difference() Difference {
 	line := func(n *Node) *Line {
 		if n == nil {
@@ -46,7 +48,7 @@ func (p Pair) Difference() Difference {
 	return Difference{line(p.Old), line(p.New)}
 }
 
-// Sides returns the sides that have the node, each with its sign: - for From, + for To.
+// Sides yields each side that has the node, with its sign: "-" for From and "+" for To.
 func (d Difference) Sides() iter.Seq2[string, *Line] {
 	return func(yield func(string, *Line) bool) {
 		if d.From != nil && !yield("-", d.From) {
@@ -58,8 +60,8 @@ func (d Difference) Sides() iter.Seq2[string, *Line] {
 	}
 }
 
-// Compare returns the nodes of two subtrees side by side. Both must be in the given order of their paths. An error of either is the last
-// element.
+// Compare pairs up the nodes of two subtrees by path. Both sequences must be sorted by compare. An
+// error from either sequence is yielded last.
 func Compare(before, after iter.Seq2[Node, error], compare func(a, b string) int) iter.Seq2[Pair, error] {
 	return func(yield func(Pair, error) bool) {
 		nextOld, stopOld := iter.Pull2(before)

@@ -16,18 +16,19 @@ import (
 type Node struct {
 	Path  string // relative to the root of the subtree; "" is the root itself
 	Data  []byte
-	Null  bool // it has no data, not even empty ones
+	Null  bool // the data is null rather than empty
 	Kind  znode.Kind
 	TTLMS int64
-	Mzxid znode.Zxid  // 0: unknown
-	ACL   access.List // nil: the node has none
+	Mzxid znode.Zxid  // 0 if unknown
+	ACL   access.List // nil if the node has no ACL
 
-	Counters znode.Counters // zero if the export has none
+	Counters znode.Counters // zero if the export omits them
 
-	// Implied is set if a file has no line for the node, but for one below it. Any existing node will do.
+	// Implied is set if the file has no line for the node, but has one for a descendant. An implied
+	// node matches any existing node.
 	Implied bool
 
-	// Unreadable is set if the user of the export could not read the node: only its path is known.
+	// Unreadable is set if the exporting user could not read the node, so only its path is known.
 	Unreadable bool
 }
 
@@ -46,11 +47,12 @@ type Header struct {
 	Version int    `json:"coxswain_export"`
 	Root    string `json:"root"`
 
-	// Zxid is the transaction after which the subtree looked like that. With it, an import refuses to overwrite what was changed since.
+	// Zxid is the transaction as of which the subtree was exported. If it is set, an import refuses
+	// to overwrite nodes that have changed since.
 	Zxid string `json:"zxid,omitempty"`
 }
 
-// NewHeader returns the first line of an export of root. A zxid of 0 is left out.
+// NewHeader returns the first line of an export of root. A zxid of 0 is omitted.
 func NewHeader(root string, zxid znode.Zxid) Header {
 	h := Header{Version: Version, Root: root}
 	if zxid != 0 {
@@ -59,7 +61,7 @@ func NewHeader(root string, zxid znode.Zxid) Header {
 	return h
 }
 
-// Version is that of the format. It grows when an older cox would misread a file.
+// Version is the format version. It is incremented when an older cox would misread a file.
 const Version = 1
 
 // Incomplete is the last line of an export that has failed.
@@ -67,7 +69,7 @@ type Incomplete struct {
 	Reason string `json:"incomplete"`
 }
 
-// Line is the line of a node.
+// A Line is the JSON encoding of one node.
 type Line struct {
 	Path       string `json:"path"`
 	Kind       string `json:"kind,omitempty"`
@@ -75,18 +77,18 @@ type Line struct {
 	Mzxid      string `json:"mzxid,omitempty"`
 	Sequence   int64  `json:"sequence,omitempty"`
 	Version    int64  `json:"version,omitempty"`
-	ACL        string `json:"acl,omitempty"` // as [access.ParseList] reads it
+	ACL        string `json:"acl,omitempty"` // in the format of [access.ParseList]
 	Data       string `json:"data,omitempty"`
 	Base64     []byte `json:"base64,omitempty"`
 	Null       bool   `json:"null,omitempty"`
-	Unreadable bool   `json:"unreadable,omitempty"` // then there is only a path
-	Incomplete string `json:"incomplete,omitempty"` // see [Incomplete]; never with a path
+	Unreadable bool   `json:"unreadable,omitempty"` // if set, only Path is valid
+	Incomplete string `json:"incomplete,omitempty"` // see [Incomplete]; excludes Path
 }
 
 // rootPath is the path of the root in a line. No node can have this name.
 const rootPath = "."
 
-// NewLine returns the line of a node. It has the mzxid if that is not 0.
+// NewLine converts a node to a line. An mzxid of 0 is omitted.
 func NewLine(n *Node) Line {
 	l := Line{Path: n.Path, TTLMS: n.TTLMS, ACL: n.ACL.String(), Null: n.Null, Unreadable: n.Unreadable}
 	l.Sequence, l.Version = n.Counters.Sequence, n.Counters.Version
@@ -107,7 +109,7 @@ func NewLine(n *Node) Line {
 	return l
 }
 
-// Node returns the node of a line, or what is wrong with it.
+// Node validates l and converts it to a node.
 func (l *Line) Node() (Node, error) {
 	n := Node{Path: l.Path, Data: l.Base64, Null: l.Null, TTLMS: l.TTLMS, Unreadable: l.Unreadable}
 	n.Counters = znode.Counters{Sequence: l.Sequence, Version: l.Version}
@@ -155,7 +157,7 @@ func (l *Line) Node() (Node, error) {
 	return n, err
 }
 
-// ParseZxid parses the value of a field; "" is 0.
+// ParseZxid parses text, the value of the named field. An empty string yields 0.
 func ParseZxid(field, text string) (znode.Zxid, error) {
 	if text == "" {
 		return 0, nil
