@@ -1,2 +1,3 @@
-// Package histogram counts durations in buckets, cheaply enough for every request: adding one takes some nanoseconds and no memory.
+// Package histogram counts durations in buckets. It is cheap enough for every request: adding a
+// duration takes a few nanoseconds and does not allocate.
 package histogram

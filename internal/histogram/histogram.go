@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// bounds are the largest durations of the buckets. Another bucket has all longer ones.
+// bounds are the inclusive upper bounds of the buckets. A final bucket counts longer durations.
 var bounds = [...]time.Duration{
 	50 * time.Microsecond, 100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond, 10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
@@ -17,7 +17,7 @@ var bounds = [...]time.Duration{
 	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second,
 }
 
-// first is the first bucket that a duration can be in, by its number of bits in nanoseconds.
+// first maps the bit length of a duration in nanoseconds to the lowest bucket that it can be in.
 var first = func() (first [65]uint8) {
 	for n := range first {
 		for int(first[n]) < len(bounds) && bits.Len64(uint64(bounds[first[n]])) < n {
@@ -27,7 +27,8 @@ var first = func() (first [65]uint8) {
 	return first
 }()
 
-// Histogram is the durations of one thing that a program does. The zero value is empty. Any goroutine may use it.
+// A Histogram is a distribution of durations. The zero value is empty. It is safe for concurrent
+// use.
 type Histogram struct {
 	buckets [len(bounds) + 1]atomic.Uint64
 	sum     atomic.Int64 // nanoseconds
@@ -58,7 +59,8 @@ func (h *Histogram) Count() (n uint64) {
 // Sum returns the total of all durations.
 func (h *Histogram) Sum() time.Duration { return time.Duration(h.sum.Load()) }
 
-// Write writes h in Prometheus's text format as the metric name, which ends with _seconds. labels are like `kind="set"`, or empty.
+// Write writes h in Prometheus's text format under the given name, which must end in _seconds.
+// labels is empty or has the form `kind="set"`.
 func (h *Histogram) Write(w io.Writer, name, labels string) {
 	more, only := "", ""
 	if labels != "" {
