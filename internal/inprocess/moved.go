@@ -1,5 +1,5 @@
 package inprocess
 
-// A MoveReporter is a connection that knows whether a switch-over or failover has moved a path to
-// another cluster. It keeps working after it is closed.
+// A MoveReporter is a connection that reports whether a switch-over or failover has moved a path to
+// another cluster. Moved keeps working after the connection is closed.
 type MoveReporter interface{ Moved(path string) bool }

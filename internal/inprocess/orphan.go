@@ -6,7 +6,7 @@ import "github.com/coxswain-io/coxswain/session"
 type Orphan struct {
 	Session session.ID
 	Path    string
-	Check   string // in JSON
+	Check   string // the check's specification, as JSON
 
 	// Authorized reports whether the session's latest login could still write the instance.
 	Authorized bool
