@@ -85,7 +85,7 @@ func decode(data []byte, password string) (_ *store, err error) {
 			err = fmt.Errorf("%v", cause)
 		}
 	}()
-	const pkcs12Version = "\x02\x01\x03" // the first element of its outer sequence
+	const pkcs12Version = "\x02\x01\x03" // first element of the outer ASN.1 sequence
 	switch head := data[:min(len(data), 8)]; {
 	case bytes.HasPrefix(head, []byte("\xfe\xed\xfe\xed")):
 		return decodeJKS(data, password)
