@@ -12,9 +12,9 @@ const (
 	LockPrefix      = "lock-"
 	ReadPrefix      = "read-"
 	CandidatePrefix = "candidate-"
-	WaitPrefix      = "wait-" // semaphore
+	WaitPrefix      = "wait-" // semaphore waiter
 	TakePrefix      = "take-" // queue consumer
-	TurnPrefix      = "turn-" // counter
+	TurnPrefix      = "turn-" // waiter at a counter or legacy rate limiter
 )
 
 // LockPrefixes are the native prefixes in locks and elections.
@@ -50,7 +50,7 @@ type Contender struct {
 	Prefix   string
 	Sequence string
 	Library  string // empty for a native contender
-	Shared   bool   // a reader
+	Shared   bool   // the contender is a reader
 }
 
 // SplitSequence splits a node name before its sequence number, which is empty if there is none.
@@ -125,8 +125,9 @@ func (c Contender) Alias(library string) string {
 	return fmt.Sprintf("%s%0*d", prefix, SequenceDigits, n+1)
 }
 
-// IgnoredBy returns a library that contends among the sibling nodes names and, by default, ignores
-// a native contender there. It returns "" if the mix is safe.
+// IgnoredBy checks the sibling nodes in names for an unsafe mix of contenders. It returns a library
+// that has a contender among them but by default ignores one of the native contenders, or "" if the
+// mix is safe.
 func IgnoredBy(names []string) string {
 	exists, contends := map[string]bool{}, map[string]bool{}
 	var all []Contender

@@ -7,10 +7,13 @@ import (
 
 // This file names the nodes of ZooKeeper recipes that native recipes do not wait for.
 
-// Semaphore waiters queue in an ordinary lock, whose holder is next to get a lease.
+// Curator's and kazoo's semaphore waiters queue in an ordinary lock, whose holder is next to get a
+// lease.
 const (
-	CuratorLeasesName = "leases"    // child of an InterProcessSemaphoreV2 or InterProcessSemaphoreMutex
-	CuratorQueueName  = "locks"     // likewise
+	// CuratorLeasesName and CuratorQueueName are the children of an InterProcessSemaphoreV2 or
+	// InterProcessSemaphoreMutex.
+	CuratorLeasesName = "leases"
+	CuratorQueueName  = "locks"
 	KazooQueueSuffix  = "-__lock__" // appended to the path of a Semaphore
 )
 

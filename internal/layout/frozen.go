@@ -6,9 +6,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// This file is frozen. Apply depends on everything in it, so a change would make servers refuse their
-// own logs. Add nothing either: the tree must learn no further recipe. Package znode also knows
-// the names of etcd's leases and lock keys, and the JSON and [TurnPrefix] of a rate limiter.
+// This file is frozen. Apply depends on everything in it, so a change would make servers reject
+// their own logs. Do not add to it either: the tree must not come to depend on further recipes.
+// Package znode also depends on the names of etcd's leases and lock keys, and on the JSON and
+// [TurnPrefix] of a rate limiter.
 
 // SequenceDigits is the minimum width of a sequence number (rule M-4). Longer numbers do not sort in
 // name order.
@@ -54,7 +55,7 @@ func WithoutDelay(path string) string {
 	return path[:len(path)-len(name)+len(kept)]
 }
 
-// IsDeliverable reports whether consumers take the node at path for an item. Other programs may
+// IsDeliverable reports whether consumers treat the node at path as an item. Other programs may
 // choose their own names, which only need a sequence number.
 func IsDeliverable(path string) bool {
 	slash := strings.LastIndexByte(path, '/')

@@ -11,7 +11,8 @@ const (
 	NoteBytesMax = 1 << 10
 
 	// InstanceBytesMax limits an instance record without its note. A node holds 1 MiB, and escaping
-	// can make a note six times as long. Without that reserve an instance could not turn critical.
+	// can make a note six times as long. Without that reserve, marking a large instance as critical
+	// could fail.
 	InstanceBytesMax = 1<<20 - 8<<10
 )
 

@@ -10,15 +10,15 @@ const (
 	ConfigRoot     = "/config"
 )
 
-// Names within recipes by which servers recognize work that is under way.
+// Node names within recipes, by which servers recognize work in progress.
 const (
-	WaitersName   = "queue"     // of a semaphore
-	PermitsName   = "permits"   // likewise
+	WaitersName   = "queue"     // parent of a semaphore's waiters
+	PermitsName   = "permits"   // parent of a semaphore's permits
 	PermitPrefix  = "permit-"   // a child of PermitsName
-	ConsumersName = "consumers" // of a queue
+	ConsumersName = "consumers" // parent of a queue's waiting consumers
 	TicketPrefix  = "ticket-"   // a consumer that is about to claim an item
-	ClaimName     = "claim"     // of a queue item
-	DelayName     = "delay"     // of a lock with a lock-delay
+	ClaimName     = "claim"     // child of a claimed queue item
+	DelayName     = "delay"     // child of a lock that has a lock-delay
 )
 
 // HTTPSessionPrefix starts the name that the gateway gives a session whose client chose none.
