@@ -19,7 +19,7 @@ type conn struct {
 
 	// Guarded by net.mu.
 	read, write deadline
-	discards    bool // see SetLinger
+	discards    bool // set by SetLinger(0)
 	writing     bool // a Write is in progress; as on a socket, writes do not interleave
 }
 
@@ -124,7 +124,7 @@ func (c *conn) shut() {
 	}
 }
 
-// SetLinger is like [net.TCPConn.SetLinger]: after 0, Close resets the connection.
+// SetLinger is like [net.TCPConn.SetLinger]. After SetLinger(0), Close resets the connection.
 func (c *conn) SetLinger(seconds int) error {
 	return c.whileOpen("set", func() { c.discards = seconds == 0 })
 }

@@ -17,8 +17,9 @@ type Config struct {
 	Rand *rand.Rand
 	// Window is the number of unread bytes that one direction of a connection holds (default 4 MiB).
 	Window int
-	// InstantDial makes a dial take no time, and fail on a stalled path. A bubble's clock stops if
-	// one goroutine dials under a mutex and another waits for that.
+	// InstantDial makes a dial take no time, and fail on a stalled path. It is needed because a
+	// synctest bubble's clock stops if one goroutine dials while holding a mutex that another waits
+	// for.
 	InstantDial bool
 	// Arrived, if set, is called under the network's lock with all data that arrives. Connections
 	// are numbered from 1; up is the direction from the dialer to the listener.
@@ -33,8 +34,8 @@ type Network struct {
 	delay     time.Duration
 	steady    bool
 	routes    map[Path]*route
-	listeners map[string]*listener // the latest at each address, even if closed
-	links     []*link              // neither reset nor closed at both ends; oldest first
+	listeners map[string]*listener // latest listener at each address, even if closed
+	links     []*link              // open at one end or both, and not reset; oldest first
 	dialed    int
 	ports     int // ephemeral ports assigned
 	closed    bool
@@ -46,7 +47,7 @@ type Path struct{ From, To string }
 // A route is the state of a path, shared by all connections that use it.
 type route struct {
 	stalled   bool
-	delay     time.Duration // replaces the network's, unless zero
+	delay     time.Duration // overrides the network's delay if nonzero
 	bandwidth int           // bytes per second; 0 is unlimited
 	busyUntil time.Time     // when the segments queued for transmission will have left
 }

@@ -23,7 +23,7 @@ type stream struct {
 	unread       int // bytes in all of the above
 
 	shut      bool // the sender has closed the stream
-	finished  bool // and that has arrived
+	finished  bool // the FIN has arrived
 	abandoned bool // the receiver has closed the connection
 	broken    bool // the connection was reset
 }
@@ -47,7 +47,8 @@ func (s *stream) send(c chunk) {
 	}
 	s.unread += len(c.data)
 	if last := len(s.unsent) - 1; last >= 0 && c.data != nil {
-		s.unsent[last].data = append(s.unsent[last].data, c.data...) // so that segments are full
+		// Merge writes, so that segments are full.
+		s.unsent[last].data = append(s.unsent[last].data, c.data...)
 	} else {
 		s.unsent = append(s.unsent, c)
 	}
