@@ -10,7 +10,7 @@ import (
 // Description is the metadata of a metric.
 type Description struct{ Name, Type, Help string }
 
-// Both are complete after package initialization.
+// These are complete after package initialization.
 var (
 	descriptions []Description
 	counterNames []Name // indexed by Counter
