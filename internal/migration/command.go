@@ -8,12 +8,13 @@ import (
 // Op is the kind of a [Command]. The values are part of the log format.
 type Op uint8
 
-// The operations, with the fields of [Command] that they use besides ID and Version.
+// The operations. Each comment lists the fields of [Command] that the operation uses besides ID and
+// Version.
 const (
 	Begin       Op = iota + 1 // reserve a new cluster for a take-over: Members
 	Report                    // Member, Condition, Number (the reporting server)
 	Follow                    // replace the follower and drop the copied sessions: Member, Epoch
-	Copy                      // Follower, Number (from 0), and Zxid to Sessions
+	Copy                      // Follower, Number (from 0), and the fields from Zxid onward
 	Arm                       // Follower
 	Disarm                    // the copy cannot be completed: Follower
 	Retire                    // Member
@@ -27,12 +28,13 @@ const (
 	Release                   // make the hand-back irrevocable
 )
 
-// versioned is false for the frequent operations, which would starve the others.
+// versioned reports whether op checks and increments [State].Version. The frequent operations do
+// not, because they would keep outdating the others.
 func (op Op) versioned() bool { return op != Copy && op != Ready }
 
 // Command is a step of a migration. Applying it a second time has no effect.
 type Command struct {
-	ID        uint64 // random
+	ID        uint64 // chosen at random
 	Op        Op
 	Version   uint64
 	Member    uint64

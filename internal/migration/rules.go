@@ -16,7 +16,7 @@ const (
 // A rule is a precondition of some commands.
 type rule struct {
 	name    string
-	ops     []Op // nil for all
+	ops     []Op // nil means all operations
 	holds   func(*State, *Command) bool
 	refusal Refusal
 }
@@ -119,7 +119,7 @@ func (s *State) check(c *Command, rules []rule) error {
 	return nil
 }
 
-// Allows reports whether a current command about a member would be accepted.
+// Allows reports whether an up-to-date command with the given op and member would be accepted.
 func (s *State) Allows(op Op, member uint64) bool {
 	return s.Check(&Command{Op: op, Version: s.Version, Member: member, Follower: s.Follower}) == nil
 }

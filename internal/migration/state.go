@@ -38,10 +38,10 @@ type Condition string
 
 // The conditions.
 const (
-	Unknown Condition = ""       // it may be serving clients
-	Active  Condition = "active" // it is serving clients
-	Idle    Condition = "idle"   // it is stopped or has no quorum
-	Fenced  Condition = "fenced" // it is stopped and cannot restart
+	Unknown Condition = ""       // the member may be serving clients
+	Active  Condition = "active" // the member is serving clients
+	Idle    Condition = "idle"   // the member is stopped or has no quorum
+	Fenced  Condition = "fenced" // the member is stopped and cannot restart
 )
 
 // Member is a ZooKeeper server.
@@ -49,8 +49,9 @@ type Member struct {
 	ID        uint64
 	Voter     bool
 	Condition Condition
-	Server    uint64 // that reported it, or 0
-	// Verified is set once it was Active, which proves that its server watches the right port.
+	Server    uint64 // the server that reported the condition, or 0
+	// Verified is set once the member has been Active, which proves that its server watches the
+	// right port.
 	Verified bool
 	Retired  bool   // the operator may stop it
 	Dead     bool   // the operator has promised that it will not run
@@ -64,7 +65,8 @@ func (m Member) Gone() bool { return m.Dead || m.Condition == Fenced }
 // Silent reports whether m is known not to serve clients.
 func (m Member) Silent() bool { return m.Gone() || m.Condition == Idle }
 
-// RevivedBy reports whether an observation overrides the operator's word that m is dead.
+// RevivedBy reports whether an observed condition overrides the operator's declaration that m is
+// dead.
 func (m Member) RevivedBy(observed Condition) bool {
 	return observed == Active || observed == Fenced && m.Verified
 }
@@ -72,17 +74,17 @@ func (m Member) RevivedBy(observed Condition) bool {
 // State is the replicated state of a migration. Members is shared between copies and immutable.
 type State struct {
 	Phase   Phase
-	ID      uint64 // of the Begin command
+	ID      uint64 // ID of the Begin command
 	Version uint64 // counts the commands other than Copy and Ready
 	Members []Member
 
 	Source     uint64     // the member whose log is copied
 	Epoch      uint64     // changes with each election that the source takes part in
 	Follower   uint64     // ID of the latest Follow command
-	Parts      uint64     // Copy commands since then
-	Complete   bool       // the last of them completed the copy
+	Parts      uint64     // number of Copy commands since the latest Follow
+	Complete   bool       // the latest Copy command completed the copy
 	Zxid       znode.Zxid // the last ZooKeeper transaction copied
-	CaughtUpMS int64      // Unix time at which the log contained nothing newer
+	CaughtUpMS int64      // Unix time at which the source's log had nothing newer than Zxid
 	StoppedMS  int64      // Unix time at which the source stopped serving
 
 	FirstZxid znode.Zxid // the cluster's zxid when it took over
@@ -113,7 +115,7 @@ func (s *State) all(match func(Member) bool) bool {
 	return !slices.ContainsFunc(s.Members, func(m Member) bool { return !match(m) })
 }
 
-// quorum reports whether most voters match.
+// quorum reports whether a majority of the voters match.
 func (s *State) quorum(match func(Member) bool) bool {
 	margin := 0
 	for _, m := range s.Members {
@@ -126,8 +128,9 @@ func (s *State) quorum(match func(Member) bool) bool {
 	return margin > 0
 }
 
-// Paused reports whether neither side serves clients. It counts a quorum rather than a single active
-// member, because the last report from a lost machine is never withdrawn.
+// Paused reports whether neither ZooKeeper nor coxswain serves clients. ZooKeeper counts as serving
+// only if a quorum may be active, rather than a single member, because the last report from a lost
+// machine is never withdrawn.
 func (s *State) Paused() bool {
 	mayServe := func(m Member) bool {
 		return !m.Dead && (m.Condition == Active || m.Condition == Unknown && !m.Verified)
