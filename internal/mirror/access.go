@@ -23,7 +23,7 @@ type Access interface {
 }
 
 // ErrPendingRevocation means that the source has a user or right that was revoked in the standby. A
-// revocation is only a name, so the source's may be a valid replacement.
+// revocation records only a name, so the source's entry of that name may be a valid replacement.
 var ErrPendingRevocation = errors.New("a switch-over would delete from the source what was revoked only in the standby")
 
 var errAccessNeeded = errors.New("this mirror also copies the users, so the command needs an administrator outside any namespace")
@@ -41,11 +41,13 @@ func (s *switchOver) syncAccess(ctx context.Context) error {
 		return nil
 	case s.Access == nil:
 		return errAccessNeeded
-	case !s.sharesAccess(): // the target is a new cluster, whose users the source is about to follow
+	case !s.sharesAccess():
+		// The target is a new cluster, and the source is about to follow its users.
 		if err := s.checkFirstCopy(ctx); err != nil {
 			return err
 		}
-	case !s.to.record.Access && !s.accessFirst: // only a reset may discard the target's changes
+	case !s.to.record.Access && !s.accessFirst:
+		// Only a reset may discard the target's changes.
 		if err := s.checkDiverged(ctx); err != nil {
 			return err
 		}
@@ -60,8 +62,9 @@ func (s *switchOver) syncAccess(ctx context.Context) error {
 	return s.copyAccess()
 }
 
-// checkRevocations fails with [ErrPendingRevocation], unless the switch-over is forced. It must follow
-// syncAccess, which confirms the revocations that the source has made too.
+// checkRevocations fails with [ErrPendingRevocation] if the standby has revocations that the source
+// lacks, unless the switch-over is forced. It must follow syncAccess, which confirms the
+// revocations that the source has made too.
 func (s *switchOver) checkRevocations(ctx context.Context) error {
 	if err := s.back.readSource(ctx); err != nil {
 		return err
@@ -92,7 +95,7 @@ func (l *link) followAccess(ctx context.Context) error {
 	if l.accessChanges != nil {
 		select {
 		case <-l.accessChanges.C():
-			l.accessChanges.Close() // a new watch skips the remaining events, which the copy covers
+			l.accessChanges.Close() // the copy covers the remaining events; a new watch skips them
 			l.accessChanges = nil
 		default:
 			return nil
@@ -135,8 +138,9 @@ func (l *link) checkFirstCopy(ctx context.Context) error {
 	return l.Access.Check(l.source, l.target)
 }
 
-// checkDiverged fails if the source's users were copied from the target, and differ now. A writable
-// cluster does not record its revocations, so any right that the target lacks may have been revoked.
+// checkDiverged fails if the source's users were copied from the target and now differ from the
+// target's. A writable cluster does not record its revocations, so any right that the target lacks
+// may have been revoked.
 func (l *link) checkDiverged(ctx context.Context) error {
 	copied, err := l.accessRecord(ctx, l.source)
 	if err != nil {

@@ -16,8 +16,8 @@ const splitProblem = "both clusters accept writes; cox mirror promote --from in 
 const unpairedProblem = "%s and %s have no record of each other, so both may accept writes; one was replaced, or its mirror " +
 	"was forgotten. Keep clients away from one, and make it the standby with cox mirror reset"
 
-// RunBothWays is like Run, but outlasts promotions. It follows whichever side is the standby, and
-// reports a problem while both are writable.
+// RunBothWays is like Run, but keeps running after a promotion. It mirrors to whichever side is the
+// standby, and reports a problem while both are writable.
 func (m *Mirror) RunBothWays(ctx context.Context) error {
 	err := m.untilPromoted(ctx)
 	for errors.Is(err, ErrPromoted) {

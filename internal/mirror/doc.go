@@ -5,8 +5,8 @@
 //	history, tree ── Changes ──▶ fetch ──▶ apply ── Mirror ──▶ nodes and checkpoint
 //
 // The source builds each batch (see wire.MirrorBatch), and the target applies it together with its
-// checkpoint. A Mirror only carries batches, fetching one while the previous one is applied. It has
-// no state, so it may be killed or frozen at any time, and several may run at once.
+// checkpoint. A Mirror only transfers batches, fetching one while the previous one is applied. It
+// has no state, so it may be killed or suspended at any time, and several may run at once.
 //
 // # Invariants
 //
@@ -42,10 +42,10 @@
 //	promote    superseded   writable
 //	reverse    standby      writable
 //
-// Supersede is the commit point. The source decides between it and a thaw, and the target is promoted
-// only afterwards, so both are never writable. Each step names the record for which it was planned,
-// and so has no effect if it arrives late. TestSwitchModel checks that. Undoing a committed switch-over
-// means finishing it and switching back.
+// Supersede is the commit point. The source accepts either a supersede or a thaw, and the target is
+// promoted only after a supersede, so the two are never writable at the same time. Each step names
+// the record for which it was planned, and so has no effect if it arrives late. TestSwitchModel
+// checks that. Undoing a committed switch-over means finishing it and switching back.
 //
 // The promote step reads the zxids of all source nodes and ranks them, and the target assigns new ones in
 // that order. It also carries the ages of TTL nodes, measured on the source's cluster clock.
@@ -53,14 +53,14 @@
 // # Limits
 //
 // Each batch or resynchronization carries at most 16,384 idempotency keys. Deleting the source's
-// root deletes the standby's, unless that is / or a namespace root. The target's zxids jump when a
-// mirror starts and at its promotion. A failover restarts lifetimes to within 2 s. A mirror's
-// problems delay neither restarts nor membership changes.
+// root deletes the standby's root, unless that is / or a namespace root. The target's zxids jump
+// when a mirror starts and when the target is promoted. A failover restarts the lifetimes of TTL
+// nodes, to within 2 s. A mirror's problems delay neither restarts nor membership changes.
 //
 // A mirror fetches up to 1 MiB per round trip. Writes arrive after about one round trip plus a
 // commit in the standby.
 //
 // A standby cluster accepts 768 MiB of data per GiB of its memory limit instead of 683 MiB, so that
-// it can follow a full source. With a limit below 256 MiB, one that resynchronizes while full can
-// exceed it by a sixth.
+// it can follow a full source. If the limit is below 256 MiB, a standby that resynchronizes while
+// full can exceed the limit by a sixth.
 package mirror

@@ -17,7 +17,7 @@ import (
 
 const (
 	// pollInterval is the minimum time between fetches once the mirror has caught up. It bounds the
-	// load on both clusters, and adds to the lag only on links that are faster.
+	// load on both clusters, and adds to the lag only if the round trip is shorter.
 	pollInterval = 25 * time.Millisecond
 
 	// heartbeatInterval is how often an idle mirror advances its checkpoint, which keeps the reported
@@ -28,7 +28,7 @@ const (
 // batch is a fetched batch.
 type batch struct {
 	wire.MirrorBatch
-	requested time.Time // the source's state is at least as new
+	requested time.Time // the batch is at least as recent as this time
 }
 
 // follow applies the batches after state's checkpoint until one fails.
@@ -41,7 +41,7 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 	var fetcher errgroup.Group
 	defer func() {
 		cancel()
-		_ = fetcher.Wait() // it uses l.source
+		_ = fetcher.Wait() // the fetcher uses l.source
 	}()
 	fetcher.Go(func() error {
 		defer close(batches)
@@ -49,8 +49,9 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 	})
 	checked := time.Now()
 	for b := range batches {
-		// A batch may need a new namespace, but deleting a namespace needs the batch that empties it.
-		// If the first copy fails, the one after the batch repeats it.
+		// Copy the access records before and after the batch: a batch may need a new namespace, but
+		// a namespace can be deleted only after the batch that empties it. An error here is ignored
+		// because the second call retries.
 		_ = l.followAccess(ctx)
 		err := l.apply(ctx, wire.MirrorApply, b)
 		if lacksSpace(err) && !b.To.Complete() {
@@ -113,7 +114,7 @@ func (l *link) fetch(ctx context.Context, source wire.Cluster, from wire.Checkpo
 	b.MirrorBatch, err = l.source.MirrorBatch(ctx, l.Source.Path, source, from)
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == wire.CodeMismatch {
 		return b, fmt.Errorf("%w: it follows cluster %v, and %s", ErrOtherSource, source, e.Detail)
-	} else if errors.Is(err, client.ErrUnimplemented) { // the client would only advise raising the level
+	} else if errors.Is(err, client.ErrUnimplemented) { // the client's own error omits the upgrade
 		return b, &SourceError{errors.New("it cannot be mirrored; upgrade the source's servers, which also need feature level 2 or higher")}
 	} else if err != nil {
 		return b, &SourceError{err}

@@ -20,7 +20,8 @@ var ErrStopped = errors.New("the mirror is stopped or stalled, and the source ha
 // stoppedAfter is how long a checkpoint may stand still before its mirror counts as stopped.
 const stoppedAfter = 5 * heartbeatInterval
 
-// checkSourceCurrent fails with [ErrOutdatedSource] rather than replace the target with older data.
+// checkSourceCurrent fails with [ErrOutdatedSource] if the source has handed over its subtree, so
+// that the target is not replaced with older data.
 func (l *link) checkSourceCurrent(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
@@ -36,9 +37,10 @@ func (l *link) checkSourceCurrent(ctx context.Context) error {
 	return nil
 }
 
-// CanSwitch asks the source before a promotion, and reports whether [Mirror.Switch] can make the target
-// writable instead. It fails if [Mirror.Supersede] would reject the source afterwards, with a
-// [SourceError] if it cannot open a session there, and with [ErrStopped].
+// CanSwitch checks the source before a promotion, and reports whether [Mirror.Switch] can make the
+// target writable instead. It returns an error if [Mirror.Supersede] would reject the source after
+// the promotion, a [SourceError] if it cannot open a session at the source, and [ErrStopped] if no
+// running mirror is copying the source's changes.
 func (m *Mirror) CanSwitch(ctx context.Context) (can bool, _ error) {
 	err := m.connected(ctx, func(l *link, ctx context.Context) error {
 		s, err := newSwitchOver(ctx, l, Patience{})
@@ -58,7 +60,8 @@ func (m *Mirror) CanSwitch(ctx context.Context) (can bool, _ error) {
 			return err
 		case obstacle == nil:
 			can = true
-		case target.record.Outgoing() && source.is(wire.MirrorPromoted): // the successor has the newer writes
+		case target.record.Outgoing() && source.is(wire.MirrorPromoted):
+			// The successor has the newer writes.
 			return obstacle
 		case !target.pairedWith(source), source.is(wire.MirrorStandby) && !source.pairedWith(target):
 			return obstacle
@@ -68,7 +71,8 @@ func (m *Mirror) CanSwitch(ctx context.Context) (can bool, _ error) {
 	return can, err
 }
 
-// awaitMirror waits until the target has the changes that the source has now, without copying any.
+// awaitMirror waits until a running mirror has brought the target up to the source's current state.
+// It copies nothing itself.
 func (s *switchOver) awaitMirror(ctx context.Context) error {
 	goal := s.source.LastZxid()
 	if current, err := s.targetIsCurrent(ctx); current || err != nil {

@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// retryPause follows a failure, or a batch that another mirror has overtaken.
+	// retryPause is the delay after a failure, or after another mirror has applied a batch first.
 	retryPause = time.Second
 
-	// closeMax bounds closing a session, which holds nothing and may as well expire.
+	// closeMax is the timeout for closing a session. The session holds nothing, so letting it
+	// expire is harmless.
 	closeMax = time.Second
 )
 
@@ -34,9 +35,11 @@ var (
 
 // A Side is a subtree of one cluster.
 type Side struct {
-	Path    string
-	Dial    func(context.Context) (*client.Client, error) // returns a new client that is not a view
-	Address string                                        // what rejected clients are told after their data has moved here
+	Path string
+	Dial func(context.Context) (*client.Client, error) // returns a new client without a chroot
+	// Address is reported to the clients that the other side rejects after their data has moved
+	// here.
+	Address string
 }
 
 // A Mirror copies Source to Target.
@@ -47,11 +50,11 @@ type Mirror struct {
 	Access         Access        // optional
 
 	started  bool  // the target is known to be a standby
-	last     Event // the latest event about the mirror's state
-	rejected int64 // direct writes that have been reported
+	last     Event // latest state event, to suppress repeats
+	rejected int64 // direct writes reported so far
 
-	nextShrink time.Time       // the earliest
-	shrunkAt   wire.Checkpoint // the start of the batch that caused the last complete shrink
+	nextShrink time.Time       // earliest time for the next shrink
+	shrunkAt   wire.Checkpoint // start of the batch that caused the last complete shrink
 }
 
 // An Event is a change in a mirror's state, or a warning.
@@ -114,10 +117,10 @@ func (m *Mirror) announce(e Event) {
 type link struct {
 	*Mirror
 	target *client.Client
-	source *client.Client // nil until the first fetch, so that its absence can be reported
+	source *client.Client // nil until the first fetch, so that the target can record a failed dial
 
-	accessChanges *client.PersistentWatch // on the source; nil unless the latest copy succeeded
-	accessFirst   bool                    // a reset copies the users before any node
+	accessChanges *client.PersistentWatch // watches the source; nil unless the last copy succeeded
+	accessFirst   bool                    // set by a reset, which copies users before nodes
 }
 
 func (m *Mirror) connected(ctx context.Context, f func(*link, context.Context) error) error {
@@ -144,10 +147,12 @@ func (l *link) run(ctx context.Context) error {
 	if errors.Is(err, ErrNoMirror) && !l.started {
 		failed := l.start(ctx, wire.MirrorStart, 0)
 		if errors.Is(failed, client.ErrMismatch) {
-			return ErrPromoted // and forgotten
+			return ErrPromoted // the standby was promoted and its record forgotten
 		}
-		if state, err = l.standby(ctx); failed != nil && err != nil { // another mirror may have been faster
-			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: failed.Error()}) // rejected, but the servers note it
+		if state, err = l.standby(ctx); failed != nil && err != nil {
+			// Both failed, so no other mirror has started the standby first. The report is
+			// rejected, but the servers note the problem.
+			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: failed.Error()})
 			return failed
 		}
 	}
@@ -157,7 +162,8 @@ func (l *link) run(ctx context.Context) error {
 		}
 		l.started = true
 		if err = l.follow(ctx, state); !errors.Is(err, client.ErrMismatch) {
-			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: err.Error()}) // Run reports it too
+			// Ignore a failure to record the problem, because Run also reports it.
+			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: err.Error()})
 			if crowded, ok := errors.AsType[*crowdedError](err); ok {
 				if failed := l.shrink(ctx, state.Source, crowded); failed != nil {
 					return fmt.Errorf("%w; %w", err, failed)
@@ -186,12 +192,13 @@ func (l *link) start(ctx context.Context, action wire.MirrorAction, settled clie
 	full.Settled = settled
 	empty := full
 	empty.Batch.To, empty.Batch.Listed, empty.Batch.Deltas = wire.Checkpoint{Zxid: b.To.Zxid, Next: "/"}, "", nil
-	switch { // a mistyped path must not empty the target
+	switch { // a mistyped source path must not empty the target
 	case len(b.Deltas) > 0 && action == wire.MirrorStart && l.Access != nil:
 		if err := l.checkFirstCopy(ctx); err != nil {
 			return err
 		}
-		return l.send(ctx, empty) // the nodes may need namespaces and quotas, which only a standby gets
+		// Start without nodes: they may need namespaces and quotas, which only a standby gets.
+		return l.send(ctx, empty)
 	case len(b.Deltas) > 0 && l.accessFirst:
 		return l.send(ctx, empty)
 	case len(b.Deltas) > 0, settled != 0 && b.To.Complete():
@@ -206,7 +213,7 @@ func (l *link) start(ctx context.Context, action wire.MirrorAction, settled clie
 	return fmt.Errorf("%s in the source is a standby that is resynchronizing; retry when it is following", l.Source.Path)
 }
 
-// standby returns the target's record, and reports new direct writes.
+// standby returns the target's record, and announces any newly rejected direct writes.
 func (l *link) standby(ctx context.Context) (wire.MirrorState, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()

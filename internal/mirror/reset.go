@@ -35,7 +35,8 @@ func (l *link) reset(ctx context.Context) error {
 		return err
 	}
 	err = s.carry(ctx)
-	if errors.Is(err, client.ErrMismatch) || lacksSpace(err) { // Run was faster, or must shrink the old nodes
+	if errors.Is(err, client.ErrMismatch) || lacksSpace(err) {
+		// Run has applied the batch first, or must shrink the old nodes.
 		return nil
 	}
 	return err

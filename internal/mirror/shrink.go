@@ -9,22 +9,23 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// shrinkRest is the pause after a shrink, as a multiple of its duration. Each one may read the whole
-// source, and is in vain if the standby is simply too small.
+// shrinkRest is the pause after a shrink, as a multiple of its duration. Each shrink may read the
+// whole source, and achieves nothing if the standby is simply too small.
 const shrinkRest = 5
 
 // A crowdedError means that part of a copy does not fit beside the nodes that it has yet to replace.
 type crowdedError struct {
 	error
-	from, to wire.Checkpoint // of the batch
+	from, to wire.Checkpoint // the batch's checkpoints
 }
 
 func lacksSpace(err error) bool {
 	return errors.Is(err, client.ErrQuotaExceeded) || errors.Is(err, client.ErrNoSpace)
 }
 
-// shrink removes whatever the source no longer holds from the nodes after a batch. None is then larger
-// than its counterpart, so the rest of the copy fits within the source's limits.
+// shrink removes whatever the source no longer holds from the target's nodes that follow a batch.
+// No node is then larger than its counterpart in the source, so the rest of the copy fits within
+// the source's limits.
 func (l *link) shrink(ctx context.Context, source wire.Cluster, crowded *crowdedError) error {
 	began := time.Now()
 	if began.Before(l.nextShrink) {
@@ -33,7 +34,8 @@ func (l *link) shrink(ctx context.Context, source wire.Cluster, crowded *crowded
 	defer func() { l.nextShrink = time.Now().Add(shrinkRest * time.Since(began)) }()
 	from := crowded.to
 	if crowded.from == l.shrunkAt {
-		from.Next = "/" // the batch may itself be outdated, so start over at the source's current state
+		// The batch may itself be outdated, so start over at the source's current state.
+		from.Next = "/"
 	}
 	for !from.Complete() {
 		b, err := l.fetch(ctx, source, from)

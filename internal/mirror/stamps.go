@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// stampsLevel is state.LevelProgress.
+	// stampsLevel equals state.LevelProgress.
 	stampsLevel = 13
 
 	// stampsMax is how many nodes the target promotes in one step.
@@ -30,7 +30,7 @@ type ranking struct {
 	stamps []stamp      // in the order of [nodepath.Compare]
 	zxids  []znode.Zxid // distinct and ascending
 	id     uint64       // see [wire.MirrorCommand].Order
-	readAt time.Time    // the ages were measured before this
+	readAt time.Time    // the ages were measured before this time
 }
 
 type stamp struct {
@@ -49,7 +49,8 @@ func (s *switchOver) addStamps(ctx context.Context, c *wire.MirrorCommand) (err 
 		return nil
 	}
 	if s.ranking != nil && (!begun || record.Order != s.ranking.id) {
-		// Another switch-over has read the source before or after an expiry. Let it finish.
+		// Another switch-over is promoting the target with a different ranking, because a node
+		// expired between our reads. Give it time to finish.
 		s.ranking = nil
 		if err := sleep.For(ctx, retryPause); err != nil {
 			return err
@@ -68,7 +69,7 @@ func (s *switchOver) addStamps(ctx context.Context, c *wire.MirrorCommand) (err 
 	return nil
 }
 
-// rank reads the stamps of the source, in which only expiry can still change anything.
+// rank reads the stamps of the superseded source, in which only expiry can still change anything.
 func (s *switchOver) rank(ctx context.Context) (*ranking, error) {
 	r := new(ranking)
 	for next := "/"; next != ""; {
@@ -78,7 +79,7 @@ func (s *switchOver) rank(ctx context.Context) (*ranking, error) {
 		if err != nil {
 			return nil, &SourceError{err}
 		}
-		if b.To.Next == next { // another switch-over has made it a standby
+		if b.To.Next == next { // another switch-over has made the source a standby
 			return nil, wire.CodeMismatch
 		}
 		for _, d := range b.Deltas {

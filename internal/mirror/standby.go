@@ -14,8 +14,8 @@ import (
 // programs may store as data. Any other gap applies to both.
 const SequenceGapDefault = -1
 
-// defaultSequences passes the sequence numbers that the source issued under a node after the
-// checkpoint. It covers 200 s at 5,000 creates per second.
+// defaultSequences is enough to skip the sequence numbers that the source issued under a node after
+// the checkpoint. It covers 200 s at 5,000 creates per second.
 const defaultSequences = 1_000_000
 
 // Skipped describes what a restore, recovery or promotion with the given gap has done to counters.
@@ -35,7 +35,7 @@ func DirectWrites(m *wire.MirrorState) string {
 		cmp.Or(m.RejectedUser, "an anonymous client"), time.UnixMilli(m.RejectedMS).UTC().Format(time.RFC3339))
 }
 
-// Promote stops the mirror at path for good and makes its subtree writable. It does not need the
+// Promote permanently stops the mirror at path and makes its subtree writable. It does not need the
 // source, and resumes a promotion that was interrupted. Unless force is set, it fails with
 // [client.ErrNotReached] during a resynchronization. timeout bounds each step.
 func Promote(ctx context.Context, c *client.Client, path string, sequenceGap int64, force bool, timeout time.Duration) (m wire.MirrorState, err error) {

@@ -14,7 +14,7 @@ const (
 	// WaitDefault covers the session timeouts and lease TTLs that programs usually choose.
 	WaitDefault = time.Minute
 
-	// switchLevel is state.LevelSwitch, whose package is too large to link into cox.
+	// switchLevel equals state.LevelSwitch, whose package is too large to link into cox.
 	switchLevel = 12
 )
 
@@ -23,7 +23,7 @@ var ErrHolders = errors.New("the source would stay read-only for too long")
 
 // Patience says which of the source's sessions and leases a switch-over waits for.
 type Patience struct {
-	Wait  time.Duration // the longest timeout or TTL
+	Wait  time.Duration // longest session timeout or lease TTL to wait for
 	Force bool          // proceed rather than fail with [ErrHolders] or [ErrPendingRevocation]
 }
 
@@ -81,7 +81,7 @@ type switchOver struct {
 	*link
 	Patience
 	from, to *site
-	back     *switchOver // the other direction
+	back     *switchOver // the switch-over in the opposite direction
 
 	frozenAt time.Time // when this process first waited for holders
 	ranking  *ranking  // nil until the promotion
@@ -114,7 +114,7 @@ func (s *switchOver) probe(ctx context.Context) (batch, error) {
 	return b, err
 }
 
-// read gets both records as they were at one instant.
+// read refreshes both records, repeating until they form a consistent snapshot.
 func (s *switchOver) read(ctx context.Context) error {
 	for {
 		before := s.to.record
@@ -153,14 +153,16 @@ func (s *switchOver) run(ctx context.Context) error {
 		default:
 			err = s.take(ctx, next)
 		}
-		if err != nil && !errors.Is(err, client.ErrMismatch) { // a mirror or another switch-over may be faster
+		if err != nil && !errors.Is(err, client.ErrMismatch) {
+			// A mismatch only means that a mirror or another switch-over took the step first.
 			return err
 		}
 	}
 }
 
-// abandon thaws the source after a failure, and adds the outcome to the failure's text. The target may
-// be unreachable, but a switch-over cannot have promoted it while the source is only frozen.
+// abandon tries to thaw the source after a failure. It wraps the failure in an [UnfinishedError] if
+// both sides may still be read-only. The target may be unreachable, but a switch-over cannot have
+// promoted it while the source is only frozen.
 func (s *switchOver) abandon(ctx context.Context, failure error) error {
 	err := s.readSource(ctx)
 	if err == nil && s.from.is(wire.MirrorFrozen) && s.from.yieldsTo(s.to) && s.to.is(wire.MirrorStandby) {

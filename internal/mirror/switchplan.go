@@ -50,7 +50,7 @@ type step int
 const (
 	freeze    step = iota // the source becomes read-only
 	drain                 // the target applies one batch
-	supersede             // the source gives up the subtree for good
+	supersede             // the source permanently gives up the subtree
 	promote               // the target becomes writable
 	reverse               // the source becomes a standby
 	copyBack              // the source applies one batch

@@ -12,8 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// prepare does what it can while the source is still writable. The target catches up, so that draining
-// it takes only a moment.
+// prepare does as much as possible while the source is still writable. It checks the preconditions
+// and lets the target catch up, so that draining takes only a moment.
 func (s *switchOver) prepare(ctx context.Context) error {
 	now, err := s.probe(ctx)
 	if err != nil {
@@ -25,7 +25,8 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	if err := s.checkRevocations(ctx); err != nil {
 		return err
 	}
-	if err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}); err != nil { // needs the permission to promote
+	// Send an empty report to check that the caller has permission to promote.
+	if err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}); err != nil {
 		return err
 	}
 	for s.to.is(wire.MirrorStandby) && !s.to.holds(now.Fence) {
@@ -54,7 +55,7 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	return nil
 }
 
-// announceLeftovers names what the switch-over will not carry.
+// announceLeftovers warns about what the switch-over will not transfer.
 func (s *switchOver) announceLeftovers(ctx context.Context) {
 	announce := func(format string, args ...any) { s.announce(Event{"stays-behind", fmt.Sprintf(format, args...)}) }
 	if !s.hasStamps() {
@@ -91,8 +92,9 @@ func sample(paths []string) string {
 	return strings.Join(paths, ", ")
 }
 
-// checkReversible fails if the source would reject the target's nodes because it protects them less.
-// That depends on the clusters' logins and namespaces, so the first nodes stand for all.
+// checkReversible fails if the source would reject the target's nodes because it protects them less
+// than the target does. That depends on the clusters' logins and namespaces, so it is enough to
+// compare the first batch of nodes.
 func (s *switchOver) checkReversible(ctx context.Context) error {
 	var listings [2]batch
 	for i, direction := range []*switchOver{s, s.back} {

@@ -17,8 +17,8 @@ const (
 	// costs a session timeout.
 	releaseGrace = time.Second
 
-	// expiryMargin is added to twice the holders' timeout, which elections can double for a lease, before
-	// a switch-over gives up. It allows for the loss of a server.
+	// A switch-over gives up after twice the holders' timeout, because elections can double a
+	// lease's TTL, plus expiryMargin, which allows for the loss of a server.
 	expiryMargin = 30 * time.Second
 
 	// holdersPoll is the interval between checks for holders. Each is a write to the source.
@@ -83,7 +83,7 @@ func (s *switchOver) reverse(ctx context.Context) error {
 	return s.back.start(ctx, wire.MirrorReset, s.from.record.Settled)
 }
 
-// inReverse explains a failure after the promotion.
+// inReverse adds context to a failure that occurred after the promotion.
 func (s *switchOver) inReverse(err error) error {
 	if err == nil {
 		return nil
