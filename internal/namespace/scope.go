@@ -19,7 +19,7 @@ const hintNamesMax = 5
 type Scope string
 
 // UnknownError reports that a namespace does not exist. It does not match [client.ErrNoNode], which
-// callers would take for an absent node.
+// callers would mistake for a missing node.
 type UnknownError struct{ Name Scope }
 
 func (e *UnknownError) Error() string { return "there is no namespace " + string(e.Name) }
@@ -57,8 +57,8 @@ func (s Scope) Contains(role []access.Grant) bool {
 	return s == "" || len(role) > 0 && !slices.ContainsFunc(role, outside)
 }
 
-// Lists reports whether user's session list for s includes e. The user's own sessions may be
-// charged to another of the user's namespaces.
+// Lists reports whether the session list that user sees in s includes e. The user's own sessions
+// are always included, because they may be charged to another of the user's namespaces.
 func (s Scope) Lists(e client.SessionEntry, user string) bool {
 	return s == "" || e.Namespace == string(s) || e.User != "" && e.User == user
 }
@@ -87,12 +87,12 @@ func (s Scope) CheckSession(ctx context.Context, view *client.Client, id client.
 }
 
 // Hint returns advice for a confined user whose request for path failed outside any namespace, or
-// "". option is the text that precedes a name to select it, such as "?namespace=".
+// "". option is the syntax for selecting a namespace, up to the name, such as "?namespace=".
 func Hint(ctx context.Context, c *client.Client, path, option string) string {
 	if nodepath.Within(path, access.NamespaceParent) || access.Reserved(path) {
 		return ""
 	}
-	who, _ := c.WhoAmI(ctx) // without a response there is no hint
+	who, _ := c.WhoAmI(ctx) // on error, there is no hint
 	switch names := who.Namespaces; len(names) {
 	case 0:
 		return ""
@@ -103,8 +103,9 @@ func Hint(ctx context.Context, c *client.Client, path, option string) string {
 	}
 }
 
-// CheckCondition explains a false condition on path. It returns [client.ErrNoAuth] if the caller
-// may not know that the node is absent, as when it has omitted its namespace, and otherwise nil.
+// CheckCondition diagnoses a failed transaction condition on path. It returns [client.ErrNoAuth] if
+// the caller is not allowed to know whether the node exists, for example because it has omitted its
+// namespace. Otherwise it returns nil.
 func CheckCondition(ctx context.Context, c *client.Client, path string) error {
 	if _, _, err := c.Exists(ctx, path, client.AtLevel(client.Session)); errors.Is(err, client.ErrNoAuth) {
 		return err
