@@ -1,6 +1,7 @@
-// Package nodejson has the JSON forms of what the service knows, which cox and the HTTP gateway share: stats of nodes, values, sessions, and
-// who holds a lock.
+// Package nodejson defines the JSON forms that cox and the HTTP gateway share, for node stats,
+// values, sessions, namespaces and lock holders.
 //
-// Transactions and sessions are hexadecimal strings, because many JSON readers round numbers above 2^53. Times are milliseconds, since 1970
-// if they are points in time. Fields are added, never renamed or removed: programs read them.
+// Zxids and session IDs are hexadecimal strings, because many JSON parsers round numbers above
+// 2^53. Durations are in milliseconds, and timestamps in milliseconds since the Unix epoch.
+// Programs depend on the fields, so they may be added but never renamed or removed.
 package nodejson

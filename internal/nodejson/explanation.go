@@ -8,7 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// Explanation says what a node is for, and who holds it or waits for it.
+// An Explanation describes a node's purpose, holders and waiters.
 type Explanation struct {
 	Path    string  `json:"path"`
 	Purpose string  `json:"purpose"`
@@ -20,7 +20,7 @@ type Explanation struct {
 	Warning string  `json:"warning,omitempty"`
 }
 
-// NewExplanation returns an explanation for JSON.
+// NewExplanation converts e to its JSON form.
 func NewExplanation(e recipes.Explanation) Explanation {
 	r := Explanation{
 		Path: e.Path, Purpose: string(e.Purpose), Zxid: e.Zxid.String(), Claims: NewClaims(e.Claims), Permits: e.Permits,
@@ -36,7 +36,7 @@ func NewExplanation(e recipes.Explanation) Explanation {
 	return r
 }
 
-// Claim is a node by which a session holds something or waits for it.
+// A Claim is the node that represents a holder or a waiter.
 type Claim struct {
 	Path     string   `json:"path"`
 	Holds    bool     `json:"holds"`
@@ -47,12 +47,12 @@ type Claim struct {
 	SinceMS  int64    `json:"since_ms"`
 	Session  *Session `json:"session,omitempty"`
 	Ended    bool     `json:"ended,omitempty"`
-	Hidden   bool     `json:"hidden,omitempty"` // only the ID of the session is known
-	Lease    string   `json:"lease,omitempty"`  // of an etcd key, which has no session
+	Hidden   bool     `json:"hidden,omitempty"` // only the session's ID is known
+	Lease    string   `json:"lease,omitempty"`  // an etcd key has a lease instead of a session
 	*Data
 }
 
-// NewClaims returns claims for JSON, an empty list if there are none.
+// NewClaims converts claims to their JSON form. The result is never nil.
 func NewClaims(claims []recipes.Claim) []Claim {
 	all := []Claim{}
 	for _, c := range claims {

@@ -8,7 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
-// Stat is the stat of a node.
+// Stat is the JSON form of a node's stat.
 type Stat struct {
 	Czxid       string `json:"czxid"`
 	Mzxid       string `json:"mzxid"`
@@ -26,7 +26,7 @@ type Stat struct {
 	TTLLeftMS   *int64 `json:"ttl_left_ms,omitempty"`
 }
 
-// NewStat returns a stat for JSON.
+// NewStat converts s to its JSON form.
 func NewStat(s client.Stat) *Stat {
 	r := &Stat{
 		Czxid: s.Czxid.String(), Mzxid: s.Mzxid.String(), Pzxid: s.Pzxid.String(), CtimeMS: s.CtimeMS, MtimeMS: s.MtimeMS,
@@ -43,8 +43,9 @@ func NewStat(s client.Stat) *Stat {
 	return r
 }
 
-// TTLLeft returns how long a node with a TTL stays if nobody sets it. It is right if the clock of this machine is. A node with children
-// stays as long as it has them.
+// TTLLeft returns the time until a TTL node expires unless it is written again. The result relies
+// on the local clock. It returns false for other kinds of node, and for a node with children, which
+// does not expire.
 func TTLLeft(s client.Stat) (time.Duration, bool) {
 	if s.Kind != client.KindTTL || s.NumChildren > 0 {
 		return 0, false
@@ -59,7 +60,7 @@ type Data struct {
 	Encoding string `json:"encoding,omitempty"` // "base64", "hex", or absent for text
 }
 
-// NewData returns data as text if they are UTF-8, else in base64.
+// NewData returns data as text if it is valid UTF-8, and otherwise in base64.
 func NewData(data []byte) Data {
 	if utf8.Valid(data) {
 		return Data{Data: string(data)}

@@ -2,7 +2,7 @@ package nodejson
 
 import "github.com/coxswain-io/coxswain/client"
 
-// Session is an entry of the list of sessions.
+// Session is the JSON form of an entry in the session list.
 type Session struct {
 	ID         string `json:"id"`
 	Name       string `json:"name"`
@@ -16,7 +16,7 @@ type Session struct {
 	Namespace  string `json:"namespace,omitempty"`
 }
 
-// NewSession returns an entry for JSON.
+// NewSession converts e to its JSON form.
 func NewSession(e client.SessionEntry) *Session {
 	return &Session{
 		ID: e.ID.String(), Name: e.Name, Server: e.Server, Attached: e.Attached, TimeoutMS: e.Timeout.Milliseconds(),
