@@ -9,7 +9,7 @@ const ValueBytesMax = 1 << 20
 // default limit for a request.
 const EtcdValueBytesMax = 3 << 19
 
-// DataLimit returns the most data that can be written to path, in bytes.
+// DataLimit returns the maximum size of the data at path, in bytes.
 func DataLimit(path string) int {
 	if IsEtcdKey(path) {
 		return EtcdValueBytesMax

@@ -7,7 +7,7 @@ import (
 	"unicode"
 )
 
-// Parent returns the path of the parent of path; the root is its own.
+// Parent returns the path of the parent of path. The parent of the root is the root.
 func Parent(path string) string {
 	if i := strings.LastIndexByte(path, '/'); i > 0 {
 		return path[:i]
@@ -18,7 +18,7 @@ func Parent(path string) string {
 // Name returns the last component of path, "" for the root.
 func Name(path string) string { return path[strings.LastIndexByte(path, '/')+1:] }
 
-// Join returns the path of the child of parent with that name; a "/" at the end of parent makes no difference.
+// Join returns the path of the named child of parent. A trailing "/" in parent is ignored.
 func Join(parent, name string) string { return strings.TrimSuffix(parent, "/") + "/" + name }
 
 // Within reports whether path is root or below it.
@@ -29,13 +29,15 @@ func Within(path, root string) bool {
 // Overlap reports whether the subtrees at a and b have a node in common.
 func Overlap(a, b string) bool { return Within(a, b) || Within(b, a) }
 
-// Relative returns the part of path that comes after root, without a slash at its ends; "" for root itself. path is root or below it.
+// Relative returns path relative to root, without a leading slash, or "" for root itself. path must
+// be root or below it.
 func Relative(path, root string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(path, strings.TrimSuffix(root, "/")), "/")
 }
 
-// Compare orders paths as a walk of the tree visits them: a node before its children, siblings by the bytes of their names. That is
-// bytewise order with "/" as the smallest byte: "/a", "/a/b", "/a-b". The paths need not be legal; "" comes first.
+// Compare orders paths as a depth-first walk visits them: a node before its children, and siblings
+// in byte order of their names. That is byte order with "/" as the smallest byte: "/a", "/a/b",
+// "/a-b". The paths need not be valid; "" comes first.
 func Compare(a, b string) int {
 	for i := range min(len(a), len(b)) {
 		switch {
@@ -51,7 +53,8 @@ func Compare(a, b string) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-// Printable returns path as it is, or quoted if its characters could control or deceive a terminal.
+// Printable returns path unchanged, or quoted if it contains unprintable characters, which could
+// control a terminal or mislead a reader.
 func Printable(path string) string {
 	odd := func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) }
 	if strings.ContainsFunc(path, odd) {
@@ -60,7 +63,7 @@ func Printable(path string) string {
 	return path
 }
 
-// Rebase returns the path that is to the root to what path is to the root from.
+// Rebase replaces the root from in path with to. For example, Rebase("/a/x", "/a", "/b") is "/b/x".
 func Rebase(path, from, to string) string {
 	if rest := Relative(path, from); rest != "" {
 		return Join(to, rest)
