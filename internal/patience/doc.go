@@ -1,3 +1,4 @@
-// Package patience carries in a context for how long the client's calls go on while no server can serve them. Programs set it with
-// client.WithRetryFor. Recipes wait without a limit where nothing must stay half done.
+// Package patience stores in a context how long the client's calls retry while no server is
+// available. Programs set that with client.WithRetryFor. Recipes retry without a limit where an
+// operation must not be left half done.
 package patience

@@ -7,12 +7,12 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-// Patience is how the calls of a context wait.
+// Patience is the retry policy for the calls made with a context.
 type Patience struct {
 	retryFor time.Duration
-	set      bool // retryFor replaces that of the client
+	set      bool // retryFor overrides the client's RetryFor
 
-	// Endless calls wait for a server as long as their context lasts.
+	// Endless calls wait for a server until their context is done.
 	Endless bool
 
 	// Droppable writes are not queued during an outage, so they are never sent if their context ends first.
@@ -21,24 +21,25 @@ type Patience struct {
 	// Revocable writes are not resent once their caller has stopped waiting.
 	Revocable bool
 
-	// Caller, if set, cancels the calls that have not been numbered yet. See [Committed].
+	// Caller, if set, cancels the calls that have no sequence number yet. See [Committed].
 	Caller context.Context
 }
 
 type key struct{}
 
-// Of returns the patience of ctx.
+// Of returns the policy stored in ctx, or the zero value.
 func Of(ctx context.Context) Patience {
 	p, _ := ctx.Value(key{}).(Patience)
 	return p
 }
 
-// With returns a context whose calls go on for d, or as long as it lasts if d is 0.
+// With returns a context whose calls retry for d, or until the context is done if d is 0.
 func With(ctx context.Context, d time.Duration) context.Context {
 	return context.WithValue(ctx, key{}, Patience{retryFor: d, set: true})
 }
 
-// Endless returns a context whose calls wait for a server as long as it lasts. It changes nothing else.
+// Endless returns a context whose calls wait for a server until the context is done. The rest of
+// the policy is unchanged.
 func Endless(ctx context.Context) context.Context {
 	p := Of(ctx)
 	p.Endless = true
@@ -59,15 +60,15 @@ func Revocable(ctx context.Context) context.Context {
 	return context.WithValue(ctx, key{}, p)
 }
 
-// Committed returns a context for a write whose result must not be lost. Cancelling ctx withdraws
-// the write only while that is certain to leave no effect; after that the call runs to completion.
+// Committed returns a context for a write whose result must not be lost. Canceling ctx withdraws
+// the write only while it is certain to have had no effect; after that the call runs to completion.
 func Committed(ctx context.Context) context.Context {
 	p := Of(ctx)
 	p.Caller = ctx
 	return context.WithValue(context.WithoutCancel(ctx), key{}, p)
 }
 
-// RetryFor returns for how long calls go on if their client has a RetryFor of usual.
+// RetryFor returns how long calls retry. usual is the client's own RetryFor setting.
 func (p Patience) RetryFor(usual time.Duration) time.Duration {
 	if p.set {
 		return p.retryFor
@@ -77,6 +78,7 @@ func (p Patience) RetryFor(usual time.Duration) time.Duration {
 
 // Revoker is an in-process connection whose server can stop sending a [Patience.Revocable] write.
 type Revoker interface {
-	// Revoke names an abandoned write, and the last one that the client has a response for.
+	// Revoke reports that write seq was abandoned. acked is the last write for which the client has
+	// a response.
 	Revoke(seq, acked session.Seq)
 }
