@@ -27,7 +27,7 @@ func Certificates(name string) ([]*x509.Certificate, error) {
 		case err == nil:
 			certs = append(certs, cert)
 		case strings.Contains(err.Error(), "negative serial number"):
-		// Not damage: older system bundles contain such a root, which Go does not support.
+		// Skip the certificate: older system bundles contain such a root, which Go rejects.
 		default:
 			return nil, fmt.Errorf("%s: PEM block %d is damaged: %w", name, i+1, err)
 		}
