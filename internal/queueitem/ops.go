@@ -17,8 +17,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// SuspectInterruptions is how many [Interruptions] make any job a suspect. Workers do not
-// distinguish higher counts.
+// SuspectInterruptions is the number of [Interruptions] from which any job is suspected of crashing
+// its worker. Workers do not distinguish higher counts.
 const SuspectInterruptions = 2
 
 // PutOps returns the operations that add an item to queue. The name of a delayed item is derived
@@ -98,8 +98,8 @@ func (i Item) RetryOps(delay time.Duration) []client.Op {
 }
 
 // RefundOps returns the operations that end the item's claim without counting the delivery. The
-// item goes behind the waiting items of its priority, and a suspect remains one. If its ACL cannot
-// be copied, the item is only released.
+// item goes behind the waiting items of its priority, and keeps up to [SuspectInterruptions] of its
+// interruptions. If its ACL cannot be copied, the item is only released.
 func (i Item) RefundOps() []client.Op {
 	if i.hidesHashes() {
 		return []client.Op{i.releaseOp()}
@@ -109,7 +109,9 @@ func (i Item) RefundOps() []client.Op {
 	interruptions := min(Interruptions(i.path, attempt), SuspectInterruptions)
 	path := retryPath(id, attempt-1-interruptions)
 	ops := i.replaceOps(path)
-	for range 1 + interruptions { // the delay node that the name implies, and a child per interruption
+	// Create and delete one child for the delay node that the name implies, and one per
+	// interruption.
+	for range 1 + interruptions {
 		ops = append(ops, delayOp(path, time.Millisecond, i.acl), client.DeleteOp(nodepath.Join(path, NotDueName)))
 	}
 	return ops
