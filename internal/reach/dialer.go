@@ -33,7 +33,7 @@ type Dialer struct {
 	mu       sync.Mutex
 	closed   bool
 	names    map[string]*name
-	failedAt map[string]uint64 // by address: the value of failures at its last failure
+	failedAt map[string]uint64 // per address, the value of failures when it last failed
 	failures uint64
 }
 
@@ -64,13 +64,13 @@ type Race struct {
 type outcome struct {
 	Target
 	conn     net.Conn
-	took     time.Duration // to dial conn
+	took     time.Duration // time taken to dial conn
 	resolved []Target
 	err      error
 }
 
-// Run returns the first connection that succeeds, with the duration of its call of Dial. It returns
-// nil if all fail or ctx is done.
+// Run returns the first connection that succeeds, with its target and the time that dialing it
+// took. It returns nil if all attempts fail or ctx is done.
 func (d *Dialer) Run(ctx context.Context, r Race) (net.Conn, Target, time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	outcomes := make(chan outcome)

@@ -7,15 +7,16 @@
 //
 // # Invariants
 //
-//   - An attempt that fails starts the next one at once. An attempt that hangs delays the next one
-//     by a fixed head start, and continues alongside it.
-//   - A race returns only after its attempts have. It closes every connection but the winner's.
+//   - When an attempt fails, the next one starts at once. If an attempt hangs, the next one starts
+//     after a fixed head start, and both continue.
+//   - A race returns only after all its attempts have ended. It closes every connection except the
+//     winner's.
 //   - A name is looked up for every race, because servers move. The previous result is used if the
 //     lookup is slow or fails, but not if the name no longer exists.
 //   - The package has no global state, so it works in a testing/synctest bubble.
 //
-// So that a previous result exists, a client looks up all servers when it connects, and a server
-// looks up its peers every 5 s.
+// To have a previous result to fall back on, a client looks up all servers when it connects, and a
+// server looks up its peers every 5 s.
 //
 // A silent address or name server is skipped after 250 ms, which is also when the previous result is
 // used if all name servers in resolv.conf are silent or failing. Results are kept in memory only.
