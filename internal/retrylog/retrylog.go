@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// quietFor outlasts an election or a burst of writes, which need no attention.
+	// quietFor is how long failures go unreported. It outlasts an election or a burst of writes,
+	// which need no attention.
 	quietFor = 5 * time.Second
 
 	// repeatEvery matches how often servers log a limit.
@@ -17,8 +18,8 @@ const (
 // not safe for concurrent use.
 type Streak struct{ began, due time.Time }
 
-// Note records the result of an attempt. If failures have persisted, it warns on [slog.Default].
-// The caller must hold no lock, because the handler is the program's.
+// Note records the result of an attempt. If failures have persisted, it logs a warning to
+// [slog.Default]. The caller must hold no lock, because the application supplies the log handler.
 func (s *Streak) Note(op, path string, err error) {
 	switch now := time.Now(); {
 	case err == nil:
