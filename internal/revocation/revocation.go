@@ -14,7 +14,7 @@ const nameBytesMax = 256
 // A right is the smallest part of a record that can be revoked.
 type right struct {
 	name string
-	line string // grants just this right
+	line string // a record line that grants only this right
 }
 
 // OfRecord returns the revocation that deletes the user or role at path, or "" for any other path.
@@ -28,7 +28,7 @@ func OfRecord(path string) string {
 	return ""
 }
 
-// rightsOf splits one line of a valid record.
+// rightsOf splits one line of a valid user or role record into its rights.
 func rightsOf(path, line string) (rights []right) {
 	add := func(name string, words ...string) {
 		name = OfRecord(path) + " " + name
