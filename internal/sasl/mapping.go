@@ -24,7 +24,7 @@ type Mapping struct {
 type Rule struct {
 	components int // 0 for DEFAULT
 	format     string
-	filter     *regexp.Regexp // nil matches all
+	filter     *regexp.Regexp // nil matches every name
 	from       *regexp.Regexp
 	to         string
 	global     bool

@@ -195,7 +195,8 @@ func (e *Exchange) Password() *Password {
 // JAAS file at most once. A missing or inaccessible file revokes all entries. An invalid one revokes
 // nothing, because it may be half written.
 func (s *Server) Revocations() func(*Password) bool {
-	load := sync.OnceValues(func() (*secrets, error) { return s.section.load() }) // s is nil without SASL
+	// Use a closure rather than a method value, because s is nil without SASL.
+	load := sync.OnceValues(func() (*secrets, error) { return s.section.load() })
 	return func(p *Password) bool {
 		current, err := load()
 		if err != nil {
