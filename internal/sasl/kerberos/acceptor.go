@@ -51,7 +51,7 @@ type Acceptor struct {
 	client   *Principal // nil until the ticket is verified
 	key      types.EncryptionKey
 	sequence uint32
-	offered  bool // the security layer offer was sent
+	offered  bool // the security layer offer has been sent
 }
 
 // NewAcceptor returns an acceptor for one login.
@@ -106,7 +106,7 @@ func (a *Acceptor) acceptTicket(token []byte) ([]byte, error) {
 	if err := a.replays.add(request.EncryptedAuthenticator.Cipher, time.Now()); err != nil {
 		return nil, err
 	}
-	// Only the ticket is vouched for by the KDC. The client writes the authenticator's realm.
+	// The KDC vouches only for the ticket. The client chooses the authenticator's realm.
 	a.client = &Principal{ticket.CName.NameString, ticket.CRealm, ticket.CRealm == request.Ticket.Realm}
 	if types.IsFlagSet(&request.APOptions, flags.APOptionMutualRequired) {
 		return a.mutualReply(authenticator, ticket.Key)
@@ -163,7 +163,8 @@ func (a *Acceptor) verifyLayer(token []byte) error {
 	if choice.Unmarshal(slices.Concat(header, body[rotation:], body[:rotation]), false) != nil {
 		return errMalformed
 	}
-	if ok, _ := choice.Verify(a.key, keyusage.GSSAPI_INITIATOR_SEAL); !ok { // the error reveals the checksum
+	if ok, _ := choice.Verify(a.key, keyusage.GSSAPI_INITIATOR_SEAL); !ok {
+		// Discard the library's error, which reveals the checksum.
 		return errors.New("wrong checksum in the final Kerberos token")
 	}
 	if len(choice.Payload) < 4 || choice.Payload[0] != noSecurityLayer {

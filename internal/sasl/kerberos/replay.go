@@ -16,7 +16,8 @@ const (
 	generationMax = 400_000
 )
 
-// ErrCacheFull means that a login was rejected because its replay could not have been detected.
+// ErrCacheFull means that a login was rejected because the cache has no space to detect a replay of
+// it.
 var ErrCacheFull = errors.New("the Kerberos replay cache is full")
 
 var errReplay = errors.New("replayed Kerberos authenticator")
