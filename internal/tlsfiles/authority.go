@@ -18,24 +18,24 @@ import (
 	"github.com/coxswain-io/coxswain/internal/pemfile"
 )
 
-// Authority signs certificates.
+// An Authority is a certificate authority.
 type Authority struct {
 	Cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// Certificate is what an authority is to sign.
+// Certificate describes a certificate to issue.
 type Certificate struct {
-	Name     string // the subject's common name: of a client the user, of a server for people only
+	Name     string // common name: a client's user name; only informational for a server
 	Hosts    []string
 	Usages   []x509.ExtKeyUsage
 	Lifetime time.Duration
 }
 
-// clockSkew is how far the clock of a machine may be behind that of the authority.
+// clockSkew is how far certificates are backdated, for machines whose clocks are behind.
 const clockSkew = time.Hour
 
-// NewAuthority makes an authority with a key of its own.
+// NewAuthority creates a self-signed CA with a new key.
 func NewAuthority(name string, lifetime time.Duration) (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -53,7 +53,7 @@ func NewAuthority(name string, lifetime time.Duration) (*Authority, error) {
 	return &Authority{Cert: cert, key: key}, err
 }
 
-// LoadAuthority reads an authority from its files.
+// LoadAuthority reads a CA from its certificate and key files.
 func LoadAuthority(cert, key string) (*Authority, error) {
 	pair, err := pemfile.KeyPair(cert, key)
 	if err != nil {
@@ -101,10 +101,11 @@ func encode(der []byte, key *ecdsa.PrivateKey) (certPEM, keyPEM []byte, err erro
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), nil
 }
 
-// NewFiles are files to be written into a directory, by name. Those that end in .key are for their owner only.
+// NewFiles maps file names to their contents. Files whose names end in .key are readable only by
+// their owner.
 type NewFiles map[string][]byte
 
-// Write writes all files, or none if one of them exists.
+// Write creates the files in dir. It writes nothing if any of them exists.
 func (f NewFiles) Write(dir string) error {
 	for name := range f {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {

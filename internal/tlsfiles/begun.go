@@ -5,11 +5,12 @@ import (
 	"net"
 )
 
-// recordHandshake is the first byte of TLS. None of our protocols begins with it: for a client it would be that of a frame of 352 MiB.
+// recordHandshake is the first byte of a TLS connection. None of our protocols begins with it: in
+// the client protocol it would announce a frame of 352 MiB.
 const recordHandshake = 0x16
 
-// Begun waits for the first byte of a connection that was accepted, and reports whether a TLS handshake begins with it. The connection that
-// it returns reads that byte again.
+// Begun waits for the first byte of an accepted connection, and reports whether it starts a TLS
+// handshake. The returned connection replays that byte.
 func Begun(c net.Conn) (begun net.Conn, secure bool, err error) {
 	first := make([]byte, 1)
 	if _, err := c.Read(first); err != nil {
@@ -18,7 +19,7 @@ func Begun(c net.Conn) (begun net.Conn, secure bool, err error) {
 	return &begunConn{Conn: c, first: first}, first[0] == recordHandshake, nil
 }
 
-// begunConn is a connection of which the first byte was read.
+// begunConn is a connection that replays its first byte.
 type begunConn struct {
 	net.Conn
 	first []byte

@@ -16,15 +16,16 @@ import (
 // warnBefore is how long before it expires a certificate should be replaced.
 const warnBefore = 30 * 24 * time.Hour
 
-// bundle is the content of the files at one time. It is immutable.
+// A bundle is an immutable snapshot of the files' contents.
 type bundle struct {
 	files       Files
 	cert        tls.Certificate
-	presented   []*x509.Certificate // cert, parsed
+	presented   []*x509.Certificate // the parsed chain of cert
 	pool        *x509.CertPool      // nil without a CA
-	authorities []*x509.Certificate // in pool
+	authorities []*x509.Certificate // the certificates in pool
 
-	// required must all be valid for a handshake: the leaf, its known issuers, and the longest-lived CA.
+	// required lists the certificates that must be valid for a handshake: the leaf, its known
+	// issuers, and the longest-lived CA.
 	required []*x509.Certificate
 }
 
@@ -72,8 +73,8 @@ func FirstToExpire(chain []*x509.Certificate) *x509.Certificate {
 	return slices.MinFunc(chain, byExpiry)
 }
 
-// WarnFrom returns when the first certificate of chain has 30 days left, or a fifth of its lifetime
-// if that is less.
+// WarnFrom returns the earliest time at which any certificate of chain has 30 days left, or a fifth
+// of its lifetime if that is less.
 func WarnFrom(chain []*x509.Certificate) time.Time {
 	var times []time.Time
 	for _, cert := range chain {

@@ -17,9 +17,9 @@ import (
 
 // Files are the paths of PEM, PKCS #12 or JKS files. A key store is both Cert and Key.
 type Files struct {
-	CA   string // certificates that sign the other side's certificate
-	Cert string // the own certificate, with those between it and its authority
-	Key  string // its private key
+	CA   string // CA certificates for verifying peers
+	Cert string // this side's certificate, followed by any intermediates
+	Key  string // private key for Cert
 
 	CAPassword, KeyPassword string // for PKCS #12 and JKS
 }
@@ -37,27 +37,28 @@ const (
 // Credentials are the loaded files of a port.
 type Credentials struct {
 	files    Files
-	port     string // for the log: "raft port"
+	port     string // name for log messages, such as "raft port"
 	peerHost string // advertised host of the raft port; empty for other ports
 	log      zerolog.Logger
 
 	reading  sync.Mutex   // held during file access, which may hang; acquired before mu
-	stamps   [3]fileStamp // of the newest attempt to load, whether it worked or not
-	rejected time.Time    // of the newest attempt, if it failed
+	stamps   [3]fileStamp // as of the latest load attempt, successful or not
+	rejected time.Time    // time of the latest attempt if it failed; otherwise zero
 	overdue  atomic.Int32 // running refreshes that have exceeded refreshWait
 
 	mu     sync.Mutex
 	loaded *bundle
-	hosts  []string // by which clients have reached this port
+	hosts  []string // host names by which clients have reached this port
 }
 
-// fileStamp shows that a file has changed without reading it.
+// A fileStamp detects changes to a file without reading it.
 type fileStamp struct {
 	modified time.Time
 	size     int64
 }
 
-// Load reads the files of a port, which the log calls by that name. Without a CA nobody's certificate is verified.
+// Load reads the TLS files of a port. port names it in log messages. Without a CA file, there is no
+// pool for verifying peer certificates.
 func Load(files Files, port string, log zerolog.Logger) (*Credentials, error) {
 	return load(files, port, "", log)
 }
@@ -116,8 +117,8 @@ func (c *Credentials) LegacyWarnings() (warnings []string) {
 	return warnings
 }
 
-// ServerConfig is for connections that are accepted, by TLS 1.3. verify, if it is not nil, may refuse a client whose certificate, if it has
-// one, is of the CA.
+// ServerConfig returns a TLS 1.3 configuration for accepted connections. If verify is not nil, it
+// runs after the usual certificate verification and may reject the client.
 func (c *Credentials) ServerConfig(auth tls.ClientAuthType, verify func(tls.ConnectionState) error) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
@@ -131,13 +132,14 @@ func (c *Credentials) ServerConfig(auth tls.ClientAuthType, verify func(tls.Conn
 				ClientAuth:             auth,
 				ClientCAs:              b.pool,
 				VerifyConnection:       verify,
-				SessionTicketsDisabled: true, // every connection must show its certificate
+				SessionTicketsDisabled: true, // every connection must present its certificate
 			}, nil
 		},
 	}
 }
 
-// ClientConfig requires a certificate of the CA with the host of addr among its SANs.
+// ClientConfig returns a configuration for dialing addr. The server's certificate must be signed by
+// the CA and have the host of addr among its SANs.
 func (c *Credentials) ClientConfig(addr string) (*tls.Config, error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -152,7 +154,7 @@ func (c *Credentials) ClientConfig(addr string) (*tls.Config, error) {
 	}, nil
 }
 
-// Reload reads the files even if they seem to be unchanged. If they cannot be used, it returns why.
+// Reload reads the files even if they appear unchanged. It returns an error if they are unusable.
 func (c *Credentials) Reload() error {
 	c.reading.Lock()
 	defer c.reading.Unlock()
@@ -228,7 +230,7 @@ func (c *Credentials) Refresh() {
 	defer c.reading.Unlock()
 	if stamps := c.stat(); stamps != c.stamps || !c.rejected.IsZero() && time.Since(c.rejected) >= retryInterval {
 		c.stamps = stamps
-		_ = c.replace() // logged
+		_ = c.replace() // replace logs any error
 	}
 }
 
@@ -257,7 +259,8 @@ func (c *Credentials) checkReplacement(fresh *bundle) error {
 	err := c.validate(fresh)
 	switch {
 	case c.validate(c.loaded) != nil:
-		// There is nothing to protect, and lenient clients still need renewals.
+		// The current files are already invalid, so accept the new ones even if they are too.
+		// Lenient clients still need renewed certificates.
 		if err != nil {
 			c.log.Error().Err(err).Msgf("TLS handshakes on the %s will fail", c.port)
 		}
@@ -277,7 +280,8 @@ func (c *Credentials) stat() (stamps [3]fileStamp) {
 	return stamps
 }
 
-// ForServers refuses the certificate of a client that is not for servers as well. Members of a cluster have one certificate for both.
+// ForServers rejects a client certificate that is not also valid for server authentication. Cluster
+// members use one certificate for both roles.
 func ForServers(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) == 0 {
 		return errors.New("no certificate")
@@ -289,7 +293,7 @@ func ForServers(s tls.ConnectionState) error {
 	return fmt.Errorf("the certificate of %q is for clients only, not for a server", cert.Subject.CommonName)
 }
 
-// OpenToOthers reports whether users other than the owner of a key file, and its group, may read it.
+// OpenToOthers reports whether the key file is world-readable.
 func OpenToOthers(key string) bool {
 	info, err := os.Stat(key)
 	return err == nil && info.Mode().Perm()&0o004 != 0

@@ -1,11 +1,12 @@
-// Package tlsfiles reads the PEM files of a port with TLS, and makes such files.
+// Package tlsfiles loads and reloads the certificates and keys of a TLS port, and generates such
+// files.
 //
-//	Files ── Load ──▶ Credentials ─┬─ ServerConfig ──▶ a handshake of a connection that was accepted
-//	  ▲                 ▲          └─ ClientConfig ──▶ a handshake of a connection that was dialed
-//	  │                 └── Reload, and each handshake: have the files changed?
+//	Files ── Load ──▶ Credentials ─┬─ ServerConfig ──▶ handshakes of accepted connections
+//	  ▲                 ▲          └─ ClientConfig ──▶ handshakes of dialed connections
+//	  │                 └── Reload; each handshake also checks for changed files
 //	Authority.Issue
 //
-// Each handshake uses the newest files that could be used. Connections that are open stay as they are.
+// Each handshake uses the newest usable files. Open connections are not affected by a reload.
 //
 // # Reloading
 //
@@ -16,5 +17,6 @@
 //
 // # Concurrency
 //
-// Credentials may be used by any goroutine. They have none of their own. An Authority belongs to one.
+// Credentials are safe for concurrent use. They check the files in short-lived goroutines, and need
+// not be closed. An Authority is not safe for concurrent use.
 package tlsfiles

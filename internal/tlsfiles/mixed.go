@@ -11,9 +11,9 @@ import (
 // firstByteTimeout is how long a client of a mixed listener may stay silent.
 const firstByteTimeout = 5 * time.Second
 
-// NewMixedListener is like [tls.NewListener], but also accepts plaintext. net/http recognizes TLS by a
-// connection's type, so Accept returns a connection only after its first byte. While silentMax
-// connections have sent none, further ones wait in the kernel.
+// NewMixedListener is like [tls.NewListener], but also accepts plaintext. net/http recognizes TLS
+// by a connection's type, so Accept returns a connection only after its first byte has arrived.
+// While silentMax connections have sent nothing, further ones wait in the kernel's backlog.
 func NewMixedListener(inner net.Listener, config *tls.Config, silentMax int) net.Listener {
 	l := &mixedListener{Listener: inner, config: config, conns: make(chan net.Conn), errs: make(chan error)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
