@@ -11,9 +11,10 @@ import (
 	"unicode/utf8"
 )
 
-// Decode returns the text of a file with \n at the end of its lines. The file is UTF-8 or UTF-16, with or without a byte order mark, and
-// has the line ends of any system. For other encodings Decode returns an error with the position of the first invalid byte, because it
-// could only guess which character the byte stands for.
+// Decode returns the text of a file, with line endings converted to \n. The file may be UTF-8
+// or UTF-16, with or without a byte order mark, and may use LF, CRLF or CR. For other encodings
+// Decode returns an error with the position of the first invalid byte, rather than guess which
+// character it stands for.
 func Decode(b []byte) (string, error) {
 	if bytes.HasPrefix(b, []byte("\xff\xfe\x00\x00")) || bytes.HasPrefix(b, []byte("\x00\x00\xfe\xff")) {
 		return "", errors.New("the text is UTF-32: save the file as UTF-8")
@@ -32,8 +33,8 @@ func Decode(b []byte) (string, error) {
 	return strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n"), nil
 }
 
-// utf16Order returns the byte order if b is UTF-16, else nil. Without a mark it is recognised by the first character, which is ASCII in
-// configuration files, scripts and JSON.
+// utf16Order returns the byte order if b is UTF-16, and otherwise nil. Without a byte order mark it
+// relies on the first character, which is ASCII in configuration files, scripts and JSON.
 func utf16Order(b []byte) binary.ByteOrder {
 	switch {
 	case len(b) < 2:
@@ -52,14 +53,15 @@ func decodeUTF16(b []byte, order binary.ByteOrder) (string, error) {
 		units[i] = order.Uint16(b[2*i:])
 	}
 	characters := utf16.Decode(units)
-	// Decode puts U+FFFD where half of a pair is missing.
+	// utf16.Decode replaces unpaired surrogates with U+FFFD, so they do not survive a round trip.
 	if len(b)%2 != 0 || !slices.Equal(utf16.Encode(characters), units) {
 		return "", errors.New("the text contains invalid UTF-16: save the file as UTF-8")
 	}
 	return strings.TrimPrefix(string(characters), "\ufeff"), nil
 }
 
-// firstInvalid returns the index of the first byte that is not UTF-8 or is zero, which no editor writes; -1 if there is none.
+// firstInvalid returns the index of the first byte that is invalid UTF-8 or NUL, which no editor
+// writes, or -1 if there is none.
 func firstInvalid(text string) int {
 	for i := 0; i < len(text); {
 		r, size := utf8.DecodeRuneInString(text[i:])
@@ -71,7 +73,7 @@ func firstInvalid(text string) int {
 	return -1
 }
 
-// position returns the line, and the byte in it, that follows before. Both count from 1.
+// position returns the line and byte column at which the text before ends. Both count from 1.
 func position(before string) (line, column int) {
 	before = strings.ReplaceAll(strings.ReplaceAll(before, "\r\n", "\n"), "\r", "\n")
 	return strings.Count(before, "\n") + 1, len(before) - strings.LastIndexByte(before, '\n')

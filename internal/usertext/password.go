@@ -2,9 +2,9 @@ package usertext
 
 import "strings"
 
-// PasswordDoubt describes a likely mistake in the content of a file whose first line is or ends with
-// a password, or returns "". Such a file is still valid, because a password may be any bytes. The
-// description reveals none of them.
+// PasswordDoubt describes a likely mistake in a file whose first line is or ends with a password,
+// or returns "". Such a file is still valid, because a password may contain any bytes. The
+// description does not reveal the password.
 func PasswordDoubt(content []byte) string {
 	text, err := Decode(content)
 	if err != nil {

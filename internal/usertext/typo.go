@@ -5,8 +5,9 @@ import "strings"
 // typoMax is the largest edit distance at which another name is suggested.
 const typoMax = 3
 
-// Nearest returns the name that was probably meant by a mistyped one, "" if there is none: the name with the smallest edit distance,
-// the first of several. Case does not count. A short name must have more in common with it than not.
+// Nearest returns the name that typed is most likely a misspelling of, or "" if none is close. It
+// picks the first name with the smallest edit distance, ignoring case. The distance may be at most
+// typoMax, and at most about half the length of typed.
 func Nearest(typed string, names []string) string {
 	best, found := min(typoMax, (len(typed)+1)/2)+1, ""
 	for _, n := range names {
@@ -17,8 +18,8 @@ func Nearest(typed string, names []string) string {
 	return found
 }
 
-// distance returns how many letters must be inserted, deleted, replaced or swapped with their neighbour to turn a into b, but no more
-// than most.
+// distance returns the number of insertions, deletions, substitutions and adjacent transpositions
+// that turn a into b, capped at most.
 func distance(a, b string, most int) int {
 	if len(a)-len(b) >= most || len(b)-len(a) >= most {
 		return most

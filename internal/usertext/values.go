@@ -11,10 +11,10 @@ import (
 	"unicode"
 )
 
-// givenMax is how many characters of a text its error shows.
+// givenMax is the maximum number of input characters that an error quotes.
 const givenMax = 60
 
-// unwanted returns the error for a text that is not what is wanted.
+// unwanted returns the error for invalid input. want describes the expected format.
 func unwanted(given, want string) error {
 	if short := []rune(given); len(short) > givenMax {
 		given = string(short[:givenMax]) + "…"
@@ -22,7 +22,8 @@ func unwanted(given, want string) error {
 	return fmt.Errorf("want %s, not %q", want, given)
 }
 
-// Invisible reports whether r is a character that is copied from web pages and documents, and that no terminal shows.
+// Invisible reports whether r is an invisible character that is often pasted from web pages and
+// documents.
 func Invisible(r rune) bool { return strings.ContainsRune("\u00ad\u200b\u200e\u200f\u2060\ufeff", r) }
 
 // trim removes white space and invisible characters around a value, which are often copied with it.
@@ -47,8 +48,9 @@ var (
 	separated = regexp.MustCompile(`^[0-9]{1,3}([.,' \x{a0}\x{2009}\x{202f}’][0-9]{3})+$`)
 )
 
-// Uint parses a whole number from 0. Leading zeros do not make it octal; 0x, 0o and 0b begin numbers of their bases, and 20_000 is
-// 20000. Other separators of thousands are errors, because 1.000 and 1,000 mean 1 in some countries.
+// Uint parses a non-negative integer. Leading zeros do not make it octal, but the prefixes 0x, 0o
+// and 0b select a base, and 20_000 is 20000. Other thousands separators are errors, because 1.000
+// and 1,000 mean 1 in some countries.
 func Uint(s string) (uint64, error) {
 	const want = "a whole number"
 	text := strings.TrimPrefix(trim(s), "+")
@@ -72,7 +74,7 @@ func Uint(s string) (uint64, error) {
 	return n, nil
 }
 
-// Int parses a whole number as [Uint] does, which may be negative.
+// Int is like [Uint], but also accepts negative numbers.
 func Int(s string) (int64, error) {
 	text := trim(s)
 	digits, negative := strings.CutPrefix(text, "-")
@@ -134,7 +136,7 @@ func Size(s string) (uint64, error) {
 	case err != nil || n >= 1<<64:
 		return 0, unwanted(s, want+" below 16 EiB")
 	case unit == 1 && n != math.Trunc(n):
-		return 0, unwanted(s, want) // part of a byte
+		return 0, unwanted(s, want) // a fraction of a byte
 	}
 	return uint64(math.Round(n)), nil
 }
@@ -149,7 +151,8 @@ var (
 	}
 )
 
-// Duration parses a time with its units: 500ms, 10s, 1h30m, 5 min. Only 0 needs none. It is never negative.
+// Duration parses a non-negative duration such as 500ms, 10s, 1h30m or 5 min. A unit is required
+// except for 0.
 func Duration(s string) (time.Duration, error) {
 	const want = "a duration with a unit, such as 500ms, 10s or 1h30m"
 	text := timePart.ReplaceAllStringFunc(strings.ToLower(trim(s)), func(part string) string {
