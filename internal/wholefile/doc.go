@@ -1,2 +1,3 @@
-// Package wholefile writes files that are either complete and on disk, or not there under their name.
+// Package wholefile writes files atomically: a file appears under its name only once it is complete
+// and synced to disk.
 package wholefile

@@ -8,14 +8,14 @@ import (
 	"path/filepath"
 )
 
-// File is a file that gets its name when it is complete and on disk. Until then it has a temporary one in the same directory.
+// A File is written under a temporary name in its final directory, and renamed by [File.Finish].
 type File struct {
 	*os.File
 	path string
 }
 
-// Create begins a file that only this user can read. It may replace a regular file. The temporary name is that of the file with a dot
-// before it, and a dot and a random number after it.
+// Create starts a file that only the current user can read. It may replace an existing regular
+// file. The temporary name has the form .NAME.RANDOM.
 func Create(path string) (*File, error) {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		path = real
@@ -32,7 +32,7 @@ func Create(path string) (*File, error) {
 	return &File{f, path}, nil
 }
 
-// Finish gives the file its name, durably.
+// Finish syncs the file and durably renames it to its final name.
 func (f *File) Finish() error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
@@ -47,7 +47,7 @@ func (f *File) Finish() error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// Discard removes the file, unless it is finished.
+// Discard removes the temporary file. It has no effect after a successful Finish.
 func (f *File) Discard() {
 	f.Close()
 	os.Remove(f.Name())
