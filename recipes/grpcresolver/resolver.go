@@ -113,13 +113,14 @@ func (w *watcher) publish(addresses []string) {
 	for _, address := range addresses {
 		state.Addresses = append(state.Addresses, resolver.Address{Addr: address})
 	}
-	// gRPC's default policy takes the first address, which must differ between clients.
+	// gRPC's default policy uses the first address, so shuffle them to spread clients.
 	rand.Shuffle(len(state.Addresses), func(i, j int) {
 		state.Addresses[i], state.Addresses[j] = state.Addresses[j], state.Addresses[i]
 	})
-	_ = w.conn.UpdateState(state) // an error asks to resolve again, which would give the same list
+	_ = w.conn.UpdateState(state) // an error requests re-resolution, which would change nothing
 	if len(addresses) == 0 {
-		// round_robin replaces the error with one that names no service.
+		// Log as well, because round_robin replaces the error with one that does not name the
+		// service.
 		slog.Warn("coxswain: gRPC target has no passing instance", "service", w.service, "tags", w.tags)
 		w.conn.ReportError(fmt.Errorf("service %q with tags %q: %w", w.service, w.tags, recipes.ErrNoInstance))
 	}
