@@ -1,9 +1,9 @@
 // Package bulk limits the bytes of large writes in the log's pipeline.
 //
-// Entries are replicated in order, so a lease renewal or a lock waits for all the bytes ahead of it.
-// A [Gate] keeps those to about one large write in the whole cluster, or to half a second of
-// traffic if that is more. Writes of up to [SmallBytesMax] bypass it. The gate does not choose
-// among writes; they wait in the scheduler of package tenant.
+// Entries are replicated in order, so a lease renewal or a lock request waits for all the bytes
+// ahead of it. A [Gate] limits those bytes to about one large write in the whole cluster, or to
+// half a second of traffic if that is more. Writes of up to [SmallBytesMax] bypass it. The gate
+// does not choose among writes; they wait in the scheduler of package tenant.
 //
 // # Admission
 //
@@ -14,12 +14,13 @@
 //	exceeds the window           in one of the server's turns
 //	has just lost its client     promptly or never; see [Gate.Hurry]
 //
-// The window is a base plus the bytes that the server has committed in about the last half second.
-// Those parts of all windows add up to what the links carry in that time, without any coordination.
-// On fast links they grow like TCP's slow start, and no write waits.
+// The window is a base size plus the bytes that the server has committed in about the last half
+// second. Summed over all servers, those bytes equal what the links carry in that time, so no
+// coordination is needed. On fast links the windows grow like TCP's slow start, and no write waits.
 //
-// The base spares occasional writes a turn. It is 256 KiB, or for a minute after a slow or a fast
-// write, 64 KiB or 1 MiB. The window is closed while the server's commits are overdue.
+// The base size lets occasional writes proceed without a turn. It is normally 256 KiB. For a
+// minute, it is 64 KiB after a slow write and about 1 MiB after a fast one. The window is closed
+// while the server's commits are overdue.
 //
 // # Turns
 //
@@ -32,19 +33,19 @@
 // applying the log. While a follower uploads its write to the leader, its notices also renew its
 // lease, because its ordinary entries wait behind that write.
 //
-// An observer's turn includes the transfers over its own link, during which the log is free. Voters
-// therefore do not wait for observers, unless the two writes together might endanger leases: if the
-// voters' links have proved slow, or if the write exceeds 384 KiB and none has measured them yet.
-// Observers wait for every server.
+// An observer's turn includes the transfers over its own link, during which the log is idle. Voters
+// therefore do not wait for observers, unless the two writes together might endanger leases. That
+// is the case if the voters' links have proved slow, or if the write exceeds 384 KiB and no earlier
+// write has shown them to be fast enough. Observers wait for every server.
 //
-// A turn follows everything that was in the log before it. A server can therefore tell by then
-// whether a waiting write is the retry of one that has held up the log, or was sent in an earlier
-// turn.
+// When a turn begins, the server has applied every earlier entry. It can therefore tell whether a
+// waiting write is a retry of one that has already stalled the log or was sent in an earlier turn.
 //
 // # Safety
 //
-// No guarantee depends on who has the turn. Two servers may take one at once if one is an observer
-// or has installed a snapshot, and servers before 0.9.0 take none. Three related things do matter:
+// No guarantee depends on which server has the turn. Two servers may take a turn at once if one is
+// an observer or has installed a snapshot, and servers before 0.9.0 do not take turns. Three
+// related things do matter:
 //
 //   - A notice may renew its server's lease. It then carries the same command as an ordinary
 //     renewal, but only for a bounded time, so a server that cannot upload loses its lease.

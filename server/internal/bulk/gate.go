@@ -16,14 +16,14 @@ const (
 	// The log counts as stalled while a server is queued and no notice is applied for stalledAfter.
 	stalledAfter = 2 * noticeEvery
 
-	// stalledMax is how long a turn can explain a stall. A server may have died in the queue, and
-	// only a server that joins it would notice.
+	// stalledMax is the longest stall that is attributed to a turn. It is bounded because a queued
+	// server may have died, which only a server that joins the queue would notice.
 	stalledMax = 8 * time.Second
 )
 
-// Log tells a gate how the server's log is doing. Its functions run under the gate's lock.
+// Log gives a gate measurements of the server's log. Its functions run under the gate's lock.
 type Log struct {
-	Round   func() time.Duration // the usual duration of a small commit at the leader
+	Round   func() time.Duration // usual duration of a small commit at the leader
 	Backlog func() time.Duration // the age of the server's oldest entry in flight
 	Term    func() uint64
 }
@@ -33,12 +33,12 @@ type Log struct {
 // concurrent use.
 type Gate struct {
 	log    Log
-	wake   chan struct{} // capacity 1: Run must check what it waits for
+	wake   chan struct{} // capacity 1; makes Run recheck its condition
 	opened chan struct{} // capacity 1
 
 	mu       sync.Mutex
 	window   window
-	inWindow int     // bytes in flight, apart from turn's
+	inWindow int     // bytes in flight, excluding the write in turn
 	turn     *Ticket // the write in flight that was admitted in a turn, or nil
 	wanted   int     // the size of a waiting write that needs a turn, or 0
 	offered  bool    // it is this server's turn, and no write has taken it yet
@@ -152,8 +152,8 @@ func (g *Gate) Busy() bool {
 	return g.turn != nil || silence > stalledAfter || time.Since(g.resumedAt) < restMax
 }
 
-// End reports that the write was applied in an entry of the given size, which is smaller than the
-// write if that was withdrawn. The size is 0 if it was never proposed. t may be nil.
+// End reports that the write was applied in an entry of the given size. The entry is smaller than
+// the write if the write was withdrawn, and entryBytes is 0 if it was never proposed. t may be nil.
 func (t *Ticket) End(entryBytes int) {
 	if t == nil {
 		return
@@ -214,6 +214,7 @@ func (g *Gate) size() int {
 // complete first.
 func (g *Gate) needsTurn() bool { return g.wanted > 0 && g.turn == nil }
 
-// hasTurn reports whether the server is first in the queue. A voter passes observers, whose turns
-// include their own slow link, unless the two writes together might endanger leases.
+// hasTurn reports whether the server is first in the queue. A voter overtakes observers, whose
+// turns include transfers over their own slow links, unless the two writes together might endanger
+// leases.
 func (g *Gate) hasTurn() bool { return g.queue.first(g.window.mayOverlap(time.Now(), g.wanted)) }

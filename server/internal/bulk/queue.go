@@ -6,7 +6,7 @@ import (
 )
 
 // missedMax is how many of this server's notices may be applied before a silent peer is skipped.
-// Counting them instead of time keeps a stalled log from making every peer look silent.
+// Counting notices instead of time keeps a stalled log from making every peer look silent.
 const missedMax = 6
 
 // queue is one server's view of the servers that wait for a turn. Each notice repeats its sender's
@@ -16,7 +16,7 @@ type queue struct {
 	places map[session.Server]place
 }
 
-// place is what a server's latest notice said.
+// A place is a server's position in the queue, according to its latest notice.
 type place struct {
 	boot   session.Boot
 	number uint64
@@ -61,8 +61,9 @@ func (q *queue) empty() bool {
 	return true
 }
 
-// first reports whether no server is ahead of this one. With passObservers, only voters count as
-// ahead of a voter. Ranks are equal only if views have differed.
+// first reports whether no server is ahead of this one. If passObservers is set, a voter ignores
+// the observers ahead of it. Ties, which arise only if servers' views have differed, go to the
+// lower ID.
 func (q *queue) first(passObservers bool) bool {
 	own := q.places[q.self]
 	for id, p := range q.places {

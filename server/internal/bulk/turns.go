@@ -17,9 +17,10 @@ const (
 	harmlessMax = 1500 * time.Millisecond
 	restMax     = 3 * time.Second
 
-	// uploadRateMin, in bytes per second, bounds how long a write keeps the turn while notices
-	// pass it. After that the path to the leader may be broken: the other servers must proceed, and
-	// the lease must lapse so that clients move to them.
+	// uploadRateMin is the slowest tolerated upload, in bytes per second. It bounds how long a
+	// write keeps the turn while notices overtake it. After that the path to the leader may be
+	// broken: the other servers must proceed, and the lease must lapse so that clients move to
+	// them.
 	uploadRateMin = 125_000
 )
 
@@ -33,7 +34,7 @@ type turnTaker struct {
 	announce   Announce
 	notices    uint64
 	noticedAt  time.Time
-	slowest    time.Duration // of the notices since the turn's write was granted
+	slowest    time.Duration // longest notice commit since this turn's write began
 	renewUntil time.Time
 }
 
@@ -133,6 +134,6 @@ func (t *turnTaker) send(ctx context.Context, n state.Notice) error {
 	t.slowest = max(t.slowest, time.Since(t.noticedAt))
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.measure(began, 0) // a notice that waited behind another server's write shows slow links
+	t.measure(began, 0) // a notice delayed by another server's write reveals slow links
 	return err
 }

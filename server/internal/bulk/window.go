@@ -5,19 +5,20 @@ import (
 	"time"
 )
 
-// The base of a window, which even an idle server may send.
+// Base sizes of the window. Even an idle server may send this many bytes.
 const (
-	baseSlow    = 64 << 10   // three servers at 4 Mbit/s commit theirs in 0.8 s
-	baseUnknown = 256 << 10  // together about one large write
-	baseFast    = 1100 << 10 // the largest value, with its request
+	baseSlow    = 64 << 10   // three such windows commit in 0.8 s at 4 Mbit/s
+	baseUnknown = 256 << 10  // all servers' windows add up to about one large write
+	baseFast    = 1100 << 10 // fits a request with the largest value
 
 	// overlapUnknown is the largest write that may overlap another server's turn on unmeasured links.
 	// At 4 Mbit/s, the two writes then take about 6 s, which leases survive.
 	overlapUnknown = 384 << 10
 
-	// baseLasts is how long a write shows that the links are slow or fast.
+	// baseLasts is how long the links count as slow or fast after a slow or fast write.
 	baseLasts = time.Minute
-	// fastShare is how many writes like it must fit into the horizon for a write to count as fast.
+	// A write counts as fast if, at its rate, fastShare writes of baseFast bytes fit into the
+	// horizon.
 	fastShare = 3
 )
 
@@ -28,7 +29,7 @@ const (
 	// horizonMax bounds the horizon on slow disks. A renewal must commit within about that time.
 	horizonMax = 2 * time.Second
 
-	// slowExcess is how much longer than the horizon a write takes if it endangers leases.
+	// A write that takes slowExcess longer than the horizon is slow: it endangers leases.
 	slowExcess = 1500 * time.Millisecond
 )
 
@@ -38,12 +39,13 @@ func horizon(round time.Duration) time.Duration { return min(backlogMax+2*round,
 
 // window estimates the bytes that a server can have in flight without delaying others.
 type window struct {
-	committed float64 // decays with the horizon as its time constant
+	committed float64 // bytes, decaying with the horizon as time constant
 	at        time.Time
 
-	slowAt, fastAt time.Time // of the latest such write
+	slowAt, fastAt time.Time // when the latest slow and fast writes committed
 
-	// wide is set if, at the rate of the latest write over baseUnknown, no write endangers leases.
+	// wide is set if the latest write larger than baseUnknown was so fast that, at its rate, even
+	// the largest write would not endanger leases.
 	wide bool
 }
 
@@ -51,10 +53,11 @@ func (w *window) recent(now time.Time, horizon time.Duration) float64 {
 	return w.committed * math.Exp(-float64(now.Sub(w.at))/float64(horizon))
 }
 
-// commit records a write. Of one that took longer than the horizon, only the last part is recent.
+// commit records a committed write. If it took longer than the horizon, only the share of its bytes
+// that falls within the horizon counts as recent.
 func (w *window) commit(now time.Time, round, took time.Duration, bytes int) {
 	horizon := horizon(round)
-	transfer := took - round // slow disks and long links do not make a link narrow
+	transfer := took - round // disk and network latency say nothing about bandwidth
 	share := float64(horizon) / float64(max(took, horizon))
 	w.committed = w.recent(now, horizon) + share*float64(bytes)
 	w.at = now
@@ -68,12 +71,13 @@ func (w *window) commit(now time.Time, round, took time.Duration, bytes int) {
 	}
 }
 
-// slow reports whether the links have been slow, and not fast since.
+// slow reports whether there was a recent slow write, and no fast write since.
 func (w *window) slow(now time.Time) bool {
 	return now.Sub(w.slowAt) < baseLasts && w.slowAt.After(w.fastAt)
 }
 
-// mayOverlap reports whether leases survive a write of the given size beside another server's.
+// mayOverlap reports whether a write of the given size can overlap another server's write without
+// endangering leases.
 func (w *window) mayOverlap(now time.Time, bytes int) bool {
 	return !w.slow(now) && (w.wide || bytes <= overlapUnknown)
 }
