@@ -5,8 +5,9 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-// FreezeGrace suspends session expiry during a freeze and, if the hand-back is aborted, for as long
-// again, because clients back off for about as long as an outage has lasted.
+// FreezeGrace suspends session expiry during a freeze. If the hand-back to ZooKeeper is aborted, it
+// suspends expiry for the same time again, because clients back off for about as long as an outage
+// has lasted.
 type FreezeGrace struct{ left session.Mono }
 
 func (g *FreezeGrace) Check(phase migration.Phase, elapsed session.Mono) bool {

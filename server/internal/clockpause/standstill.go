@@ -8,7 +8,8 @@ const (
 	missedMin    = 20
 	returnChecks = 480
 
-	// paceChecks is the averaging window: under overload no session may return for seconds.
+	// paceChecks is the averaging window, in checks. Under overload, seconds may pass without any
+	// session reattaching.
 	paceChecks = 8
 
 	// standstillMaxMS is the pause budget. Refilling it takes standstillRefill times as long.
