@@ -11,10 +11,11 @@ const (
 	// SpareDescriptors is how many sockets may be open beyond [Limits].Descriptors.
 	SpareDescriptors = 64
 
-	// ExcessMax limits the Excess and Pending connections together.
+	// ExcessMax limits the total number of Excess and Pending connections.
 	ExcessMax = 32
 
-	// margin is how far returning clients may exceed a limit. It takes spare descriptors if necessary.
+	// margin is the number of connections by which returning clients may exceed a limit. They use
+	// spare descriptors if necessary.
 	margin = 32
 )
 
@@ -22,36 +23,37 @@ const (
 type State int
 
 const (
-	// Gone is a slot that was rejected or has left.
+	// Gone means that the connection was rejected or has left.
 	Gone State = iota
-	// Handshaking counts against the limits, and has sent no Hello.
+	// A Handshaking connection counts against the limits and has not sent its Hello.
 	Handshaking
-	// Excess does not count against the limits, and has sent no Hello.
+	// An Excess connection does not count against the limits and has not sent its Hello.
 	Excess
-	// Pending is like Excess after the Hello.
+	// A Pending connection is an Excess connection that has sent its Hello.
 	Pending
-	// Admitted counts against the limits.
+	// An Admitted connection counts against the limits and has sent its Hello.
 	Admitted
-	// Evicted is closing, and no longer counts against the server's limit.
+	// An Evicted connection is closing and no longer counts against the server's limit.
 	Evicted
 
 	states
 )
 
-// Class tells how far a client may exceed the limits.
+// A Class determines how far a client may exceed the limits.
 type Class int
 
 const (
-	// New may not.
+	// A New client may not exceed the limits.
 	New Class = iota
-	// Returning was last connected to this server.
+	// A Returning client was last connected to this server.
 	Returning
-	// Holder is Returning, and may hold a lock. New clients can fill the server while all holders are
-	// away, so it may exceed what they can take by a whole limit.
+	// A Holder is a returning client that may hold a lock. New clients can fill the server while
+	// all holders are disconnected, so holders may exceed the Returning allowance by the full
+	// limit.
 	Holder
 )
 
-// Allowance returns a limit for a client of class c. 0 stays no limit.
+// Allowance returns the effective limit for a client of class c. A limit of 0 (unlimited) stays 0.
 func (c Class) Allowance(limit int) int {
 	switch c {
 	case Returning:
@@ -73,22 +75,22 @@ const (
 	Overload Limit = "requests"
 )
 
-// Limits are the conditions at the time of a call.
+// Limits holds the limits and the load at the time of a call.
 type Limits struct {
 	Connections int
-	Descriptors int  // for connections, besides SpareDescriptors; at least Connections
-	PerAddress  int  // 0 is no limit
-	Handshakes  int  // for which there is memory
-	Overloaded  bool // too many requests are in flight for new clients
+	Descriptors int  // available for connections, excluding SpareDescriptors; >= Connections
+	PerAddress  int  // 0 means unlimited
+	Handshakes  int  // number of handshakes that fit in free memory
+	Overloaded  bool // too many requests are in flight to accept new clients
 }
 
 // Slot is a connection of type C in a [Table].
 type Slot[C any] struct {
 	Conn C
-	Addr netip.Addr // zero if it has no limit
+	Addr netip.Addr // zero if no per-address limit applies
 
 	state       State
-	element     *list.Element // in the list of its state
+	element     *list.Element // entry in Table.slots[state]
 	countedAddr bool
 }
 
@@ -98,21 +100,21 @@ func (s *Slot[C]) State() State { return s.state }
 // IsExcess reports whether s is Excess or Pending.
 func (s *Slot[C]) IsExcess() bool { return s.state == Excess || s.state == Pending }
 
-// replaces reports whether s can take the place of previous, which may be nil.
+// replaces reports whether s can replace the connection previous, which may be nil.
 func (s *Slot[C]) replaces(previous *Slot[C]) bool {
 	return previous != nil && previous.state == Admitted && previous.Addr == s.Addr
 }
 
-// Decision is the outcome of a call.
+// A Decision is the result of an admission check.
 type Decision[C any] struct {
-	Limit     Limit    // that rejects the connection, or ""
-	Victim    *Slot[C] // that the call has evicted, or nil
+	Limit     Limit    // the limit that rejects the connection, or ""
+	Victim    *Slot[C] // the slot that was evicted, or nil
 	Displaced bool     // the victim was Admitted, rather than waiting for its Hello
 }
 
 // Table holds the slots of one server. The zero value is empty.
 type Table[C any] struct {
-	slots  [states]list.List // of *Slot, by how long they have been in that state
+	slots  [states]list.List // a list of *Slot per state, oldest first
 	byAddr overload.Tally[netip.Addr]
 }
 
@@ -149,15 +151,15 @@ func (t *Table[C]) From(addr netip.Addr) int { return t.byAddr.Count(addr) }
 // MostPerAddress returns the highest value of From.
 func (t *Table[C]) MostPerAddress() int { return t.byAddr.Most() }
 
-// hasSpareDescriptor reports whether one more socket may be open beyond the limit. Connections that
-// exceed the margin too were admitted under a higher limit.
+// hasSpareDescriptor reports whether one more socket may be open beyond the limit. Connections
+// beyond the margin are not counted, because they were admitted under a higher limit.
 func (t *Table[C]) hasSpareDescriptor(l Limits) bool {
 	inMargin := min(max(t.Len(Handshaking, Admitted)-l.Descriptors, 0), margin)
 	return t.Len(Excess, Pending, Evicted)+inMargin < SpareDescriptors
 }
 
-// makeRoom decides whether s fits the limits of its class. At the server's limit it may evict the
-// oldest handshake, but not if that would leave the server beyond what the class is allowed.
+// makeRoom decides whether s fits within the limits of its class. At the server's limit it may
+// evict the oldest handshake, unless the connections would still exceed the class's allowance.
 func (t *Table[C]) makeRoom(s *Slot[C], class Class, l Limits, mayEvict bool) Decision[C] {
 	switch {
 	case l.Overloaded && class == New:
@@ -172,8 +174,8 @@ func (t *Table[C]) makeRoom(s *Slot[C], class Class, l Limits, mayEvict bool) De
 	return Decision[C]{Limit: Server}
 }
 
-// evict evicts the slot at a position among those of one state, or returns nil if there is none.
-// Evicting from the middle lets older handshakes finish during a connection storm.
+// evict evicts and returns the slot at the given position in the list for state, or returns nil if
+// there is none. Evicting from the middle lets older handshakes finish during a connection storm.
 func (t *Table[C]) evict(state State, position int) *Slot[C] {
 	if position >= t.Len(state) {
 		return nil
@@ -187,9 +189,9 @@ func (t *Table[C]) evict(state State, position int) *Slot[C] {
 	return victim
 }
 
-// Arrive adds a connection whose Hello will show its class, unless it is rejected.
+// Arrive adds or rejects a connection whose class is unknown until it sends its Hello.
 func (t *Table[C]) Arrive(s *Slot[C], l Limits) Decision[C] {
-	// At a limit, it waits as Excess if it can, rather than evict another handshake at once.
+	// At a limit, prefer holding the connection as Excess to evicting another handshake.
 	spare := t.hasSpareDescriptor(l)
 	d := t.start(s, New, l, spare && t.Len(Excess, Pending) >= ExcessMax-1)
 	if d.Limit == "" || !spare || t.Len(Excess, Pending) >= ExcessMax {
@@ -214,7 +216,8 @@ func (t *Table[C]) ArriveAs(s *Slot[C], class Class, l Limits) Decision[C] {
 	return t.start(s, class, l, class == Holder)
 }
 
-// start makes s a handshake, if it fits. Handshakes are not charged, so they use free memory.
+// start moves s to Handshaking if it fits. Handshakes are not charged to the memory budget, so they
+// are limited by free memory.
 func (t *Table[C]) start(s *Slot[C], class Class, l Limits, mayEvict bool) Decision[C] {
 	handshakes := t.Len(Handshaking)
 	noMemory := handshakes >= SpareDescriptors && handshakes > l.Handshakes
@@ -243,8 +246,9 @@ func (t *Table[C]) Hello(s *Slot[C]) bool {
 	return s.state != Evicted
 }
 
-// Decide admits or rejects s if it has arrived at a limit. previous is the connection of the session
-// that it resumes, or nil. If s needs another connection's place, it stays Pending until [Table.Bind].
+// Decide admits or rejects s if it arrived at a limit. previous is the existing connection of the
+// session that s resumes, or nil. If s must replace another connection, it stays Pending until
+// [Table.Bind].
 func (t *Table[C]) Decide(s *Slot[C], class Class, previous *Slot[C], l Limits) Decision[C] {
 	if !s.IsExcess() || s.replaces(previous) {
 		return Decision[C]{}
@@ -259,9 +263,9 @@ func (t *Table[C]) Decide(s *Slot[C], class Class, previous *Slot[C], l Limits) 
 	return d
 }
 
-// Bind is like Decide once the session of s has been attached, and leaves nothing Pending unless it
-// rejects s. The caller closes any previous connection. holdsNoLock reports whether a connection may be
-// displaced.
+// Bind is like Decide, but is called once the session of s has been attached. It either admits or
+// rejects s. The caller closes any previous connection. holdsNoLock reports whether a connection
+// may be displaced.
 func (t *Table[C]) Bind(s *Slot[C], class Class, previous *Slot[C], l Limits, holdsNoLock func(C) bool) Decision[C] {
 	if !s.IsExcess() {
 		return Decision[C]{}
