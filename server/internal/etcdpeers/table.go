@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// ResumeTime takes the place of a session timeout: a client has that long to reconnect, and
-// again to resume its watches.
+// ResumeTime is the equivalent of a session timeout for etcd clients. A client has that long to
+// reconnect, and that long again to resume its watches.
 const ResumeTime = 30 * time.Second
 
-// Table remembers at which addresses etcd clients may return. It stands for sessions, which the
-// protocol lacks. The zero value is empty.
+// A Table records the addresses from which etcd clients may reconnect. It substitutes for sessions,
+// which the etcd protocol lacks. The zero value is an empty table.
 type Table struct {
 	mu     sync.Mutex // a leaf in the lock order
 	byAddr map[netip.Addr]Peer
@@ -19,10 +19,10 @@ type Table struct {
 
 // Peer counts what the clients at one address have done.
 type Peer struct {
-	OpenRenewers   int // connections that have renewed a lease
-	ClosedRenewers int // those that have closed within ResumeTime
-	Readmitted     int // connections that have taken the place of one of those
-	CutCalls       int // streams and lock waits that a failure has ended within ResumeTime
+	OpenRenewers   int // open connections that have renewed a lease
+	ClosedRenewers int // such connections that closed within the last ResumeTime
+	Readmitted     int // connections admitted in place of a closed renewer
+	CutCalls       int // streams and lock waits ended by a failure within the last ResumeTime
 }
 
 // Renews reports whether an open or recently closed connection has renewed a lease.
