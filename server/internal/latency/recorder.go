@@ -10,10 +10,10 @@ import (
 // Recorder summarizes request durations for the four-letter words. It is safe for concurrent use.
 type Recorder struct {
 	Parent                     *Recorder    // also receives each duration; may be nil
-	count, sum, min, max, last atomic.Int64 // durations in µs; min is 0 until the first
+	count, sum, min, max, last atomic.Int64 // durations in µs; min is 0 until the first Add
 }
 
-// Add does nothing if l is nil.
+// Add records a duration. It does nothing if l is nil.
 func (l *Recorder) Add(took time.Duration) {
 	for us := max(took.Microseconds(), 1); l != nil; l = l.Parent {
 		l.count.Add(1)
