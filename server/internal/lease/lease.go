@@ -15,8 +15,8 @@ type Lease struct {
 	renewal chan struct{} // closed at the next renewal; nil if nothing waits
 }
 
-// Start begins a boot. It counts as the first tick, so that a pause right after startup is not
-// mistaken for client silence.
+// Start initializes the lease for a new boot. It counts as the first tick, so that a pause right
+// after startup is not mistaken for client silence.
 func (l *Lease) Start(server session.Server, boot session.Boot, now session.Mono) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -24,7 +24,7 @@ func (l *Lease) Start(server session.Server, boot session.Boot, now session.Mono
 	l.host.Tick(now)
 }
 
-// Beat returns the number of a Beat that is proposed now.
+// Beat returns the number for a Beat that is about to be proposed.
 func (l *Lease) Beat(now session.Mono) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -39,8 +39,8 @@ func (l *Lease) BeatDue(now session.Mono, lowDisk bool) bool {
 	return l.host.BeatDue(now, lowDisk)
 }
 
-// BeatFirst returns the number of a Beat that must be proposed before a session is attached, unless
-// the newest Beat is recent.
+// BeatFirst reports whether a Beat must be proposed before a session is attached, and if so returns
+// its number. None is due if the latest Beat is recent.
 func (l *Lease) BeatFirst(now session.Mono) (number uint64, due bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,7 +99,8 @@ func (l *Lease) Overdue(now session.Mono, grace time.Duration) bool {
 	return l.AwaitedRenewal(now, grace) != nil
 }
 
-// AwaitedRenewal returns a channel that closes at the next renewal, or nil unless it is overdue.
+// AwaitedRenewal returns a channel that is closed at the next renewal. It returns nil unless the
+// lease lapsed less than grace ago.
 func (l *Lease) AwaitedRenewal(now session.Mono, grace time.Duration) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
