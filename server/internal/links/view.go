@@ -9,10 +9,10 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
-// heardWithin is for how long a Raft message shows that its sender is running.
+// heardWithin is how long after its last Raft message a member still counts as running.
 const heardWithin = 2 * time.Second
 
-// Prober is a log that probes its peers.
+// A Prober is a consensus log that probes its peers.
 type Prober interface {
 	Timing() *health.Timing
 	Probed(since time.Time) map[uint64]consensus.MemberLevel
@@ -24,7 +24,7 @@ type Link struct{ From, To uint64 }
 
 // View is what one server knows of the cluster's connectivity at one moment.
 type View struct {
-	Peers   []health.Server               // those that answer its probes
+	Peers   []health.Server               // peers that respond to this server's probes
 	reaches map[uint64]map[uint64]float64 // round-trip times, by source and target
 	running map[uint64]bool
 }
@@ -57,7 +57,7 @@ func NewView(now time.Time, self uint64, raft Prober) View {
 func (v *View) addPeer(peer consensus.MemberLevel) {
 	report, err := health.UnmarshalReport(peer.Report)
 	if err != nil || report.Timing == nil {
-		return // it is starting, or its release does not measure
+		return // the peer is starting, or its release reports no timings
 	}
 	report.Relayed, report.Credentials = nil, nil // keeps a relayed report small
 	v.Peers = append(v.Peers, health.Server{ID: peer.ID, Release: peer.Release, Report: report})
@@ -69,7 +69,7 @@ func (v *View) addPeer(peer consensus.MemberLevel) {
 	}
 }
 
-// Failing returns the links on which a running member does not answer probes.
+// Failing returns the links over which a running member does not respond to probes.
 func (v *View) Failing(status consensus.Status) (links []Link) {
 	members := slices.AppendSeq(slices.Collect(maps.Keys(status.Members)), maps.Keys(status.Observers))
 	slices.Sort(members)
