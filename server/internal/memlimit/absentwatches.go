@@ -1,19 +1,21 @@
 package memlimit
 
-// AbsentWatches is the memory of watches that have just fired or lost their connection, in bytes.
-// Their clients will probably set them again. Until then other clients may take the memory, but the
-// data may not, because it would never give it back. The watch table's lock guards it.
+// AbsentWatches tracks the bytes freed by watches that have just fired or lost their connection.
+// Their clients will probably set them again. Until then other clients may use that memory, but
+// stored data may not, because it would never be released. The watch table's lock guards an
+// AbsentWatches.
 type AbsentWatches struct{ recent, older watchPeriod }
 
 type watchPeriod struct {
-	left int64 // by watches, and not taken by watches since
-	peak int64 // of the clients' Resident memory
+	left int64 // bytes that watches have freed and not taken back
+	peak int64 // highest Resident memory of the clients
 }
 
 // Leave records that watches have freed n bytes.
 func (a *AbsentWatches) Leave(n int64) { a.recent.left += n }
 
-// Take uses the recent memory first, so that watches that come and go do not renew the older one.
+// Take records that watches have allocated n bytes. It draws on the recent period first, so that
+// short-lived watches do not keep the older period's reservation alive.
 func (a *AbsentWatches) Take(n int64) {
 	recent := min(n, a.recent.left)
 	a.recent.left -= recent

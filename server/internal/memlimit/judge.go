@@ -2,15 +2,15 @@ package memlimit
 
 import "github.com/coxswain-io/coxswain/internal/budget"
 
-// RecoveryShare is the part of the memory for data that overload.Memory wants free before writes
-// resume, as a divisor.
+// RecoveryShare is a divisor: overload.Memory resumes writes once 1/RecoveryShare of the memory for
+// data is free.
 const RecoveryShare = 10
 
-// criticalShare divides the memory limit. With less than that free, the collector cannot hold the
-// limit.
+// criticalShare is a divisor: with less than 1/criticalShare of the memory limit free, the garbage
+// collector cannot keep the process within the limit.
 const criticalShare = 5
 
-// Critical reports whether used is about to break a memory limit.
+// Critical reports whether used is dangerously close to the memory limit.
 func Critical(used, limit uint64) bool { return limit > 0 && used > limit-limit/criticalShare }
 
 // A Reading is one measurement of the memory, in bytes.
@@ -20,19 +20,20 @@ type Reading struct {
 	Used         uint64
 	Data         uint64 // the data's part of Used
 	Clients      uint64 // the clients' part of Used
-	StandbyFloor uint64 // the size that the data may reach for the sake of a standby
-	Low          bool   // according to overload.Memory
+	StandbyFloor uint64 // size that the data may always reach, to accommodate a standby
+	Low          bool   // overload.Memory reports a shortage
 }
 
-// Judge decides whether the memory is full, which stops writes. A shortage is not enough, because
-// the data may not be its cause: the data must also have reached every floor.
+// A Judge decides whether memory is full, which stops writes. A shortage is not enough, because the
+// data may not be its cause. The data must also have reached Floor, the largest of several
+// guaranteed sizes.
 type Judge struct {
 	Full  bool
 	Floor uint64 // the size that the data may reach although memory is low
 
-	roomyData uint64  // the size of the data when clients last had room
-	calm      Reading // the latest one without a shortage
-	peakData  uint64  // the largest size of the data since writes last were accepted
+	roomyData uint64  // size of the data when the memory withheld from clients was last free
+	calm      Reading // latest reading without a shortage
+	peakData  uint64  // largest size of the data since writes were last accepted
 }
 
 // Update sets Full and Floor from a new reading.
@@ -42,9 +43,9 @@ func (j *Judge) Update(m Reading) {
 	j.Full = m.Low && m.Data >= j.Floor
 }
 
-// floorBesideClients gives the data the part that was withheld from clients, while they are the cause
-// of a shortage. They can use more than they are charged, and are never taken back, so they could
-// otherwise stop writes for good.
+// floorBesideClients lets the data grow into the memory that is withheld from clients, as long as
+// clients cause the shortage. Clients can use more than they are charged, and their memory is never
+// reclaimed, so they could otherwise stop writes permanently.
 func (j *Judge) floorBesideClients(m Reading) uint64 {
 	withheld := m.Limit / budget.WithheldShare
 	if m.Used+withheld <= m.Usable {
@@ -59,9 +60,10 @@ func (j *Judge) floorBesideClients(m Reading) uint64 {
 	return j.roomyData + withheld
 }
 
-// floorDuringSpike lets the data grow a little while other memory causes a shortage, such as a burst of
-// HTTP connections. If writes stop anyway, it resumes them after the spike. They could otherwise stop
-// for good, because the data alone may leave less free than a recovery needs.
+// floorDuringSpike lets the data grow a little while something else causes a shortage, such as a
+// burst of HTTP connections. If writes stop anyway, it resumes them after the spike. They could
+// otherwise stop permanently, because the data alone may leave less memory free than recovery
+// requires.
 //
 // For example, if a spike takes the total above 683 MiB of a 1 GiB limit, the data may still grow by
 // what was last measured as free, at most 32 MiB. A total above 819 MiB ends that allowance, and
@@ -75,14 +77,16 @@ func (j *Judge) floorDuringSpike(m Reading) uint64 {
 	if m.Used < m.Usable {
 		j.calm = m
 	}
-	if Critical(m.Used, m.Limit) || j.calm.Used >= m.Usable { // the latter after lowering the limit
+	// calm exceeds Usable if the limit has been lowered since.
+	if Critical(m.Used, m.Limit) || j.calm.Used >= m.Usable {
 		return 0
 	}
 	return j.calm.Data + min(m.Usable-j.calm.Used, allowance)
 }
 
-// hasRecovered reports whether a full server has margin bytes free again. Deletes count only once they
-// amount to a recovery, or writes would stop and resume with every few of them.
+// hasRecovered reports whether a full server has margin bytes free again. Deleted bytes count only
+// once they reach 1/RecoveryShare of the usable memory; otherwise writes would stop and resume
+// after every few deletes.
 func (j *Judge) hasRecovered(m Reading, margin uint64) bool {
 	if deleted := j.peakData - m.Data; deleted < m.Usable/RecoveryShare {
 		margin += deleted
