@@ -36,7 +36,7 @@ const (
 
 // mirrors serves one page of the visible mirrors that overlap a path.
 func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
-	// An unreadable mirror must not look like none. Anyone may list the root, to find their own.
+	// An unreadable mirror must not look absent. Any client may list the root to find its mirrors.
 	if e := visible.MayRead(r.view.Caller, tree, req.Path, tree.Get(req.Path)); e != nil && req.Path != "/" {
 		r.fail(wire.CodeNoAuth, e)
 		return
@@ -52,7 +52,7 @@ func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
 			if m.Successor == (wire.Successor{}) || len(r.view.Caller.ReadableBelow(m.Path)) == 0 {
 				continue
 			}
-			m.RejectedUser = "" // the users of a part may learn where it has moved
+			m.RejectedUser = "" // readers of part of the subtree may learn where it has moved
 		}
 		if p.full(len(out) - start) {
 			break
@@ -108,7 +108,7 @@ func (r *Responder) changes(tree *znode.Tree, req *wire.Request) {
 		return
 	}
 	if r.view.State.Superseded(req.Path, true) != nil {
-		b.Current = false // so that its other standbys report a lag
+		b.Current = false // make the remaining standbys report a lag
 	}
 	out, frame := wire.BeginReply(slices.Grow(r.out, batchHeadBytes+b.bytes), r.xid, r.zxid)
 	r.out = wire.EndFrame(wire.AppendMirrorBatch(out, &b.MirrorBatch), frame)
@@ -124,8 +124,8 @@ type batcher struct {
 	anonymous *access.Caller
 	stamps    bool // list stamps instead of nodes
 
-	bytes   int    // of the encoded deltas
-	scratch []byte // for measuring them
+	bytes   int    // encoded size of the deltas and keys so far
+	scratch []byte // buffer for measuring encoded deltas
 }
 
 func (b *batcher) fill() *znode.Error {
@@ -141,7 +141,7 @@ func (b *batcher) fill() *znode.Error {
 	case len(b.Upstream) > wire.MirrorUpstreamMax:
 		return &znode.Error{Code: znode.CodeTooMany, Path: b.Path, Detail: "too many clusters feed this subtree; shorten the chain of mirrors"}
 	case resyncing:
-		return nil // the subtree matches no state of its own source
+		return nil // the subtree is not yet a consistent copy of its own source
 	case b.stamps:
 		b.To.Zxid = b.State.Zxid()
 	case b.From.Next == "/" || b.From.Zxid < settled || !b.resumable():
@@ -161,13 +161,13 @@ func (b *batcher) fill() *znode.Error {
 	return b.addListing()
 }
 
-// mayContinue fails if the checkpoint's Next lies below an unreadable node. The client chooses it, and
-// could otherwise find that node's children by bisection.
+// mayContinue fails if the checkpoint's Next lies below an unreadable node. The client chooses
+// Next, and could otherwise discover that node's children by bisection.
 func (b *batcher) mayContinue() (err *znode.Error) {
 	for next := cmp.Or(b.From.Next, "/"); next != "/"; {
 		next = nodepath.Parent(next)
 		if n := durable(b.tree.Get(nodepath.Rebase(next, "/", b.Path))); n != nil && !visible.Node(b.Caller, n) {
-			err = b.unreadable(n) // the highest one, whose name reveals the least
+			err = b.unreadable(n) // report the highest such node, which reveals the least
 		}
 	}
 	return err
@@ -207,7 +207,7 @@ func (b *batcher) addKeys() {
 // touch describes how a node has changed since the checkpoint.
 type touch struct {
 	own bool        // the node itself has changed, not only its children
-	old *znode.Node // if own: the node at the checkpoint, or nil
+	old *znode.Node // if own is set, the node as of the checkpoint; nil if it did not exist
 }
 
 // scan returns the copied nodes that the next transactions touch, and advances To.Zxid past them.
@@ -221,7 +221,7 @@ func (b *batcher) scan() map[string]touch {
 		earlier := bytes
 		for c := range changes {
 			if copied(c.Path) || copied(nodepath.Parent(c.Path)) {
-				bytes += 2 * (deltaBytes + len(c.Path)) // with its parent
+				bytes += 2 * (deltaBytes + len(c.Path)) // the node and its parent
 				if c.New != nil {
 					bytes += len(c.New.Data()) + int(c.New.ACLFootprint())
 				}
@@ -278,9 +278,10 @@ func (b *batcher) addHistory() *znode.Error {
 	return nil
 }
 
-// skipUnreadable handles the failure to read a past version of a node, which no change of its ACL can
-// fix. The mirror lists the current nodes from there on, unless it would stall at one of them and leave
-// the standby incomplete.
+// skipUnreadable handles an unreadable past version of a node, which no ACL change can fix. It
+// makes the mirror switch to listing the current nodes from that path onward. It fails if one of
+// those nodes is unreadable too, because the mirror would stall there and leave the standby
+// incomplete.
 func (b *batcher) skipUnreadable(failure *znode.Error) (err *znode.Error) {
 	b.To.Next = nodepath.Rebase(failure.Path, b.Path, "/") // the client may learn that name
 	visited := 0
@@ -318,7 +319,8 @@ func (b *batcher) addListing() (err *znode.Error) {
 	return err
 }
 
-// durable returns n, or nil if it is ephemeral. So is an etcd lease, with anything below it.
+// durable returns n, or nil if n is ephemeral. An etcd lease and the nodes below it count as
+// ephemeral.
 func durable(n *znode.Node) *znode.Node {
 	if n == nil || n.Kind() == znode.Ephemeral {
 		return nil
@@ -356,7 +358,8 @@ func (b *batcher) add(limit int, deltas ...znode.Delta) bool {
 		return false
 	}
 	if n := len(b.Deltas); n+len(deltas) > cap(b.Deltas) {
-		// append would add only a quarter, and writes wait while this goroutine copies or collects.
+		// append would grow by only a quarter, and writes wait while this goroutine copies the
+		// slice or assists the garbage collector.
 		b.Deltas = slices.Grow(b.Deltas, n)
 	}
 	b.Deltas = append(b.Deltas, deltas...)
@@ -376,7 +379,8 @@ func (b *batcher) mayCopy(n *znode.Node) *znode.Error {
 	return nil
 }
 
-// unreadable names n only if the client could learn the name from its parent.
+// unreadable returns the error for an unreadable node. The error names n only if the client could
+// learn the name by listing its parent.
 func (b *batcher) unreadable(n *znode.Node) *znode.Error {
 	path := b.Path
 	if parent := b.tree.Get(nodepath.Parent(n.Path())); parent != nil && visible.Node(b.Caller, parent) {

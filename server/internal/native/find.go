@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// walkMax is the largest subtree that FindTransient walks. The tree's indexes, which serve larger
-	// ones, lack TTL nodes that have children.
+	// walkMax is the node count of the largest subtree that FindTransient walks. Larger subtrees
+	// are served from the tree's indexes, which omit TTL nodes that have children.
 	walkMax = 10_000
 
 	// foundDataMax is the most data that Find returns for a node that is not ephemeral. It fits a
@@ -25,7 +25,8 @@ const (
 	foundDataMax = 32
 )
 
-// find serves one page of a selection of a subtree, as of the zxid of the first page.
+// find serves one page of the nodes that req selects from a subtree, as of the zxid of the first
+// page.
 func (r *Responder) find(tree *znode.Tree, req *wire.Request) {
 	caller := r.view.Caller
 	within, e := scopeOf(caller, tree, req.Path)
@@ -85,7 +86,7 @@ type search struct {
 	found   []string // sorted; longer than a page if there is another page
 	skipped int
 	tooMany bool   // the search was abandoned
-	group   string // the parent of the last member, which saves a lookup for its siblings
+	group   string // the parent of the last node that isMember accepted; saves lookups for siblings
 }
 
 func (s *search) get(path string) *znode.Node { return s.past.Get(s.tree, path) }
@@ -140,7 +141,8 @@ func (s *search) isMember(n *znode.Node) bool {
 	return true
 }
 
-// selectWithAncestors selects the root, and sorted paths with their ancestors, until a page is full.
+// selectWithAncestors selects the root, then each of paths and its ancestors, until a page is full.
+// paths must be sorted.
 func (s *search) selectWithAncestors(paths iter.Seq[string]) {
 	s.add(s.root)
 	covered := s.after

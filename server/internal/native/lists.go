@@ -12,7 +12,8 @@ import (
 // HiddenMax limits the unreadable nodes that one List page skips while holding the state lock.
 const HiddenMax = 100_000
 
-// skipMax limits the children that one page omits for [wire.Request].Leaves, and so its cost.
+// skipMax limits the children that one page omits for [wire.Request].Leaves, which bounds the cost
+// of the page.
 const skipMax = 10_000
 
 // page counts the entries of one page of a list.
@@ -70,7 +71,7 @@ func (r *Responder) children(tree *znode.Tree, n *znode.Node, req *wire.Request)
 				break
 			}
 		}
-		p.more = false // a name is no position in this order
+		p.more = false // items are not in name order, so the list cannot be continued
 	} else {
 		tree.Children(req.Path, req.After, visit)
 	}

@@ -18,7 +18,7 @@ const namespacesPageMax = 250
 // Tenants reports usage that is local to this server.
 type Tenants interface {
 	Describe(*state.State, access.Namespace) wire.NamespaceEntry
-	Traffic(namespace string) []wire.TrafficSample // of the whole server for ""
+	Traffic(namespace string) []wire.TrafficSample // "" selects the whole server
 }
 
 func seesNamespace(caller *access.Caller, name string) bool {

@@ -7,12 +7,12 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// quietVisitsMax bounds the nodes and changes that one [Quiet] visits under the state lock. A gap
-// would cost far more, because the client then reads all those nodes.
+// quietVisitsMax bounds the nodes and changes that one [Quiet] visits under the state lock. It is
+// high because reporting a gap costs far more: the client then rereads all those nodes.
 const quietVisitsMax = 1_000_000
 
-// Quiet lets watches and mirrors resume from before the history if the evicted changes did not concern
-// them. It is valid while the state lock is held.
+// Quiet lets watches and mirrors resume from a zxid older than the history, if the evicted changes
+// did not affect them. It is valid while the state lock is held.
 type Quiet struct {
 	state   *state.State
 	history *watch.Ring
@@ -64,8 +64,9 @@ func (q *Quiet) nodeUnchanged(path string, since znode.Zxid) bool {
 	return !q.state.Deletions().MayHold(path, "", since, q.state.Zxid(), &q.budget)
 }
 
-// subtreeUnchanged reports whether no transaction in (since, until] changed the subtree at root. The
-// history must hold all later ones, so that each version from that time is in it or in the tree.
+// subtreeUnchanged reports whether no transaction in (since, until] changed the subtree at root.
+// The history must hold all later transactions, so that every node version written in that range is
+// either in the history or in the tree.
 func (q *Quiet) subtreeUnchanged(root string, since, until znode.Zxid) bool {
 	const afterNames = "\xff" // paths are UTF-8
 	deleted, below := q.state.Deletions(), nodepath.Join(root, "")

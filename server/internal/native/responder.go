@@ -12,8 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Values of at least these sizes are shared instead of copied. The limit for events is lower,
-// because one write can produce any number of them.
+// Values of at least these sizes are shared instead of copied. The threshold for events is lower,
+// because one write can produce any number of events.
 const (
 	SharedValueBytes      = 16 << 10
 	sharedEventValueBytes = 1 << 10
@@ -52,7 +52,7 @@ type Responder struct {
 func (r *Responder) Respond(out []byte, v View, req *wire.Request) (_ []byte, code wire.Code, complete bool) {
 	r.view, r.out, r.xid, r.zxid, r.code = v, out, req.Xid, v.State.Zxid(), wire.CodeOK
 	complete = r.dispatch(v.State.Tree(), req)
-	out, r.out, r.view.State = r.out, nil, nil // an idle connection must retain neither
+	out, r.out, r.view.State = r.out, nil, nil // an idle connection must not retain these
 	return out, r.code, complete
 }
 

@@ -16,16 +16,16 @@ var standardFolders = []string{
 	layout.LocksRoot, layout.ElectionsRoot, layout.SemaphoresRoot, "/leases", layout.ServicesRoot, layout.QueuesRoot, layout.ConfigRoot,
 }
 
-// A scope is the part of a subtree that Find searches. Below an unreadable root, that is only where
-// the caller knows to look: its grants, and the standard folders that it may read. ACLs are not
-// inherited, so other nodes may be readable although their names are secret.
+// A scope is the part of a subtree that Find searches. If the root is unreadable, the scope covers
+// only paths that the caller already knows: its grants, and the standard folders that it may read.
+// ACLs are not inherited, so other nodes may be readable although their names are secret.
 type scope struct {
 	prefix   string   // the root, without a final slash
 	patterns []string // relative to the root; nil if the root is readable
-	tops     []string // of sorted, disjoint subtrees that contain the scope
+	tops     []string // roots of sorted, disjoint subtrees that contain the scope
 }
 
-// scopeOf returns the caller's scope, or why it may not search root.
+// scopeOf returns the caller's scope, or an error if the caller may not search root.
 func scopeOf(caller *access.Caller, tree *znode.Tree, root string) (scope, *znode.Error) {
 	denied := visible.MayRead(caller, tree, root, tree.Get(root))
 	if denied == nil {
@@ -68,7 +68,7 @@ func (s scope) covers(path string) bool {
 	})
 }
 
-// size returns the number of nodes below the tops.
+// size returns the number of nodes below s.tops.
 func (s scope) size(tree *znode.Tree) (total int64) {
 	for _, top := range s.tops {
 		n, _ := tree.Descendants(top)
@@ -77,7 +77,7 @@ func (s scope) size(tree *znode.Tree) (total int64) {
 	return total
 }
 
-// nodes concatenates the results of below for all tops.
+// nodes concatenates the results of calling below for each of s.tops.
 func (s scope) nodes(below func(top string) iter.Seq[*znode.Node]) iter.Seq[*znode.Node] {
 	return func(yield func(*znode.Node) bool) {
 		for _, top := range s.tops {

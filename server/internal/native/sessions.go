@@ -21,8 +21,8 @@ func (r *Responder) seesSession(id session.ID) bool {
 	return id == r.view.Session || SeesClient(st, r.view.Caller, st.UserOf(id), st.NamespaceOf(id))
 }
 
-// SeesClient reports whether caller may list a client of user that is charged to namespace. Outside
-// namespaces, an open cluster shows all clients.
+// SeesClient reports whether caller may list a client that is logged in as user and charged to
+// namespace. If the cluster does not require logins, clients outside namespaces are visible to all.
 func SeesClient(st *state.State, caller *access.Caller, user, namespace string) bool {
 	if caller.Administrator() || caller.User != "" && caller.User == user {
 		return true
