@@ -14,12 +14,13 @@
 //
 // # Heartbeats
 //
-// The queue consists of chunks of about [ChunkBytes], which end between frames. A pong joins the first
-// chunk, so it waits for that and for the one that is being sent, however much output follows. If a
-// large value has made the first chunk much longer, the pong precedes it.
+// The queue consists of chunks of about [ChunkBytes], which end at frame boundaries. A pong is
+// appended to the first chunk, so it waits only for that chunk and the one being sent, however much
+// output follows. If a large value has made the first chunk much longer, the pong precedes it.
 //
 // # Concurrency
 //
-// An Outbox does no locking. The connection's lock guards it, but not the [Frames] that were taken.
-// The state must not change during a call that is given its zxid, or during [Outbox.Turn].
+// An Outbox does no locking. The connection's lock guards it, but not the [Frames] that Take has
+// returned. The replicated state must not change during a call that takes its zxid, or during
+// [Outbox.Turn].
 package outbox

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// ChunkBytes is the size from which further frames begin a new chunk.
+	// ChunkBytes is the size at which a chunk is full, so that the next frame starts a new one.
 	ChunkBytes = 16 << 10
 
-	// A chunk that reaches pooledFromBytes moves to a pooled buffer, which also fits its last frame
-	// unless that is large.
+	// A chunk that reaches pooledFromBytes moves to a pooled buffer. The buffer exceeds ChunkBytes
+	// so that the chunk's last frame fits too, unless that frame is large.
 	pooledFromBytes  = 4 << 10
 	chunkBufferBytes = ChunkBytes + 4<<10
 
@@ -39,11 +39,11 @@ const (
 type Frames struct {
 	data    []byte
 	splices []splice
-	spliced int // their total size
-	sent    int // bytes at the start
+	spliced int // total bytes in splices
+	sent    int // bytes already sent
 
 	pongs     int
-	delivered znode.Zxid // a client that has read these frames has all events up to this one
+	delivered znode.Zxid // a client that has read these frames has all events up to this zxid
 }
 
 // splice is immutable data that is sent at an offset of [Frames].data without being copied into it.
@@ -130,7 +130,7 @@ func (o *Outbox) encode(f *Frames, encode Encoder) int {
 	o.splices = nil // an encoder may have panicked
 	f.data = encode(f.data)
 	for _, s := range o.splices {
-		if s.at <= len(f.data) { // otherwise the encoder has taken the frame back
+		if s.at <= len(f.data) { // otherwise the encoder has discarded the frame
 			f.splices = append(f.splices, s)
 			f.spliced += len(s.data)
 			if s.borrowed {
@@ -145,7 +145,7 @@ func (o *Outbox) encode(f *Frames, encode Encoder) int {
 	return f.Len() - size
 }
 
-// last returns the end of the queue, for appending.
+// last returns the chunk to append to, starting a new one if necessary.
 func (o *Outbox) last() *Frames {
 	if n := len(o.queue); n == 0 || o.queue[n-1].Len() >= ChunkBytes {
 		if n > 0 {
@@ -159,12 +159,13 @@ func (o *Outbox) last() *Frames {
 		o.footprint -= f.footprint()
 		f.data = append(chunkBuffers.Get().(*[chunkBufferBytes]byte)[:0], outgrown...)
 		o.footprint += f.footprint()
-		o.keep(&Frames{data: outgrown}) // or the next chunk would have to grow from nothing
+		o.keep(&Frames{data: outgrown}) // reuse the old buffer for the next chunk
 	}
 	return f
 }
 
-// shrink moves frames that have to wait out of a page buffer, if they use little of it.
+// shrink copies waiting frames out of a page buffer that they at most half fill, and returns the
+// buffer to its pool.
 func (o *Outbox) shrink(f *Frames) {
 	if cap(f.data) != pageBufferBytes || len(f.data) > pageBufferBytes/2 {
 		return
@@ -188,7 +189,7 @@ func (o *Outbox) newFrames() *Frames {
 	return f
 }
 
-// keep empties f and makes it a spare, unless there are enough.
+// keep empties f and keeps it for reuse, unless there are enough spares.
 func (o *Outbox) keep(f *Frames) {
 	if len(o.spares) < sparesMax {
 		*f = Frames{data: f.data[:0]}
@@ -210,8 +211,8 @@ func (o *Outbox) free(f *Frames) {
 	}
 }
 
-// Take returns the next frames and the exclusive right to send, which ends with Done. It returns nil
-// if nothing is queued, or another caller has that right.
+// Take returns the next frames and grants the exclusive right to send until Done is called. It
+// returns nil if nothing is queued or another caller is sending.
 func (o *Outbox) Take() *Frames {
 	if o.sending {
 		return nil
@@ -230,8 +231,8 @@ func (o *Outbox) Take() *Frames {
 	return o.taken
 }
 
-// Done records how many bytes of the taken frames were sent. The next Take returns any others.
-// Buffers of up to keepBytes, at most [KeepBytes], are kept for later output.
+// Done records how many bytes of the taken frames were sent. The next Take returns the remainder,
+// if any. Buffers of up to keepBytes, which must not exceed [KeepBytes], are kept for reuse.
 func (o *Outbox) Done(sent, keepBytes int) {
 	f := o.taken
 	f.sent += sent
@@ -245,7 +246,7 @@ func (o *Outbox) Done(sent, keepBytes int) {
 	o.spares = slices.DeleteFunc(o.spares, func(spare *Frames) bool { return cap(spare.data) > keepBytes })
 }
 
-// Empty reports whether all output has been sent, apart from what is held.
+// Empty reports whether all output has been sent, apart from held replies.
 func (o *Outbox) Empty() bool {
 	return o.taken == nil && len(o.queue) == 0 && (o.goodbye == nil || len(o.held) > 0)
 }

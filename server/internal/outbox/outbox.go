@@ -8,7 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// None is later than every transaction.
+// None is a zxid later than that of any transaction.
 const None znode.Zxid = math.MaxUint64
 
 // Postponed is the source of the events that have occurred, but are not in the outbox yet.
@@ -19,11 +19,12 @@ type Postponed interface {
 	Deliver(bytes int)
 }
 
-// An Encoder appends whole frames to out. Of the outbox's methods, it may call only Splice, SpliceCurrent,
-// Close and those that change nothing. If it panics, the outbox is unchanged.
+// An Encoder appends whole frames to out. The only outbox methods that it may call are Splice,
+// SpliceCurrent, Close and the read-only ones. If it panics, the outbox is unchanged.
 type Encoder func(out []byte) []byte
 
-// A ZxidEncoder is an [Encoder] for a frame that says up to which zxid the client has all events.
+// A ZxidEncoder is an [Encoder] for a frame that tells the client that it has received all events
+// up to delivered.
 type ZxidEncoder func(out []byte, delivered znode.Zxid) []byte
 
 // Outbox is the unsent output of one connection.
@@ -36,15 +37,15 @@ type Outbox struct {
 	held   []held
 	spares []*Frames // empty, and kept for their buffers
 
-	sending     bool       // the caller of Take has not called Done yet
-	began       bool       // the first chunk, which has the handshake, was taken
-	takenUpTo   znode.Zxid // what the chunks that were taken have delivered
+	sending     bool       // between Take and Done
+	began       bool       // the first chunk, with the handshake, was taken
+	takenUpTo   znode.Zxid // the taken chunks deliver all events up to this zxid
 	queuedBytes int
 	heldBytes   int
 	footprint   int
-	replied     znode.Zxid // of the latest reply
-	announced   znode.Zxid // of the latest reply or pong that has reached the queue
-	splices     []splice   // of the running encoder
+	replied     znode.Zxid // zxid of the latest reply
+	announced   znode.Zxid // zxid of the latest reply or pong in the queue
+	splices     []splice   // added by the running encoder
 	closed      bool
 	goodbye     []byte // nil once it is queued
 }
@@ -60,7 +61,7 @@ func New(postponed Postponed, holder *budget.Holder) *Outbox {
 	return &Outbox{postponed: postponed, holder: holder}
 }
 
-// Event appends an event of transaction zxid that no postponed event precedes.
+// Event appends an event of transaction zxid. No earlier event may still be postponed.
 func (o *Outbox) Event(zxid znode.Zxid, encode Encoder) {
 	o.release(zxid)
 	if !o.Finished() {
@@ -94,14 +95,14 @@ func (o *Outbox) follow(zxid, delivered znode.Zxid, encode Encoder) {
 	o.held = append(o.held, held{zxid, f})
 }
 
-// announce records that the end of the queue tells the client that it has all events up to zxid.
+// announce records that a client that has read the whole queue has all events up to zxid.
 func (o *Outbox) announce(zxid znode.Zxid) {
 	o.announced = max(o.announced, zxid)
 	o.queue[len(o.queue)-1].delivered = o.announced
 }
 
-// Reject appends a response that does not depend on the state. All events up to zxid applied must
-// have been delivered or postponed.
+// Reject appends a response that does not depend on the state. applied is the latest applied zxid;
+// all events up to it must have been delivered or postponed.
 func (o *Outbox) Reject(applied znode.Zxid, encode ZxidEncoder) {
 	delivered := max(o.delivered(applied), o.replied)
 	o.Reply(delivered, func(out []byte) []byte { return encode(out, delivered) })
@@ -115,10 +116,10 @@ func (o *Outbox) Pong(applied znode.Zxid, encode ZxidEncoder) {
 	switch {
 	case len(o.queue) == 0:
 		o.queue = append(o.queue, o.newFrames())
-	case o.began && o.queue[0].pongs == 0 && o.queue[0].Len() > 2*ChunkBytes: // it has a large value
+	case o.began && o.queue[0].pongs == 0 && o.queue[0].Len() > 2*ChunkBytes: // large value
 		o.queue = slices.Insert(o.queue, 0, &Frames{delivered: o.takenUpTo})
 	}
-	if len(o.queue) == 1 { // it overtakes no queued event
+	if len(o.queue) == 1 { // the pong overtakes no queued event
 		o.announce(o.delivered(applied))
 	}
 	first := o.queue[0]
@@ -168,8 +169,8 @@ func (o *Outbox) release(next znode.Zxid) {
 	}
 }
 
-// Close rejects further replies. goodbye, which may be nil, follows the held ones. Only the first
-// call has an effect.
+// Close makes o drop further replies. goodbye, which may be nil, is sent after the held replies.
+// Only the first call has an effect.
 func (o *Outbox) Close(goodbye []byte) {
 	if !o.closed {
 		o.closed, o.goodbye = true, goodbye
@@ -177,7 +178,8 @@ func (o *Outbox) Close(goodbye []byte) {
 }
 
 // Abort is like Close for a connection that has lost events. It drops the held replies, which may
-// reflect those, and replaces any earlier goodbye, which would imply that no reply is missing.
+// reflect the lost events, and replaces any earlier goodbye, which would imply that no reply is
+// missing.
 func (o *Outbox) Abort(goodbye []byte) {
 	if o.Finished() {
 		return
@@ -189,7 +191,7 @@ func (o *Outbox) Abort(goodbye []byte) {
 	o.closed, o.goodbye = true, goodbye
 }
 
-// Discard closes o and drops all that was not taken, without a goodbye.
+// Discard closes o without a goodbye and drops all output that has not been taken.
 func (o *Outbox) Discard() {
 	o.Abort(nil)
 	for _, f := range o.queue {
@@ -201,16 +203,16 @@ func (o *Outbox) Discard() {
 // Closed reports whether Close, Abort or Discard was called.
 func (o *Outbox) Closed() bool { return o.closed }
 
-// Finished reports whether o is closed and needs no more turns.
+// Finished reports whether o is closed and needs no more calls to Turn.
 func (o *Outbox) Finished() bool { return o.closed && len(o.held) == 0 }
 
 // Queued returns the bytes that are ready to be taken.
 func (o *Outbox) Queued() int { return o.queuedBytes }
 
-// Held returns the bytes that wait for postponed events.
+// Held returns the size of the replies that are waiting for postponed events.
 func (o *Outbox) Held() int { return o.heldBytes }
 
-// HeldReplies returns the number of replies among those.
+// HeldReplies returns the number of replies that are waiting for postponed events.
 func (o *Outbox) HeldReplies() int { return len(o.held) }
 
 // Footprint returns the memory of all output, except the spliced values.
