@@ -24,18 +24,18 @@ type Principal struct {
 	member   atomic.Pointer[Membership]
 }
 
-// Membership is an immutable record of whom requests are charged to.
+// A Membership is an immutable record of the user and namespace that requests are charged to.
 type Membership struct {
 	User      string
-	Namespace access.Namespace // zero if the user has no home
-	Account   *tenant.Account  // nil if the user has no home
+	Namespace access.Namespace // zero if the user has no home namespace
+	Account   *tenant.Account  // nil if the user has no home namespace
 
 	version uint64 // see [state.State.AccessVersion]
 }
 
 var noMembership Membership
 
-// Identity returns nil if the client connected below [state.LevelAccess].
+// Identity returns the client's identity, or nil if it connected below [state.LevelAccess].
 func (p *Principal) Identity() *access.Identity { return p.identity }
 
 // Who is like Identity, but returns the zero value instead of nil.
@@ -58,7 +58,7 @@ func (p *Principal) Access(st *state.State) *access.Caller {
 // LacksLogin reports whether the client is locked out because st requires logins.
 func (p *Principal) LacksLogin(st *state.State) bool { return p.Access(st).LacksLogin() }
 
-// Membership never returns nil.
+// Membership returns the client's current membership, which is never nil.
 func (p *Principal) Membership() *Membership { return cmp.Or(p.member.Load(), &noMembership) }
 
 // Charge charges future requests to user's home namespace.

@@ -11,7 +11,7 @@ import (
 
 const (
 	sweepMax  = 1000 // sessions inspected by one call of [Relogins.Sweep]
-	stepMaxMS = 250  // a longer gap between checks is a pause, in which the client was told nothing
+	stepMaxMS = 250  // a longer gap between checks is a stall and does not count as notice
 )
 
 // Relogins ends the sessions that have lost their credentials but keep reconnecting.
@@ -26,7 +26,7 @@ const (
 // client notice. That is safe on any state: no other connection serves that attempt, and Apply
 // ignores the expiry if there is a later one.
 //
-// A client is not hurried while the state shows that its password or token is valid.
+// No deadline applies while the state shows that the client's password or token is valid.
 //
 // The zero value is ready for concurrent use. Its mutex is a leaf.
 type Relogins struct {
@@ -37,7 +37,7 @@ type Relogins struct {
 }
 
 type relogin struct {
-	login   access.Identity // to be repeated; zero if any user will do
+	login   access.Identity // login to repeat; zero if any user will do
 	attempt session.Attempt // the attachment that had the login
 	since   session.Mono    // when it was replaced or revoked
 
@@ -45,9 +45,9 @@ type relogin struct {
 	lostAt    session.Mono
 	lockedOut bool
 
-	aware    bool            // the client was rejected here since it last attached
+	aware    bool            // this server has rejected the client since it last attached
 	closed   session.Attempt // the last attachment that this server disconnected
-	noticeMS session.Mono    // since then, without pauses
+	noticeMS session.Mono    // time since that disconnect, excluding stalls
 	expired  session.Attempt // the last attachment whose expiry was reported
 }
 
@@ -65,8 +65,9 @@ func (p *relogin) lose(at session.Mono) {
 	}
 }
 
-// giveNotice counts the time since attachment info was disconnected, and reports once that it may
-// expire. A client that never sees its connection close gives up after two thirds of its timeout.
+// giveNotice accumulates the time since the attachment in info was disconnected, and returns true
+// exactly once, when the session may be expired. A client that never sees its connection close
+// gives up after two thirds of its timeout.
 func (p *relogin) giveNotice(info session.Info, elapsed session.Mono) (expire bool) {
 	if p.closed != info.Attempt {
 		p.closed, p.noticeMS = info.Attempt, 0
@@ -89,7 +90,7 @@ type Lapse struct {
 	Expired bool // the session must also be expired; set once per attachment
 }
 
-// repeats reports whether a client with identity now has repeated a login.
+// repeats reports whether the identity now shows that the client has repeated login.
 func repeats(now, login access.Identity) bool {
 	if login.User != "" {
 		return now.User == login.User
@@ -105,7 +106,7 @@ func has(i access.Identity, scheme string) bool {
 	return slices.ContainsFunc(i.IDs, func(id access.ID) bool { return id.Scheme == scheme })
 }
 
-// hasLogin reports whether i has credentials that can be lost. Digests cannot.
+// hasLogin reports whether i has credentials that can be revoked. Digest identities cannot be.
 func hasLogin(i access.Identity) bool {
 	return i.User != "" || has(i, access.SASL) || has(i, access.X509)
 }
@@ -172,8 +173,8 @@ func (r *Relogins) Sweep(st *state.State, now session.Mono, valid func(access.Id
 }
 
 // Failed records that a session's client presented wrong credentials for user, or for SASL if user
-// is empty. That counts only against a login that the state cannot verify, because clients also
-// resend their old tokens.
+// is empty. A failure counts only if the state cannot verify the login, because clients also resend
+// their old tokens.
 func (r *Relogins) Failed(id session.ID, user string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
