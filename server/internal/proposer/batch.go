@@ -36,13 +36,13 @@ const (
 // Batch is the content of one log entry. W identifies the recipient of a command's result.
 type Batch[W any] struct {
 	Commands state.Batch
-	Waiters  []W // indexed by command; zero or missing if a command has no waiter
+	Waiters  []W // indexed by command; zero or missing if there is no waiter
 	Cost     int // bytes charged beyond the size of Commands: see [Cost]
 	Periodic Periodic
 
 	writers        []*Writer // one per waiter
 	handshakeBytes int
-	sealedAt       time.Duration // by [measure.Now]
+	sealedAt       time.Duration // as returned by [measure.Now]
 }
 
 // Await registers w as the waiter for the last command, which came from the given writer.
@@ -70,8 +70,9 @@ func (b *Batch[W]) reset() {
 // fill a batch.
 const TreeCost = BatchBytesMax / 2
 
-// A subtree of at most SmallTreeNodes, such as a queue item with its claim, costs smallTreeCost to
-// delete. That is more than its share, because it may grow before the delete is applied.
+// Deleting a subtree of at most SmallTreeNodes, such as a queue item with its claim, costs
+// smallTreeCost. That is more than proportional, because the subtree may grow before the delete is
+// applied.
 const (
 	SmallTreeNodes = 16
 	smallTreeCost  = TreeCost / 64

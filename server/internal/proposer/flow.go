@@ -14,7 +14,7 @@ const (
 )
 
 // byteWindow limits the bytes in flight to what the log has recently committed. Like TCP's slow
-// start it doubles with each round trip, but on a narrow link it stays at one batch.
+// start it doubles with each round trip, but on a low-bandwidth link it stays at one batch.
 type byteWindow struct {
 	committed float64 // decays with the time constant backlogMax
 	at        time.Time
@@ -35,16 +35,17 @@ func (w *byteWindow) limit(now time.Time) int {
 const (
 	// loopWrites is the number of writes that a loopDetector averages over.
 	loopWrites = 32
-	// The load counts as a closed loop from loopEnter until the share drops below loopLeave.
+	// The load counts as closed-loop once the share of prompt writes exceeds loopEnter, and until
+	// it drops to loopLeave.
 	loopEnter, loopLeave = 0.85, 0.5
-	// busyWrites is the number of pending writes from which a server counts as busy.
+	// A server with at least busyWrites pending writes counts as busy.
 	busyWrites = 8
 )
 
-// loopDetector tells closed-loop writers, which write again right after each reply, from writes
-// that arrive independently.
+// loopDetector distinguishes closed-loop writers, which write again right after each reply, from
+// writes that arrive independently.
 type loopDetector struct {
-	share  float64 // of recent writes that promptly followed a reply
+	share  float64 // fraction of recent writes that promptly followed a reply
 	closed bool
 }
 

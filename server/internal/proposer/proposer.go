@@ -18,24 +18,24 @@ type Writer struct {
 
 	lastBatch   uint64    // number of the last sealed batch with a command from this writer
 	replies     int       // recent replies that no write has followed yet
-	promptUntil time.Time // when those stop being recent
+	promptUntil time.Time // deadline for a write to count as prompt
 }
 
 // Proposer collects commands and submits them as log entries. It is safe for concurrent use.
 // The fill callbacks run under its lock.
 type Proposer[W any] struct {
-	wake    chan struct{} // capacity 1: the open batch is due
+	wake    chan struct{} // capacity 1; signals that the open batch is due
 	applied atomic.Uint64 // batches applied
 
 	mu        sync.Mutex
 	capacity  sync.Cond // signaled when the open batch is sealed
 	open      *Batch[W]
-	unclaimed []recipients[W] // of the entries after claimed, in order
+	unclaimed []recipients[W] // one per entry numbered above claimed, in order
 	claimed   uint64          // number of the latest entry whose waiters were claimed
 	sealed    uint64          // batches sealed
 	returned  int             // writes from the previous batch's writers since it was applied
 	loop      loopDetector
-	draining  bool // no entry is sent until none is in flight
+	draining  bool // send no entry until those in flight have settled
 	closed    bool
 }
 
@@ -83,7 +83,7 @@ func (p *Proposer[W]) Write(from *Writer, delay time.Duration, fill func(*Batch[
 	time.AfterFunc(delay, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if p.sealed == sealed { // otherwise the write has already left with another command
+		if p.sealed == sealed { // otherwise the batch with this write was already sealed
 			p.Flush()
 		}
 	})
@@ -139,7 +139,8 @@ func (p *Proposer[W]) Close() {
 	p.capacity.Broadcast()
 }
 
-// Progress returns the number of batches made, including a non-empty open batch, and applied.
+// Progress returns the number of batches made, including the open batch unless it is empty, and the
+// number applied.
 func (p *Proposer[W]) Progress() (made, applied uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -176,8 +177,9 @@ func (p *Proposer[W]) seal(spare *Batch[W]) (*Batch[W], uint64) {
 	return b, p.sealed
 }
 
-// returnedWrites is the count that lingering waits for. A batch that is full or renews the lease
-// must not linger, so it reports more than can be expected.
+// returnedWrites returns the number of writes that the previous batch's writers have made since it
+// was applied, which is what lingering waits for. A batch that is full or renews the lease must not
+// linger, so the result is then math.MaxInt32.
 func (p *Proposer[W]) returnedWrites() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -187,7 +189,7 @@ func (p *Proposer[W]) returnedWrites() int {
 	return p.returned
 }
 
-// expect makes the waiters of b claimable as those of the next entry.
+// expect registers the waiters of b for the next entry, so that Claim can return them.
 func (p *Proposer[W]) expect(b *Batch[W], now time.Time) {
 	r := recipients[W]{slices.Clone(b.Waiters), slices.Clone(b.writers), b.sealedAt, now}
 	p.mu.Lock()
@@ -195,8 +197,8 @@ func (p *Proposer[W]) expect(b *Batch[W], now time.Time) {
 	p.unclaimed = append(p.unclaimed, r)
 }
 
-// Claim returns the waiters of the entry with the given number, which is taking effect. It returns
-// nil if they were claimed before, or if those of an earlier entry are still waiting.
+// Claim returns the waiters of the entry with the given number, which is being applied. It returns
+// nil if they were already claimed, or if an earlier entry's waiters are still unclaimed.
 func (p *Proposer[W]) Claim(number uint64) (waiters []W, sealedAt time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -22,7 +22,7 @@ type Log struct {
 type sender[W any] struct {
 	*Proposer[W]
 	log    Log
-	header state.Header // of the latest entry
+	header state.Header // header of the latest entry
 	finish func(*Batch[W])
 
 	spare  *Batch[W]
@@ -31,9 +31,9 @@ type sender[W any] struct {
 	linger pack.Company
 
 	flights []flight   // the pipelined entries, oldest first
-	waited  chan error // result of the Wait for flights[0], which is always running
-	bytes   int        // sum over flights
-	cost    int        // likewise
+	waited  chan error // receives the result of the pending Wait on flights[0]
+	bytes   int        // total bytes of flights
+	cost    int        // total cost of flights
 	budget  byteWindow
 }
 
@@ -168,7 +168,8 @@ func (s *sender[W]) awaitOldest(ctx context.Context) {
 	go func() { s.waited <- oldest.Wait(ctx) }()
 }
 
-// settle retires the entries that were claimed. If the oldest was not, it resends all of them.
+// settle retires the entries whose waiters were claimed. If even the oldest is unclaimed, it
+// resends all entries in flight.
 func (s *sender[W]) settle(ctx context.Context) {
 	s.mu.Lock()
 	done := int(s.claimed + 1 - s.flights[0].number)
