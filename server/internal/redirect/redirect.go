@@ -7,26 +7,26 @@ import (
 )
 
 const (
-	// Delay is how long a client whose watches do not fit stays connected. It can release its
-	// locks meanwhile, and does not reconnect in a tight loop if every server is full.
+	// Delay is how long a client whose watches do not fit stays connected. It can release its locks
+	// meanwhile, and does not reconnect in a tight loop if every server is full.
 	Delay = time.Second
 
-	// Period is the longest interval between two rejections of the same failover.
+	// Period is the longest interval between two rejections that count as the same failover.
 	Period = 30 * time.Second
 )
 
-// Tracker remembers the clients whose restored watches have not fit recently. A client that keeps
-// coming back has found no other server, and must be told.
+// A Tracker remembers the clients whose restored watches were recently rejected for lack of memory.
+// A client that keeps reconnecting has found no other server, and must receive an error.
 type Tracker struct {
 	mu        sync.Mutex
-	failovers map[any]failover // by session ID or an etcd client's user and address
+	failovers map[any]failover // keyed by session ID, or by an etcd client's user and address
 }
 
 // failover has the times of a client's first and latest rejection.
 type failover struct{ first, last time.Time }
 
-// Record notes a rejection. It reports whether that repeats an earlier one, and how long ago the first
-// one was.
+// Record records a rejection of client. It reports whether the client was also rejected within the
+// last Period, and the time since the first rejection in that series.
 func (r *Tracker) Record(client any) (repeated bool, age time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
