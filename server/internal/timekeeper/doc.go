@@ -1,8 +1,9 @@
 // Package timekeeper chooses the steps of the cluster clock, so that it keeps time and nothing
 // expires early.
 //
-// A deadline is set to the clock's value, plus its slack, plus the duration. That is never early if,
-// from any commit on, the clock gains no more than the elapsed time plus the slack of that moment.
+// A deadline is the clock's value plus its slack plus the requested duration. The deadline is never
+// reached early as long as, after any commit, the clock advances by no more than the elapsed time
+// plus the slack at that commit.
 //
 // Each server tracks the local time up to which the clock has counted. A step counts from there, so
 // the time that the previous step took to commit is not lost:
@@ -11,8 +12,9 @@
 //	   │──── step ────▶│──── commit ────▶│
 //	   │────────────── slack ────────────────▶│
 //
-// A deadline may have been set just before the step was applied. Whatever the step and its commit
-// took beyond the slack is therefore never counted, which also stops the clock during an outage.
+// A deadline may have been set just before the step was applied. Any time that the step and its
+// commit took beyond the slack is therefore never counted. This also stops the clock during an
+// outage.
 //
 // The default slack covers commits of about 400 ms. Since feature level 13, the leader raises it
 // with the commit time, and lowers it gradually afterwards. The cost of slow commits is thus a

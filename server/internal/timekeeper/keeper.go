@@ -11,12 +11,12 @@ const (
 	// stepEveryMS is the interval between steps, unless their commits take longer.
 	stepEveryMS = 500
 
-	// slackCommits is how many times the latest commit's duration the slack covers. On a slow disk,
-	// an occasional commit takes several times as long as the others.
+	// slackCommits is the multiple of the latest commit's duration that the slack covers. On a slow
+	// disk, an occasional commit takes several times as long as the others.
 	slackCommits = 4
 
-	// marginMS is the slack beyond that. It absorbs the caller's tick, and admits a renewal that is
-	// slightly late.
+	// marginMS is additional slack. It covers the caller's tick interval and tolerates a slightly
+	// late renewal.
 	marginMS = 400
 
 	// riseMaxMS limits what one step adds to the slack, so that a single stall delays later
@@ -27,26 +27,26 @@ const (
 	// commits that recur.
 	fallDivisor = 100
 
-	// spareMaxMS limits the slack beyond what the latest recentCommits needed, so that failovers
-	// are prompt again a few seconds after a slow spell.
+	// spareMaxMS limits the slack in excess of what the last recentCommits commits needed, so that
+	// failovers are fast again a few seconds after a slow period.
 	spareMaxMS    = 500
 	recentCommits = 10
 )
 
-// A Keeper is one server's view of the cluster clock. Its zero value suits a new table. It is safe
-// for concurrent use; the mutex is a leaf.
+// A Keeper is one server's view of the cluster clock. Its zero value matches a new session table.
+// It is safe for concurrent use; its mutex is a leaf in the lock order.
 type Keeper struct {
 	mu      sync.Mutex
 	clock   session.Clock // as last applied
-	slack   session.Clock // likewise
+	slack   session.Clock // as last applied
 	counted session.Mono  // the local time up to which clock has counted
 
-	dueAt   session.Mono  // of this server's latest step
+	dueAt   session.Mono  // when this server's latest step became due
 	pending bool          // that step has not been applied
-	commit  session.Clock // how long the latest applied step took, or 0 for another server's
+	commit  session.Clock // commit time of the latest step; 0 if another server proposed it
 
-	recent  [recentCommits]session.Clock // a ring of the latest values of commit
-	applied uint                         // the number of steps, which indexes recent
+	recent  [recentCommits]session.Clock // ring buffer of recent values of commit
+	applied uint                         // number of applied steps; indexes recent
 }
 
 // Loaded records that t has been loaded from a snapshot.
@@ -73,8 +73,8 @@ func (k *Keeper) Applied(t *session.Table, now session.Mono) {
 	k.pending = false
 }
 
-// Due reports whether the leader should propose a step, for which it must then call Step or Cancel.
-// It calls Due about every 100 ms. urgent skips the usual interval.
+// Due reports whether the leader should propose a step. If so, the leader must then call Step or
+// Cancel. The leader calls Due about every 100 ms. urgent skips the usual interval.
 func (k *Keeper) Due(now session.Mono, urgent bool) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
