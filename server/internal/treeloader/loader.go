@@ -4,7 +4,7 @@ import "github.com/coxswain-io/coxswain/znode"
 
 const (
 	loaderBatchRecords = 512
-	loaderBatches      = 4 // queued between the goroutines
+	loaderBatches      = 4 // batches that may be queued for the goroutine
 )
 
 // Loader builds a tree in its own goroutine, while its caller decodes the snapshot. It
@@ -42,7 +42,7 @@ func (l *Loader) run(batches <-chan []znode.Record) {
 	}
 }
 
-// Add queues r. Finish reports its errors.
+// Add queues r and returns nil. Any error is reported by Finish.
 func (l *Loader) Add(r znode.Record) *znode.Error {
 	l.batch = append(l.batch, r)
 	if len(l.batch) == loaderBatchRecords {
