@@ -27,9 +27,9 @@ func Path(caller *access.Caller, tree *znode.Tree, path string) bool {
 	return caller.Allowed(access.Read, path, nil)
 }
 
-// MayRead is like [znode.MayRead] for the node n at path. It also hides the absence of a node from
-// a caller who has strayed from its namespace, and would take it for an empty result. An ACL that
-// lets the caller read the nearest ancestor shows that it has not strayed.
+// MayRead is like [znode.MayRead] for the node n at path. It also returns NoAuth for a missing node
+// outside the caller's namespace, because the caller might mistake NoNode for an empty result. That
+// does not apply if the caller may read the nearest existing ancestor.
 func MayRead(caller *access.Caller, tree *znode.Tree, path string, n *znode.Node) *znode.Error {
 	if e := znode.MayRead(caller, path, n); e != nil || n != nil || !caller.Strays(path) {
 		return e
@@ -56,7 +56,7 @@ func Event(caller *access.Caller, tree *znode.Tree, n *watch.Notification) bool 
 // no longer holds.
 func Events(caller *access.Caller, tree *znode.Tree, history *watch.Ring, zxid znode.Zxid, events []wire.Event) (visible []bool, known bool) {
 	visible = make([]bool, 0, len(events))
-	// add appends decisions, and decides the following events that are not about a changed node.
+	// add appends decisions, then decides the ChildrenChanged and Gap events that directly follow.
 	add := func(decisions ...bool) {
 		visible = append(visible, decisions...)
 		for _, e := range events[len(visible):] {
@@ -93,8 +93,8 @@ func Events(caller *access.Caller, tree *znode.Tree, history *watch.Ring, zxid z
 	return visible, true
 }
 
-// evicted is like [Node] for a version that is no longer available. The result is known if it is the
-// same for the most and the least permissive ACL that may apply. current may be nil.
+// evicted is like [Node] for a version that was evicted from the history. The result is known if it
+// is the same for the most and the least permissive ACL that may apply. current may be nil.
 func evicted(caller *access.Caller, path string, current *znode.Node, unrestricted bool) (allowed, known bool) {
 	strictest := access.List{} // admits nobody
 	if unrestricted {
@@ -104,8 +104,9 @@ func evicted(caller *access.Caller, path string, current *znode.Node, unrestrict
 	return allowed, allowed == caller.Allowed(access.Read, path, access.Open())
 }
 
-// Update replaces the postponed event of a one-shot watch, if caller may not see it, with what the
-// watch would have reported since. A hidden event does not use up a watch.
+// Update handles a postponed event of a one-shot watch that caller may not see. A hidden event does
+// not consume a watch, so Update replaces it with the later event, if any, that the watch would
+// have reported.
 func Update(caller *access.Caller, tree *znode.Tree, n *watch.Notification) {
 	e := &n.Event
 	if e.Watch != 0 || e.Type == wire.EventCreated || e.Type == wire.EventDeleted || Event(caller, tree, n) {
@@ -128,7 +129,8 @@ func Redact(caller *access.Caller, tree *znode.Tree, n *watch.Notification) bool
 	case !caller.MayAsk(e.Path):
 		return false
 	case e.Watch == 0:
-		// A read reveals existence too, as NoNode or NoAuth. Without this a lock waiter would hang.
+		// A read also reveals whether the node exists, by returning NoNode or NoAuth. Without these
+		// events, a lock waiter would hang.
 		return e.Type == wire.EventCreated || e.Type == wire.EventDeleted
 	case n.Options&wire.ReportHidden == 0, !Path(caller, tree, nodepath.Parent(e.Path)):
 		return false
