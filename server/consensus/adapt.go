@@ -16,7 +16,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// adapter measures the network and the disks, and adapts the replica to them.
+// adapter measures round-trip and sync times. From them it tunes the election timeout, background
+// syncs and offers, and decides when to transfer leadership.
 type adapter struct {
 	*env
 	files      *disk.RaftFS
@@ -28,13 +29,14 @@ type adapter struct {
 	offerer    *offerer
 	damage     *damage
 
-	running    sync.WaitGroup            // probes and transfers
-	chosenTerm atomic.Uint64             // see peerquery.Info
-	progress   timing.Progress           // owned by run
-	resignedAt atomic.Pointer[time.Time] // nil if this replica never has
+	running    sync.WaitGroup  // probes and transfers
+	chosenTerm atomic.Uint64   // see peerquery.Info
+	progress   timing.Progress // owned by run
+	// resignedAt is when this replica last gave up leadership, or nil if it never has.
+	resignedAt atomic.Pointer[time.Time]
 }
 
-// run returns when the log closes.
+// run updates the replica's settings every adaptEvery until the log closes.
 func (a *adapter) run() {
 	defer a.running.Wait()
 	ticker := time.NewTicker(adaptEvery)
@@ -43,7 +45,7 @@ func (a *adapter) run() {
 	var relief timing.Relief
 	var handoff timing.Handoff
 	var placement timing.Placement
-	failures := make(chan func(), 3) // of transfers, which run concurrently
+	failures := make(chan func(), 3) // callbacks that report failed background transfers
 	transfer := func(to uint64, failed func()) {
 		a.running.Go(func() {
 			if !a.stepAside(to) {

@@ -39,8 +39,8 @@ func (l *locator) openBook(dir *dataDir, known *addresses) *addressbook.Book {
 	return l.book
 }
 
-// checkAddress rejects a configured address, given, that the cluster does not expect, because the
-// data directory may be a copy.
+// checkAddress rejects the configured Raft address, given, if the cluster expects this server at
+// another one, because the data directory may be a copy.
 func (l *locator) checkAddress(given string) error {
 	self, _ := l.book.Entry(l.cfg.ReplicaID)
 	if raftaddr.Canonical(self.Addr) != raftaddr.Canonical(given) {
@@ -64,7 +64,8 @@ func (l *locator) checkAddress(given string) error {
 	return l.dir.writeAddresses(&addresses{RanAt: l.ranAt, Servers: l.book.Entries()})
 }
 
-// otherAddressRefusal rejects the address given for this replica. stored holds the members' addresses.
+// otherAddressRefusal returns the refusal for a configured address, given, that differs from the
+// one in stored, which holds the members' addresses.
 func (c Config) otherAddressRefusal(stored map[uint64]string, given string) error {
 	id, doubt := c.ReplicaID, ""
 	if err := CompareMembers(c.DataDir, id, stored, c.Members); err != nil {

@@ -82,7 +82,7 @@ func movedRefusal(replica uint64, at, to string) *Refusal {
 func (l *Log) refuseOtherClusters(empty bool) func(from uint64) error {
 	var grown atomic.Bool
 	return func(from uint64) error {
-		ready := l.ready.Load() // must precede reading the membership
+		ready := l.ready.Load() // must be read before the membership
 		if !grown.Load() && l.raft.shardInfo().ConfigChangeIndex > max(1, l.beginning) {
 			grown.Store(true)
 		}
@@ -95,7 +95,7 @@ func (l *Log) refuseOtherClusters(empty bool) func(from uint64) error {
 			}
 			return nil
 		case !ready:
-			if empty { // it has no log that could name a member
+			if empty { // without a log, it cannot have added the sender as a member
 				l.claim.Store(&claim{from, time.Now()})
 			}
 			return transport.ErrUndecided

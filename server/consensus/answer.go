@@ -29,7 +29,7 @@ func (l *Log) answer(q peerquery.Question) peerquery.Answer {
 	a.Info.Past = &past
 	if q.Replica == peerquery.WatchersQuery && l.cfg.Watchers != nil {
 		a.Info.Watchers = l.cfg.Watchers()
-	} else if q.Replica != 0 { // the other query of an exchange
+	} else if q.Replica != 0 { // replica 0 is a filler query, which needs no report
 		a.Info.Report = l.cfg.Report()
 	}
 	a.HasRun = l.transport.HasHeard(q.Replica) || past != peerquery.Past{}

@@ -39,22 +39,24 @@ type barrier struct {
 	mu      sync.Mutex
 	waiting []Waiter
 	closed  bool
-	wake    chan struct{} // capacity 1: waiting is not empty, or closed
+	wake    chan struct{} // capacity 1: signaled when a waiter is added
 
 	awaited atomic.Uint64 // index that the machine must reach, or 0
 	reached chan struct{} // capacity 1: awaited may have been reached
 
 	asker       *transport.ReadAsker
-	overlapping chan round         // begun, and not yet being finished
-	unfinished  sync.WaitGroup     // counts the rounds sent to overlapping
-	covered     readindex.Position // the latest that a ReadIndex has served; owned by finish
+	overlapping chan round     // rounds that have begun, queued for finish
+	unfinished  sync.WaitGroup // counts the rounds sent to overlapping
+	// covered is the latest position that a ReadIndex is known to cover. It is owned by finish.
+	covered readindex.Position
 }
 
 // round is one query and the waiters that it serves.
 type round struct {
 	waiters []Waiter
 	began   time.Time
-	answers func() map[uint64]readindex.Answer // nil if no majority could be queried
+	// answers waits for the peers' responses. It is nil if no majority could be queried.
+	answers func() map[uint64]readindex.Answer
 	own     readindex.Answer
 }
 
@@ -102,7 +104,9 @@ func (b *barrier) run() {
 		}
 		var rtt time.Duration
 		if r.answers, rtt = b.query(); r.answers != nil {
-			r.own = b.answerRead() // now, because a leader's later offers would take another round trip
+			// Take this replica's own response now. On a leader, a later one would include later
+			// offers, which take another round trip to commit.
+			r.own = b.answerRead()
 		}
 		if rtt < overlapRTTMin {
 			b.unfinished.Wait()
@@ -157,8 +161,9 @@ func (b *barrier) noteApplied(index uint64) {
 	}
 }
 
-// query queries the leader, and enough voters to form a majority with it and this replica. It also
-// returns the longest round trip among them.
+// query sends a read index query to the leader, and to enough voters to form a majority with it and
+// this replica. It returns a function that waits for their responses, or nil if no majority can be
+// queried, and the longest round-trip time among them.
 func (b *barrier) query() (answers func() map[uint64]readindex.Answer, rtt time.Duration) {
 	self, leader, voters, asker := b.cfg.ReplicaID, b.leadership.view().leader, b.raft.shardInfo().Replicas, b.asker
 	if _, votes := voters[leader]; !votes || !b.ready.Load() {
@@ -306,7 +311,7 @@ func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration, earlier *late
 	case <-b.closing:
 		return false, ErrClosed
 	}
-	// Dropped: the leader is not ready, or gone.
+	// Raft dropped the request because the leader is not ready or has failed.
 	pause := time.NewTimer(retryTicks * b.cfg.Tick)
 	defer pause.Stop()
 	select {
@@ -318,11 +323,11 @@ func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration, earlier *late
 	return false, nil
 }
 
-// lateReads are the ReadIndex requests of a round that have been retried. They may be lost, or this
-// replica may lag. In that case each retry has a later index, and only an earlier request can
-// complete. The zero value is empty.
+// lateReads tracks the ReadIndex requests of a round that were still pending when they were
+// retried. They may have been lost, or this replica may be lagging. If it lags, each retry waits
+// for a later index, and only an earlier request can complete. The zero value is empty.
 type lateReads struct {
-	completed chan struct{} // capacity 1
+	completed chan struct{} // capacity 1: one of the requests has completed
 	abandoned chan struct{}
 }
 
@@ -348,7 +353,7 @@ func (r *lateReads) abandon() {
 	}
 }
 
-// onceWaiter is a Waiter for one goroutine; its capacity is one.
+// onceWaiter is a Waiter that delivers its result on a channel of capacity one.
 type onceWaiter chan error
 
 func (w onceWaiter) BarrierDone(_ bool, err error) { w <- err }

@@ -13,13 +13,13 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// A Census is what a stopped replica's fellow voters responded.
+// A Census is the result of querying the other voters of a stopped replica's cluster.
 type Census struct {
-	Running  []uint64 // responded, and have data
-	Silent   []uint64 // their port accepted a connection but did not respond, so they may be running
-	Observed []string // a line about each voter
+	Running  []uint64 // voters that responded and have data
+	Silent   []uint64 // voters that accepted a connection but did not respond; they may be running
+	Observed []string // one line of text about each voter
 
-	needed int // for a majority together with the stopped replica
+	needed int // how many other voters form a majority with the stopped replica
 }
 
 // Majority reports whether the running voters and the stopped replica are a majority.
@@ -31,7 +31,8 @@ func (c Census) PossibleMajority() bool { return len(c.Running)+len(c.Silent) >=
 // Voters returns the latest known Raft addresses of the cluster's voters.
 func (s *Survivor) Voters() map[uint64]string { return maps.Clone(s.voters) }
 
-// Census queries the other voters. Those that require TLS are silent unless files are usable.
+// Census queries the other voters. Those that require TLS count as silent unless files holds usable
+// credentials.
 func (s *Survivor) Census(ctx context.Context, files TLSFiles) Census {
 	others := s.Voters()
 	delete(others, s.Replica)

@@ -41,9 +41,11 @@ type Config struct {
 	// Members maps the initial members' IDs, including this replica's, to Raft addresses (default:
 	// this replica alone). It must be identical on all of them, and is used only on first start.
 	Members map[uint64]string
-	// Unlisted says that Members is only the default, so a cluster of one may be a mistake.
+	// Unlisted reports that no member list was configured, so a single-server cluster may be
+	// unintended.
 	Unlisted bool
-	// OutdatedMembers, for [Restore], is another list with which the replica may be started.
+	// OutdatedMembers is used only by [Restore]. It is an earlier member list that the restored
+	// replica's configuration may still contain without causing a refusal.
 	OutdatedMembers map[uint64]string
 	// Join makes the first start ignore Members and wait for [Log.AddMember] on an existing member.
 	Join bool
@@ -76,11 +78,11 @@ type Config struct {
 	// MemoryTight reports whether snapshots should finish quickly to free memory (default: never).
 	// A snapshot in progress retains all nodes deleted or replaced since it began.
 	MemoryTight func() bool
-	// StateBytes estimates the size of the state, and so of the next snapshot (default: 0). Called
-	// by any goroutine, but not during calls of the machine.
+	// StateBytes estimates the size of the state, and so of the next snapshot (default: 0). It may
+	// be called from any goroutine, but is never called from within a Machine method.
 	StateBytes func() uint64
-	// ReplayTime is called after each Machine.Apply, by the same goroutine. It returns how much of
-	// that call's time a replay would take again (default: all of it).
+	// ReplayTime is called after each Machine.Apply, by the same goroutine. It returns the part of
+	// that call's duration that a replay would incur again (default: all of it).
 	ReplayTime func() time.Duration
 	// NewestLevel is the highest feature level that the machine supports, and Level returns its
 	// current level (both default to 1). Level is called for every message and must not block on
@@ -98,10 +100,10 @@ type Config struct {
 	// OfferLevel is the lowest feature level at which a leader lets distant followers commit early.
 	// Zero disables that.
 	OfferLevel uint64
-	// OffersMinRTT is the round-trip time from which a follower is distant (default 5 ms).
+	// OffersMinRTT is the minimum round-trip time of a distant follower (default 5 ms).
 	OffersMinRTT time.Duration
-	// NeedsReplay reports whether a snapshot would now lack something that a replay rebuilds
-	// (default: false). While it does, replay time does not count toward the next snapshot.
+	// NeedsReplay reports whether a snapshot taken now would lack something that a replay rebuilds
+	// (default: false). While it returns true, replay time does not count toward the next snapshot.
 	NeedsReplay func() bool
 	// BeforeCompaction is called before each snapshot. It may be nil.
 	BeforeCompaction func()
@@ -112,9 +114,9 @@ type Config struct {
 	// NoOp is a command without effect, or nil. It is committed before a large command is resent,
 	// which reveals whether the first copy is in the log already.
 	NoOp []byte
-	// LeaderRank returns this replica's position among the preferred leaders, from 1, or 0 (the
-	// default), and whether it is fit to take over. A replica that is fit without a rank takes part
-	// in placement by distance. It must not block.
+	// LeaderRank returns this replica's position among the preferred leaders, starting at 1, or 0
+	// if it is not preferred (the default), and whether it is fit to lead. A fit replica without a
+	// rank may become the leader if it is nearer to a majority. LeaderRank must not block.
 	LeaderRank func() (rank uint, fit bool)
 	// Release is the version reported to peers. It may be empty.
 	Release string
@@ -147,7 +149,7 @@ type Config struct {
 	Waiting func(what string)
 
 	fileSystem     disk.FileSystem // replaced in tests
-	backgroundSync bool            // regardless of the measurements; for tests
+	backgroundSync bool            // forces background syncs; for tests
 }
 
 // WithFileSystem returns c with all durable writes directed through files, which must also make

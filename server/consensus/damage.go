@@ -17,18 +17,19 @@ import (
 // it is compacted. It is safe for concurrent use.
 type damage struct {
 	*env
-	found      atomic.Bool // since the start
-	unrepaired atomic.Bool // found since the latest snapshot was written
+	found      atomic.Bool // damage has been found since startup
+	unrepaired atomic.Bool // damage has been found since the latest snapshot was written
 
 	mu         sync.Mutex
-	verified   string // the latest snapshot file that was intact
+	verified   string // path of the snapshot file that last passed its check
 	verifiedAt time.Time
 }
 
 // note records a failed read. The problem stays until a restart, since the disk is suspect.
 func (d *damage) note(err error) {
 	var errno syscall.Errno
-	if errors.As(err, &errno) && (errno.Temporary() || errno == syscall.ENOMEM) { // a lack of resources
+	// Running out of resources is not damage.
+	if errors.As(err, &errno) && (errno.Temporary() || errno == syscall.ENOMEM) {
 		return
 	}
 	d.found.Store(true)

@@ -19,13 +19,13 @@ const (
 	lockName      = "lock"           // held while a process runs on the directory
 	identityName  = "identity.json"  // cluster and replica identity
 	bootName      = "boot"           // latest boot number
-	bootCopyName  = "boot.copy"      // its copy, written second
+	bootCopyName  = "boot.copy"      // copy of the boot number, written second
 	startsName    = "starts.json"    // recent boot numbers
 	pastsName     = "pasts.json"     // see peerHistory
 	startingName  = "starting"       // exists until the first start is complete
 	foundingName  = "founding"       // exists while Survivor.Found replaces the log
 	addressesName = "addresses.json" // addresses of moved servers
-	zookeeperName = "version-2"      // ZooKeeper's data
+	zookeeperName = "version-2"      // ZooKeeper's data directory, which Open refuses
 )
 
 // DataFiles returns the names of a replica's files in its data directory. If they are moved in this
@@ -38,7 +38,8 @@ func DataFiles() []string {
 //
 //	first start: starting ─ raft/ ─ peers queried ─ identity.json ─ replica runs ─ starting removed
 //
-// So a missing log counts as a first start only while the replica has made no promises.
+// A missing log therefore counts as a first start only while the replica has never voted or
+// acknowledged an entry.
 type dataDir struct {
 	path       string
 	fileSystem disk.FileSystem
@@ -46,10 +47,11 @@ type dataDir struct {
 	release    string
 	starts     starts // set by nextBoot
 
-	gap func() uint64 // boot numbers to skip, see [peerquery.Starts]; replaced in tests
+	// gap returns how many boot numbers to skip; see [peerquery.Starts]. Tests replace it.
+	gap func() uint64
 
 	marking  sync.Mutex
-	identity *identity     // as stored, or nil; guarded by marking
+	identity *identity     // the stored identity, or nil; guarded by marking
 	level    atomic.Uint64 // stored feature level; written under marking
 }
 
@@ -165,5 +167,5 @@ func (d *dataDir) write(name string, content []byte) error {
 	return nil
 }
 
-// sync makes names in the directory durable.
+// sync makes the directory's entries durable.
 func (d *dataDir) sync() error { return disk.SyncDirectory(d.path, d.fileSystem) }

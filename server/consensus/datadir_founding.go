@@ -12,8 +12,10 @@ import (
 
 // founding is the format of the marker file that exists while the log is being replaced.
 type founding struct {
-	Old       string `json:"old"`       // the directory of the old log
-	Beginning uint64 `json:"beginning"` // matches the identity once the new log is complete
+	Old string `json:"old"` // the directory of the old log
+	// Beginning is the first index of the new log. It equals identity.Beginning once that log is
+	// complete.
+	Beginning uint64 `json:"beginning"`
 }
 
 // readFounding returns nil unless [Survivor.Found] was interrupted before the new log was complete.

@@ -30,8 +30,8 @@ type identity struct {
 	Joined   bool              `json:"joined,omitempty"`
 	// Beginning is the index of the initial state (see [Restore]), or 0 if the log began empty.
 	Beginning uint64 `json:"beginning,omitempty"`
-	Recovered bool   `json:"recovered,omitempty"` // that state came from a [Survivor]
-	Unlisted  bool   `json:"unlisted,omitempty"`  // it was restored without a list of members
+	Recovered bool   `json:"recovered,omitempty"` // the initial state came from a [Survivor]
+	Unlisted  bool   `json:"unlisted,omitempty"`  // restored without a member list
 	Level     uint64 `json:"level,omitempty"`     // omitted at feature level 1
 	Release   string `json:"release,omitempty"`   // the release that set Level
 

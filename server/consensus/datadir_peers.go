@@ -17,12 +17,11 @@ import (
 // pasts is the format of pasts.json. The checksum covers the raw JSON, so that later releases can
 // add fields.
 type pasts struct {
-	Servers json.RawMessage `json:"servers"` // a [peerquery.Past] by replica id
+	Servers json.RawMessage `json:"servers"` // map from replica ID to [peerquery.Past]
 	Sum     uint32          `json:"sum"`
 }
 
-// readPasts returns nothing if the file is missing or damaged. The log still records the peers'
-// boots.
+// readPasts returns nil if the file is missing or damaged. The log still records the peers' boots.
 func (d *dataDir) readPasts() map[uint64]peerquery.Past {
 	var read pasts
 	var servers map[uint64]peerquery.Past

@@ -32,6 +32,6 @@ func (c *Config) snapshotBytes() uint64 {
 
 // replaceableBytes estimates the size of the files that a new snapshot makes obsolete.
 func (c *Config) replaceableBytes() uint64 {
-	found, _ := disk.Survey(c.raftDir()) // a partial result will do
+	found, _ := disk.Survey(c.raftDir()) // a partial result is good enough
 	return found.ReplaceableBytes
 }

@@ -32,11 +32,11 @@
 //	boot           latest boot number
 //	boot.copy      its copy: the number must never decrease, see nextBoot
 //	starts.json    recent boot numbers
-//	pasts.json     latest boot and promise of each peer
-//	starting       exists only during a first start, and from Restore until then
-//	addresses.json where the servers are, if one has moved
+//	pasts.json     latest boot and promise (term, vote, acknowledged index) of each peer
+//	starting       exists during a first start, and from Restore until that start completes
+//	addresses.json current server addresses, if any server has moved
 //	founding       exists only while Survivor.Found replaces the log
-//	raft/          Dragonboat's, see package disk
+//	raft/          Dragonboat's files, see package disk
 //
 // # Guarantees
 //
@@ -146,9 +146,9 @@
 // retains up to [retainedIntervals] for connected followers that are catching up, or none if its
 // disk is nearly full.
 //
-// Bytes do not bound the replay after a restart, because a small command can copy a whole subtree.
-// So a snapshot is also due once the replay would take eight seconds (see [Config].ReplayTime), and
-// four times the working time of the previous snapshot.
+// Log size does not bound the replay time after a restart, because a small command can copy a whole
+// subtree. A snapshot is therefore also due once the replay would take at least eight seconds (see
+// [Config].ReplayTime) and at least four times the working time of the previous snapshot.
 //
 // To protect client latency, the writer syncs every few megabytes, and at first runs only a sixth
 // of the time. Its pauses shrink to nothing as the log and its replay time grow. It does not pause
@@ -195,10 +195,10 @@
 //
 // # Stuck leaders
 //
-// Heartbeats show only that a leader is alive, so the adapter also judges its work (see
-// internal/timing). A leader that cannot replicate, save or apply goes silent if the others can elect
-// a successor, which needs nothing from the part that is stuck. One that still commits, but has
-// damaged data or cannot accept connections, hands over.
+// Heartbeats show only that a leader is alive, so the adapter also monitors its progress (see
+// internal/timing). A leader that cannot replicate, save or apply entries stops sending messages if
+// the others can elect a successor; this does not depend on the part that is stuck. A leader that
+// still commits, but has damaged data or cannot accept connections, transfers leadership.
 //
 // # Feature levels
 //
@@ -254,7 +254,8 @@
 //     synced. Without this code, a torn record blocks startup, or one whose fsync failed is taken
 //     for durable. Checked by failed-sync-trusted.
 //
-// Also for safety. These exist for speed, but a wrong assumption loses writes or serves stale reads:
+// The following code exists for speed, but also affects safety, because a wrong assumption loses
+// writes or serves stale reads:
 //
 //   - readindex: Votes are sent after the term is synced, and ShardInfo changes atomically with
 //     Raft's membership. Gain: linearizable reads wait for no fsync, unless there are offers.

@@ -12,7 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// shardID is the number of the one Raft group.
+// shardID is the ID of the only Raft group.
 const shardID = 1
 
 // hostConfig configures the NodeHost. The log must have a record of newestSnapshot.

@@ -47,8 +47,9 @@ func privateField[T any](root any, path ...string) *T {
 	return reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Interface().(*T)
 }
 
-// set changes the timeout. The replica campaigns after timeout*(1+stagger) silent ticks. With a
-// stagger of 0 it keeps the random offset that Dragonboat chose, scaled to the new timeout.
+// set changes the timeout. The replica campaigns after timeout*(1+stagger) ticks without hearing
+// from a leader. With a stagger of 0 it keeps the random offset that Dragonboat chose, scaled to
+// the new timeout.
 func (t *electionTimer) set(timeout uint64, stagger float64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

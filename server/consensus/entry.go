@@ -25,7 +25,7 @@ func appendEntry(b []byte, o origin, cmd []byte) []byte {
 	return append(b, cmd...)
 }
 
-// splitEntry returns the origin and the command, which shares b's memory; false if b is not an
+// splitEntry returns an entry's origin and its command, which aliases b. ok is false if b is not an
 // entry.
 func splitEntry(b []byte) (o origin, cmd []byte, ok bool) {
 	if len(b) == 0 || b[0] != entryFormat {

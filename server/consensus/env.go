@@ -15,13 +15,13 @@ type env struct {
 	cfg        Config
 	founders   int    // number of initial members; 0 if this replica joined later
 	joins      bool   // this replica was not an initial member
-	beginning  uint64 // see identity
-	recovered  bool   // see identity
+	beginning  uint64 // see identity.Beginning
+	recovered  bool   // see identity.Recovered
 	leadership *leadership
 	pacer      *pacer
 	stats      *stats
 	closing    chan struct{}   // closed when Close begins
-	ctx        context.Context // cancelled then, too
+	ctx        context.Context // canceled when Close begins
 
 	raft    raftHost
 	ready   atomic.Bool   // a read barrier has completed, so the log has been replayed
@@ -39,7 +39,8 @@ func (e *env) isClosing() bool {
 	}
 }
 
-// pause waits between two attempts. The caller checks ctx.
+// pause waits between two attempts. It returns early if ctx is done or the log closes, which the
+// caller must check.
 func (e *env) pause(ctx context.Context) {
 	select {
 	case <-time.After(retryTicks * e.cfg.Tick):

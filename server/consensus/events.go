@@ -23,7 +23,7 @@ type systemEvents struct{ log *Log }
 
 func (e systemEvents) SnapshotRecovered(info raftio.SnapshotInfo) {
 	if info.Index == 0 {
-		return // a start without a snapshot
+		return // the replica started without a snapshot
 	}
 	e.log.stats.snapshotsRecovered.Inc()
 	e.log.snapshots.recover(info.Index, e.log.cfg.snapshotBytes(), e.log.cfg.StateBytes())

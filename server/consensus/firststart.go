@@ -24,7 +24,8 @@ type firstStart struct {
 	dir       *dataDir
 	transport *transport.Transport
 
-	info atomic.Pointer[peerquery.Info] // the progress that others see; replaced, never modified
+	// info is the bootstrap progress reported to peers. It is replaced, never modified.
+	info atomic.Pointer[peerquery.Info]
 }
 
 // checkAnswer evaluates a peer's response. It returns a reason to retry, a reason to abort, or
@@ -46,7 +47,7 @@ func (s *firstStart) askMembers(ctx context.Context, members map[uint64]string, 
 	type report struct {
 		member uint64
 		state  string // why the member is still missing, or ""
-		err    error  // why to give up
+		err    error  // a reason to abort, or nil
 	}
 	reports := make(chan report)
 	missing := make(map[uint64]string, len(members))
@@ -99,7 +100,8 @@ func (s *firstStart) askMembers(ctx context.Context, members map[uint64]string, 
 }
 
 func (s *firstStart) reportWaiting(what string) {
-	s.cfg.Waiting(what) // first, so that the status is available once it is logged
+	// Update the status before logging, so that it is available once the line appears.
+	s.cfg.Waiting(what)
 	s.cfg.Log.Info().Msg(what)
 }
 
@@ -126,8 +128,9 @@ func (s *firstStart) foundCluster(id *identity, recorded bool) error {
 		f.Stage = peerquery.StageRecorded
 	}
 	var mu sync.Mutex
-	own := map[uint64]string{f.Replica: s.cfg.RaftAddr} // as advertised; guarded by mu
-	var reached sync.Map                                // IDs of members that responded
+	// own holds each member's advertised address. It is guarded by mu.
+	own := map[uint64]string{f.Replica: s.cfg.RaftAddr}
+	var reached sync.Map // IDs of members that responded
 	check := func(id uint64, addr string, a peerquery.Answer, err error) (string, error) {
 		if err != nil {
 			return reachError(err), nil
@@ -222,7 +225,7 @@ func (s *firstStart) warnOthers(ctx context.Context, f *peerquery.Founding, reac
 			reached.Store(id, nil)
 			knows = a.Info == nil || a.Info.Dispute != nil || a.Info.Stage == peerquery.StageRunning || !f.Same(a.Info.Founders[f.Replica], s.cfg.RaftAddr)
 		case was:
-			knows = errors.Is(err, syscall.ECONNREFUSED) // it has exited
+			knows = errors.Is(err, syscall.ECONNREFUSED) // the peer has exited
 		default:
 			knows = time.Since(begun) > disputeTimeout
 		}

@@ -5,9 +5,10 @@ import "github.com/lni/dragonboat/v4/raftpb"
 // encodingBytes is the size of the header that Dragonboat puts before an uncompressed entry.
 const encodingBytes = 1
 
-// mayForward implements [transport.Config].MayForward. A queued copy of an entry must not outlive
-// its submission or its content. Entries of other replicas and packs, which reach Raft when a leader
-// steps down, are never forwarded: only their origin knows whether they are still wanted.
+// mayForward implements [transport.Config].MayForward. A queued copy of an entry must not be sent
+// once its submission has ended or its command has been revised. Packs and other replicas' entries,
+// which reach Raft when a leader steps down, are never forwarded: only the originating replica
+// knows whether they are still wanted.
 func (s *submitter) mayForward(to uint64, e *raftpb.Entry) bool {
 	if to != s.leadership.view().leader {
 		return false
@@ -27,8 +28,8 @@ func (s *submitter) revise(seq uint64, cmd []byte) []byte {
 	return s.cfg.Revise(cmd, s.submissions.isResent(seq))
 }
 
-// discardForwarded drops what is still in transit to a leader whenever this replica loses it. The
-// kernel would otherwise deliver those entries when a partition heals.
+// discardForwarded drops the entries that are still in transit to a leader whenever this replica
+// loses that leader. The kernel would otherwise deliver them when a partition heals.
 func (l *Log) discardForwarded() {
 	for v := l.leadership.view(); ; {
 		select {

@@ -9,7 +9,7 @@ import (
 
 // view is the locally known leader, with a channel that closes when it changes.
 type view struct {
-	leader  uint64 // 0: none is known
+	leader  uint64 // 0 if no leader is known
 	term    uint64
 	changed chan struct{}
 }

@@ -32,7 +32,8 @@ func (l *Log) admit(from, level uint64) error {
 // Founded reports whether this start took part in bootstrapping the cluster.
 func (l *Log) Founded() bool { return l.founded }
 
-// levelRefusal rejects a server that does not support a peer's feature level.
+// levelRefusal returns the refusal for a release that supports feature levels only up to newest,
+// which is below the level that member reported.
 func levelRefusal(newest, member uint64, of *peerquery.Info) *Refusal {
 	return &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("the cluster has feature level %d, and this release supports levels up to %d: "+
 		"run release %s, as server %d does, or a later one", of.Level, newest, of.Release, member)}
@@ -54,8 +55,9 @@ type MemberLevel struct {
 	Report  []byte // see Config.Report; nil if the release has none
 }
 
-// Starting reports whether the member responded before its log was open. It has no report until
-// then, whereas the release with only the first feature level never has one.
+// Starting reports whether the member responded before its log was open, and so has no report yet.
+// The release that supports only feature level 1 never sends a report, and does not count as
+// starting.
 func (m MemberLevel) Starting() bool { return m.Err == nil && m.Report == nil && m.Newest > 1 }
 
 // MemberLevels queries all known members, including non-voters, for their highest supported feature

@@ -4,20 +4,20 @@ import "time"
 
 // Sizes.
 const (
-	// CommandBytesMax bounds one command. Far above any batch that a server packs (about 1 MiB) and
-	// far below what fits into one message to a follower.
+	// CommandBytesMax is the maximum size of a command. It is far above any batch that a server
+	// builds (about 1 MiB), and far below what fits into one message to a follower.
 	CommandBytesMax = 16 << 20
 
 	// snapshotBytesMin is the least log growth between two compactions, unless the disk is nearly
 	// full. Replaying it takes about two seconds.
 	snapshotBytesMin = 64 << 20
 
-	// snapshotGainMin is how much disk space a snapshot must free, by estimate, when the disk is
-	// nearly full.
+	// snapshotGainMin is the least disk space that a snapshot must be expected to free when the
+	// disk is nearly full.
 	snapshotGainMin = 1 << 20
 
-	// bandwidthMin, in bytes per second, is the slowest transfer that the first proposal of an
-	// entry allows for: 4 Mbit/s shared by four followers.
+	// bandwidthMin is the lowest bandwidth, in bytes per second, that the timeout of an entry's
+	// first proposal allows for: 4 Mbit/s shared by four followers.
 	bandwidthMin = 125_000
 
 	// QueueBytesDefault is the default for Config.QueueBytes: several times what a fast network
@@ -36,8 +36,8 @@ const (
 	// not larger than snapshotBytesMin. An entry is a batch of many writes.
 	snapshotEntriesDefault = 20_000
 
-	// replayWorkPerSnapshot is how many times a snapshot's working time the replay must take before
-	// a busy server writes an early one. It doubles if the next regular one is approaching.
+	// replayWorkPerSnapshot is the minimum ratio of replay time to the previous snapshot's working
+	// time at which replay time alone makes a snapshot due.
 	replayWorkPerSnapshot = 4
 
 	// lateEntries is how many snapshot intervals' worth of entries may arrive before a snapshot
@@ -52,18 +52,18 @@ const (
 	// retryDoublingsMax is how often the timeout of a proposal or ReadIndex doubles.
 	retryDoublingsMax = 2
 
-	// backlogShare is the fraction of Config.QueueBytes at which a follower stops accepting entries.
-	// The rest is for those that are already on their way.
+	// backlogShare limits a follower's backlog: it stops accepting entries above
+	// Config.QueueBytes/backlogShare. The rest of the queue is for entries already in transit.
 	backlogShare = 4
 
 	// retainedIntervals bounds the log that a leader keeps for followers that are catching up, in
 	// snapshot intervals. A follower starts up to one interval behind. If its link is faster than
-	// the writes, less than another is written while it receives the snapshot. The third is for
-	// loading that.
+	// the write rate, the log grows by less than a second interval while it receives the snapshot.
+	// The third interval covers loading the snapshot.
 	retainedIntervals = 3
 
-	// churnElections is how many elections within churnWindow are a problem. A quick rolling
-	// restart of five servers can cause five.
+	// churnElections is the number of elections within churnWindow that is reported as a problem. A
+	// quick rolling restart of five servers can cause five.
 	churnElections = 6
 
 	// compactionOverhead is the number of entries retained before a loaded snapshot; see also
@@ -79,7 +79,7 @@ const (
 	// submitTicks is how long a proposal may take before another copy is proposed. It matters only
 	// for losses without a change of leader, such as a broken connection.
 	submitTicks = 50
-	// handOverTicks is how long the leader may take to accept an entry that is handed over.
+	// handOverTicks is the write timeout for forwarding an entry to the leader's packer.
 	handOverTicks = 2
 	// barrierTicks is the ReadIndex timeout: two elections.
 	barrierTicks = 2 * electionTicks
@@ -116,26 +116,28 @@ const (
 	// elected, it campaigns reluctantBy after the others, whose timeouts may be longer than its own.
 	reluctantFor = 30 * time.Second
 	reluctantBy  = time.Second
-	// snapshotVerifiedFor is how long a check of a snapshot file holds. A follower without disk
-	// space asks for the same file every few seconds.
+	// snapshotVerifiedFor is how long a successful check of a snapshot file is cached. A follower
+	// without disk space asks for the same file every few seconds.
 	snapshotVerifiedFor = 10 * time.Second
-	// sampleValidFor is how long a member counts as responding after a probe: four intervals.
+	// sampleValidFor is how long a member counts as responding after a probe: four probe intervals.
 	sampleValidFor = 2 * time.Second
 	// rttResolution is the smallest difference between round trips that is not scheduling noise.
 	rttResolution = 2 * time.Millisecond
-	// overlapRTTMin is the round trip from which barrier rounds overlap. Below it, larger rounds
-	// save more CPU time than overlapping saves in waiting.
+	// overlapRTTMin is the minimum round-trip time at which barrier rounds overlap. Below it,
+	// larger rounds save more CPU time than overlapping saves in waiting.
 	overlapRTTMin = 5 * time.Millisecond
 	// successionPoll is the shortest interval between two checks during a leadership transfer.
 	successionPoll = time.Millisecond
-	// queryLagMax bounds the lag that a membership query allows for, and so the cost of a lost one.
+	// queryLagMax caps the replica lag that a membership query's timeout allows for, and so the
+	// time wasted on a lost query.
 	queryLagMax = 10 * time.Second
 	// retainFor is how long after its last message a follower keeps the log from being compacted.
 	retainFor = 10 * time.Second
 	// churnWindow is the period over which elections are counted.
 	churnWindow = time.Minute
-	// claimWait is how long a sole founder listens for another cluster. It covers an election there,
-	// and the pause between a peer's connection attempts.
+	// claimWait is how long a server waits for messages from an existing cluster before it creates
+	// a single-server cluster. It covers an election in that cluster, and the pause between a
+	// peer's connection attempts.
 	claimWait = 2 * time.Second
 
 	// strayReportFor is how long a removed server is reported after it made contact. It spans a
@@ -150,10 +152,10 @@ const (
 	// an election, and exceeds the transport's two-second timeout so that the message can
 	// distinguish a network failure from a server failure.
 	quorumReportAfter = 3 * time.Second
-	// startReportAfter replaces it at startup, since peers may start later.
+	// startReportAfter replaces quorumReportAfter at startup, since peers may start later.
 	startReportAfter = 30 * time.Second
-	// electionReportAfter replaces it while a majority responds: busy machines may need several
-	// elections.
+	// electionReportAfter replaces quorumReportAfter while a majority responds, since busy machines
+	// may need several elections.
 	electionReportAfter = 10 * time.Second
 	// memberReportAfter is how long a member is silent before its leader logs it.
 	memberReportAfter = 5 * time.Second
@@ -180,10 +182,12 @@ const (
 	// one pause.
 	snapshotPauses   = 5
 	snapshotPauseMax = 200 * time.Millisecond
-	// snapshotIdleAfter is the time without writes or linearizable reads after which it stops pausing.
+	// snapshotIdleAfter is the time without writes or linearizable reads after which the snapshot
+	// writer stops pausing.
 	snapshotIdleAfter = 50 * time.Millisecond
-	// replayWorkMin is the least replay time after which a snapshot is due. It is four times what
-	// snapshotBytesMin of ordinary writes take, so they rarely reach it, even on a slow CPU.
+	// replayWorkMin is the least replay time after which a snapshot is due. It is four times the
+	// replay time of snapshotBytesMin of ordinary writes, so those rarely reach it, even on a slow
+	// CPU.
 	replayWorkMin = 8 * time.Second
 	// snapshotCheckEvery is how often the disk space is checked.
 	snapshotCheckEvery = time.Second

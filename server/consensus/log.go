@@ -23,12 +23,12 @@ type Log struct {
 	boot        uint64
 	founded     bool // this start created the cluster
 	transport   *transport.Transport
-	credentials *tlsfiles.Credentials // for the raft port; nil: plaintext
+	credentials *tlsfiles.Credentials // TLS credentials of the Raft port; nil for plaintext
 	book        *addressbook.Book
 	files       *disk.RaftFS // nil until Dragonboat is configured
-	detach      func()       // from Dragonboat's loggers
+	detach      func()       // detaches Config.Log from Dragonboat's loggers
 
-	// The parts. Each owns its state and locks; connect gives them their dependencies.
+	// The components. Each owns its state and locks; newLog and connect set their dependencies.
 	submitter      submitter
 	barrier        barrier
 	roster         roster
@@ -44,14 +44,14 @@ type Log struct {
 	damage         damage
 	peers          peers
 	strays         strays
-	claim          atomic.Pointer[claim] // the latest
+	claim          atomic.Pointer[claim] // latest message from another cluster, or nil
 	durable        disk.DurableIndex
 	reads          readindex.Record
 
-	started atomic.Bool // the replica may have made promises
+	started atomic.Bool // the replica may have voted or acknowledged entries
 
 	cancel  context.CancelFunc // cancels ctx
-	running sync.WaitGroup     // the parts' goroutines
+	running sync.WaitGroup     // the components' goroutines
 	close   sync.Once
 	ended   error // what Close returned
 }
@@ -72,7 +72,7 @@ func (l *Log) IsLeader() bool { return l.leads() }
 // Status is a replica's view of the cluster at one moment.
 type Status struct {
 	Replica uint64
-	Leader  uint64 // 0: none is known
+	Leader  uint64 // 0 if no leader is known
 	Term    uint64
 	Applied uint64 // last applied log index
 	Boot    uint64
@@ -93,7 +93,7 @@ type Status struct {
 func (l *Log) Status() Status {
 	v := l.leadership.view()
 	joining, observers := l.roster.learners(), l.roster.observers()
-	voters := l.raft.voters() // last, so that a member being promoted is in one of the lists
+	voters := l.raft.voters() // read last, so that a member being promoted is in one of the lists
 	maps.DeleteFunc(joining, func(id uint64, _ string) bool { return observers[id] != "" || voters[id] != "" })
 	return Status{
 		Replica: l.cfg.ReplicaID, Leader: v.leader, Term: v.term, Applied: l.applied.Load(),

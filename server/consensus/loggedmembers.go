@@ -7,9 +7,10 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// loggedMembers derives the servers that may be members from a stopped replica's log. The log also
-// holds changes that Raft rejected or never committed. A server that wrongly appeared to be alone
-// could neither start nor be recovered, so a removal counts only if it is known to have taken effect.
+// loggedMembers derives the possible members from a stopped replica's log. The log also holds
+// changes that Raft rejected or never committed. A server that wrongly appeared to be the only
+// member could neither start nor be recovered, so a removal counts only if it is known to have
+// taken effect.
 type loggedMembers struct {
 	current map[uint64]string // Raft addresses by replica
 	voters  map[uint64]bool
@@ -58,7 +59,8 @@ func (l *loggedMembers) apply(index uint64, change raftpb.ConfigChange) {
 	}
 }
 
-// without returns the members other than self, and the set of those and all former members.
+// without returns the current members other than self, and the set of all current and former
+// members other than self.
 func (l *loggedMembers) without(self uint64) (others []uint64, ever map[uint64]bool) {
 	ever = maps.Clone(l.removed)
 	delete(ever, self)

@@ -14,7 +14,7 @@ import (
 
 // membership is the immutable cluster configuration at one log index.
 type membership struct {
-	voters   map[uint64]string // raft addresses
+	voters   map[uint64]string // Raft addresses by ID
 	learners map[uint64]string // non-voters
 	removed  map[uint64]struct{}
 	change   uint64 // ID of the last change, which the next must match

@@ -38,13 +38,13 @@ type monitor struct {
 
 // observation is the state of the cluster as a replica knows it at one moment.
 type observation struct {
-	leader, term uint64            // leader 0: none is known
+	leader, term uint64            // leader is 0 if none is known
 	votes        bool              // this replica is a voter
 	others       map[uint64]string // raft addresses of the other voting members
-	observers    map[uint64]string // likewise for observers
+	observers    map[uint64]string // Raft addresses of the other observers
 	heard        func(replica uint64) time.Time
 	failure      func(replica uint64) error // connection error, or nil if connected
-	rtts         map[uint64]float64         // of the members that answer probes
+	rtts         map[uint64]float64         // RTTs in seconds of the members that answer probes
 	stalled      bool                       // this replica's disk hangs
 }
 
@@ -112,7 +112,7 @@ func (m *monitor) observe(now time.Time, s observation) {
 	if m.role(s.leader) != m.role(m.leader) {
 		m.problems.End(now, health.NoQuorum, m.self, "quorum is back")
 		m.since, m.lost = now, false
-		if s.leader != 0 { // the leader reports it again if it persists
+		if s.leader != 0 { // a leader reports silent members again if they stay silent
 			clear(m.silent)
 			m.problems.Forget(health.MemberSilent)
 		}
@@ -126,7 +126,9 @@ func (m *monitor) observe(now time.Time, s observation) {
 		m.reportQuorum(now, s)
 	case leading:
 		if s.stalled {
-			m.since = now // it sends nothing to respond to, and may have been deposed
+			// A stalled leader sends nothing and may have been deposed, so do not count its
+			// followers as silent.
+			m.since = now
 		}
 		m.reportFollowers(now, s)
 	}

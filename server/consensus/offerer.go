@@ -11,9 +11,10 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// offerBacklogMax bounds the bytes that must still reach a follower before an offer is committed, and so
-// before a read completes. It takes 130 ms on the slowest supported link. A measured bandwidth cannot raise
-// it: when a link narrows, reads would stall for long enough to lose locks with short sessions.
+// offerBacklogMax bounds the bytes that must still reach a follower before an offer is committed,
+// and so before a read completes. Sending that much takes 130 ms on the slowest supported link. The
+// limit does not grow with the measured bandwidth: if the bandwidth dropped, reads would stall for
+// long enough that clients with short session timeouts lose their locks.
 const offerBacklogMax = 64 << 10
 
 // offerer offers the entries that a leader has synced to the other voters; see package offers.
@@ -24,14 +25,14 @@ type offerer struct {
 
 	leader   offers.Leader
 	enabled  atomic.Bool
-	withheld atomic.Bool                 // only an observer prevents offers
-	synced   atomic.Pointer[syncedEntry] // the latest
+	withheld atomic.Bool                 // offers would be enabled if the cluster had no observer
+	synced   atomic.Pointer[syncedEntry] // last entry of the latest sync that can be offered
 	wake     chan struct{}               // capacity 1
 }
 
 type syncedEntry struct {
 	term, index uint64
-	previous    uint64 // the index before the entries of its sync
+	previous    uint64 // index of the entry that precedes those in the same sync
 }
 
 // adapt starts or stops offers. An observer cannot use them, and its reads would wait for them.
@@ -57,7 +58,7 @@ func (o *offerer) noteSynced(entries []raftpb.Entry) {
 	}
 }
 
-// run returns when the log closes.
+// run offers newly synced entries to the other voters until the log closes.
 func (o *offerer) run() {
 	for {
 		select {
@@ -76,8 +77,8 @@ func (o *offerer) run() {
 	}
 }
 
-// followersKeepUp reports whether every follower will soon have the log up to index. One is not enough:
-// if it failed, reads would wait for the other to reach the offer.
+// followersKeepUp reports whether every follower will soon have the log up to index. One follower
+// is not enough: if it failed, reads would wait for the other to reach the offer.
 func (o *offerer) followersKeepUp(index uint64) bool {
 	for _, p := range o.pacer.conditions.Load().Peers {
 		progress, known := o.transport.Progress(p.ID)

@@ -85,8 +85,8 @@ func newLog(cfg Config, m Machine) *Log {
 	return l
 }
 
-// connect gives the parts the data directory, the address book and t, whose callbacks are their
-// methods.
+// connect passes the data directory, the address book and the transport t to the components. They
+// must exist before t does, because its callbacks are their methods.
 func (l *Log) connect(t *transport.Transport) {
 	l.transport, l.adapter.transport, l.locator.transport = t, t, t
 	l.succession.transport, l.snapshotWriter.transport, l.offerer.transport = t, t, t
@@ -158,7 +158,7 @@ func (l *Log) open() error {
 		if err := l.dir.checkRestoredMembers(id, l.cfg); err != nil {
 			return err
 		}
-		l.cfg.RaftAddr = id.RaftAddr // the name by which Raft knows it
+		l.cfg.RaftAddr = id.RaftAddr // Raft knows a server by its original address
 		if newestSnapshot, err = l.cfg.adoptLog(hostname); err != nil {
 			return err
 		}

@@ -9,25 +9,25 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
 )
 
-// pipelineAfter is how long nearby commits must be slow before they overlap. CPU contention
-// inflates the measurements for moments, and overlapping would add to it.
+// pipelineAfter is how long commits among nearby servers must stay slow before they are pipelined.
+// CPU contention briefly inflates the measurements, and pipelining would add to it.
 const pipelineAfter = 4 * time.Second
 
 // pacer tracks elections and derives the timeouts of this replica from them and from the measured
 // conditions. It is safe for concurrent use.
 type pacer struct {
 	self       uint64
-	timeout    atomic.Int64 // the election timeout
+	timeout    atomic.Int64 // the election timeout, as a time.Duration
 	conditions atomic.Pointer[timing.Conditions]
 	window     atomic.Pointer[Window]
 
 	mu           sync.Mutex
 	election     timing.Election
 	leader, term uint64
-	undecided    bool        // this replica saw term begin, and no leader in it yet
+	undecided    bool        // this replica saw the term begin, and has not seen a leader in it yet
 	suspect      uint64      // the leader that this replica last timed out on, or 0
-	suspectedAt  time.Time   // when it did
-	elections    []time.Time // when terms began, within churnWindow
+	suspectedAt  time.Time   // when this replica timed out on suspect
+	elections    []time.Time // start times of the terms that began within churnWindow
 	fastAt       time.Time   // when commits were last too fast to overlap
 }
 
@@ -44,7 +44,7 @@ func (p *pacer) electionTimeout() time.Duration { return time.Duration(p.timeout
 // ticks converts a limit in ticks to a duration that stretches with the election timeout.
 func (p *pacer) ticks(n time.Duration) time.Duration { return n * p.electionTimeout() / electionTicks }
 
-// commitTimeout is how long an entry may take before it is proposed again.
+// commitTimeout is how long an entry may take to commit before it is proposed again.
 func (p *pacer) commitTimeout(entryBytes, retries int) time.Duration {
 	transfer := time.Duration(entryBytes) * time.Second / bandwidthMin
 	return (p.ticks(submitTicks) + transfer) << min(retries, retryDoublingsMax)
@@ -69,7 +69,8 @@ func (p *pacer) leaderChanged(now time.Time, leader, term uint64) (election bool
 	return election
 }
 
-// update records new measurements and returns the election timeout. See peers.survived.
+// update records new measurements and returns the election timeout. survived reports whether a
+// suspected leader was in fact alive; see peers.survived.
 func (p *pacer) update(now time.Time, c timing.Conditions, survived func(uint64, time.Time) bool) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// peerHistory persists the starts and promises of the other members, so that their rollback guards
-// get a response before this replica has replayed its log.
+// peerHistory persists the other members' boot numbers and promises (see [peerquery.Past]), so that
+// this replica can respond to their rollback checks before it has replayed its log.
 type peerHistory struct {
 	*env
 	machine   Machine
@@ -20,10 +20,11 @@ type peerHistory struct {
 	transport *transport.Transport
 	book      *addressbook.Book
 
-	saved atomic.Pointer[map[uint64]peerquery.Past] // as on disk; replaced, never modified
+	// saved is the history as it is on disk. It is replaced, never modified.
+	saved atomic.Pointer[map[uint64]peerquery.Past]
 
 	mu     sync.Mutex // held while saving
-	at     time.Time  // of the last save
+	at     time.Time  // time of the last save
 	failed bool       // the last save failed, and that was logged
 }
 

@@ -14,7 +14,7 @@ import (
 // Window describes how a replica should overlap its commands under the measured round-trip and
 // fsync times. It affects only performance.
 type Window struct {
-	Entries  int           // commands in flight; below 2, overlapping does not pay
+	Entries  int           // maximum commands in flight; below 2, commands should not overlap
 	Interval time.Duration // minimum time between two commands
 	Near     bool          // disks and CPUs limit commits, so fewer commands give more throughput
 }
@@ -26,7 +26,7 @@ type Submission interface {
 	// calls, but may be lost or reordered. Send may block while the network is congested.
 	Send()
 	// Wait must follow a Send. It returns nil once a copy has been applied locally or another Send
-	// is due; the machine knows which. It fails like [Log.Submit].
+	// is due; the caller learns which from the machine. It fails like [Log.Submit].
 	Wait(ctx context.Context) error
 	// Close releases the submission, and may be called repeatedly. Copies that were sent may still
 	// be applied.
@@ -51,25 +51,25 @@ func (l *Log) Pipeline(cmd []byte) (Submission, error) {
 // command takes at bandwidthMin, so that Wait decides when to retry.
 const requestLifetime = 3 * time.Minute
 
-// submission implements [Submission], and the attempts of [Log.Submit]. The first copy is handed
-// over to the leader if possible, and later ones are proposed to Raft.
+// submission implements [Submission], and the attempts of [Log.Submit]. The first copy is sent
+// directly to the leader's packer if possible, and later ones are proposed to Raft.
 type submission struct {
 	*submitter
 	seq       uint64
 	entry     []byte
 	buffer    *[]byte                // from entryPool; nil after Close
-	via       *transport.EntrySender // hands the first copy over; if nil, Raft forwards it
+	via       *transport.EntrySender // sends the first copy to the leader; if nil, Raft forwards it
 	pipelined bool
-	large     bool // it counts in [submissions].large
-	timeouts  int  // proposals that timed out
+	large     bool // counted in [submissions].large
+	timeouts  int  // number of proposals that timed out
 
-	// The latest copy.
+	// The remaining fields describe the latest copy.
 	applied    <-chan struct{}
 	loaded     <-chan struct{} // see [submissions.nextLoad]
 	sentIn     *view
 	handedOver bool
 	request    *dragonboat.RequestState
-	done       bool // Wait saw it applied
+	done       bool // Wait has seen a copy applied
 }
 
 // entryPool recycles the buffers of submissions. Every path that sends an entry copies it first.
@@ -156,8 +156,8 @@ func (s *submission) awaitCopy(ctx context.Context) (err error) {
 	return ctx.Err()
 }
 
-// awaitHandedOver returns true when the submission has been applied, false when it should be
-// proposed to Raft, because it may be lost.
+// awaitHandedOver waits for a copy that was sent to the leader's packer. It returns true once the
+// copy has been applied, and false if it may be lost and should be proposed to Raft.
 func (s *submission) awaitHandedOver(ctx context.Context) (bool, error) {
 	late := time.NewTimer(s.pacer.commitTimeout(len(s.entry), 0))
 	defer late.Stop()

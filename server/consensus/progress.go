@@ -10,7 +10,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// judgeProgress acts on a leader's stuck work.
+// judgeProgress checks whether this leader is stuck, and if so reconnects to followers or gives up
+// leadership.
 func (a *adapter) judgeProgress(now time.Time, term uint64, voters map[uint64]string) {
 	verdict := a.progress.Judge(now, a.work(now, term, voters))
 	if len(verdict.Reconnect) > 0 {
@@ -26,7 +27,7 @@ func (a *adapter) judgeProgress(now time.Time, term uint64, voters map[uint64]st
 	}
 }
 
-// work observes the duties of this replica, which leads term.
+// work returns the progress of replication and of the apply loop on this replica, which leads term.
 func (a *adapter) work(now time.Time, term uint64, voters map[uint64]string) timing.Work {
 	w := timing.Work{
 		Term: term, Voters: len(voters), ElectionTimeout: a.pacer.electionTimeout(),
@@ -56,8 +57,9 @@ func (a *adapter) work(now time.Time, term uint64, voters map[uint64]string) tim
 	return w
 }
 
-// transferTime returns the time to allow for sending bytes to a follower that reports no progress
-// meanwhile. It is generous as long as the probes, which are large packets too, get through.
+// transferTime returns the time to allow for sending bytes to a follower whose release does not
+// report partial progress. The allowance is generous while the follower answers probes, which also
+// use large packets, and 0 otherwise.
 func (a *adapter) transferTime(now time.Time, id uint64, bytes int) time.Duration {
 	if !slices.ContainsFunc(a.peers.responding(now), func(p timing.Peer) bool { return p.ID == id }) {
 		return 0
@@ -76,12 +78,12 @@ func (a *adapter) impairment() string {
 	return ""
 }
 
-// reluctant reports whether this replica has resigned recently. Its log is then the longest, so it
-// would win any election that it starts.
+// reluctant reports whether this replica has recently given up leadership, and so should delay its
+// campaigns. Its log is then the longest, so it would win any election that it starts.
 func (a *adapter) reluctant(now time.Time) bool {
 	resigned := a.resignedAt.Load()
 	return resigned != nil && now.Sub(*resigned) < reluctantFor
 }
 
-// willing reports whether a leader may hand over to this replica unasked.
+// willing reports whether this replica is fit to be the target of an automatic leadership transfer.
 func (a *adapter) willing(now time.Time) bool { return !a.reluctant(now) && a.impairment() == "" }

@@ -9,7 +9,7 @@ package consensus
 // A new leader makes it due in any state, because the old one may have lost it. The same leader in
 // the same term does not prove that it arrived: a follower can lose its leader and find it again.
 type Proposal struct {
-	leader, term uint64 // when it was sent
+	leader, term uint64 // the leader and term when the proposal was sent
 	state        proposalState
 }
 
@@ -18,7 +18,7 @@ type proposalState uint8
 const (
 	proposalIdle     proposalState = iota // not submitted to Raft
 	proposalUnderWay                      // Raft will report the outcome
-	proposalResting                       // Raft rejected it although a leader was known
+	proposalResting                       // rejected or dropped; awaiting the retry delay
 )
 
 // NewProposal describes a proposal that was made while leader was known in term. accepted is
@@ -44,7 +44,8 @@ func (p *Proposal) Rested() { p.state = proposalIdle }
 // Lost records that the proposal timed out.
 func (p *Proposal) Lost() { p.state = proposalIdle }
 
-// Resting reports whether [Proposal.Rested] must follow.
+// Resting reports whether the proposal is waiting for the retry delay, after which the caller must
+// call [Proposal.Rested].
 func (p *Proposal) Resting() bool { return p.state == proposalResting }
 
 // Due reports whether to retry, given the current leader.

@@ -45,8 +45,8 @@ func (r *raftHost) close() {
 	host.Close()
 }
 
-// use calls f if the host is open. It does not wait for close, which may be waiting for a call that
-// needs a lock of the caller.
+// use calls f if the host is open. It does not wait for a concurrent close, which may itself be
+// waiting for a call that needs a lock held by use's caller.
 func (r *raftHost) use(f func(*dragonboat.NodeHost)) {
 	if !r.gate.TryRLock() {
 		return
@@ -62,14 +62,14 @@ func (r *raftHost) shardInfo() (shard dragonboat.ShardInfo) {
 	r.use(func(host *dragonboat.NodeHost) {
 		info := host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true})
 		if info != nil && len(info.ShardInfoList) > 0 {
-			shard = info.ShardInfoList[0] // there is only one
+			shard = info.ShardInfoList[0] // the host has only one shard
 		}
 	})
 	return shard
 }
 
-// voters returns the names of the voting members by ID; see package addressbook. The map is never
-// nil, although a replica that has just joined knows no voters.
+// voters returns the voters' original Raft addresses by ID; see package addressbook. The map is
+// never nil, although a replica that has just joined knows no voters.
 func (r *raftHost) voters() map[uint64]string {
 	voters := map[uint64]string{}
 	maps.Copy(voters, r.shardInfo().Replicas)

@@ -5,8 +5,8 @@ import "errors"
 // Reason classifies a [Refusal]. Use errors.Is to test for it.
 type Reason uint8
 
-// Reasons to refuse to start. Each protects the cluster from a replica that would break its
-// promises.
+// Reasons to refuse to start. They protect the cluster from a replica that is misconfigured, or has
+// forgotten its votes or acknowledgements.
 const (
 	ReasonConfig      Reason = iota + 1 // the configuration is invalid
 	ReasonNotWritable                   // the data directory is not writable
@@ -25,7 +25,7 @@ const (
 	ReasonAmnesia                       // this replica has run before and has lost its data
 	ReasonInterrupted                   // Config.Interrupt was closed during Open
 	ReasonRemoved                       // this replica or the target was removed
-	ReasonNotMember                     // the running cluster lacks this replica
+	ReasonNotMember                     // this replica is not a member of the running cluster
 )
 
 // Reasons not to change the membership.
@@ -45,7 +45,7 @@ const ReasonMembers = ReasonQuorum + 1
 
 // Reasons why a server cannot move to another address.
 const (
-	ReasonRunning Reason = iota + 1 + ReasonMembers // it still runs at its old address
+	ReasonRunning Reason = iota + 1 + ReasonMembers // still running at its old address
 	ReasonRelease                                   // a peer's release does not support moves
 )
 

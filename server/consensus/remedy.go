@@ -17,7 +17,7 @@ func (d *dataDir) damageRemedy() string {
 	switch {
 	case err == nil && len(known.Servers) > 1:
 		return restoreOrReplace(id.Replica, 0)
-	case err != nil || id.Joined: // it may not have learned of the others yet
+	case err != nil || id.Joined: // a joined server may not know its peers yet
 		return unknown
 	}
 	return fmt.Sprintf("restore the newest backup (coxswain restore FILE --replace --data-dir %s --id %d --raft-addr %s), "+
@@ -27,6 +27,6 @@ func (d *dataDir) damageRemedy() string {
 // damageRemedy is like [dataDir.damageRemedy] for the data directory of c.
 func (c Config) damageRemedy() string {
 	dir := &dataDir{path: c.DataDir}
-	_, _ = dir.readIdentity() // without one, the advice covers all cases
+	_, _ = dir.readIdentity() // without an identity, the advice covers all cases
 	return dir.damageRemedy()
 }

@@ -17,7 +17,7 @@ type replica struct {
 	log *Log
 	// Owned by Dragonboat's apply goroutine.
 	entries []Entry
-	mine    []uint64          // sequence numbers of this process's submissions among entries
+	mine    []uint64          // sequence numbers of this process's submissions in entries
 	starts  map[uint64]uint64 // latest boot of each peer that has submitted an entry
 }
 
@@ -25,8 +25,8 @@ func (l *Log) newReplica(uint64, uint64) statemachine.IConcurrentStateMachine {
 	return &replica{log: l, starts: map[uint64]uint64{}}
 }
 
-// Update implements IConcurrentStateMachine. An error ends the process, so only a failure of the
-// local disk causes one.
+// Update implements IConcurrentStateMachine. An error terminates the process, so Update fails only
+// if the local disk does.
 func (r *replica) Update(committed []statemachine.Entry) ([]statemachine.Entry, error) {
 	runtime.Gosched() // let a leader send the commit index first; followers wait longer for it
 	l := r.log
@@ -48,7 +48,7 @@ func (r *replica) Update(committed []statemachine.Entry) ([]statemachine.Entry, 
 		if err := l.durable.Await(committed[n-1].Index); err != nil {
 			return nil, err
 		}
-		l.reads.Publish(committed[n-1].Index) // before any effect is visible
+		l.reads.Publish(committed[n-1].Index) // must precede Apply, which makes the entries visible
 	}
 	began := time.Now()
 	l.machine.Apply(r.entries)
@@ -83,8 +83,8 @@ func (r *replica) PrepareSnapshot() (any, error) {
 	return r.log.machine.Snapshot()
 }
 
-// SaveSnapshot implements IConcurrentStateMachine. Dragonboat panics on any error but the two of
-// its own.
+// SaveSnapshot implements IConcurrentStateMachine. Dragonboat panics on any error other than
+// ErrSnapshotStopped and ErrSnapshotAborted.
 func (r *replica) SaveSnapshot(captured any, w io.Writer, _ statemachine.ISnapshotFileCollection, stop <-chan struct{}) error {
 	snapshot := captured.(Snapshot)
 	defer snapshot.Close()

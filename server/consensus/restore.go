@@ -24,7 +24,8 @@ type Beginning struct {
 	Index, Term uint64
 	// Write writes the state as [Machine].Recover reads it.
 	Write func(io.Writer) error
-	// removed are the replicas that a [Survivor] has left behind. They can never be members.
+	// removed holds the IDs of the other servers of a [Survivor]'s old cluster, which can never be
+	// members.
 	removed map[uint64]bool
 }
 

@@ -24,10 +24,10 @@ type rollbackGuard struct {
 	book      *addressbook.Book
 	stop      func(error) // stops the replica
 
-	held peerquery.Held // the end of the log at startup; immutable since then
+	held peerquery.Held // term, vote and last entry at startup; immutable afterwards
 
 	mu      sync.Mutex
-	met     map[uint64]bool // servers that may have been sent messages since the start
+	met     map[uint64]bool // servers that may have been sent messages since startup
 	refusal error
 }
 
@@ -57,7 +57,7 @@ func (g *rollbackGuard) meet(a peerquery.Answer) error {
 	err := g.compare(a)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.met[a.Replica] = true // even if it has no records yet, like a joining server
+	g.met[a.Replica] = true // even if the peer has no records yet, such as a joining server
 	return err
 }
 
@@ -86,8 +86,8 @@ func (g *rollbackGuard) compare(a peerquery.Answer) error {
 // same-named cluster that took over a port, or in the cluster that this one was restored from.
 func (g *rollbackGuard) sameCluster(a peerquery.Answer) bool {
 	self, _ := g.book.Entry(g.cfg.ReplicaID)
-	// After a restart, a peer has a server that joined only in its address book, until it has read
-	// the membership.
+	// Until a restarted peer has read the membership, it knows a server that joined later only from
+	// its address book.
 	at := raftaddr.Canonical(cmp.Or(a.Info.KnownAt, a.Info.Servers[g.cfg.ReplicaID].Addr))
 	return a.Cluster == g.cfg.Cluster && (at == raftaddr.Canonical(self.Addr) || at == raftaddr.Canonical(self.Name)) &&
 		(g.joins || len(a.Info.Founders) == 0 || a.Info.Beginning == g.beginning)

@@ -82,7 +82,7 @@ func (r *roster) run() {
 	defer stop()
 	ticker := time.NewTicker(rosterTicks * r.cfg.Tick)
 	defer ticker.Stop()
-	stale, led := true, time.Now() // led: when a leader was last known
+	stale, led := true, time.Now() // led is when a leader was last known
 	for {
 		select {
 		case <-r.closing:
@@ -203,7 +203,8 @@ func (r *roster) promote(m *membership) {
 // removed, runs at a former address or does not support the cluster's feature level.
 func (r *roster) checkStillMember() error {
 	ask := r.transport.KnownReplicas()
-	for id, server := range r.book.Entries() { // all that a replica with an empty log knows after a restart
+	// After a restart, a replica with an empty log knows its peers only from the address book.
+	for id, server := range r.book.Entries() {
 		ask[id] = server.Name
 	}
 	maps.Copy(ask, r.raft.voters())
@@ -241,7 +242,7 @@ func (r *roster) role(replica uint64) peerquery.Role {
 		return peerquery.RoleLearner
 	}
 	if _, ok := m.voters[replica]; ok {
-		return peerquery.RoleUnknown // it has just been removed
+		return peerquery.RoleUnknown // the replica has just been removed
 	}
 	return peerquery.RoleNotMember
 }

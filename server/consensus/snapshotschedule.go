@@ -10,21 +10,21 @@ import (
 // snapshots cost no more than the log. It also triggers one when a replay would take long. It is
 // safe for concurrent use.
 type snapshotSchedule struct {
-	wake chan struct{} // a snapshot is due
+	wake chan struct{} // signaled when a snapshot is due
 	// every is the configured number of entries between snapshots, or 0 for automatic.
 	every uint64
 
 	mu       sync.Mutex // guards all below
 	applied  position
-	captured position   // of the snapshot in progress
-	newest   position   // of the latest complete snapshot
-	recent   []position // samples of applied, which span retainedIntervals
-	trimmed  uint64     // entries up to this index are older than that
-	size     uint64     // of its file
-	state    uint64     // its Config.StateBytes
+	captured position   // position of the snapshot in progress
+	newest   position   // position of the latest complete snapshot
+	recent   []position // samples of applied over the last retainedIntervals intervals
+	trimmed  uint64     // entries up to this index are older than the samples in recent
+	size     uint64     // file size of the latest snapshot
+	state    uint64     // Config.StateBytes at the latest snapshot
 	failure  error      // why the snapshot in progress failed
 
-	took time.Duration // to write or load it, without pauses and lock waits
+	took time.Duration // time to write or load the latest snapshot, excluding pauses and lock waits
 }
 
 type position struct {
@@ -65,7 +65,8 @@ func (s *snapshotSchedule) dueLocked() bool {
 // grown returns the bytes that the log has gained since the latest snapshot.
 func (s *snapshotSchedule) grown() uint64 { return s.applied.bytes - s.newest.bytes }
 
-// urgency rises from 0 to 1 as the log grows during a snapshot. At 1, the snapshot is late.
+// urgency rises from 0 to 1 as the log grows during a snapshot. At 1, the snapshot is no longer
+// throttled.
 func (s *snapshotSchedule) urgency() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,7 +86,8 @@ func (s *snapshotSchedule) workBetween() time.Duration {
 
 func (s *snapshotSchedule) bytesBetween() uint64 { return max(snapshotBytesMin, s.size) }
 
-// entriesBetween grows with the work of writing a snapshot, which its compressed size does not show.
+// entriesBetween returns the number of entries after which a snapshot is due. It grows with the
+// uncompressed state size, because the file size understates the work of writing a snapshot.
 func (s *snapshotSchedule) entriesBetween() uint64 {
 	if s.every > 0 {
 		return s.every

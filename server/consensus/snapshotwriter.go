@@ -33,7 +33,7 @@ func (w *snapshotWriter) run() {
 	ticker := time.NewTicker(snapshotCheckEvery)
 	defer ticker.Stop()
 	var retry backoff
-	reported := false // the lack of disk space
+	reported := false // whether the lack of disk space has been logged
 	for {
 		select {
 		case <-w.closing:
@@ -84,7 +84,7 @@ func (w *snapshotWriter) pauseRatio() float64 {
 	return snapshotPauses * (1 - w.snapshots.urgency())
 }
 
-// activity returns a number that grows with every write and linearizable read.
+// activity returns a counter that grows with every write and linearizable read.
 func (w *snapshotWriter) activity() uint64 { return w.applied.Load() + w.stats.barrierWaiters.Get() }
 
 // backoff delays the next snapshot after one that failed, or that may have freed no disk space.
@@ -159,16 +159,16 @@ func (w *snapshotWriter) write(low bool) (bool, error) {
 type pacedWriter struct {
 	io.Writer
 	stop     <-chan struct{}
-	ratio    func() float64       // of pause to work
-	activity func() uint64        // changes while clients are active
+	ratio    func() float64       // returns the ratio of pause to work
+	activity func() uint64        // returns a counter that changes while clients are active
 	lockWait func() time.Duration // see [Snapshot]; may be nil
 	task     *duty.Duty           // may be nil
 
 	worked time.Time     // when work on the next write began
-	total  time.Duration // of all work so far
+	total  time.Duration // total working time so far
 	waited time.Duration // the latest result of lockWait
 	seen   uint64        // the latest result of activity
-	active time.Time     // when that changed
+	active time.Time     // when seen last changed
 }
 
 func (p *pacedWriter) Write(b []byte) (int, error) {

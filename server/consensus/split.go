@@ -10,8 +10,9 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
 )
 
-// A data directory's membership overrides the settings. These checks catch the cases in which that would
-// turn the servers of one configured cluster into several clusters.
+// The membership stored in a data directory overrides the configuration. The checks in this file
+// catch the cases in which that would split the servers of one configured cluster into several
+// clusters.
 
 // checkRestoredMembers refuses the first start of a restored directory if the settings describe a larger
 // cluster. The other servers were probably restored in the same way.
@@ -49,9 +50,10 @@ func CompareMembers(dataDirectory string, self uint64, stored, given map[uint64]
 		dataDirectory, peerquery.FormatMembers(stored), peerquery.FormatMembers(given))
 }
 
-// checkNotSplit refuses to start in the place of another cluster's member. It also refuses to start a
-// cluster that one server has founded while another of the configured members runs one of its own. Both
-// listen before they ask, so they cannot miss each other.
+// checkNotSplit refuses to start at the address and ID of another cluster's member. It also refuses
+// to start a cluster that this server bootstrapped alone while another configured member runs a
+// cluster that it bootstrapped alone. Both servers listen before they query, so they cannot miss
+// each other.
 func (l *Log) checkNotSplit(id *identity) (err error) {
 	sole := len(id.Members) == 1
 	mismatch := CompareMembers(l.cfg.DataDir, id.Replica, addrsOf(l.book.Entries()), l.cfg.Members)
@@ -74,7 +76,8 @@ func (l *Log) checkNotSplit(id *identity) (err error) {
 }
 
 // expectsOtherData reports whether a peer has a member with this replica's ID and address, but with
-// another origin. The initial members and a member's first address never change.
+// a different original address or initial member list. Neither of those ever changes, so the peer
+// expects another data directory.
 func (l *Log) expectsOtherData(id *identity, peer *peerquery.Info) bool {
 	same := func(a, b string) bool { return raftaddr.Same(l.ctx, a, b) }
 	expected, ok := peer.Servers[id.Replica]
@@ -85,15 +88,17 @@ func (l *Log) expectsOtherData(id *identity, peer *peerquery.Info) bool {
 	return !same(expected.Name, id.RaftAddr) || bothFounded && !maps.EqualFunc(id.Members, peer.Founders, same)
 }
 
-// claim is a message that a cluster of one has received from another cluster, which counts it as a member.
+// claim records that a single-server cluster received a message from another cluster, which counts
+// its server as a member.
 type claim struct {
 	from uint64
 	at   time.Time
 }
 
-// checkUnclaimed refuses to found a cluster of one in the place of a member that has lost its data. Its
-// settings name no peer to ask, so it waits for one to call. A server with the default ID on a loopback
-// address is unlikely to have peers, and starts at once.
+// checkUnclaimed refuses to bootstrap a single-server cluster in place of a member that has lost
+// its data. The configuration lists no peer to query, so it waits up to claimWait for a message
+// from one. A server with the default ID on a loopback address is unlikely to have peers, and
+// starts at once.
 func (l *Log) checkUnclaimed() error {
 	if !l.cfg.Unlisted || l.cfg.ReplicaID == 1 && raftaddr.Loopback(l.cfg.RaftAddr) {
 		return nil
@@ -108,7 +113,7 @@ func (l *Log) checkUnclaimed() error {
 		l.claim.Load().from, l.cfg.ReplicaID, l.cfg.DataDir, l.cfg.RaftAddr, restoreOrReplace(l.cfg.ReplicaID, 0))}
 }
 
-// reportClaim keeps a problem open while another cluster calls this one.
+// reportClaim keeps a problem open while another cluster sends messages to this server.
 func (l *Log) reportClaim(now time.Time) {
 	if c := l.claim.Load(); c != nil {
 		l.cfg.Problems.Set(now, now.Sub(c.at) < strayReportFor, health.Problem{

@@ -24,7 +24,7 @@ type stats struct {
 	barrierWaiters, barrierRounds, barrierQuestions       *metrics.Counter
 	snapshotsCreated, snapshotsRecovered, snapshotsFailed *metrics.Counter
 
-	barrier histogram.Histogram // time of each round
+	barrier histogram.Histogram // duration of each read barrier round
 }
 
 func newStats(l *Log) *stats {

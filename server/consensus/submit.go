@@ -15,7 +15,7 @@ import (
 // submissions tracks this process's unapplied Submits by sequence number.
 type submissions struct {
 	last  atomic.Uint64
-	large atomic.Int32 // the open ones that exceed [pack.EntryBytesMax]
+	large atomic.Int32 // number of open submissions that exceed [pack.EntryBytesMax]
 
 	mu     sync.Mutex
 	open   map[uint64]openSubmission
@@ -64,7 +64,7 @@ func (s *submissions) remove(seq uint64) {
 	delete(s.open, seq)
 }
 
-// applied releases the Submit of an entry, when the first copy of it has been applied.
+// applied wakes the submission seq when a copy of its entry has been applied.
 func (s *submissions) applied(seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,8 +100,8 @@ type submitter struct {
 	succession *succession
 	boot       uint64
 	packer     *pack.Packer           // used while this replica leads
-	entries    *transport.EntrySender // to the leader's packer
-	aside      *transport.EntrySender // likewise, for [Log.SubmitAside]
+	entries    *transport.EntrySender // connection to the leader's packer
+	aside      *transport.EntrySender // second such connection, for [Log.SubmitAside]
 
 	submissions submissions
 }
@@ -114,7 +114,7 @@ func (s *submitter) submit(ctx context.Context, cmd []byte, via *transport.Entry
 	}
 	defer sub.Close()
 	for ; err == nil && !sub.done; err = sub.Wait(ctx) {
-		if err := ctx.Err(); err != nil { // Wait may prefer a new leader to ctx
+		if err := ctx.Err(); err != nil { // Wait may report a leader change although ctx is done
 			return err
 		}
 		sub.Send()

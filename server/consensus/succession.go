@@ -24,11 +24,12 @@ type succession struct {
 	transport *transport.Transport
 	peers     *peers
 
-	transfers chan uint64 // capacity 1: a successor that a member has asked for
-	campaigns chan view   // capacity 1: the leader and term that want this replica to take over
+	transfers chan uint64 // capacity 1: the target of a transfer that a member has requested
+	campaigns chan view   // capacity 1: a leader's request that this replica take over
 	turn      chan struct{}
 	underWay  atomic.Pointer[chan struct{}] // closed when the transfer ends; nil if there is none
-	voters    int                           // owned by Dragonboat's event goroutine
+	// voters is the number of voters last seen. It is owned by Dragonboat's event goroutine.
+	voters int
 }
 
 func (s *succession) Transfer(to uint64) { trySend(s.transfers, to) }
@@ -37,7 +38,8 @@ func (s *succession) Campaign(leader, term uint64) {
 }
 func (s *succession) OwnRemoval() uint64 { return s.durable.OwnRemoval() }
 
-// Heir rotates, because asking all voters would split the vote and any one may be down.
+// Heir implements [transport.Leadership]. It rotates through the other voters, because asking all
+// of them to campaign would split the vote, and any one may be down.
 func (s *succession) Heir() uint64 {
 	others := s.raft.voters()
 	if delete(others, s.cfg.ReplicaID); len(others) == 0 {
@@ -68,7 +70,7 @@ func (s *succession) run() {
 	for {
 		select {
 		case to := <-s.transfers:
-			_ = s.handOver(s.ctx, to) // the member asks again
+			_ = s.handOver(s.ctx, to) // on failure, the member repeats its request
 		case asked := <-s.campaigns:
 			campaigns.Go(func() { s.campaign(asked.leader, asked.term) })
 		case <-s.closing:
@@ -119,9 +121,9 @@ func (s *succession) keepsUp(ctx context.Context, v *view, follower uint64) (boo
 	return false, nil
 }
 
-// campaign repeats a leader's request until this replica has started an election, or the leader has
-// given up. Dragonboat ignores it while any committed entry is not applied, which under load is
-// usual, but ends soon because the leader has stopped proposing.
+// campaign repeats a leader's TimeoutNow until this replica has started an election, or the leader
+// has given up. Dragonboat ignores TimeoutNow while any committed entry is not applied. That is
+// usual under load, but ends soon because the leader has stopped proposing.
 func (s *succession) campaign(leader, term uint64) {
 	began := time.Now()
 	for pause := successionPoll; time.Since(began) < s.pacer.electionTimeout(); pause = min(2*pause, s.cfg.Tick) {
@@ -133,7 +135,8 @@ func (s *succession) campaign(leader, term uint64) {
 }
 
 // noteVoters starts a new term when the leader becomes the only voter. Dragonboat would never
-// confirm a ReadIndex that is pending then, and sends non-voters no heartbeats while one is.
+// confirm a ReadIndex that is pending at that point, and sends no heartbeats to non-voters while a
+// ReadIndex is pending.
 func (s *succession) noteVoters(voters int) {
 	if v := s.leadership.view(); voters == 1 && s.voters > 1 && v.leader == s.cfg.ReplicaID {
 		s.Campaign(0, v.term+1)
@@ -141,7 +144,8 @@ func (s *succession) noteVoters(voters int) {
 	s.voters = voters
 }
 
-// awaitChange reports whether v is outdated within d. It fails with ctx's error or [ErrClosed].
+// awaitChange waits up to d for the view v to change, and reports whether it did. It fails with
+// ctx's error or [ErrClosed].
 func (e *env) awaitChange(ctx context.Context, v *view, d time.Duration) (bool, error) {
 	timeout := time.NewTimer(d)
 	defer timeout.Stop()

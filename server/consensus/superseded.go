@@ -10,13 +10,14 @@ import (
 	"github.com/coxswain-io/coxswain/server/problem"
 )
 
-// supersedes reports whether a comes from a [Survivor] that has left this replica behind.
+// supersedes reports whether a comes from a cluster that was recovered from a [Survivor] without
+// this replica.
 func (e *env) supersedes(a peerquery.Answer) bool {
 	if a.Info == nil {
 		return false
 	}
-	// The survivor may never have heard of this replica. No member of its new cluster has a
-	// membership from before that cluster's first entry.
+	// The survivor may never have heard of this replica, so compare indexes instead. Every member
+	// of the new cluster has a membership index at or after that cluster's first entry.
 	if a.Info.Recovered {
 		if changed := e.raft.shardInfo().ConfigChangeIndex; changed > 0 {
 			return changed < a.Info.Beginning
@@ -41,8 +42,8 @@ func strayError(stray, self uint64) error {
 		"stop server %[1]d and delete its data", stray, self)
 }
 
-// strays tracks servers that a [Survivor] left behind and that still contact it. Together they may
-// form a majority of the old cluster. It is safe for concurrent use.
+// strays tracks members of the old cluster that still contact a server after it was recovered as a
+// [Survivor]. Together they may form a majority of the old cluster. It is safe for concurrent use.
 type strays struct {
 	mu   sync.Mutex
 	seen map[uint64]time.Time

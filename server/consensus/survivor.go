@@ -31,7 +31,7 @@ type Survivor struct {
 	cfg     Config
 	dir     *dataDir
 	removed map[uint64]bool   // replicas that can never be members
-	voters  map[uint64]string // the latest known addresses
+	voters  map[uint64]string // latest known Raft addresses of the voters
 }
 
 // OpenSurvivor locks a data directory and applies its whole log to m, which must be empty. This

@@ -27,8 +27,8 @@ func (l *Log) TransferLeadership(ctx context.Context) error {
 
 // TransferLeadershipTo transfers leadership to a voter and waits until this replica sees the
 // change. It returns a [*Refusal] if there is no such voter, and wraps ctx's error on timeout.
-// Pending Submits and barriers continue with the new leader, which does not hand over to a server that
-// is nearer to a majority.
+// Pending Submits and barriers continue with the new leader. During its term, leadership is not
+// moved automatically to a server that is nearer to a majority.
 func (l *Log) TransferLeadershipTo(ctx context.Context, to uint64) error {
 	err := l.transferTo(ctx, to)
 	if v := l.leadership.view(); err == nil && v.leader == to {

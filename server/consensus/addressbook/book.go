@@ -42,7 +42,7 @@ type Book struct {
 // content is an immutable version of a book.
 type content struct {
 	entries map[uint64]Entry
-	addrs   map[string]string // by name
+	addrs   map[string]string // current address by name
 }
 
 // New returns a book with the given entries. save, if not nil, is called sequentially to persist
@@ -120,7 +120,7 @@ func (b *Book) Learn(from uint64, said map[uint64]Entry, take func(id uint64, e 
 		found := map[uint64]Entry{}
 		for id, e := range said {
 			known, ok := entries[id]
-			// Equal counts mean conflicting moves, and the moved server itself wins.
+			// Equal move counts mean conflicting moves. The moved server's own report wins.
 			newer := !ok || e.Moves > known.Moves || e.Moves == known.Moves && e != known && id == from
 			if newer && (!ok || e.Name == known.Name) && take(id, e) {
 				found[id] = e
@@ -151,12 +151,12 @@ func Move(entries map[uint64]Entry, id uint64, addr string) {
 func Marshal(entries map[uint64]Entry) []byte {
 	text, err := json.Marshal(entries)
 	if err != nil {
-		panic(err) // none of the fields can fail
+		panic(err) // these field types always marshal
 	}
 	return text
 }
 
-// Decode reads what [Marshal] has written. All addresses in it can be dialled.
+// Decode is the inverse of [Marshal]. It returns an error if an address is invalid; see [Check].
 func Decode(b []byte) (map[uint64]Entry, error) {
 	var entries map[uint64]Entry
 	if err := json.Unmarshal(b, &entries); err != nil {
@@ -165,7 +165,7 @@ func Decode(b []byte) (map[uint64]Entry, error) {
 	return entries, Check(entries)
 }
 
-// Check returns an error unless all addresses can be dialled.
+// Check returns an error unless all names and addresses are valid Raft addresses.
 func Check(entries map[uint64]Entry) error {
 	for id, e := range entries {
 		if !raftaddr.Valid(e.Name) || !raftaddr.Valid(e.Addr) {

@@ -13,13 +13,14 @@ import (
 // backgroundLogDB saves plain appends in the background. Dragonboat saves in the loop that handles
 // messages, so each sync would otherwise delay the acknowledgements and commits of earlier entries.
 //
-// Raft then considers entries durable before they are. That belief never leaves the process:
+// Raft then considers entries durable before they are. Nothing outside the process can observe
+// that:
 //
 //   - Acknowledgements, commit indexes and Apply wait for [DurableIndex.Await].
 //   - A new term or vote, a truncation, a snapshot and a membership change are saved synchronously,
 //     after everything that is queued.
-//   - So is the first entry of a term. Committing it also commits older entries, whose indexes
-//     Await would report as durable too early (figure 8 of the Raft paper).
+//   - The first entry of a term is also saved synchronously. Committing it commits older entries
+//     too, whose indexes Await would report as durable too early (figure 8 of the Raft paper).
 //
 // A crash is therefore indistinguishable from one before the queued entries arrived. The store
 // serves one replica.
@@ -28,15 +29,15 @@ type backgroundLogDB struct {
 	enabled atomic.Bool
 
 	mu      sync.Mutex
-	changed sync.Cond    // a save has finished
-	state   raftpb.State // including the queue
+	changed sync.Cond    // broadcast when a save finishes
+	state   raftpb.State // latest Raft state, including queued updates
 	last    uint64       // index of the last entry, including the queue; 0 if unknown
-	term    uint64       // of that entry
+	term    uint64       // term of the last entry
 	unsaved uint64       // index of the first entry that is queued or being saved, or 0
 
 	queue         raftpb.Update // the queued updates, merged into one record
-	queued, saved uint64        // counts of updates; the goroutine runs while they differ
-	err           error         // of a background save; permanent
+	queued, saved uint64        // update counts; the drain goroutine runs while they differ
+	err           error         // error of a background save; never cleared
 }
 
 func newBackgroundLogDB(db raftio.ILogDB) *backgroundLogDB {

@@ -14,13 +14,13 @@ type backlogLogDB struct {
 	durable *DurableIndex
 
 	unapplied []savedEntries
-	bytes     uint64 // sum over unapplied
+	bytes     uint64 // total size of unapplied
 	commit    uint64
 
-	// One commit index at a time is timed until it is applied.
+	// To measure the apply lag, one commit index at a time is timed until it is applied.
 	timed   uint64
 	timedAt time.Time
-	took    time.Duration // for the previous one
+	took    time.Duration // how long the previous timed index took to be applied
 }
 
 type savedEntries struct{ last, bytes uint64 }
@@ -33,7 +33,8 @@ func (l *backlogLogDB) SaveRaftState(updates []raftpb.Update, worker uint64) err
 	return l.ILogDB.SaveRaftState(updates, worker)
 }
 
-// track counts overwritten entries until their index is applied, which errs on the safe side.
+// track updates the backlog and the apply lag from u. Overwritten entries count until their index
+// is applied, which errs on the safe side.
 func (l *backlogLogDB) track(u *raftpb.Update) {
 	if n := len(u.EntriesToSave); n > 0 {
 		saved := savedEntries{u.EntriesToSave[n-1].Index, raftpb.GetEntrySliceInMemSize(u.EntriesToSave)}

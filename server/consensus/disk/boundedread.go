@@ -15,7 +15,8 @@ type boundedReadLogDB struct{ raftio.ILogDB }
 // IterateEntries implements ILogDB. As in the underlying store, a size above bytesMax means that
 // more entries follow. Dragonboat then drops the last entry unless it is the only one.
 func (l boundedReadLogDB) IterateEntries(entries []raftpb.Entry, bytes, shard, replica, low, high, bytesMax uint64) ([]raftpb.Entry, uint64, error) {
-	if bytesMax <= replayBytesMax || bytesMax == math.MaxUint64 { // the caller needs all of them
+	// Pass through reads that are small already, and those that need all entries.
+	if bytesMax <= replayBytesMax || bytesMax == math.MaxUint64 {
 		return l.ILogDB.IterateEntries(entries, bytes, shard, replica, low, high, bytesMax)
 	}
 	began := time.Now()

@@ -11,12 +11,13 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// bootstrapPrefix begins the name of the file by which tan knows that a replica has a log.
+// bootstrapPrefix is the name prefix of the file in which tan records that a replica has a log.
 const bootstrapPrefix = "BOOTSTRAP-"
 
 // CheckLog reads the whole log in raftDir, which must not be open, and reports whether there is
-// one. It returns an error if the log is corrupt, or if one of its files or its snapshot is missing.
-// It accepts what a crash leaves, and changes nothing. newestSnapshot is as in [LogDBFactory].
+// one. It returns an error if the log is corrupt, or if one of its files or its snapshot is
+// missing. It tolerates a torn last record, and modifies nothing. newestSnapshot is as in
+// [LogDBFactory].
 func CheckLog(raftDir, newestSnapshot string) (exists bool, _ error) {
 	var recorded raftpb.Snapshot
 	var home string
@@ -67,7 +68,7 @@ func findSnapshot(path string, newest *raftpb.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	records, _ := recordsOf(file) // a crash can leave a torn end
+	records, _ := recordsOf(file) // a crash can leave a torn last record
 	for _, record := range records {
 		var u raftpb.Update
 		if err := u.Unmarshal(record); err != nil {

@@ -46,7 +46,7 @@ func (l *commitSkippingLogDB) SaveRaftState(updates []raftpb.Update, worker uint
 	for _, u := range updates {
 		replica := raftio.GetNodeInfo(u.ShardID, u.ReplicaID)
 		known := l.states[replica]
-		if raftpb.IsEmptyState(u.State) { // it has not changed
+		if raftpb.IsEmptyState(u.State) { // an empty state means unchanged
 			u.State = known
 		} else {
 			l.states[replica] = u.State
@@ -141,8 +141,8 @@ func movedSnapshot(path, home string) string {
 	return filepath.Join(home, filepath.Join(parts[max(0, len(parts)-names):]...))
 }
 
-// IterateEntries implements ILogDB. It excludes saves, because tan reads to the end of a file and
-// would report a partly written record as corruption.
+// IterateEntries implements ILogDB. It blocks saves while it reads, because tan reads to the end of
+// a file and would report a partly written record as corruption.
 func (l *commitSkippingLogDB) IterateEntries(entries []raftpb.Entry, size, shard, replica, low, high, maxSize uint64) ([]raftpb.Entry, uint64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

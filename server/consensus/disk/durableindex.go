@@ -14,16 +14,16 @@ import (
 type DurableIndex struct {
 	index    atomic.Uint64
 	term     atomic.Uint64
-	change   atomic.Uint64 // the first membership change whose commit is not synced, or 0
-	removal  atomic.Uint64 // the first such change that removes this replica, or 0
+	change   atomic.Uint64 // index of the first membership change whose commit is not synced, or 0
+	removal  atomic.Uint64 // index of the first such change that removes this replica, or 0
 	backlog  atomic.Uint64
 	applyLag atomic.Int64
 	saving   atomic.Pointer[time.Time] // when the running save began, or nil
-	db       raftio.ILogDB             // the store that updates it
+	db       raftio.ILogDB             // the underlying log store, for ReadEnd
 
 	background *backgroundLogDB
-	synced     *func(entries []raftpb.Entry) // a pointer keeps the type comparable; may be nil
-	readFailed *func(error)                  // likewise
+	synced     *func(entries []raftpb.Entry) // see OnSync; a pointer keeps the type comparable
+	readFailed *func(error)                  // see OnReadError; may be nil
 }
 
 // OnSync makes the log store call f with the entries of each sync. It must precede the store's
@@ -31,7 +31,7 @@ type DurableIndex struct {
 func (d *DurableIndex) OnSync(f func(entries []raftpb.Entry)) { d.synced = &f }
 
 // SaveInBackground sets whether Raft may continue while appended entries are synced. The log store
-// must have been made. The caller must use Await before it acts on an entry.
+// must have been created. The caller must use Await before it acts on an entry.
 func (d *DurableIndex) SaveInBackground(on bool) { d.background.enabled.Store(on) }
 
 // Await waits until the entries up to index that Raft has saved are on disk. After an error they
@@ -43,13 +43,14 @@ func (d *DurableIndex) Await(index uint64) error {
 	return d.background.await(index)
 }
 
-// Load returns the index.
+// Load returns the index of the last entry on disk.
 func (d *DurableIndex) Load() uint64 { return d.index.Load() }
 
-// CommitLimit returns the highest commit index that others may learn from this replica. It covers
-// no entry that is not on disk, and no membership change whose commit is not.
+// CommitLimit returns the highest commit index that this replica may send to others. It stops
+// before any entry that is not on disk, and before any membership change whose commit is not on
+// disk.
 func (d *DurableIndex) CommitLimit() uint64 {
-	limit := d.index.Load() // first: a change is recorded before it is saved
+	limit := d.index.Load() // read before d.change, which is set before the change is saved
 	if change := d.change.Load(); change != 0 {
 		return min(limit, change-1)
 	}
@@ -75,7 +76,7 @@ func (d *DurableIndex) Saving(now time.Time) time.Duration {
 	return 0
 }
 
-// Term returns the term. It is updated before a vote in that term is sent.
+// Term returns the latest term on disk. It is updated before a vote in that term is sent.
 func (d *DurableIndex) Term() uint64 { return d.term.Load() }
 
 // durableIndexLogDB wraps a store and keeps a [DurableIndex] up to date.

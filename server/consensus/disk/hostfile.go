@@ -79,7 +79,7 @@ func AdoptHostname(raftDir, hostname string, deployment uint64, files FileSystem
 	if owner.Hostname == "" || strings.EqualFold(owner.Hostname, hostname) {
 		return nil
 	}
-	owner.Hostname = "" // any host
+	owner.Hostname = "" // an empty name matches any host
 	content, err := owner.Marshal()
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ func moveLog(raftDir, home string, files FileSystem) error {
 		return err
 	}
 	if filepath.Dir(found) != raftDir {
-		files.Remove(filepath.Dir(found)) // named for the old host, empty now
+		files.Remove(filepath.Dir(found)) // the old host's directory, now empty
 	}
 	return nil
 }

@@ -36,9 +36,10 @@ const (
 	replayBytesMax = 1 << 20
 	replayTimeMax  = 10 * time.Millisecond
 
-	// The number of entries between two checks of the clock doubles from replayStepEntriesMin, which
-	// still outpaces the single commit that triggered the read. It must be small: every ReadIndex
-	// that arrives during one read causes another before the leader sends its next heartbeat.
+	// The number of entries read between two checks of the clock doubles from replayStepEntriesMin
+	// to replayStepEntriesMax. Even the minimum outpaces the single commit that triggered the read.
+	// It must be small: every ReadIndex that arrives during one read causes another read before the
+	// leader sends its next heartbeat.
 	replayStepEntriesMin = 4
 	replayStepEntriesMax = 64
 )

@@ -35,14 +35,15 @@ const (
 	currentName = "CURRENT"
 	indexSuffix = ".index"
 
-	// Tags of the numbers in a record.
+	// Tags of the fields in a manifest record. Each field holds a file number.
 	manifestNext    = 1 // the next file's number
 	manifestDeleted = 2 // a log file that is no longer used
-	manifestNew     = 3 // a log file
+	manifestNew     = 3 // a new log file
 )
 
 // checkManifests returns an error if tan would ignore a log file under dir that contains or once
-// contained records; see [segment.mark]. Before cutSegments, it may miss the latter.
+// contained records; see [segment.mark]. If cutSegments has not run yet, it may miss a file that
+// has lost its records.
 func checkManifests(dir string) error {
 	logs := map[string][]uint64{} // numbers of log files with records, by directory
 	err := filepath.WalkDir(dir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
@@ -51,7 +52,7 @@ func checkManifests(dir string) error {
 		}
 		number, err := strconv.ParseUint(strings.TrimSuffix(entry.Name(), segmentSuffix), 10, 64)
 		if err != nil {
-			return nil // not tan's
+			return nil // not one of tan's log files
 		}
 		if info, err := entry.Info(); err != nil {
 			return err
@@ -65,7 +66,7 @@ func checkManifests(dir string) error {
 		return nil
 	})
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the first start
+		return nil // first start: there is no log yet
 	}
 	for dir, numbers := range logs {
 		err = errors.Join(err, checkManifest(dir, numbers))
@@ -114,7 +115,8 @@ func readManifest(dir string) (path string, listed map[uint64]bool, err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	edits, _ := recordsOf(manifest) // a torn end is harmless unless a log file was begun after it
+	// A torn last record is harmless unless a log file was created after it.
+	edits, _ := recordsOf(manifest)
 	listed, err = listedLogs(edits)
 	if err != nil {
 		return "", nil, fmt.Errorf("%s: %w", path, err)

@@ -8,9 +8,10 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// membershipLogDB syncs a commit index that passes a membership change. Dragonboat changes the
-// membership on commit, so a replica that forgot the commit would go back to the old voters, some
-// of which may be gone. Until that sync, [DurableIndex.CommitLimit] keeps the commit from peers.
+// membershipLogDB syncs the commit index when it reaches a membership change. Dragonboat changes
+// the membership on commit, so a replica that forgot the commit would go back to the old voters,
+// some of which may be gone. Until that sync, [DurableIndex.CommitLimit] hides the commit from
+// peers.
 //
 // The store serves one replica, and only Raft's goroutine calls these methods.
 type membershipLogDB struct {
@@ -18,7 +19,7 @@ type membershipLogDB struct {
 	durable *DurableIndex
 
 	last    uint64   // index of the last entry
-	pending []change // whose commit is not synced, in log order
+	pending []change // membership changes whose commit is not synced, in log order
 }
 
 type change struct {

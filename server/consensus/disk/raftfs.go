@@ -25,9 +25,9 @@ type RaftFS struct {
 	freeDisk       func(dir string) (uint64, error) // replaced by tests
 
 	mu   sync.Mutex
-	open map[string]*segment // those being written, by path; guarded by mu
+	open map[string]*segment // segments open for writing, by path; guarded by mu
 
-	unreserved sync.Once   // the warning that the file system cannot reserve disk space
+	unreserved sync.Once   // warns that the file system cannot reserve disk space
 	spending   atomic.Bool // the spare file is being used up, and that has been logged
 	syncs      syncTimes
 }

@@ -11,7 +11,7 @@ import (
 // store's creation, and f must not block.
 func (d *DurableIndex) OnReadError(f func(error)) { d.readFailed = &f }
 
-// readErrorLogDB reports failed reads, which a leader would silently take for compaction.
+// readErrorLogDB reports failed reads, which a leader would silently mistake for compacted entries.
 type readErrorLogDB struct {
 	raftio.ILogDB
 	home   string

@@ -34,7 +34,7 @@ type segment struct {
 	spare bool // a spare file keeps disk space for the log, see spareName
 
 	written atomic.Int64
-	marked  atomic.Bool // the mark is on disk, see mark
+	marked  atomic.Bool // the marker file is on disk; see mark
 	zeroed  int64       // a multiple of pageBytes; owned by the writer
 }
 

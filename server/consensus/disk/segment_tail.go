@@ -46,7 +46,7 @@ func cutSegments(dir string, files FileSystem) error {
 		return nil
 	})
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the first start
+		return nil // first start: there is no log yet
 	}
 	return err
 }
@@ -133,8 +133,8 @@ func lastRecord(r io.Reader) (start, end int64, _ error) {
 	var (
 		in     = bufio.NewReaderSize(r, 1<<20)
 		block  = make([]byte, blockBytes)
-		inside bool // a record has begun
-		broken bool // something after end is corrupt
+		inside bool // the previous chunk began or continued a record
+		broken bool // a chunk after end is corrupt
 	)
 	for base := int64(0); ; base += blockBytes {
 		n, err := io.ReadFull(in, block)

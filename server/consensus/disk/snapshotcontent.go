@@ -81,7 +81,7 @@ type blockWriter struct {
 	w       io.Writer
 	block   []byte
 	written uint64
-	sums    interface { // of the blocks' checksums
+	sums    interface { // running checksum over the blocks' checksums
 		io.Writer
 		Sum([]byte) []byte
 	}

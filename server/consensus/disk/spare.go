@@ -26,7 +26,8 @@ func (fs *RaftFS) keepSpare(dir string) {
 	}
 }
 
-// growSpare reserves in steps, because btrfs releases only what was reserved at once.
+// growSpare grows the spare file to space bytes. It reserves spareStep bytes at a time, because
+// btrfs can release only a whole reservation.
 func (fs *RaftFS) growSpare(path string, space int64) error {
 	file, err := fs.FileSystem.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -38,7 +39,7 @@ func (fs *RaftFS) growSpare(path string, space int64) error {
 	}
 	for kept := info.Size() + spareStep; kept <= space && err == nil; kept += spareStep {
 		if err = file.Reserve(kept); err == nil {
-			err = file.Truncate(kept) // the length says how much is reserved
+			err = file.Truncate(kept) // the file size records how much is reserved
 		}
 	}
 	if err == nil {

@@ -6,8 +6,9 @@ import "github.com/lni/dragonboat/v4/raftio"
 // log when it installs a conflicting snapshot, but tan keeps the entries beyond the snapshot's index
 // until the next append.
 //
-// Such a tail is recognized by a term below the snapshot's. One with a higher term is harmless: it
-// predates the leader's term, so it supports no promise, wins no election and is overwritten.
+// Such a tail is recognized by a term below the snapshot's. A tail with a higher term is harmless:
+// it predates the leader's term, so it cannot satisfy a peer's rollback check or win an election,
+// and it will be overwritten.
 type staleTailLogDB struct{ raftio.ILogDB }
 
 // ReadRaftState implements ILogDB.

@@ -12,7 +12,7 @@ import (
 type Contents struct {
 	// Snapshot is the path of the newest snapshot that the log has recorded, or empty.
 	Snapshot      string
-	SnapshotBytes uint64 // its size
+	SnapshotBytes uint64 // size of that file
 	// Complete is set if this replica wrote the snapshot and all its files exist. Otherwise it was
 	// received without metadata, or a crash interrupted its removal.
 	Complete bool
@@ -50,7 +50,7 @@ func Survey(raftDir string) (Contents, error) {
 		}
 		info, err := entry.Info()
 		if err != nil {
-			return nil // it has been removed
+			return nil // the file has been removed
 		}
 		bytes := uint64(info.Size())
 		found.ReplaceableBytes += bytes

@@ -11,17 +11,17 @@ import (
 // syncTimes measures how long the log takes to make a record durable. A sync includes the writes
 // before it, which block instead on a frozen or throttled file system. It is safe for concurrent use.
 type syncTimes struct {
-	all histogram.Histogram // of each sync, without its writes
+	all histogram.Histogram // duration of each sync, excluding its writes
 
 	mu sync.Mutex
 	// guarded by mu
 	recent    timing.Median
-	completed uint64        // since the start
-	count     int           // syncs that have ended since the last mean
-	total     time.Duration // that they took together
-	writing   time.Duration // spent in writes since the last sync
+	completed uint64        // syncs completed since startup
+	count     int           // syncs completed since the last call to mean
+	total     time.Duration // total duration of the syncs in count
+	writing   time.Duration // time spent in writes since the last sync
 	running   int           // writes and syncs under way
-	since     time.Time     // when the first of those began, less writing
+	since     time.Time     // when running last became positive, moved back by writing
 }
 
 // begin records the start of a write or sync. The caller passes its result to endWrite or endSync.
@@ -80,7 +80,7 @@ func (fs *RaftFS) Syncs() *histogram.Histogram { return &fs.syncs.all }
 
 // RecentSyncs describes the current speed of the log's disk.
 type RecentSyncs struct {
-	Median  time.Duration // of the last few completed syncs
+	Median  time.Duration // median of the last few completed syncs
 	Running time.Duration // age of the sync in progress, or 0
 	Count   uint64        // syncs completed since the start
 }

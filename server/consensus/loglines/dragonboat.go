@@ -12,7 +12,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// process receives the lines of Dragonboat in this process.
+// process receives all of Dragonboat's log lines in this process.
 var process = newReceiver()
 
 // Attach sends Dragonboat's lines to log until the returned function is called.
@@ -28,7 +28,7 @@ func Attach(log zerolog.Logger) (detach func()) {
 // called before a log is opened.
 func ExitOnPanic(exit func(error)) { process.exit = exit }
 
-// receiver hands lines to the logger that was attached last.
+// receiver passes log lines to the most recently attached logger.
 type receiver struct {
 	install sync.Once
 	exit    func(error) // see ExitOnPanic
@@ -77,7 +77,7 @@ func (r *receiver) limiter(kind string) *Limiter {
 type packageLogger struct {
 	receiver *receiver
 	pkg      string
-	limited  bool // its warnings repeat for every lost message
+	limited  bool // rate-limit its warnings, which repeat for every lost message
 }
 
 func newPackageLogger(r *receiver, pkg string) *packageLogger {
@@ -93,7 +93,7 @@ func (l *packageLogger) Debugf(string, ...any) {}
 // Infof writes at debug level: the lines are about Dragonboat's internals.
 func (l *packageLogger) Infof(format string, args ...any) { l.write(zerolog.DebugLevel, format, args) }
 
-// Warningf writes a warning if an operator should read it.
+// Warningf logs a warning, or a debug line if the message needs no operator attention.
 func (l *packageLogger) Warningf(format string, args ...any) { l.write(l.level(format), format, args) }
 
 // Errorf logs at most a warning. Dragonboat's errors, such as an unreachable peer, are routine in a
@@ -116,10 +116,10 @@ var transportFaults = []string{
 	"failed to get snapshot chunks", "dropped an invalid snapshot",
 }
 
-// harmless are warnings of its other packages that need no action.
+// harmless lists the prefixes of other Dragonboat warnings that need no action.
 var harmless = []string{
-	"mutual TLS disabled",                   // of its own transport, which is not in use
-	"ElectionRTT is not a magnitude larger", // by choice, see package consensus
+	"mutual TLS disabled",                   // about Dragonboat's unused transport
+	"ElectionRTT is not a magnitude larger", // intentional; see package consensus
 	"%s had %d LocalTick msgs in one batch", // the process got no CPU for some ticks
 	"%s rej out-of-order ConfChange",        // lost a race and is retried, or confirms a change
 	"dropped an incoming message",           // Raft sends it again

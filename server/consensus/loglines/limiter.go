@@ -16,8 +16,8 @@ const (
 type Limiter struct {
 	mu         sync.Mutex
 	since      time.Time // start of the window
-	count      int       // lines that passed in it
-	suppressed int       // lines since the last one that passed
+	count      int       // lines allowed in this window
+	suppressed int       // lines suppressed since the last allowed one
 }
 
 // Allow reports whether a line may be logged now, and how many were suppressed since the last one.

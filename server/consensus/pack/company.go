@@ -17,7 +17,7 @@ type Company struct {
 	until    time.Time
 	complete bool // all writers arrived during the last wait
 	vain     int  // current backoff, in batches that skip lingering
-	hasty    int  // skips remaining
+	hasty    int  // batches that will still skip lingering
 }
 
 // companyMax bounds the wait after a slow batch, such as one delayed by quorum loss.

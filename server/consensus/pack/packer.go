@@ -32,10 +32,10 @@ type Packer struct {
 
 	mu sync.Mutex
 	// guarded by mu
-	open      []byte   // a pack
-	count     int      // its entries
-	from      []uint64 // their distinct servers, for lockstep entries
-	pipelined bool     // it contains a pipelined entry
+	open      []byte   // the pack being filled
+	count     int      // number of entries in open
+	from      []uint64 // distinct servers with a lockstep entry in open
+	pipelined bool     // open contains a pipelined entry
 
 	wake chan struct{} // capacity 1: an entry was added
 }
@@ -146,8 +146,8 @@ func (p *Packer) await(ctx context.Context, company *Company) bool {
 	return ctx.Err() == nil
 }
 
-// servers returns how many servers have an entry in the open pack. A pipelined entry must not
-// linger, so it counts as more than can be expected.
+// servers returns how many servers have an entry in the open pack. If the pack contains a pipelined
+// entry, it returns a huge number so that the pack does not linger.
 func (p *Packer) servers() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -5,7 +5,7 @@ import "maps"
 // Stage is a server's progress in bootstrapping a cluster; see the package comment.
 type Stage uint8
 
-// The stages, as numbers in an [Info].
+// The stages. Their values are sent to peers in an [Info].
 const (
 	StageAsking   Stage = iota // not every member has answered yet
 	StageFound                 // all have responded; the list holds their advertised addresses
@@ -16,7 +16,7 @@ const (
 // Founding is a server's immutable view of the cluster that it bootstraps.
 type Founding struct {
 	Replica uint64
-	Members map[uint64]string // raft addresses by replica id, this one among them
+	Members map[uint64]string // Raft addresses by replica ID, including this replica
 	Stage   Stage
 	Same    func(a, b string) bool // whether two addresses lead to the same server
 }

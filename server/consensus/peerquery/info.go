@@ -34,7 +34,7 @@ type Info struct {
 	// Beginning is the index of the restored state that the log starts from, or 0 if it began
 	// empty.
 	Beginning uint64 `json:"beginning,omitempty"`
-	// Recovered is set if that state is the server's own, recovered after the loss of a quorum.
+	// Recovered is set if that state was recovered from the server's own data after a quorum loss.
 	Recovered bool `json:"recovered,omitempty"`
 	// Release names the server's release, and NewestLevel is the highest feature level that it
 	// supports. Level is its data directory's marked level.
@@ -53,7 +53,8 @@ type Info struct {
 	// QuorumRTT is the server's round-trip time to the nearest majority. It is zero if the server
 	// has preferred leaders, or is currently not fit to lead.
 	QuorumRTT time.Duration `json:"quorum_rtt_ns,omitempty"`
-	// Unwilling is set if the server has reason to believe that it would lead badly.
+	// Unwilling is set if the server should not lead: it has damaged data, cannot accept
+	// connections or has just given up leadership.
 	Unwilling bool `json:"unwilling,omitempty"`
 	// ChosenTerm is the latest term whose leader an operator is known to have chosen.
 	ChosenTerm uint64 `json:"chosen_term,omitempty"`
@@ -76,7 +77,7 @@ type Dispute struct {
 func (i *Info) Marshal() []byte {
 	text, err := json.Marshal(i)
 	if err != nil {
-		panic(err) // none of the fields can fail
+		panic(err) // the fields always marshal
 	}
 	return text
 }
@@ -106,7 +107,7 @@ func DecodeInfo(b []byte) (*Info, error) {
 		return nil, fmt.Errorf("malformed server description: %w", err)
 	}
 	if len(i.Founders) == 0 {
-		i.Founders = nil // as if it was left out
+		i.Founders = nil // treat empty like omitted
 	}
 	if len(i.Servers) == 0 {
 		i.Servers = nil

@@ -3,9 +3,9 @@ package peerquery
 // Levels holds a server's feature levels, which start at 1. A release without levels supports only
 // level 1.
 type Levels struct {
-	Newest uint64 // highest that its release supports
-	Marked uint64 // recorded in its data directory
-	State  uint64 // of its replicated state
+	Newest uint64 // highest level that its release supports
+	Marked uint64 // level recorded in its data directory
+	State  uint64 // level of its replicated state
 }
 
 // MaySend reports whether messages may be sent to a peer that supports levels up to newest. They

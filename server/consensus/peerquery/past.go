@@ -10,7 +10,8 @@ type Past struct {
 	Promise Promise `json:"promise,omitzero"`
 }
 
-// Promise is what a replica has promised a peer in one term. It must be durable.
+// Promise is what a replica has told a peer in one term and must never forget: the term itself, its
+// vote, and the entries that it has.
 type Promise struct {
 	Term uint64 `json:"term"`
 	Vote uint64 `json:"vote,omitempty"` // the replica that it voted for, or 0 if unknown
@@ -37,7 +38,7 @@ func (p *Promise) Add(other Promise) {
 // Held describes a replica's durable log.
 type Held struct {
 	Term, Vote          uint64
-	LastTerm, LastIndex uint64 // of the last entry
+	LastTerm, LastIndex uint64 // term and index of the last entry
 }
 
 // KeptBy reports whether h is consistent with the promise. The durable term never decreases, and a
@@ -53,14 +54,14 @@ func (p Promise) KeptBy(h Held) bool {
 	return h.LastIndex >= p.Committed && (p.Index == 0 || h.LastTerm == p.Term && h.LastIndex >= p.Index)
 }
 
-// startsMax bounds how many starts a data directory remembers.
+// startsMax bounds the number of boots that a data directory records.
 const startsMax = 100
 
 // Starts lists the recent boot numbers that a data directory records, in ascending order. They have
 // random gaps, so a copy of the directory boots with a different number than the original.
 type Starts []uint64
 
-// Last returns the newest start, 0 if there is none.
+// Last returns the latest boot number, or 0 if there is none.
 func (s Starts) Last() uint64 {
 	if len(s) == 0 {
 		return 0

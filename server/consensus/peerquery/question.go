@@ -35,22 +35,22 @@ func DecodeQuestion(b []byte) (Question, error) {
 
 // Answer is what a server knows about the replica of a [Question].
 type Answer struct {
-	Replica     uint64 // the server that answers
+	Replica     uint64 // ID of the responding server
 	Cluster     string
 	FirstStart  bool // the server is in its first start
-	Final       bool // the server's knowledge of the past is complete
-	HasRun      bool // the replica has run before
+	Final       bool // the server has caught up, so asking again would not reveal an earlier run
+	HasRun      bool // the queried replica has run before
 	WaitsToJoin bool // the server waits to be added to a cluster
-	Role        Role // of the replica
+	Role        Role // role of the queried replica
 
 	// Info is sent in a separate frame. It is nil if the server's release does not send it.
 	Info *Info
 }
 
-// Role is what a replica is in the cluster.
+// Role is a replica's membership status.
 type Role uint8
 
-// The roles, as numbers in an answer.
+// The roles. Their values are part of the wire format.
 const (
 	RoleUnknown   Role = iota // not known yet
 	RoleNotMember             // never added

@@ -8,7 +8,7 @@ import (
 
 // Record holds the state needed to respond to queries. The zero value is correct at startup.
 type Record struct {
-	led       atomic.Pointer[leadership] // nil: this server has not led since it started
+	led       atomic.Pointer[leadership] // nil if this server has not led since it started
 	published atomic.Uint64
 }
 
@@ -26,8 +26,8 @@ func (r *Record) Lead(term, first uint64) {
 	}
 }
 
-// Led returns the latest term recorded by [Record.Lead] and its index. Both are 0 if this server
-// has not led since startup.
+// Led returns the latest term recorded by [Record.Lead] and the index of that term's first entry.
+// Both are 0 if this server has not led since startup.
 func (r *Record) Led() (term, first uint64) {
 	if led := r.led.Load(); led != nil {
 		return led.term, led.first

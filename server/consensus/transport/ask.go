@@ -49,7 +49,7 @@ func askOver(ctx context.Context, q peerquery.Question, dial func(context.Contex
 	return answer, err
 }
 
-// A ResponseError is a failure after a port has accepted the connection.
+// A ResponseError is a query failure that occurred after the peer accepted the connection.
 type ResponseError struct{ error }
 
 func (e ResponseError) Unwrap() error { return e.error }
@@ -62,7 +62,8 @@ func AskOnce(ctx context.Context, addr, cluster string, credentials *tlsfiles.Cr
 
 // MayRun reports whether a replica may be running at addr.
 //
-// Deprecated: It counts a port that does not respond. Use [AskOnce].
+// Deprecated: It also reports true for a port that accepts the connection but does not respond. Use
+// [AskOnce].
 func MayRun(ctx context.Context, addr string, replica uint64, cluster string) bool {
 	answer, err := AskOnce(ctx, addr, cluster, nil)
 	return errors.As(err, new(ResponseError)) || answer.Runs(replica, cluster)
@@ -117,15 +118,15 @@ func (t *Transport) OwnAddr(ctx context.Context, addr string, a peerquery.Answer
 	return own, nil
 }
 
-// Caller is a replica that sent messages to one that is waiting to join.
+// Caller is a replica that sent messages to this replica while it was waiting to join.
 type Caller struct {
 	Replica uint64
 	Addr    string // as advertised by the caller
 	Answer  peerquery.Answer
 }
 
-// Callers delivers the senders' responses to a query about this replica. It returns nil unless the
-// replica is waiting to join.
+// Callers returns a channel that delivers each sender of Raft messages, with its response to a
+// query about this replica. It returns nil unless [Config].Joins is set.
 func (t *Transport) Callers() <-chan Caller { return t.callers }
 
 // identify checks in the background that the server at addr is the given replica. If so, Dragonboat

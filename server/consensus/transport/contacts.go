@@ -15,7 +15,7 @@ import (
 
 // contacts tracks the messages received from other replicas. It is safe for concurrent use.
 type contacts struct {
-	born   time.Time     // origin of the stored times
+	born   time.Time     // the stored arrival times are nanoseconds since born
 	newest *atomic.Int64 // arrival of the latest message from any replica
 	reads  *readindex.Record
 
@@ -33,7 +33,7 @@ type contact struct {
 	mu           sync.Mutex
 	promise      peerquery.Promise
 	report       followerReport
-	term         uint64          // of acknowledged
+	term         uint64          // the term in which acknowledged was received
 	acknowledged uint64          // the last entry that it has acknowledged
 	snapshot     uint64          // index of the latest snapshot sent to it
 	transfer     context.Context // done when that snapshot's transfer ends
@@ -75,8 +75,8 @@ func (c *contacts) of(replica uint64) *contact {
 	return c.byReplica[replica]
 }
 
-// sending records what outgoing messages reveal: the term that this replica leads and the commit
-// index. A leader's first messages contain the entry that begins its term.
+// sending records in c.reads the commit index in outgoing messages, and the term that this replica
+// leads. A leader's first messages contain the entry that begins its term.
 func (c *contacts) sending(messages []raftpb.Message) {
 	for i := range messages {
 		m := &messages[i]

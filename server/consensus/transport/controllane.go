@@ -15,8 +15,8 @@ import (
 // context, so it confirms no read.
 type controlLane struct {
 	wake     chan struct{}       // capacity 1: send a keep-alive
-	requests chan raftpb.Message // capacity 1
-	offers   chan raftpb.Message // capacity 1
+	requests chan raftpb.Message // capacity 1: messages from request
+	offers   chan raftpb.Message // capacity 1: the latest offer
 	overdue  *time.Timer
 
 	responseDue atomic.Bool   // Raft has sent a heartbeat since the last response
@@ -112,7 +112,8 @@ func (c *controlLane) request(m raftpb.Message) {
 	}
 }
 
-// sendRequest addresses m like the latest heartbeat or heartbeat response.
+// sendRequest sends m with the shard, sender and recipient of the latest heartbeat or heartbeat
+// response. It drops m if there has been none.
 func (c *controlLane) sendRequest(m raftpb.Message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -156,7 +157,7 @@ func (c *controlLane) repeat() {
 	if !t.cfg.RepeatHeartbeat(leader, m.Term, time.Since(c.heartbeatAt)) {
 		return
 	}
-	// A follower must not vouch for a leader that it cannot hear.
+	// A follower stops repeating its response if it no longer hears from the leader.
 	if m.Type == raftpb.Heartbeat || time.Since(t.LastHeard(leader)) < t.cfg.HeartbeatOverdue {
 		c.lane.send(c.heartbeat)
 	}

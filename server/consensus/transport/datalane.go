@@ -31,7 +31,7 @@ func carriesEntries(m *raftpb.Message) bool {
 }
 
 // enqueue queues m, a message of batch, without blocking. For pause, see window.admit. delayed is
-// true for the first append that must wait for discardProposals to reconnect.
+// true for the first append that must wait for the reconnection after discardProposals.
 func (d *dataLane) enqueue(batch raftpb.MessageBatch, m raftpb.Message, now time.Time) (pause, delayed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -156,7 +156,7 @@ func (d *dataLane) run() {
 		d.queue.Requests, d.proposed = spare[:0], 0
 		d.mu.Unlock()
 		if spare = batch.Requests; reset {
-			d.lane.pause = 0 // the member has not failed
+			d.lane.pause = 0 // reconnect at once: this side closed the connection
 		} else if len(spare) == 0 && time.Since(wrote) < probeEvery/2 {
 			continue
 		}

@@ -28,7 +28,7 @@ func newMessageFilter(shard, replica uint64, members map[uint64]string) *message
 	return f
 }
 
-// fromPeers are the types of messages that other replicas send.
+// fromPeers is the set of message types that other replicas send.
 var fromPeers = map[raftpb.MessageType]bool{
 	raftpb.NoOP: true, raftpb.Propose: true, raftpb.Replicate: true, raftpb.ReplicateResp: true,
 	raftpb.RequestVote: true, raftpb.RequestVoteResp: true, raftpb.RequestPreVote: true, raftpb.RequestPreVoteResp: true,

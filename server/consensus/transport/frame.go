@@ -17,13 +17,13 @@ const (
 	frameMessages frameKind = 1 // a batch of Raft messages, as Dragonboat encodes it
 	frameChunk    frameKind = 2 // one piece of a snapshot
 	frameQuestion frameKind = 3 // a query about a replica
-	frameAnswer   frameKind = 4 // its response, on the same connection
+	frameAnswer   frameKind = 4 // the response to a frameQuestion, on the same connection
 	frameInfo     frameKind = 5 // the server's description, right after its response
 	frameLevel    frameKind = 6 // the marked feature level of the sender of later messages
 	frameServers  frameKind = 7 // server addresses
 
 	frameReadQuestion frameKind = 8 // a read index query; requires Info.ReadIndex
-	frameReadAnswer   frameKind = 9 // its response, on the same connection
+	frameReadAnswer   frameKind = 9 // the response, on the same connection
 
 	frameEntry     frameKind = 10 // a log entry; requires a feature level that supports it
 	framePipelined frameKind = 11 // like frameEntry, from a server with several entries in flight
@@ -119,7 +119,8 @@ func notAFrame(head []byte) frameError {
 	const here = ": this is the raft port, for the other servers only; "
 	method, _, _ := bytes.Cut(head, []byte(" "))
 	switch {
-	case bytes.HasPrefix(head[6:], []byte("coxswain")): // a Hello: length, array, string
+	case bytes.HasPrefix(head[6:], []byte("coxswain")):
+		// This is a client's Hello frame: a length, an array header and this string.
 		return frameError("a client has connected" + here + "clients connect to the address of --client-addr")
 	case slices.Contains([]string{"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PRI"}, string(method)):
 		return frameError("an HTTP client has connected" + here + "health, status and metrics are served on the address of --admin-addr")

@@ -37,7 +37,7 @@ type EntrySender struct {
 
 	mu    ioLock
 	links sideLinks // guarded by mu
-	term  uint64    // of the newest entry; guarded by mu
+	term  uint64    // term of the latest entry sent; guarded by mu
 }
 
 // NewEntrySender returns an EntrySender whose connections close with ctx or with the transport.

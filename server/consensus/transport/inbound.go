@@ -116,7 +116,7 @@ type inboundConn struct {
 	conn    net.Conn
 	from    *contact // the sender of the latest message
 	level   uint64   // the peer's marked feature level, or 0 if not reported
-	control bool     // it has carried messages other than entries
+	control bool     // the connection has carried messages other than entries
 
 	answer []byte // reused buffer for read index responses
 }
@@ -126,7 +126,7 @@ func (c *inboundConn) receive() error {
 	frames := frameReader{r: bufio.NewReaderSize(c.conn, growBytes)}
 	frames.progress = func() {
 		c.conn.SetReadDeadline(time.Now().Add(frameTimeout))
-		if len(frames.buf) > readStepBytes { // an earlier piece has arrived
+		if len(frames.buf) > readStepBytes { // part of the frame has already arrived
 			c.t.bulkSteps.Add(1)
 		}
 	}
@@ -213,8 +213,9 @@ func (c *inboundConn) messages(payload []byte) error {
 	return nil
 }
 
-// withholdCommits clears the commit index of heartbeats. On an older copy of the data it may lie
-// beyond the log, and Dragonboat would panic before its response leads to a refusal.
+// withholdCommits clears the commit index of heartbeats. If this replica runs on an older copy of
+// its data, that index may lie beyond its log, and Dragonboat would panic before the rollback check
+// could refuse the start with advice.
 func withholdCommits(messages []raftpb.Message) {
 	for i := range messages {
 		if messages[i].Type == raftpb.Heartbeat {

@@ -2,9 +2,9 @@ package transport
 
 import "sync"
 
-// ioLock is a mutex that may be held while waiting for the network. Waiting for a sync.Mutex stops
-// the clock of a testing/synctest bubble, which would then never deliver the holder's data. The zero
-// value is unlocked.
+// ioLock is a mutex that may be held while waiting for the network. A goroutine blocked on a
+// sync.Mutex stops the clock of a testing/synctest bubble, so the simulated network would never
+// deliver the data that the holder is waiting for. The zero value is unlocked.
 type ioLock struct {
 	mu       sync.Mutex
 	released sync.Cond

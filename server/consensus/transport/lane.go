@@ -15,7 +15,7 @@ import (
 type lane struct {
 	t      *Transport
 	ctx    context.Context
-	target string // the member's name
+	target string // the member's name in the address book
 	bulk   bool   // see link.allowStalls
 	// changed is called with the new connection, or with nil and the reason why there is none.
 	changed func(net.Conn, error)
@@ -23,9 +23,9 @@ type lane struct {
 	filter func([]raftpb.Message) []raftpb.Message
 
 	link  *link         // nil while disconnected
-	addr  string        // that link was dialled at
+	addr  string        // the address at which link was dialed
 	tried time.Time     // end of the last connection attempt
-	pause time.Duration // from tried until the next attempt
+	pause time.Duration // minimum delay from tried to the next attempt
 }
 
 // keepAlive contains no messages. Sending it opens a lane, or keeps the peer from closing it.
@@ -42,7 +42,8 @@ func (l *lane) connect() error {
 	if l.bulk {
 		fresh.allowStalls()
 	}
-	// The peer never writes here. Reading detects a close before another message is lost in it.
+	// The peer never writes to this connection. Reading detects that it has closed, before another
+	// message is written to it and lost.
 	watched := l.t.spawn(func() {
 		fresh.conn.Read(make([]byte, 1))
 		fresh.conn.Close()
@@ -65,8 +66,9 @@ func (l *lane) send(batch raftpb.MessageBatch) (sent bool) {
 	return l.write(&batch) || l.reconnect() && l.write(&batch)
 }
 
-// refresh reports whether the lane's connection is usable. At a new feature level it opens another
-// one, which checks the member against that level. A disconnect would also interrupt the data lane.
+// refresh reports whether the lane's connection is usable. If the feature level has changed, it
+// opens a new connection, whose handshake checks the member against that level. It replaces the old
+// one without disconnecting, which would also interrupt the data lane.
 func (l *lane) refresh() bool {
 	old := l.link
 	if l.addr != l.t.cfg.Book.Addr(l.target) { // the member has moved

@@ -8,22 +8,25 @@ import (
 
 // Leadership coordinates leadership transfers on behalf of Raft.
 type Leadership interface {
-	// Transfer receives a member's request that this replica hand over. It must not block.
+	// Transfer receives a member's request to transfer leadership to the given replica. It must not
+	// block.
 	Transfer(to uint64)
-	// AwaitTransfer blocks while this replica is handing over, when Raft would drop proposals.
+	// AwaitTransfer blocks while this replica is transferring leadership, during which Raft would
+	// drop proposals.
 	AwaitTransfer()
 	// Campaign receives a leader's request that this replica take over. It must not block, and
 	// should call [Transport.Campaign].
 	Campaign(leader, term uint64)
 	// OwnRemoval returns the index of an uncommitted entry that removes this replica, or 0.
 	OwnRemoval() uint64
-	// Heir returns the voter that should currently be asked to take over because of that entry.
+	// Heir returns the voter that should currently be asked to take over while this replica's own
+	// removal is pending.
 	Heir() uint64
 }
 
 // Campaign tells Raft that the leader of a term wants this replica to start an election now. Raft
-// ignores that while committed entries are not applied. With a later term and no leader, a leader
-// steps down first.
+// ignores that while committed entries are not applied. If this replica leads, passing leader 0 and
+// a later term makes it step down and then campaign.
 func (t *Transport) Campaign(leader, term uint64) {
 	t.deliver(raftpb.Message{Type: raftpb.TimeoutNow, From: leader, Term: term})
 }
@@ -36,7 +39,7 @@ func (t *Transport) RequestTransfer(leader, to uint64) {
 	}
 }
 
-// deliver passes Raft a message that no peer has sent.
+// deliver passes a locally generated message to Raft.
 func (t *Transport) deliver(m raftpb.Message) {
 	m.ShardID, m.To = t.cfg.Shard, t.cfg.Replica
 	t.messages(raftpb.MessageBatch{DeploymentId: t.deployment, BinVer: keepAlive.BinVer, Requests: []raftpb.Message{m}})
@@ -60,7 +63,7 @@ func (c *inboundConn) divert(messages []raftpb.Message) []raftpb.Message {
 		case raftpb.Propose:
 			if leadership.OwnRemoval() != 0 {
 				m.Type, m.Entries = raftpb.NoOP, nil // see withholdOwnRemoval; the sender retries
-			} else if !c.control { // older releases send the acknowledgement that ends a transfer behind it
+			} else if !c.control { // on older releases' only connection, waiting would block acks
 				leadership.AwaitTransfer()
 			}
 		case raftpb.ReplicateResp:
@@ -104,8 +107,9 @@ func uncommittedRemoval(m *raftpb.Message) uint64 {
 
 // withholdOwnRemoval keeps a leader from committing its own removal. It would exit as the only
 // server that knows of the commit, and the others might need its vote to find out. Instead it
-// disregards acknowledgements of that entry. It accepts no further proposals, and hands over to a
-// follower that repeats an acknowledgement, and so has all the entries that it will take.
+// lowers acknowledgements to just below that entry. It accepts no further proposals, and transfers
+// leadership to a follower that repeats an acknowledgement, which shows that the follower has
+// stopped receiving new entries.
 func (t *Transport) withholdOwnRemoval(ack *raftpb.Message, removal uint64) {
 	if removal == 0 || ack.Reject || ack.LogIndex < removal {
 		return

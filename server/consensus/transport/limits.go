@@ -16,7 +16,7 @@ const (
 	// infoBytesMax bounds a server description: member lists of at most a few dozen addresses.
 	infoBytesMax = 64 << 10
 
-	// watchersBytesMax is added to that for the response to a peerquery.WatchersQuery.
+	// watchersBytesMax is added to infoBytesMax for the response to a peerquery.WatchersQuery.
 	watchersBytesMax = 4 << 20
 
 	// entryBytesMax bounds the entry in a frameEntry. The log forwards only smaller ones that way.
@@ -33,10 +33,10 @@ const (
 	// exceed it. It sustains about 30 MB/s at a round trip of 250 ms.
 	windowBytes = 8 << 20
 
-	// dataFrameBytes is the size from which a frame takes no further append.
+	// dataFrameBytes is the frame size at which no further append is added to a frame.
 	dataFrameBytes = 256 << 10
 
-	// readStepBytes and writeStepBytes are the progress that renews a deadline.
+	// readStepBytes and writeStepBytes are how many bytes must be transferred to renew a deadline.
 	readStepBytes  = 32 << 10
 	writeStepBytes = 256 << 10
 
@@ -73,8 +73,8 @@ const (
 	// bulkStallMax replaces frameTimeout and unacknowledgedMax when sending entries and snapshots.
 	// The kernel wakes a writer only when a third of its send buffer, up to 4 MiB, is free.
 	bulkStallMax = 30 * time.Second
-	// staleRejectionsFor is how long rejections may still refer to the previous run of entries.
-	// If the guess is too short, some entries are sent twice.
+	// staleRejectionsFor is how long after entries are resent a follower's rejections may still
+	// refer to the entries sent before. If it is too short, some entries are sent twice.
 	staleRejectionsFor = 500 * time.Millisecond
 	// backlogPoll is the interval at which a backlogged replica checks for progress.
 	backlogPoll = 5 * time.Millisecond
@@ -92,9 +92,9 @@ const (
 	// unacknowledgedMax is how long sent data may stay unacknowledged before the connection is
 	// closed. A lower value would disconnect peers that are briefly starved of CPU.
 	unacknowledgedMax = 2 * time.Second
-	// drainTimeout is how long the end of a snapshot connection waits until the peer has read
-	// everything. It covers full socket buffers at 1 Mbit/s. Giving up early makes Raft send
-	// another snapshot.
+	// drainTimeout is how long the sender of a snapshot waits, after the last chunk, for the peer
+	// to read everything. It covers full socket buffers at 1 Mbit/s. Giving up early makes Raft
+	// send another snapshot.
 	drainTimeout = 2 * time.Minute
 	// acceptPauseMin is the pause after a failed accept. It doubles up to acceptPauseMax.
 	acceptPauseMin = 5 * time.Millisecond
@@ -110,7 +110,7 @@ const (
 
 	// askTimeout limits one query and its response.
 	askTimeout = 2 * time.Second
-	// saveTimeout is for a request that the peer syncs to its disk before it responds.
+	// saveTimeout is the timeout of a request that the peer syncs to disk before it responds.
 	saveTimeout = 10 * time.Second
 	// aliveFor is how long a server counts as running after its last message. A follower responds
 	// to its leader far more often.

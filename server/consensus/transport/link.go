@@ -121,22 +121,24 @@ type snapshotLink struct {
 	*link
 	contacts *contacts
 	check    func(path string) error // may be nil
-	finish   func()                  // set once this link is the member's one transfer
-	skipped  bool
+	// finish ends the transfer. It is set once this link holds the member's only transfer.
+	finish  func()
+	skipped bool
 }
 
 // SendChunk writes one chunk of a snapshot, which is not retained. After the last one it waits for
 // the peer to read everything and close. Raft would otherwise take the snapshot for delivered while
 // it is still in socket buffers, find the follower behind, and send another.
 //
-// Raft also takes a late report about one snapshot for the delivery of the next, and starts a third
-// beside it. That one is dropped, like any that is lost: Raft then asks the follower what it has.
+// Raft also mistakes a late report about one snapshot for the delivery of the next, and starts a
+// third while the second is still being sent. SendChunk silently drops the third. As for any lost
+// snapshot, Raft then probes the follower's log.
 func (l *snapshotLink) SendChunk(chunk raftpb.Chunk) error {
 	if l.finish == nil && !l.skipped {
 		var earlier <-chan struct{}
 		if l.finish, earlier = l.contacts.of(chunk.ReplicaID).beginSnapshot(chunk.Index); earlier != nil {
 			l.skipped = true
-			<-earlier // or Raft would retry every second
+			<-earlier // returning earlier would make Raft retry every second
 		}
 	}
 	if l.skipped {

@@ -75,7 +75,8 @@ func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
 			l.pause(m.To)
 		}
 		if delayed {
-			// Reconnecting takes two round trips. The previous leader learns of its successor at once.
+			// The data lane needs two round trips to reconnect. Send a heartbeat so that the
+			// previous leader learns of its successor at once.
 			control = append(control, raftpb.Message{Type: raftpb.Heartbeat, ShardID: m.ShardID, From: m.From, To: m.To, Term: m.Term})
 		}
 	}
@@ -95,7 +96,7 @@ func (l *messageLink) pause(follower uint64) {
 	l.t.deliver(raftpb.Message{Type: raftpb.Unreachable, From: follower})
 }
 
-// withoutUnsavedTerm drops the messages of a term after saved.
+// withoutUnsavedTerm drops the appends whose term is above saved, the term on disk.
 //
 // A sole voter elects itself and sends entries before it has saved the new term. After a crash it
 // would lead the same term again, with other entries at the same indexes.

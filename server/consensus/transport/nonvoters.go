@@ -10,7 +10,7 @@ import (
 // readHeartbeat is a heartbeat that carried a ReadIndex context. It is immutable.
 type readHeartbeat struct {
 	batch   raftpb.MessageBatch // without requests
-	message raftpb.Message      // Commit is the highest that any voter was sent in the term
+	message raftpb.Message      // its Commit is the highest sent to any voter in the term
 	at      time.Time
 }
 

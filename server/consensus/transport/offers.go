@@ -29,8 +29,8 @@ func (t *Transport) Offer(to uint64, o offers.Offer) {
 
 // Progress describes the entries that a leader has sent to a member.
 type Progress struct {
-	Sent           uint64 // index of the last one
-	Unacknowledged int    // bytes
+	Sent           uint64 // index of the last entry sent
+	Unacknowledged int    // bytes of entries not yet acknowledged
 }
 
 // Progress returns a member's progress. It is unknown until the member has accepted entries on its current
@@ -59,7 +59,8 @@ func (t *Transport) takeOffers(from *contact, messages []raftpb.Message) []raftp
 	return slices.DeleteFunc(messages, func(m raftpb.Message) bool { return isOffer(&m) })
 }
 
-// applyOffers handles the outgoing messages that offers concern. Acknowledged entries must be on disk.
+// applyOffers matches outgoing acknowledgements with the leader's offer, and raises outgoing
+// ReadIndex responses to this replica's latest offer. Acknowledged entries must already be on disk.
 func (t *Transport) applyOffers(messages []raftpb.Message) {
 	for i := range messages {
 		switch m := &messages[i]; {

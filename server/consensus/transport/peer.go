@@ -17,8 +17,8 @@ type peer struct {
 	name     string
 	cancel   context.CancelFunc // closes both lanes
 	users    int                // guarded by t.mu
-	replica  atomic.Uint64      // the recipient of Raft's messages; 0 before the first
-	withheld atomic.Uint64      // the latest acknowledgement; see Transport.withholdOwnRemoval
+	replica  atomic.Uint64      // recipient of Raft's messages; 0 before the first
+	withheld atomic.Uint64      // latest index lowered by withholdOwnRemoval
 	control  controlLane
 	data     dataLane
 }
@@ -78,7 +78,8 @@ func signal(wake chan<- struct{}) {
 	}
 }
 
-// controlChanged records the state of the control lane, which stands for the whole peer.
+// controlChanged records the state of the control lane, which determines whether the member counts
+// as reachable.
 func (p *peer) controlChanged(_ net.Conn, err error) {
 	t := p.t
 	t.mu.Lock()
@@ -107,8 +108,8 @@ func (t *Transport) logFailure(target string, err error) {
 	}
 }
 
-// peerOf returns the peer that carries Raft's messages to a replica, or nil. Its name cannot
-// identify it, because the replica may spell its own address differently.
+// peerOf returns the peer that carries Raft's messages to a replica, or nil. It searches by ID
+// rather than by name, because the replica may spell its own address differently.
 func (t *Transport) peerOf(replica uint64) *peer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -145,7 +146,8 @@ func (t *Transport) throttle(from uint64, messages []raftpb.Message) {
 	}
 }
 
-// ErrDisconnected is the failure between the loss of a connection and the next attempt's result.
+// ErrDisconnected is returned by [Transport.Failure] from the loss of a connection until the next
+// connection attempt finishes.
 var ErrDisconnected = errors.New("the connection was lost")
 
 // Failure returns why there is no message connection to the named member, or nil if there is one.

@@ -27,7 +27,7 @@ func (t *Transport) Probe(ctx context.Context, id uint64, name string, report fu
 	ticker := time.NewTicker(probeEvery)
 	defer ticker.Stop()
 	next := func() bool {
-		t.supplyHeartbeat(id, p) // also to a joining member, which fails probes until it gets one
+		t.supplyHeartbeat(id, p) // even if probes fail: a joining member needs a heartbeat to start
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -66,10 +66,12 @@ func (l *sideLink) probe(q peerquery.Question) (Sample, error) {
 
 var blanks = strings.Repeat(" ", paddingBytesMax)
 
-// pad makes the next probe fail on a path that drops large packets, which is useless for entries.
-// It is sent well ahead of that probe, so that it does not add to the round trip.
+// pad sends a full-sized packet, so that the next probe fails on a path that drops large packets
+// and therefore cannot carry entries. The padding is sent well ahead of that probe, so that it does
+// not add to the measured round trip.
 func (l *sideLink) pad() (sent bool) {
 	size := min(max(segmentSize(l.conn), paddingBytesMin), paddingBytesMax)
-	padding := raftpb.MessageBatch{BinVer: keepAlive.BinVer, SourceAddress: blanks[:size]} // a keep-alive
+	// Like keepAlive, the padding is a batch without messages.
+	padding := raftpb.MessageBatch{BinVer: keepAlive.BinVer, SourceAddress: blanks[:size]}
 	return l.send(frameMessages, padding.SizeUpperLimit(), &padding) == nil
 }

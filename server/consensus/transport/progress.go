@@ -24,9 +24,9 @@ type followerReport struct {
 	term       uint64
 	heard      time.Time
 	electable  bool
-	bulkSteps  uint64 // 0 if its release does not report them
+	bulkSteps  uint64 // the follower's Transport.bulkSteps + 1; 0 if not reported
 	rejected   uint64 // the lowest index at which it has rejected an append
-	rejections uint64 // how often that has fallen
+	rejections uint64 // how many times rejected has decreased
 }
 
 // annotate adds this replica's state to a heartbeat response, in two fields that Raft ignores there.
@@ -52,7 +52,7 @@ func (c *contact) noteResponse(m *raftpb.Message) {
 	case m.Term < r.term:
 	case !rejection:
 		r.heard, r.bulkSteps, r.electable = time.Now(), m.LogIndex, !m.Reject
-	case r.rejected == 0: // any reconnection causes one
+	case r.rejected == 0: // every reconnection causes a rejection, so the first is not progress
 		r.rejected = m.LogIndex
 	case m.LogIndex < r.rejected:
 		r.rejected = m.LogIndex

@@ -13,7 +13,7 @@ import (
 type ReadAsker struct {
 	mu sync.Mutex
 	sideLinks
-	number uint64 // of the last query
+	number uint64 // number of the last query
 }
 
 // NewReadAsker returns a ReadAsker whose connections close with ctx or with the transport.

@@ -9,8 +9,9 @@ import (
 // resolveEvery is how often the members' host names are looked up in advance.
 const resolveEvery = 5 * time.Second
 
-// resolvePeers keeps the members' IP addresses known until the transport closes. Followers do not
-// connect to each other before an election, and the name servers may be down by then.
+// resolvePeers periodically resolves the members' host names to keep them cached, until the
+// transport closes. Followers do not connect to each other before an election, and the name servers
+// may be down by then.
 func (t *Transport) resolvePeers() {
 	for {
 		for _, addr := range t.cfg.Book.Addrs(t.KnownReplicas()) {

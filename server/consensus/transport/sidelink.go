@@ -25,7 +25,7 @@ func (t *Transport) newSideLinks(ctx context.Context) sideLinks {
 type sidePeer struct {
 	link       *sideLink
 	connecting <-chan *sideLink // receives the link, or nil on failure
-	pause      time.Duration    // after the last failure
+	pause      time.Duration    // minimum delay from the last failure to the next attempt
 	failed     time.Time
 }
 

@@ -29,84 +29,87 @@ import (
 type Config struct {
 	// Listener is the raft port. The transport closes it.
 	Listener net.Listener
-	// Credentials secure all connections. Nil: plaintext.
+	// Credentials secure all connections. If nil, connections use plaintext.
 	Credentials *tlsfiles.Credentials
 	// Plaintext also allows connections to and from members without TLS, for a rolling migration.
 	Plaintext bool
 	// Insecure allows plaintext connections to other machines.
 	Insecure bool
-	// Shard is the number of the Raft group.
+	// Shard is the ID of the Raft group.
 	Shard uint64
-	// Replica and Cluster are this server's.
+	// Replica and Cluster are this server's ID and cluster name.
 	Replica uint64
 	Cluster string
 	// Members maps the initial members' IDs to Raft addresses. It is empty if this replica joins
 	// later.
 	Members map[uint64]string
-	// Book holds the addresses of moved members. Nil: none has moved.
+	// Book holds the addresses of moved members. If nil, no member has moved.
 	Book *addressbook.Book
 	// Joins is set if the replica waits to be added to a cluster, see [Transport.Callers].
 	Joins bool
 
-	// Dial opens connections. Nil: plain TCP.
+	// Dial opens connections. If nil, plain TCP is used.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Answer handles peer queries.
 	Answer func(peerquery.Question) peerquery.Answer
 	// Refuse returns an error if a replica's messages must not reach Dragonboat, or [ErrUndecided]
-	// if that is not known yet. Nil: all are accepted.
+	// if that is not known yet. If nil, all messages are accepted.
 	Refuse func(from uint64) error
 	// Level returns the data directory's marked feature level. Messages are sent only to servers
-	// that support it. Nil: the first level.
+	// that support it. If nil, the level is 1.
 	Level func() uint64
 	// Admit returns an error if a replica's messages must not reach Dragonboat, given its marked
-	// level (0 if not reported). It first marks this server's directory if needed. Nil: all are
-	// accepted.
+	// level (0 if not reported). It first marks this server's directory if needed. If nil, all
+	// messages are accepted.
 	Admit func(from, level uint64) error
-	// Meet checks a peer's response about this replica before the first message on each
-	// connection. An error blocks sending. Nil: no check.
+	// Meet checks a peer's response about this replica before the first message on each connection.
+	// An error prevents sending. It may be nil.
 	Meet func(peerquery.Answer) error
-	// Running reports whether Dragonboat has started the replica. Snapshots are rejected until then,
-	// because the start deletes their files or misses their arrival. Nil: since [Transport.Release].
+	// Running reports whether Dragonboat has started the replica. Snapshots are rejected until
+	// then, because starting the replica would delete their files or miss their arrival. If nil,
+	// the replica counts as running after [Transport.Release].
 	Running func() bool
-	// SpaceFor returns an error if an incoming snapshot does not fit on disk. Nil: all fit.
+	// SpaceFor returns an error if an incoming snapshot does not fit on disk. It may be nil.
 	SpaceFor func(snapshotBytes uint64) error
-	// CheckSnapshot returns an error if a snapshot file must not be sent. Nil: all may be.
+	// CheckSnapshot returns an error if a snapshot file must not be sent. It may be nil.
 	CheckSnapshot func(path string) error
-	// Electable reports whether this replica could win an election without its leader's vote. It must
-	// not block. Nil: it could.
+	// Electable reports whether this replica could win an election without its leader's vote. It
+	// must not block. If nil, the replica counts as electable.
 	Electable func() bool
-	// DurableIndex returns the highest commit index that may be sent. Nil: it is not capped.
+	// DurableIndex returns the highest commit index that may be sent. If nil, there is no cap.
 	DurableIndex func() uint64
-	// DurableTerm returns the term on disk. Entries of later terms are not sent. Nil: all are.
+	// DurableTerm returns the term on disk. Appends of later terms are not sent. It may be nil.
 	DurableTerm func() uint64
-	// Backlogged reports whether this replica should accept no entries for now. Nil: never.
+	// Backlogged reports whether this replica should accept no entries for now. It may be nil.
 	Backlogged func() bool
-	// Leadership takes part in leadership transfers. Nil: they are left to Raft.
+	// Leadership coordinates leadership transfers. If nil, Raft handles them alone.
 	Leadership Leadership
-	// AwaitDurable waits until the saved entries up to index are on disk. Nil: saves are synced.
+	// AwaitDurable waits until the saved entries up to index are on disk. It may be nil if saves
+	// are synchronous.
 	AwaitDurable func(index uint64) error
 	// Reads records the leadership and commit indexes in outgoing messages. It may be nil.
 	Reads *readindex.Record
-	// Offers raises the index in outgoing responses to ReadIndex. Nil: this replica makes none.
+	// Offers raises the index in outgoing responses to ReadIndex. It may be nil if this replica
+	// makes no offers.
 	Offers *offers.Leader
-	// ReadIndex handles read index queries. Nil: this replica confirms no reads for its peers.
+	// ReadIndex handles read index queries. If nil, this replica confirms no reads for its peers.
 	ReadIndex func() readindex.Answer
 
 	// TakeEntry receives a forwarded entry, which it must not retain. It returns false if the entry
-	// did not originate from the sender. Nil: entries are dropped.
+	// did not originate from the sender. If nil, entries are dropped.
 	TakeEntry func(from uint64, entry []byte) bool
-	// TakePipelined is the same for [EntrySender.SendPipelined]. Nil: TakeEntry is used.
+	// TakePipelined is like TakeEntry for [EntrySender.SendPipelined]. If nil, TakeEntry is used.
 	TakePipelined func(from uint64, entry []byte) bool
 
 	// MayForward reports whether a proposal that Raft has queued for a leader should still be sent.
-	// Nil: always.
+	// If nil, all proposals are sent.
 	MayForward func(leader uint64, e *raftpb.Entry) bool
 
 	// HeartbeatOverdue is how long Raft may produce no heartbeat or heartbeat response before the
-	// transport repeats the last one. Zero: never.
+	// transport repeats the last one. Zero disables repeating.
 	HeartbeatOverdue time.Duration
-	// RepeatHeartbeat reports whether to keep doing so for this leader and term, given how long
-	// Raft has been silent. It is required with HeartbeatOverdue, and must not block.
+	// RepeatHeartbeat reports whether to keep repeating heartbeats for this leader and term, given
+	// how long Raft has been silent. It is required with HeartbeatOverdue, and must not block.
 	RepeatHeartbeat func(leader, term uint64, silent time.Duration) bool
 
 	Log     zerolog.Logger
@@ -123,29 +126,30 @@ type Transport struct {
 	// Immutable after Create.
 	cfg        Config
 	deployment uint64
-	self       peerquery.Question // about this replica
+	self       peerquery.Question // the query about this replica
 	filter     *messageFilter
-	names      *reach.Dialer // behind cfg.Dial; nil if the caller set that
-	messages   raftio.MessageHandler
-	chunks     raftio.ChunkHandler
-	callers    chan Caller // nil unless Config.Joins
-	context    context.Context
-	cancel     context.CancelFunc // cancels context when the transport closes
+	// names implements cfg.Dial with cached name lookups. It is nil if the caller set Dial.
+	names    *reach.Dialer
+	messages raftio.MessageHandler
+	chunks   raftio.ChunkHandler
+	callers  chan Caller // nil unless Config.Joins
+	context  context.Context
+	cancel   context.CancelFunc // cancels context when the transport closes
 
 	connectionsRefused, framesRefused, messagesRefused *metrics.Counter
 
 	refusalLines     loglines.Limiter // limits log lines about rejected connections
 	certificateLines loglines.Limiter // limits log lines about certificate errors
 
-	running  sync.WaitGroup // the accept loop, every connection's goroutine, and those of identify
-	released atomic.Bool    // messages reach Dragonboat
+	running  sync.WaitGroup // the accept loop, and the goroutines of connections and of identify
+	released atomic.Bool    // Release has been called, so messages reach Dragonboat
 	contacts contacts
 
 	bulkSteps    atomic.Uint64             // pieces of large frames received, of up to readStepBytes each
-	resigned     atomic.Uint64             // see Resign
-	acceptFailed atomic.Pointer[time.Time] // the latest failure; nil before the first
+	resigned     atomic.Uint64             // the term passed to Resign, or 0
+	acceptFailed atomic.Pointer[time.Time] // time of the latest failed accept, or nil
 
-	readHeartbeat atomic.Pointer[readHeartbeat] // the latest; nil before the first
+	readHeartbeat atomic.Pointer[readHeartbeat] // latest heartbeat with a ReadIndex context, or nil
 
 	mu       sync.Mutex
 	closed   bool

@@ -14,7 +14,7 @@ func limitUnacknowledged(_, _ string, socket syscall.RawConn) error {
 	return nil
 }
 
-// resetUserTimeout replaces that limit on one connection.
+// resetUserTimeout replaces the limit that limitUnacknowledged set on conn.
 func resetUserTimeout(conn net.Conn, limit time.Duration) {
 	withSocket(conn, func(socket syscall.RawConn) { setUserTimeout(socket, limit) })
 }

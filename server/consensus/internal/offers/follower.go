@@ -11,7 +11,8 @@ type Follower struct {
 	committed         uint64
 }
 
-// Offered records an offer. It returns the entry of o.Term that is now committed, or 0.
+// Offered records an offer. It returns the index of the entry of o.Term that is now committed, or
+// 0.
 func (f *Follower) Offered(o Offer) (commit uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -19,8 +20,8 @@ func (f *Follower) Offered(o Offer) (commit uint64) {
 	return f.advance()
 }
 
-// Acknowledged records that the replica has synced the log of term's leader up to index, and accepted it
-// in that term. It returns the entry of term that is now committed, or 0.
+// Acknowledged records that the replica has synced the log up to index and acknowledged it to the
+// leader of term. It returns the index of the entry of term that is now committed, or 0.
 func (f *Follower) Acknowledged(term, index uint64) (commit uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

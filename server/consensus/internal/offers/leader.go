@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// VotersMax is the most voters of which the leader and one follower are a majority.
+// VotersMax is the largest number of voters among which the leader and one follower form a
+// majority.
 const VotersMax = 3
 
 // An Offer says that the leader of Term has synced its log up to Index. The entries from First onward
@@ -19,11 +20,15 @@ func (o Offer) Settled(term, applied uint64) bool { return applied >= o.Index ||
 
 // A Replica gives a [Leader] the current state of its replica.
 type Replica struct {
-	ID          uint64
-	Led         func() (term, first uint64) // the latest term that it has led, and that term's first entry
-	CommitLimit func() uint64               // precedes any membership change whose commit is not synced
-	Voters      func() map[uint64]string    // as applied
-	Term        func() uint64               // on disk
+	ID uint64
+	// Led returns the latest term that the replica has led, and the index of that term's first
+	// entry.
+	Led func() (term, first uint64)
+	// CommitLimit returns the last synced index, stopping before any membership change whose commit
+	// is not synced.
+	CommitLimit func() uint64
+	Voters      func() map[uint64]string // applied voters' addresses by ID
+	Term        func() uint64            // latest term on disk
 }
 
 // A Leader makes and remembers a replica's offers. The zero value is ready to use. Only one goroutine may

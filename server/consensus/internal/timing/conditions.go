@@ -22,9 +22,13 @@ type Peer struct {
 	BaseRTT time.Duration // the shortest recent RTT, which excludes queueing and scheduling
 	Floor   time.Duration // see [Floor]
 
-	Rank      uint          // as a preferred leader, from 1; 0 if it is not preferred or not fit to lead
-	QuorumRTT time.Duration // its own; 0 if it has preferred leaders, is not fit to lead or is too old to say
-	Unwilling bool          // it is impaired, or has just resigned
+	// Rank is the peer's position among the preferred leaders, from 1. It is 0 if the peer is not
+	// preferred or not fit to lead.
+	Rank uint
+	// QuorumRTT is the peer's RTT to a majority. It is 0 if the peer has preferred leaders, is not
+	// fit to lead or runs an older release.
+	QuorumRTT time.Duration
+	Unwilling bool // the peer is impaired, or has just given up leadership
 }
 
 // Conditions is what one server has measured.
@@ -70,8 +74,8 @@ func (c Conditions) othersSync() (sync time.Duration, ok bool) {
 	return syncs[c.quorum()-1], true
 }
 
-// Stalled reports whether a server that has been blocked for this long should give way to the
-// others. It never should if they are equally slow, or too few to continue without it.
+// Stalled reports whether a server that has been blocked for the given time should let the others
+// take over. It is false if they are equally slow, or too few to continue without it.
 func (c Conditions) Stalled(blocked time.Duration) bool {
 	others, ok := c.othersSync()
 	return ok && blocked > max(stallMin, slowFactor*others)

@@ -13,8 +13,8 @@ const (
 	roundsPerTimeout = 3
 	// halfLife is how quickly a measured peak is forgotten.
 	halfLife = time.Second
-	// backoffMax bounds the factor that misfires add, and quietPeriod is the time without a
-	// misfire after which that factor halves.
+	// backoffMax bounds the factor by which misfires (see [Election.Misfire]) raise the timeout,
+	// and quietPeriod is the time without a misfire after which that factor halves.
 	backoffMax  = 16
 	quietPeriod = 30 * time.Second
 )
@@ -24,11 +24,13 @@ const (
 type Election struct {
 	Min time.Duration
 
-	measured time.Duration // rises immediately and decays with halfLife
+	// measured is the timeout derived from the measured round. It rises immediately and decays with
+	// halfLife.
+	measured time.Duration
 	updated  time.Time
-	floor    time.Duration // set by misfires
-	misfired time.Time     // the last misfire
-	calmFrom time.Time     // the last misfire or reduction of floor
+	floor    time.Duration // lower bound of the timeout, raised by misfires
+	misfired time.Time     // time of the last misfire
+	calmFrom time.Time     // time of the last misfire or reduction of floor
 }
 
 // Misfire records that the timeout expired needlessly: the leader was alive, or an election had no

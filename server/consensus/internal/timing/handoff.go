@@ -5,8 +5,9 @@ import "time"
 const (
 	// handoffGainMin is how much faster a commit must become to justify an election.
 	handoffGainMin = 20 * time.Millisecond
-	// handoffAfter and handoffSyncs are the evidence required: the leader was the outlier for that
-	// long, and over that many syncs. An idle leader's last measurement proves nothing.
+	// A leader transfers leadership only after its disk has been the outlier for handoffAfter and
+	// for handoffSyncs syncs. The count is needed because an idle leader's last measurement may be
+	// stale.
 	handoffAfter = 5 * time.Second
 	handoffSyncs = 8
 	// The pause between two handoffs by one server doubles from handoffPauseMin to
@@ -27,7 +28,7 @@ type Handoff struct {
 // backoff spaces leadership transfers.
 type backoff struct {
 	last          time.Time
-	pause, before time.Duration // since the latest transfer, and before it
+	pause, before time.Duration // the pause after the latest transfer, and the one before it
 	retry         time.Duration // replaces pause if the latest transfer failed
 	failed        bool
 }
@@ -51,7 +52,8 @@ func (b *backoff) allow(now time.Time, least, most time.Duration) bool {
 	return true
 }
 
-// fail takes back the latest transfer, which left the leader in place and so cannot cause flapping.
+// fail undoes the doubling for the latest transfer and sets the retry pause instead. A failed
+// transfer leaves the leader in place, and so cannot cause flapping.
 func (b *backoff) fail() { b.pause, b.retry, b.failed = b.before, max(2*b.retry, retryPauseMin), true }
 
 // Failed records that the transfer to the latest successor did not happen.

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// offersRTTMin is the default round trip to a majority from which offers pay. Below it they save a
-// write too little for what they cost reads.
+// offersRTTMin is the default for the minimum round-trip time to each follower at which offers are
+// made. Below it they speed up writes too little to justify slowing down reads.
 const offersRTTMin = 5 * time.Millisecond
 
 // OffersPay reports whether a leader should make offers. Each saves a write at a follower one round

@@ -12,7 +12,7 @@ const (
 	// so that a preferred server that keeps failing costs few elections.
 	placePauseMin = 10 * time.Second
 	placePauseMax = 10 * time.Minute
-	// floorSamples is ten seconds of probes.
+	// floorSamples is the number of samples that a [Floor] needs: ten seconds of probes.
 	floorSamples = 20
 )
 
@@ -34,11 +34,12 @@ type Placement struct {
 // Failed records that the transfer to the latest successor did not happen.
 func (p *Placement) Failed() { p.backoff.fail() }
 
-// Successor returns the peer that self should transfer leadership to now, or 0. rank is its position
-// among the preferred leaders, and byDistance is set if it has none.
+// Successor returns the peer that self should transfer leadership to now, or 0. rank is self's
+// position among the preferred leaders, or 0. byDistance also allows a transfer to a server that is
+// much nearer to a majority.
 func (p *Placement) Successor(now time.Time, self uint64, rank uint, byDistance bool, c Conditions) uint64 {
 	var preferred, nearest uint64
-	// Leading brings load, which inflates the recent RTTs of whichever server leads.
+	// Use the RTT floor, because the load of leading inflates the leader's recent RTTs.
 	distance := c.nearestMajority(func(p Peer) time.Duration { return p.Floor })
 	for _, peer := range c.Peers {
 		// A server that would hand off because of its disk must not get the leadership back.

@@ -12,10 +12,11 @@ const (
 	// applyPatience is added for the leader's own apply loop. A large transaction takes longest on
 	// the server with the most watchers, and the followers keep serving meanwhile.
 	applyPatience = 2 * time.Second
-	// hearsayPatience is added if the leader does not hear a majority of followers itself. One that
-	// claims to reach the others may not have noticed their failure yet.
+	// hearsayPatience is added if the followers that respond to the leader do not form a majority
+	// by themselves. A follower that claims to reach the others may not have noticed their failure
+	// yet.
 	hearsayPatience = time.Second
-	// doublingsMax bounds a remedy's backoff.
+	// doublingsMax bounds how often a remedy doubles its patience.
 	doublingsMax = 3
 	// stepMax bounds the time that one observation counts for. A leader that is short of CPU time
 	// has not read its followers' responses either.
@@ -32,13 +33,13 @@ type Task struct {
 type Follower struct {
 	ID          uint64
 	Replication Task
-	Round       time.Duration // a round trip and its sync
+	Round       time.Duration // round-trip time plus the follower's sync time
 	ApplyLag    time.Duration
 	Transfer    time.Duration // how long the entries in flight may take without a sign of progress
-	Electable   bool          // it reaches a majority without the leader
+	Electable   bool          // the follower reaches a majority without the leader
 }
 
-// Work is one observation of a leader's duties.
+// Work is one observation of a leader's progress in replicating and applying entries.
 type Work struct {
 	Term            uint64
 	Voters          int
@@ -58,13 +59,13 @@ type Progress struct {
 	term        uint64
 	observed    time.Time
 	apply       stall
-	replication map[uint64]stall // by follower
+	replication map[uint64]stall // by follower ID
 
 	reconnect, resign remedy
 }
 
-// remedy doubles the patience after each use, in case the work was only slow. It forgets that after
-// quietPeriod.
+// remedy rate-limits one action against stuck work, such as reconnecting. It doubles the time to
+// wait after each use, in case the work was only slow, and resets after quietPeriod.
 type remedy struct {
 	doublings int
 	used      time.Time
@@ -122,8 +123,8 @@ func (p *Progress) Judge(now time.Time, w Work) (v Verdict) {
 	return v
 }
 
-// commitOverdue judges the slowest follower of the fastest majority. Without a majority it returns
-// 0, because Raft steps down by itself.
+// commitOverdue returns how long replication to the slowest follower of the fastest majority is
+// overdue. Without a majority it returns 0, because Raft steps down by itself.
 func (p *Progress) commitOverdue(w Work) time.Duration {
 	needed := w.Voters / 2
 	if needed == 0 || len(w.Followers) < needed {

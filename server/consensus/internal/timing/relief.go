@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// Relief decides when an impaired leader transfers leadership. Such a leader still commits, but
-// cannot help a member that returns. The zero value is ready.
+// Relief decides when an impaired leader transfers leadership. Such a leader has damaged data or
+// cannot accept connections: it still commits, but cannot bring a returning member up to date. The
+// zero value is ready.
 type Relief struct {
 	since    time.Time // zero unless an impaired server leads
 	attempts int
@@ -29,6 +30,6 @@ func (r *Relief) Successor(now time.Time, self uint64, impaired bool, c Conditio
 	if len(willing) == 0 || now.Sub(r.since) < handoffAfter || !r.backoff.allow(now, handoffPauseMin, handoffPauseMax) {
 		return 0
 	}
-	r.attempts++ // the peers take turns, since one of them may be the member that is kept out
+	r.attempts++ // rotate, since one of the peers may be the member that cannot catch up
 	return willing[r.attempts%len(willing)].ID
 }

@@ -9,10 +9,11 @@ const (
 	// pipelineMin is the shortest commit that is worth overlapping. Faster commits are dominated
 	// by CPU time, which batching saves.
 	pipelineMin = 3 * time.Millisecond
-	// backgroundSyncMax is the sync time from which Raft blocks during syncs again. The detection
-	// of slow and hung disks relies on that.
+	// backgroundSyncMax is the sync time at and above which syncs block Raft again instead of
+	// running in the background. The detection of slow and hung disks relies on that.
 	backgroundSyncMax = 50 * time.Millisecond
-	// nearRTTMax separates zones from regions.
+	// nearRTTMax is the round-trip time that distinguishes servers in one region from servers in
+	// different regions.
 	nearRTTMax = 5 * time.Millisecond
 	// entriesPerCommit is how many entries a server may send in the time of one commit. A write
 	// waits for the next one, which adds at most 2 % to its latency.
