@@ -104,7 +104,8 @@ func (s *State) Step() []Effect {
 		want = 3
 		id, attempt := session.ID(d.Uint()), session.Attempt(d.Uint())
 		if d.Err() == nil && !s.serves() {
-			s.sessions.Detach(id, attempt) // its server does not propose the expiry again
+			// Detach the session instead, because its server will not propose the expiry again.
+			s.sessions.Detach(id, attempt)
 		} else if d.Err() == nil && s.sessions.Expire(id, attempt) {
 			s.endSession(id, wire.CodeSessionExpired, "no heartbeat within the session timeout")
 		}
@@ -126,7 +127,8 @@ func (s *State) Step() []Effect {
 			want, slack = 7, session.Clock(d.Int())
 		}
 		if revision != Revision {
-			mark = Mark{Clock: -1} // not compared: the state of another release may differ
+			// Skip the digest comparison, because another revision's state may differ.
+			mark = Mark{Clock: -1}
 		}
 		if d.Err() == nil && s.serves() {
 			s.advance(from, to, slack, mark)
@@ -197,7 +199,7 @@ func (s *State) Step() []Effect {
 	return s.effects
 }
 
-// decodeSecret reads a secret. A wrong length is an error of the decoder.
+// decodeSecret reads a session secret. It fails d if the length is wrong.
 func decodeSecret(d *wire.Decoder) (secret session.Secret) {
 	if n := copy(secret[:], d.Bytes()); n != len(secret) && d.Err() == nil {
 		d.Fail("a secret of the wrong length")
@@ -215,7 +217,7 @@ func decodeName(d *wire.Decoder) string {
 // before this moment, and a TTL must never expire early (M-9).
 func (s *State) paddedClock() session.Clock { return s.sessions.Clock() + s.sessions.Slack() }
 
-// txn returns the next transaction, which is committed only if something changes.
+// txn returns the next transaction, which the caller commits only if something changes.
 func (s *State) txn(owner session.ID) znode.Txn {
 	return znode.Txn{
 		Zxid: s.zxid + 1, TimeMS: s.header.TimeMS, ClockMS: int64(s.paddedClock()), Owner: uint64(owner),
@@ -257,7 +259,8 @@ func (s *State) open(number uint64, o session.Open, who access.Identity) {
 	full := s.openLimit(&who)
 	txn := s.txn(0)
 	if s.migration.Phase == migration.Serving {
-		for s.sessions.Used(session.ID(txn.Zxid)) { // by ZooKeeper, whose IDs are not zxids
+		// Skip the IDs of sessions adopted from ZooKeeper, which are not zxids.
+		for s.sessions.Used(session.ID(txn.Zxid)) {
 			txn.Zxid++
 		}
 		if o.Secret == (session.Secret{}) {
@@ -285,9 +288,10 @@ func (s *State) open(number uint64, o session.Open, who access.Identity) {
 }
 
 func (s *State) attach(id session.ID, secret session.Secret, a session.Attempt, who access.Identity, name string) {
-	code := wire.CodeSessionExpired // as for a wrong password
+	code := wire.CodeSessionExpired // the same code as for a wrong password
 	before, exists := s.sessions.Get(id)
-	if full := s.sessionLimit(who.User, s.UserOf(id)); full != "" && exists && s.MayUse(id, who) { // adopting an anonymous session
+	// Attaching an anonymous session charges it to the user's namespace, which may be full.
+	if full := s.sessionLimit(who.User, s.UserOf(id)); full != "" && exists && s.MayUse(id, who) {
 		s.effects = append(s.effects, Effect{Kind: Attached, Code: wire.CodeTooMany, Detail: full, Session: id, Zxid: s.zxid})
 		return
 	}
@@ -340,7 +344,8 @@ func (s *State) advance(from, to, slack session.Clock, mark Mark) {
 	if !advanced.Applied {
 		return
 	}
-	// The proposer read its mark together with from, so both digests describe the same state.
+	// The proposer read its mark at cluster clock value from, so both digests describe the same
+	// state.
 	if mark.Clock == from && mine.Clock == from && mark.Digest != mine.Digest {
 		s.effects = append(s.effects, Effect{Kind: Diverged, Detail: fmt.Sprintf(
 			"at cluster clock %d ms the digest here is %016x and on server %d it is %016x", from, mine.Digest, s.header.Server, mark.Digest)})

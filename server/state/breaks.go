@@ -6,20 +6,22 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// A break in history is a point at which a subtree takes the place of another copy of its data: a
-// restore, recovery, import or take-over, or the start, reset or promotion of a mirror. Clients may
-// bring zxids from the other copy, including those of writes that were lost. Rules H-1 to H-6 in
-// docs/semantics.md say what becomes of them.
+// A break in history is a point at which a subtree replaces another copy of its data: a restore,
+// recovery, import or take-over, or the start, reset or promotion of a mirror. Clients may still
+// hold zxids from the other copy, including those of writes that were lost. Rules H-1 to H-6 in
+// docs/semantics.md specify how those zxids are treated.
 //
-// A cluster cannot know which zxids the other copy has issued, so it continues at a reading of the
-// wall clock. That exceeds them all if the other copy was slower than the clock on average, and the
-// clock's error is small compared to the time since the previous break.
+// A cluster cannot know which zxids the other copy has issued, so it continues at a zxid derived
+// from the wall clock. That exceeds them all if the other copy issued zxids more slowly on average
+// than the clock-derived value grows, and the clock's error is small compared to the time since the
+// previous break.
 const (
-	// Short zxids count from 2019-01-01, and have 14 digits until 2050. Lua's JSON keeps no more.
+	// Short zxids count from 2019-01-01, and have 14 digits until 2050. Lua's JSON encoder
+	// preserves no more digits than that.
 	shortZxidsPerMS   = 100
 	shortZxidOriginMS = 1_546_300_800_000
 
-	// Long zxids count from 1970. Below [LevelBreaks] there are no others.
+	// Long zxids count from 1970. Below [LevelBreaks], a break always continues at a long zxid.
 	zxidsPerMS = 1000
 
 	// zxidEra is the range of the clock's long zxids, until the year 2255. Zxids in the first era are
@@ -46,9 +48,10 @@ func clockZxid(last znode.Zxid, nowMS int64) znode.Zxid {
 	return next
 }
 
-// zxidAfterBreak returns the zxid at which the cluster succeeds a copy that is known to have issued
-// last (H-1). It is short unless last is too high, or the data may be in use with long zxids because
-// a cluster below [LevelBreaks] holds it.
+// zxidAfterBreak returns the zxid at which the cluster continues after replacing a copy whose
+// highest known zxid is last (H-1). It is a short zxid unless last is too high for that, or this
+// cluster or the source of one of its standbys is below [LevelBreaks] and may have issued long
+// zxids.
 func (s *State) zxidAfterBreak(last znode.Zxid, nowMS int64) znode.Zxid {
 	level := s.level
 	for i := range s.mirrors {
@@ -62,11 +65,14 @@ func (s *State) zxidAfterBreak(last znode.Zxid, nowMS int64) znode.Zxid {
 	return clockZxid(last, nowMS)
 }
 
-// breakHistory reports that positions before first mean nothing in the subtree at root (H-2).
+// breakHistory records a break in the history of the subtree at root, and reports it with an effect
+// of kind cause. Clients cannot resume from a zxid before first (H-2).
 func (s *State) breakHistory(cause EffectKind, root string, first znode.Zxid) {
 	s.forgetDeletions(root)
 	s.breakHeads(root)
-	if cause == Promoted && s.level >= LevelSkips { // headers must stay above [State.ResumeFloor] once the mirror is forgotten
+	// The revisions in etcd headers must stay above [State.ResumeFloor], even once the mirror is
+	// forgotten.
+	if cause == Promoted && s.level >= LevelSkips {
 		around := "/"
 		if namespace := s.Access().NamespaceAt(root); namespace != "" {
 			around = access.NamespacePath(namespace)

@@ -10,9 +10,9 @@ import (
 )
 
 // ZooKeeper clients neither number nor resend their writes. Their server numbers the writes
-// instead, each write acknowledges the previous one, and only the outcome is recorded. Writes sent
-// before a session was reattached have no effect afterwards, because the server may reuse their
-// numbers.
+// instead, each write acknowledges the previous one, and only the result code and zxid are
+// recorded. Writes sent before a session was reattached have no effect afterwards, because the
+// server may reuse their numbers.
 
 // WriteBrief adds a write from a client that never resends it and that attached the session with
 // attempt a. request is the frame body of a Create, Delete, Set, SetACL, Multi or CloseSession,

@@ -7,12 +7,14 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// yieldToOlderClient prepares for req if it is an older client's write to a bucket that the cluster
-// refills. Such a client cannot see debt, and must not erase it.
+// yieldToOlderClient handles req if it is an older client's write to a token bucket that the
+// cluster refills. Such a client does not know about the bucket's debt, the tokens reserved in
+// advance, and must not erase it.
 //
-// A write that compares the bucket is preceded by [tokenbucket.Yield], and so fails. That is a
-// transaction of its own, under the client's permissions. After three such failures, SetLimit stores
-// an empty bucket without comparing, which then changes only the limit.
+// A conditional write is preceded by a [tokenbucket.Yield] request, which changes the bucket and so
+// makes the condition fail. That request is a separate transaction, with the client's permissions.
+// After three such failures, the client's SetLimit stores an empty bucket unconditionally, which is
+// rewritten here to change only the limit.
 func (s *State) yieldToOlderClient(id session.ID, req *wire.Request, limit resultLimit) *znode.Error {
 	if s.level < levelRefills || req.Kind.Single() || len(req.Ops) == 0 || req.Idempotency.Key != "" {
 		return nil
@@ -37,7 +39,7 @@ func (s *State) yieldToOlderClient(id session.ID, req *wire.Request, limit resul
 	if failed != nil {
 		failed.Index = len(req.If) + last
 	}
-	s.changes = nil // they belong to the effect of that transaction
+	s.changes = nil // the Yield transaction's effect still refers to the slice
 	return failed
 }
 

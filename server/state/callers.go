@@ -19,7 +19,7 @@ import (
 // are authorized with the one that precedes them in the log.
 type callers struct {
 	table  access.Table
-	known  map[session.ID]*caller // sessions without an identity are not in it
+	known  map[session.ID]*caller // omits sessions without an identity
 	byUser map[string]int         // number of sessions of each user, without pooled ones
 	digest uint64                 // sum of the hashes of all known identities
 	nobody caller                 // shared by sessions without an identity
@@ -121,7 +121,8 @@ func (s *State) CallerOf(i access.Identity) *access.Caller {
 	if s.level < LevelAccess {
 		return nil
 	}
-	return s.callers.table.StrictCaller(i) // reads are not replicated, so they need no level
+	// Reads are not replicated, so they are strict at every level.
+	return s.callers.table.StrictCaller(i)
 }
 
 // UserOf returns the user logged in on a session, or "" if there is none.
@@ -137,7 +138,7 @@ func (s *State) IdentityOf(id session.ID) access.Identity {
 	return cmp.Or(s.callers.known[id], &s.callers.nobody).identity
 }
 
-// ActsAs reports whether a session's writes are judged by the given identity.
+// ActsAs reports whether a session's writes are authorized with the given identity.
 func (s *State) ActsAs(id session.ID, who access.Identity) bool {
 	k := cmp.Or(s.callers.known[id], &s.callers.nobody)
 	return bytes.Equal(wire.AppendIdentity(nil, &k.identity), wire.AppendIdentity(nil, &who))
@@ -161,7 +162,8 @@ func (s *State) AccessVersion() uint64 { return uint64(s.level)<<56 | s.callers.
 // [State.AccessVersion] is invalidated.
 func (s *State) Replace(before *State) { s.callers.table.Replace(&before.callers.table) }
 
-// Access returns the users of the cluster, for reading.
+// Access returns the table of the cluster's users, roles and namespaces. The caller must not modify
+// it.
 func (s *State) Access() *access.Table { return &s.callers.table }
 
 // MayUse reports whether an identity may attach a session or query its outcomes. A session belongs
@@ -247,7 +249,7 @@ func quotaOf(path string, n *znode.Node) access.Quota {
 	return q
 }
 
-// load reads users, roles and quotas from the tree that was restored.
+// load reads users, roles and quotas from a restored tree.
 func (s *State) load() {
 	s.tree.Walk(access.Root, "", func(n *znode.Node) bool {
 		s.callers.table.Set(n.Path(), n.Data())

@@ -12,14 +12,14 @@ import (
 
 // A snapshot is a magic string followed by chunks. A chunk is
 //
-//	length  uint32 big-endian  of the values, 1 to snapshotChunkBytesMax
+//	length  uint32 big-endian  size of values, 1 to snapshotChunkBytesMax
 //	crc     uint32 big-endian  CRC-32C of the values
 //	values  whole msgpack arrays, one after the other
 //
 // A chunk with length 0 and crc 0 ends the stream. Checksums are verified before a chunk is
 // decoded, and memory is allocated only as data arrives.
 
-const snapshotMagic = "CXSNAP\r\n" // a copy in text mode changes the line ending
+const snapshotMagic = "CXSNAP\r\n" // the line ending detects a copy made in text mode
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 

@@ -24,7 +24,8 @@ func (s *State) recordDeletions(changes []znode.Change) {
 	for i := range changes {
 		switch c := &changes[i]; {
 		case c.New != nil:
-		case s.level >= LevelHeads && rootAround(c.Path) != "": // an etcd watch may need the event again
+		case s.level >= LevelHeads && rootAround(c.Path) != "":
+			// An etcd watch may need to replay the event.
 			s.deletions.AddWhole(c.Path, s.zxid)
 		default:
 			s.deletions.Add(c.Path, s.zxid)

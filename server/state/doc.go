@@ -23,13 +23,15 @@
 //     after it ends ([session.Table.Outcomes]).
 //   - Commands are idempotent, so any server may propose one again at any time. Writes have a
 //     sequence number. Open, Beat and Etcd are numbered by the server, and Attach by the client.
-//     Expire names the attempt, Advance the old clock value, and Reap the node version.
+//     Expire carries the attachment's attempt number, Advance the old clock value, and Reap the
+//     node's version.
 //   - The [Level], not a server's release, determines how an entry is applied. Raise names both the
 //     old and the new level.
 //   - Replicas that applied the same entries have the same [State.Digest]. Advance carries the
 //     proposer's digest, and a replica that disagrees reports [Diverged].
-//   - All memory has an owner. Quotas count nodes, and a ledger charges the rest to users and their
-//     namespaces. Both follow from the rest of the state, so a restored replica has the same.
+//   - All memory is charged to an owner. Quotas count nodes, and a ledger charges the rest to users
+//     and their namespaces. Both are derived from the rest of the state, so a restored replica has
+//     the same usage.
 //   - A snapshot captures one point in time, although writes continue while it is written. Older
 //     formats remain readable and keep their digest, because newer fields do not affect the digest
 //     while they are empty.
@@ -46,26 +48,28 @@
 //	outcomes of ended sessions                 A                    64 MiB and 65,536 sessions
 //	idempotency keys                           2A                   64 MiB
 //
-// A session limit raises the second row to at least 4 KiB per session. At the bound for replies,
-// pipelines shorten and results over 4.5 KiB are throttled. One user gets nearly half the space for
-// keys, and busy users are throttled earlier when it is nearly used up. State that is over a bound
-// stays readable, and can be shrunk or deleted. TestGreedyTeam, which sends arbitrary requests,
-// reaches about twice its byte limit.
+// A session limit raises the allowance for sessions to at least 4 KiB per session. At the limit for
+// replies, a session may have fewer writes in flight, and results over 4.5 KiB are throttled. One
+// user may take nearly half the space for keys, and busy users are throttled earlier when it is
+// nearly used up. State that is over a limit stays readable, and can be shrunk or deleted.
+// TestGreedyTeam, which sends arbitrary requests, reaches about twice its byte limit.
 //
-// A full cluster judges a transaction by its net growth, counting paths in steps of 64 bytes.
-// Beyond 1 MiB of outcomes or keys in a namespace, large results and keyed writes that change
-// nothing count as growth too. Since [LevelProgress], claims have 8 MiB, and the tree has the
-// headroom that package znode describes.
+// A cluster that is out of disk space or memory accepts or rejects a transaction by its net growth,
+// counting paths in steps of 64 bytes. Beyond 1 MiB of outcomes or keys in a namespace, large
+// results and keyed writes that change nothing count as growth too. Since [LevelProgress], that
+// threshold is 8 MiB for acquisitions such as claiming a queue item, and the tree has the headroom
+// that package znode describes.
 //
 // An idempotency key is charged 192 bytes plus its result.
 //
 // # Zxids after a break in history
 //
-// Zxids continue from the wall clock, at 100 per millisecond since 2019. They have 14 digits until
-// 2050, which even Lua's JSON preserves. Zxids that are already ahead of that count, and those of
-// data from below level 11, continue from the microseconds since 1970. Those have 16 digits, and
-// the etcd port rejects them if a client rounds them. Zxids that are ahead of that too jump past
-// the next multiple of 2⁵³, and need 64-bit integers.
+// After a break in history, such as a restore or a failover, zxids continue from the wall clock, at
+// 100 per millisecond since 2019. They have 14 digits until 2050, which even Lua's JSON preserves.
+// If the zxid is already ahead of that count, or the data comes from below level 11, zxids continue
+// from the microseconds since 1970. Those have 16 digits, and the etcd port rejects them if a
+// client rounds them. If the zxid is ahead of that count too, it jumps past the next multiple of
+// 2⁵³, and clients need 64-bit integers.
 //
 // # Adding a feature level
 //

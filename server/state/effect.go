@@ -42,8 +42,8 @@ const (
 	Raised
 	// QuotaExceeded: a soft quota was exceeded. Detail.
 	QuotaExceeded
-	// Imported: nodes were created with another service's zxids. It is a break in history. Zxid (the
-	// first position in the new history), Detail (the root of the subtree).
+	// Imported: nodes were created with another service's zxids. This is a break in history; see
+	// breaks.go. Zxid (the first position in the new history), Detail (the root of the subtree).
 	Imported
 	// Unsupported: this release does not support the cluster's feature level, and the server must
 	// stop. Detail.
@@ -79,13 +79,13 @@ type Effect struct {
 	Boot      session.Boot
 	Attempt   session.Attempt
 	Previous  session.Attempt  // the attachment that Attempt replaces
-	Replaced  *access.Identity // of that attachment, if it had one; immutable
+	Replaced  *access.Identity // identity of the previous attachment, or nil; immutable
 	TimeoutMS int64
 	Last      session.Seq
 	Number    uint64
 	Reply     []byte
-	Results   []znode.Result // of each operation: the path, and the stat right after it
-	Failed    *znode.Error   // the error and its operation; not nil unless Code is OK
+	Results   []znode.Result // one per operation: the path, and the stat right after it
+	Failed    *znode.Error   // the error and its operation; non-nil if Code is not OK
 	Detail    string
 	Etcd      *kv.Result // may be retained
 }

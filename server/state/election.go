@@ -6,12 +6,12 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-const electionFields = 3 // in a snapshot, including the section
+const electionFields = 3 // fields in a snapshot record, including the section number
 
-// election is the latest leader change that the state knows of. It is zero below [LevelHeads].
+// election is the latest leader change recorded in the state. It is zero below [LevelHeads].
 type election struct {
 	term    uint64
-	clockMS int64 // padded like the touch time of a node
+	clockMS int64 // cluster time of the election; see paddedClock
 }
 
 func (e election) appendTo(b []byte) []byte {
@@ -37,7 +37,8 @@ func (s *State) elected(term uint64) {
 	}
 }
 
-// Reprieved reports whether n is an etcd lease that an election keeps alive.
+// Reprieved reports whether n is an etcd lease whose TTL was restarted by an election and has not
+// elapsed again.
 func (s *State) Reprieved(n *znode.Node) bool {
 	deadline, restarted := kv.LeaseDeadline(n, s.election.clockMS)
 	return restarted && int64(s.sessions.Clock()) <= deadline

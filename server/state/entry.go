@@ -21,7 +21,7 @@ const (
 	commandAdvance
 	commandReap
 	commandRaise
-	commandWriteBrief // this and all below: since LevelZooKeeper
+	commandWriteBrief // this and all later kinds require at least LevelZooKeeper
 	commandIdentify
 	commandObserve // since LevelObservers
 	commandMigrate // since LevelMigration

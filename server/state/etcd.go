@@ -10,16 +10,16 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// foreignRevisionMax bounds the zxid that anyone can skip to in an open cluster. etcd
-// needs three years at 10,000 writes per second to get there.
+// foreignRevisionMax is the highest zxid that a non-administrator can advance a cluster to if it
+// requires no login. etcd needs three years at 10,000 writes per second to get there.
 const foreignRevisionMax = 1 << 40
 
-const etcdFields = 3 // in a snapshot, including the section
+const etcdFields = 3 // fields in a snapshot record, including the section number
 
 // etcdState is all that etcd clients need besides the tree. It is empty below [LevelEtcd].
 type etcdState struct {
-	// epoch is the latest zxid that did not follow its predecessor. Earlier revisions may be those of
-	// another cluster.
+	// epoch is the zxid after the latest jump in the zxid sequence. Earlier revisions may be those
+	// of another cluster.
 	epoch znode.Zxid
 	// writes holds the number of each server's latest etcd write. These writes have no session, so
 	// this is what keeps a resent entry from applying them twice.
@@ -46,9 +46,10 @@ func decodeEtcdState(d *wire.Decoder) etcdState {
 }
 
 // Etcd adds a write from an etcd client to the keyspace at root. request is an encoded [kv.Op].
-// number counts the proposing server's etcd writes in this boot. Unless it exceeds all that were
-// applied, the write only fails with [wire.CodeForgotten]. client identifies the connection in the
-// [RepliedEtcd] effect. Etcd has no effect below [LevelEtcd].
+// number counts the proposing server's etcd writes in this boot. If it does not exceed the number
+// of that server's last applied etcd write, the write fails with [wire.CodeForgotten] and changes
+// nothing. client identifies the connection in the [RepliedEtcd] effect. Etcd has no effect below
+// [LevelEtcd].
 func (b *Batch) Etcd(number uint64, client session.ID, who *access.Identity, root string, request []byte) {
 	b.begin(commandEtcd, 5)
 	b.commands = wire.AppendUint(b.commands, number)
@@ -65,15 +66,15 @@ func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
 	}
 	for i := range s.mirrors {
 		if m := &s.mirrors[i]; m.Phase != wire.MirrorStandby && nodepath.Within(v.Keys, m.Path) {
-			v.Floor = m.Fence // clients may bring revisions from the source
+			v.Floor = m.Fence // clients may still hold revisions from the source
 		}
 	}
 	v.Floor = max(v.Floor, s.ResumeFloor(v.Keys))
 	return v
 }
 
-// revokeLeases is part of [State.Refound]. A holder could otherwise renew its lease, and never learn
-// that the restore had lost its lock.
+// revokeLeases revokes all etcd leases for [State.Refound]. A lock holder could otherwise renew its
+// lease, and never learn that the restore had lost its lock.
 func (s *State) revokeLeases() {
 	if s.level < LevelEtcd {
 		return
@@ -99,10 +100,10 @@ func (s *State) revokeLeases() {
 	}
 }
 
-// Epoch returns the latest zxid that did not follow its predecessor, or 0 below [LevelEtcd].
+// Epoch returns the zxid after the latest jump in the zxid sequence, or 0 below [LevelEtcd].
 func (s *State) Epoch() znode.Zxid { return s.etcd.epoch }
 
-// skipTo sets the zxid.
+// skipTo sets the zxid to z, and starts a new etcd epoch if that skips any zxids.
 func (s *State) skipTo(z znode.Zxid) {
 	if z > s.zxid+1 && s.level >= LevelEtcd {
 		s.etcd.epoch = z
@@ -126,11 +127,13 @@ func (s *State) continueAfter(by session.ID, revision znode.Zxid) *znode.Error {
 	return nil
 }
 
-// ListEtcdKeys sets whether [State.LastWrite] lists an operation for each key of an etcd range or lease
-// that is deleted, as it does by default. That takes a third of the memory for the delete.
+// ListEtcdKeys sets whether [State.LastWrite] lists an operation for each key that an etcd range
+// delete or lease revocation deletes, as it does by default. That list takes a third of the
+// delete's memory.
 func (s *State) ListEtcdKeys(list bool) { s.omitsKeys = !list }
 
-// writeEtcd applies a [Batch.Etcd]. [State.LastWrite] then has the operations that it attempted.
+// writeEtcd applies a [Batch.Etcd]. [State.LastWrite] then returns the operations that it
+// attempted.
 func (s *State) writeEtcd(number uint64, client session.ID, who access.Identity, root string, request []byte) {
 	s.request.Reset()
 	s.request.Kind = wire.Multi
@@ -191,7 +194,8 @@ func (s *State) transactEtcd(editor *recordingEditor, who access.Identity, root 
 	if failed != nil {
 		return nil, failed
 	}
-	if len(s.changes) == 0 && s.level >= levelReadOnly && s.Superseded(view.Keys, false) != nil { // it has only read
+	// A read-only request must not reveal superseded data.
+	if len(s.changes) == 0 && s.level >= levelReadOnly && s.Superseded(view.Keys, false) != nil {
 		return nil, txn.Veto.Veto(view.Keys)
 	}
 	if own := len(s.changes); own > 0 {

@@ -18,9 +18,10 @@ import (
 // headBytesMax bounds the paths in a [kv.Head]. It is part of feature level 12.
 const headBytesMax = 256 << 10
 
-const headFields = 5 // in a snapshot, including the section
+const headFields = 5 // fields in a snapshot record, including the section number
 
-// heads holds the [kv.Head] of each etcd keyspace. It is empty below [LevelHeads].
+// heads holds the [kv.Head] of each etcd keyspace, which determines the revision in its response
+// headers. It is empty below [LevelHeads].
 type heads struct {
 	byRoot map[string]kv.Head
 	others znode.Zxid // the revision of all keyspaces that are not in byRoot
@@ -50,7 +51,7 @@ func (h *heads) digest() uint64 {
 	return sum
 }
 
-// write writes the heads to a snapshot. The empty root stands for the others.
+// write writes the heads to a snapshot. It writes h.others under the empty root.
 func (h *heads) write(out *chunkWriter) {
 	if h.others == 0 {
 		return
@@ -95,8 +96,9 @@ func rootAround(path string) string {
 	return ""
 }
 
-// emptyRevision returns the head for a keyspace whose latest events the servers cannot keep. Since
-// [levelWatchableHeads], that revision exists by the end of the command, so a watch can start there.
+// emptyRevision returns the next zxid, as the head revision of a keyspace whose latest events the
+// servers cannot keep. Since [levelWatchableHeads], it also reserves that zxid, so that the
+// revision exists by the end of the command and a watch can start there.
 func (s *State) emptyRevision() znode.Zxid {
 	if s.level >= levelWatchableHeads && s.zxid > 0 { // a new cluster is at [kv.FirstRevision] already
 		s.reserved = s.zxid + 1
@@ -104,11 +106,12 @@ func (s *State) emptyRevision() znode.Zxid {
 	return s.zxid + 1
 }
 
-// startHeads starts after the current zxid, which clients may have seen in a header.
+// startHeads initializes all heads to a revision after the current zxid, which clients may have
+// seen in a response header.
 func (s *State) startHeads() {
 	s.heads = heads{others: s.emptyRevision()}
 	if len(s.etcd.writes) > 0 {
-		s.zxid++ // or the next lease renewal would advance the header to that revision
+		s.zxid++ // otherwise the next lease renewal would advance the header to that revision
 	}
 }
 
@@ -140,7 +143,8 @@ func (s *State) advanceHeads(changes []znode.Change) {
 			space = keyspace.At(root)
 		}
 		switch head, parent := s.heads.of(root), nodepath.Parent(c.Path); {
-		case parent == space.Keys && head.Revision > s.zxid: // it has already given up on this transaction
+		case parent == space.Keys && head.Revision > s.zxid:
+			// This transaction has already moved the head to emptyRevision.
 		case parent == space.Keys && keyspace.IsKey(nodepath.Name(c.Path)):
 			if head.Revision < s.zxid || !head.Changed {
 				head = kv.Head{Revision: s.zxid, Changed: true}
@@ -158,7 +162,8 @@ func (s *State) advanceHeads(changes []znode.Change) {
 			}
 			s.heads.set(root, head)
 		case parent == root && nodepath.Name(c.Path) == keyspace.CompactedName:
-			// Only an import or another protocol can compact beyond the header.
+			// Only an import or a client of another protocol can compact beyond the header
+			// revision.
 			if v := s.Keyspace(root, nil); v.CompactedAt() > v.Header() {
 				s.heads.set(root, kv.Head{Revision: s.emptyRevision()})
 			}

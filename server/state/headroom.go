@@ -7,7 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-const overdraftFields = 4 // in a snapshot, including the section
+const overdraftFields = 4 // fields in a snapshot record, including the section number
 
 func appendOverdraft(b []byte, o znode.Overdraft) []byte {
 	return wire.AppendInt(wire.AppendUint(wire.AppendString(b, o.Path), uint64(o.Limit)), o.Amount)
@@ -34,8 +34,9 @@ func acquires(req *wire.Request) bool {
 	return slices.ContainsFunc(req.Ops, createsEphemeral) && !slices.ContainsFunc(req.Ops, addsData) && !slices.ContainsFunc(req.Else, addsData)
 }
 
-// FitsKeyHeadroom reports whether user may record a key for req despite a [State.KeyRefusal].
-// Acquisitions get about half of what lies between that refusal and the limit for releases.
+// FitsKeyHeadroom reports whether user may record an idempotency key for req despite a
+// [State.KeyRefusal]. Requests that acquire something, such as a lock, may use about half of the
+// space between the point of that refusal and the hard limit that applies to releases.
 func (s *State) FitsKeyHeadroom(user string, req *wire.Request) bool {
 	a := s.account(user, heldKeys)
 	return s.level >= levelHeadroom && acquires(req) && a.used < a.limit/8*7 && s.ledger.users[user][heldKeys] < a.limit/16*9

@@ -38,7 +38,7 @@ type keyRecord struct {
 	reply    []byte // empty after [State.discardReplies]
 
 	// These are zero below [LevelBreaks].
-	zxid  znode.Zxid // of the write or, if that changed nothing, of the next one
+	zxid  znode.Zxid // zxid of the write or, if that changed nothing, of the next transaction
 	scope string     // see [scopeOf]
 }
 
@@ -105,7 +105,8 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 	case operation || o.code.Retryable():
 		return reply, false
 	case s.level >= LevelSwitch && o.failed != nil && wire.IsReadOnly(o.failed.Detail):
-		return reply, false // the retry belongs where the subtree is writable
+		// Do not record the key: the client retries once the subtree is writable.
+		return reply, false
 	case scarce && s.zxid == before:
 		return s.encode(req.Kind, failure(s.reject(limit.account))), false
 	default:
@@ -155,9 +156,10 @@ func (s *State) keyExpiry() session.Clock {
 	return s.paddedClock() + keyRetentionMS
 }
 
-// keyLimit returns the limit on a reply that is stored under one of user's keys. Capacity is scarce
-// once the user has half of the account, or its share of the reserve. It is then kept for writes
-// that change something and have small results, as releases do.
+// keyLimit returns the limit on a reply that is stored under one of user's idempotency keys. scarce
+// is true once the user holds half of the account or its share of the last quarter, or the reserve
+// of a full cluster is spent. The remaining space is then kept for writes that change something and
+// have small results, such as releasing a lock.
 func (s *State) keyLimit(user string) (_ resultLimit, scarce bool) {
 	if s.level < LevelAccounts {
 		return resultLimit{}, false
@@ -172,14 +174,16 @@ func (s *State) keyLimit(user string) (_ resultLimit, scarce bool) {
 // unreserved returns the bytes left in a key account before its last quarter.
 func (a account) unreserved() int64 { return a.limit/4*3 - a.used }
 
-// exceedsReserveShare reports whether only the reserve of a key account is left, and user's keys
-// take at least a sixteenth of its free space. This keeps a few busy users from starving the rest.
+// exceedsReserveShare reports whether only the last quarter of a key account is left, and user's
+// keys take at least a sixteenth of its free space. This keeps a few busy users from starving the
+// rest.
 func (s *State) exceedsReserveShare(user string, a account) bool {
 	return a.unreserved() <= 0 && s.ledger.users[user][heldKeys] >= (a.limit-a.used)/16
 }
 
-// keysExhausted reports whether not even user's releases may record a key. Users outside namespaces
-// are unrelated, so none of them can fill the account that they share.
+// keysExhausted reports whether user may record no more keys, even for a write that releases
+// something. Users outside namespaces are unrelated, so each may take at most five eighths of the
+// account that they share.
 func (s *State) keysExhausted(user string, a account) bool {
 	return a.used >= a.limit || a.namespace == "" && s.ledger.users[user][heldKeys] >= a.limit/8*5
 }
@@ -201,17 +205,19 @@ func (s *State) KeyRefusal(user, key string) string {
 	return a.describe()
 }
 
-// keyShare returns the bytes from which a user gets a [State.KeyRefusal], in an account with the given
-// limit of which other users hold the given bytes. It solves that method's conditions for the user.
+// keyShare returns the key usage, in bytes, at which a user gets a [State.KeyRefusal], in an
+// account with the given limit in which other users hold others bytes. It solves that method's
+// conditions for the user's usage.
 func keyShare(limit, others int64) int64 {
 	left := max(limit-others, 0)
 	return min(left*7/15, max(limit/4*3-others, left/17))
 }
 
-// ExceedsKeyShare reports whether there is a [State.KeyRefusal].
+// ExceedsKeyShare reports whether [State.KeyRefusal] returns a reason.
 func (s *State) ExceedsKeyShare(user, key string) bool { return s.KeyRefusal(user, key) != "" }
 
-// Replays reports whether a write of user with id would be replayed or rejected.
+// Replays reports whether a write by user with idempotency key id would be replayed or rejected
+// instead of applied, because the key is already recorded.
 func (s *State) Replays(user string, id wire.Idempotency) bool {
 	r := s.keys.records[keyID{user, fingerprintOf([]byte(id.Key))}]
 	return r != nil && !r.precedes(id.Sequence)
@@ -258,7 +264,7 @@ func (t *keyTable) expire(now session.Clock, remove func(*keyRecord)) {
 		}
 		remove(r)
 	}
-	*t = keyTable{} // maps do not shrink
+	*t = keyTable{} // release the memory of the empty map
 }
 
 func (s *State) forgetKey(r *keyRecord) {

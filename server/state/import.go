@@ -15,7 +15,7 @@ import (
 // aborts it.
 type imported struct {
 	id    uint64 // 0 if there was no import, or nodes have changed since
-	next  uint64 // the next part
+	next  uint64 // number of the next expected part
 	ended bool   // the last part was applied
 }
 
@@ -26,7 +26,7 @@ func (i *imported) underWay() bool { return i.id != 0 && !i.ended }
 // Importing reports whether an import is unfinished. [Batch.Reap] has no effect meanwhile.
 func (s *State) Importing() bool { return s.imported.underWay() }
 
-// follow aborts the import if changes affect any node that is not reserved.
+// follow aborts the import if changes affect any node outside the reserved paths.
 func (i *imported) follow(changes []znode.Change) {
 	if i.id != 0 && slices.ContainsFunc(changes, func(c znode.Change) bool { return !access.Reserved(c.Path) }) {
 		*i = imported{}
@@ -51,7 +51,7 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 	case p.Zxid > zxidMax:
 		return refuse(wire.CodeBadArguments, "the other service cannot have zxid "+p.Zxid.String())
 	case p.ID == i.id && p.Part < i.next:
-		return outcome{} // it was applied before
+		return outcome{} // a duplicate of an applied part
 	case s.level >= LevelStrict && s.capacity > 0 && s.Footprint() > s.capacity:
 		return outcome{code: wire.CodeNoSpace}
 	case p.Part == 0 && !s.empty():
@@ -62,12 +62,13 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 	}
 	txn := s.txn(by)
 	txn.Zxid = max(txn.Zxid, p.Zxid)
-	if s.level >= LevelStrict && p.Part == 0 { // the source may have moved on, or been imported before
+	// The source may have issued later zxids, or been imported before.
+	if s.level >= LevelStrict && p.Part == 0 {
 		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(p.Zxid, s.header.TimeMS))
 	}
 	var failed *znode.Error
 	if s.changes, failed = s.tree.Import(txn, p.Nodes, s.changes); failed != nil {
-		failed.Index = 0 // there are no operations; the path says which node it is
+		failed.Index = 0 // an import has no operations; the path identifies the node
 		return failure(failed)
 	}
 	s.commit(txn, s.changes)

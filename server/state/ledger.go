@@ -13,14 +13,14 @@ import (
 type holding int
 
 const (
-	heldSessions holding = iota // with their names and identities
-	heldReplies                 // see [session.Table.Excess]
+	heldSessions holding = iota // sessions, with their names and identities
+	heldReplies                 // recorded replies; see [session.Table.Excess]
 	heldGraves
 	heldKeys
 	holdings
 )
 
-// usage is in bytes.
+// usage is the number of bytes used for each holding.
 type usage [holdings]int64
 
 func (u usage) sum() (bytes int64) {
@@ -31,10 +31,10 @@ func (u usage) sum() (bytes int64) {
 }
 
 // ledger charges all replicated memory outside the tree to a user, and to that user's current home
-// namespace. The namespace "" stands for everyone else. The ledger follows from the rest of the
-// state and is not stored. It is kept at every level, and enforced since [LevelAccounts].
+// namespace. The namespace "" stands for all users without one. The ledger is derived from the rest
+// of the state and is not stored. It is kept at every level, and enforced since [LevelAccounts].
 type ledger struct {
-	users, namespaces map[string]usage // no value is zero
+	users, namespaces map[string]usage // all-zero entries are removed
 	total             usage
 }
 
@@ -86,7 +86,7 @@ func (s *State) recount() {
 	s.sessions.SetLedger(sessionLedger{s})
 }
 
-// rehome moves users' charges to their homes after users or namespaces have changed.
+// rehome recomputes the namespaces' charges after users or namespaces have changed.
 func (s *State) rehome() {
 	clear(s.ledger.namespaces)
 	for user, u := range s.ledger.users {
@@ -127,7 +127,8 @@ func (s *State) account(user string, h holding) account {
 	return s.accountOf(home, h)
 }
 
-// AddOverhead completes the quotas of namespaces with their usage outside the tree.
+// AddOverhead fills in each namespace's usage outside the tree, for those quotas that belong to a
+// namespace.
 func (s *State) AddOverhead(quotas []znode.QuotaUse) {
 	for i := range quotas {
 		q := &quotas[i]
@@ -155,9 +156,9 @@ func (s *State) accountOf(home access.Namespace, h holding) account {
 		return a
 	}
 	switch a.limit = s.Allowance(home.Name); h {
-	case heldSessions: // each session can also hold replies that are not charged
+	case heldSessions: // a quarter, because each session can also hold replies that are not charged
 		a.limit = max(a.limit/4, min(home.Sessions, session.SessionsMax)*grantedSessionBytes)
-	case heldKeys: // one user may take half
+	case heldKeys: // doubled, because one user may take only half
 		a.limit *= 2
 	}
 	return a
@@ -167,7 +168,8 @@ func (s *State) accountOf(home access.Namespace, h holding) account {
 // sessions and tombstones.
 var sharedLimits = usage{heldReplies: session.WindowsBytes, heldKeys: keyBytesMax}
 
-// describe names the limit that a has reached. The text is recorded.
+// describe returns a message about the limit that a has reached. The text is recorded in replies,
+// so it must not change.
 func (a account) describe() string {
 	what := [holdings]string{heldSessions: "sessions", heldReplies: "unacknowledged responses", heldKeys: "recent idempotency keys"}
 	text := fmt.Sprintf("too many %s (%d of %d KiB)", what[a.holding], a.used>>10, a.limit>>10)
@@ -177,13 +179,15 @@ func (a account) describe() string {
 	return fmt.Sprintf("namespace %s has %s for its --bytes limit", a.namespace, text)
 }
 
-// resultLimit bounds the reply that a write may leave behind. The zero value is unlimited.
+// resultLimit bounds the size of the reply that is recorded for a write. The zero value is
+// unlimited.
 type resultLimit struct {
 	bytes   int64
-	account account // that imposes the limit
+	account account // the account that imposes the limit
 }
 
-// reserveSpent reports whether the cluster is full and a has used what it is granted for repairs.
+// reserveSpent reports whether the cluster is full and a has used up the reserve that lets its
+// users free space.
 func (s *State) reserveSpent(a account) bool {
 	if !s.sessions.LowDisk() {
 		return false
@@ -239,7 +243,8 @@ func (l sessionLedger) Payer(id session.ID, bytes int64) (string, bool) {
 	return l.UserOf(id), a.used+bytes <= a.limit
 }
 
-// smallResult returns smallResultBytes for the current write, which may have a long path.
+// smallResult returns smallResultBytes, plus the amount by which the current write's longest path
+// exceeds znode.MaxPathBytes.
 func (s *State) smallResult() int64 {
 	longest := znode.MaxPathBytes
 	if s.level >= LevelLongPaths {

@@ -16,10 +16,10 @@ type Level uint64
 
 // The levels. Their values are stored in logs, snapshots and data directories, and never change.
 const (
-	LevelFirst        Level = iota + 1 // what Revision 3 does
+	LevelFirst        Level = iota + 1 // the behavior of [Revision] 3
 	LevelIdentity                      // the cluster has a [ClusterID]
 	LevelAccess                        // users, roles, access control lists and quotas: see package access
-	LevelZooKeeper                     // clients that speak ZooKeeper's protocol: see [Batch.WriteBrief]
+	LevelZooKeeper                     // ZooKeeper clients can write: see [Batch.WriteBrief]
 	LevelPacked                        // servers share log entries: see package consensus/pack
 	LevelIncr                          // nodes can be incremented: see [znode.OpIncr]
 	LevelIdempotency                   // writes can carry a key: see [wire.Idempotency]
@@ -28,7 +28,7 @@ const (
 	LevelEtcd                          // etcd clients can write: see [Batch.Etcd]
 	LevelBreaks                        // guards and idempotency keys hold across a break in history: see breaks.go
 	LevelHeads                         // each etcd keyspace has its own revision: see etcdheads.go
-	LevelProgress                      // work that has begun can finish at a limit; the aliases below name its rules
+	LevelProgress                      // work in progress can finish at a limit: see the aliases
 	LevelRecipes                       // queue IDs need no counter node, and the cluster refills rate limiters
 	levelExactDeletes                  // deleting a missing node always fails
 
@@ -68,11 +68,13 @@ const (
 
 	levelRevocations = LevelProgress // see mirroraccess.go
 
-	levelReadOnly = LevelProgress // a freeze is retryable, and superseded data unreadable: see readonly.go
+	// levelReadOnly makes writes to a frozen subtree retryable, and superseded data unreadable: see
+	// readonly.go.
+	levelReadOnly = LevelProgress
 
 	levelRefills = LevelRecipes // see package tokenbucket
 
-	LevelNewest = levelExactDeletes // the newest one that this release knows
+	LevelNewest = levelExactDeletes // the newest level that this release supports
 )
 
 // changes describes each level for operators who are about to raise it. Every change to Apply's
@@ -195,7 +197,7 @@ func unsupported(level Level) string {
 	return fmt.Sprintf("the cluster has feature level %d, and this release knows levels 1 to %d: run a newer release", level, LevelNewest)
 }
 
-// decodeCluster reads a cluster's identity. A wrong length is an error of the decoder.
+// decodeCluster reads a cluster ID. It fails d if the length is wrong.
 func decodeCluster(d *wire.Decoder) (id ClusterID) {
 	if n := copy(id[:], d.Bytes()); n != len(id) && d.Err() == nil {
 		d.Fail("a cluster's identity of the wrong length")

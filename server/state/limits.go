@@ -44,22 +44,25 @@ const (
 	// grantedSessionBytes is the allowance for each session that a namespace's session limit permits.
 	grantedSessionBytes = 4 << 10
 
-	// smallResultBytes is the reply that a write may always leave behind. It fits any release, and
-	// any single operation that reads no data.
+	// smallResultBytes is the reply size that may always be recorded for a write. It fits the reply
+	// to any release of a lock or claim, and to any single operation that reads no data.
 	smallResultBytes = znode.MaxPathBytes + 512
 
-	// crowdedWindow and crowdedWindowBytes replace a session's window while its namespace retains
-	// too many replies.
+	// crowdedWindow and crowdedWindowBytes limit the count and size of a session's unacknowledged
+	// replies while its namespace retains too many replies.
 	crowdedWindow      = 16
 	crowdedWindowBytes = 1 << 10
 
-	// fullReserveBytes of replies, and as much of keys, let a namespace drain a full cluster.
+	// fullReserveBytes is how many bytes of replies, and of idempotency keys, a namespace may hold
+	// in a full cluster, so that it can still delete data.
 	fullReserveBytes = 1 << 20
 
-	// fullClaimReserveBytes replaces it for a claim, whose reply contains a queue item of up to 1 MiB.
+	// fullClaimReserveBytes replaces fullReserveBytes for claiming a queue item, because the reply
+	// contains the item, of up to 1 MiB.
 	fullClaimReserveBytes = 8 << 20
 
-	// changesKeepMax is the number of changes for which memory is kept between two commands.
+	// changesKeepMax is the largest capacity of the change and result buffers that is kept between
+	// two commands.
 	changesKeepMax = 1024
 
 	// snapshotChunkBytes is the size at which a snapshot chunk is flushed. It makes the header and

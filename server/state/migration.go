@@ -18,7 +18,8 @@ func (b *Batch) Migrate(c *migration.Command) {
 // Migration returns the state of the migration from ZooKeeper, if any.
 func (s *State) Migration() migration.State { return s.migration }
 
-// serves is false while ZooKeeper owns the data, or is about to.
+// serves reports whether the cluster serves clients. It is false while ZooKeeper owns the data, or
+// is about to.
 func (s *State) serves() bool { return s.migration.Phase.Serves() }
 
 func (s *State) migrate(c *migration.Command) {
@@ -55,14 +56,16 @@ func (s *State) migrateData(c *migration.Command) error {
 	return nil
 }
 
-// copyPart may apply some of c before it fails. That blocks later parts until the next Follow.
+// copyPart applies one part of the copy from ZooKeeper. It may apply some of c before it fails,
+// which blocks later parts until the next Follow.
 func (s *State) copyPart(c *migration.Command) error {
-	s.tree.Prune(c.Deleted) // even if the cluster is full
+	s.tree.Prune(c.Deleted) // deletions apply even if the cluster is full
 	full := len(c.Nodes) > 0 && (s.sessions.LowDisk() || s.capacity > 0 && s.Footprint() > s.capacity)
 	switch {
 	case c.Zxid > zxidMax:
 		return fmt.Errorf("zxid %v is too high", c.Zxid)
-	case full && !s.migration.Member(s.migration.Source).Retired: // afterwards, refusing would cause an outage
+	case full && !s.migration.Member(s.migration.Source).Retired:
+		// Once the source is retired, failing would cause an outage.
 		return errors.New("a server is short of disk space or memory; see cox status")
 	}
 	txn := s.txn(0)

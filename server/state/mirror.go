@@ -69,7 +69,8 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	case !found:
 		return mirrorError(wire.CodeNoNode, c.Path, "no mirror has this root")
 	}
-	if follows && s.mirrors[i].Access && txn.Caller.Administrator() { // older mirrors claim only once
+	// Register the session here too, because older mirror processes claim access only once.
+	if follows && s.mirrors[i].Access && txn.Caller.Administrator() {
 		s.addCopier(&s.mirrors[i], by)
 	}
 	switch m := &s.mirrors[i]; {
@@ -104,7 +105,8 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	return nil
 }
 
-// checkRoom checks that a record may be added at root. With replace, one may exist there.
+// checkRoom checks that a mirror record at root would neither overlap another one nor exceed the
+// limit. If replace is set, a record may already exist at root.
 func (s *State) checkRoom(root string, replace bool) *znode.Error {
 	namespace, siblings, limit := s.Access().NamespaceAt(root), 0, mirrorsMax
 	if namespace != "" {
@@ -139,17 +141,19 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 	}
 	if found {
 		old := &s.mirrors[i]
-		m.Fence = old.Fence // the previous source's fences may still be in use
+		m.Fence = old.Fence // fencing tokens from the previous source may still be in use
 		if old.Successor.Cluster == m.Source {
 			m.Successor, m.Access = old.Successor, old.Access
 		}
-		// The same pair, even after a restore, still shares its users and must not revive revoked ones.
+		// The same two clusters still share their users, even after a restore, so the new mirror
+		// must not revive revoked ones.
 		if s.level >= levelRevocations && (old.Source.Related(m.Source) || old.Successor.Cluster.Related(m.Source)) {
 			m.Access, m.Revoked = old.Access, old.Revoked
 		}
 	}
-	// Moving past the source's zxids exposes a client that arrives before the promotion. A short zxid
-	// is enough, because a standby issues no fences, and a position ahead of it is rejected.
+	// Advancing past the source's zxids makes it possible to detect a client that arrives before
+	// the promotion. A short zxid is enough, because a standby issues no fencing tokens, and a
+	// position ahead of its zxid is rejected.
 	first := s.zxid
 	if s.level >= LevelBreaks {
 		first = max(first, shortZxid(txn.TimeMS))
@@ -234,8 +238,8 @@ func (s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCom
 // shrink deletes and shortens the nodes that b's listing shows to be outdated. A copy that takes
 // several batches holds old and new nodes at once, and may only fit once the old ones are gone.
 //
-// The listed range is copied again afterwards, so b may be of any age. But a late b must not
-// disturb a copy that another mirror has completed since b.From.
+// The listed range is copied again afterwards, so b may be of any age. But a delayed b must not
+// disturb a copy that another mirror process has completed since b.From.
 func (s *State) shrink(txn znode.Txn, m *wire.MirrorState, b *wire.MirrorBatch) *znode.Error {
 	if b.Source != m.Source || b.Path != m.SourcePath || m.Checkpoint.Complete() && b.From != m.Checkpoint {
 		return mirrorError(wire.CodeMismatch, m.Path, "the standby has moved on")
@@ -263,7 +267,8 @@ func (s *State) replicate(txn znode.Txn, r *znode.Replication) (unfinished strin
 	return done.Unfinished, err
 }
 
-// replication validates b and moves its paths to the subtree at root.
+// replication validates b and converts it to a [znode.Replication], with its paths rebased to the
+// subtree at root.
 func (s *State) replication(root string, b *wire.MirrorBatch) (*znode.Replication, *znode.Error) {
 	var err *znode.Error
 	limits := s.txn(0)

@@ -12,14 +12,14 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// This file guards mirrored users, roles, quotas and namespaces. The mirror would undo a direct change,
-// so those are rejected. A revocation cannot wait for the other cluster, so it is recorded instead, and
-// the mirror leaves that right out of its copies.
+// This file guards mirrored users, roles, quotas and namespaces. The mirror would undo a direct
+// change, so those are rejected. The exception is a revocation, which cannot wait for the other
+// cluster: it is applied and recorded, and the mirror omits the revoked right from its copies.
 //
-// Snapshots share the slices of a record, which therefore never change in place.
+// Snapshots share the slices of a mirror record, so those are never modified in place.
 
-// claimAccess makes m the mirror that copies users. Two could undo each other's revocations, once a
-// switch-over has reversed one of them.
+// claimAccess makes m the only mirror that copies users. Two such mirrors could undo each other's
+// revocations once a switch-over has reversed one of them.
 func (s *State) claimAccess(by session.ID, m *wire.MirrorState) *znode.Error {
 	if !s.caller(by).Administrator() {
 		return mirrorError(wire.CodeNoAuth, m.Path, "mirroring users needs an administrator")
@@ -34,7 +34,8 @@ func (s *State) claimAccess(by session.ID, m *wire.MirrorState) *znode.Error {
 	return nil
 }
 
-// addCopier lets a mirror's session change users, in place of the oldest one if necessary.
+// addCopier lets a mirror process's session change users. If the list of such sessions is full, it
+// evicts the oldest.
 func (s *State) addCopier(m *wire.MirrorState, id session.ID) {
 	if s.level < levelRevocations || m.Phase != wire.MirrorStandby || slices.Contains(m.Copiers, uint64(id)) {
 		return
@@ -55,8 +56,9 @@ func (s *State) accessMirror() *wire.MirrorState {
 
 // An accessGuard checks one transaction's changes to mirrored records.
 type accessGuard struct {
-	records map[string]*znode.Node // those that the transaction names, as they were before it
-	revoked []string               // the mirror's revocations, if the transaction commits
+	// records holds the access records that the transaction touches, as they were before it.
+	records map[string]*znode.Node
+	revoked []string // the mirror's revocations, if the transaction commits
 }
 
 // guardAccess returns the guard for ops, or nil if the session may change records freely.
@@ -78,10 +80,10 @@ func (s *State) guardAccess(id session.ID, ops []znode.Op) *accessGuard {
 func (s *State) vetoAccess(g *accessGuard, path string) *znode.Error {
 	var accepted bool
 	switch old, now := g.records[path], s.tree.Get(path); {
-	case path == access.Root: // no copy opens a cluster
+	case path == access.Root: // a mirror never turns the login requirement off
 		accepted = now != nil && strings.TrimSpace(string(now.Data())) == access.Required
 	case revocation.OfRecord(path) == "":
-		accepted = nodepath.Parent(path) == access.Root // a directory
+		accepted = nodepath.Parent(path) == access.Root // a directory of records
 	case now == nil:
 		return g.record(path, revocation.OfRecord(path))
 	case old != nil:
@@ -114,7 +116,8 @@ func (g *accessGuard) record(path string, names ...string) *znode.Error {
 	return nil
 }
 
-// confirmRevocation forgets a revocation that the source has made too, and may now reverse.
+// confirmRevocation forgets a revocation that the source has also made. The source may then grant
+// that right again.
 func confirmRevocation(caller *access.Caller, m *wire.MirrorState, name string) *znode.Error {
 	if !caller.Administrator() {
 		return mirrorError(wire.CodeNoAuth, m.Path, "mirroring users needs an administrator")

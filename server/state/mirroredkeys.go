@@ -78,7 +78,9 @@ func (t *keyTable) newerThan(zxid znode.Zxid, visit func(*keyRecord) bool) {
 	if t.queue == nil {
 		return
 	}
-	var older session.Clock // the expiry of a record up to zxid; all that expire sooner precede it
+	// older is the expiry of a record at or before zxid. Records that expire sooner are older
+	// still.
+	var older session.Clock
 	sorted.Reverse(t.queue, func(r *keyRecord) bool {
 		if r.zxid > zxid {
 			return visit(r)
@@ -129,7 +131,8 @@ func (s *State) discardReplies(root string) {
 	}
 }
 
-// usedBeforeFailover returns the reply to a retry whose first attempt belongs to another history.
+// usedBeforeFailover returns the reply to a retry whose first attempt was made before a failover,
+// so that its reply is unknown.
 func (s *State) usedBeforeFailover() []byte {
 	const detail = "this idempotency key was used before a failover; read the nodes to learn the outcome"
 	return wire.AppendFailure(nil, wire.CodeForgotten, s.zxid, &znode.Error{Detail: detail})

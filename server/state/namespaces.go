@@ -43,7 +43,7 @@ func (s *State) SessionsIn(n access.Namespace) (sessions int64) {
 }
 
 // openLimit returns why who cannot open a session, or "". A pooled session serves clients that may
-// have been admitted long ago, so only its memory is limited, and later than that of others.
+// have been admitted long ago, so it is subject only to the memory limit, and gets twice as much.
 func (s *State) openLimit(who *access.Identity) string {
 	if who.Pooled {
 		return s.sessionMemoryFull(who.User, 2)
@@ -60,8 +60,8 @@ func (s *State) sessionLimit(user, previous string) string {
 	return s.sessionsFull(user, 1)
 }
 
-// sessionsFull returns which limit the sessions of user's namespace have reached that many times
-// over, or "".
+// sessionsFull returns a message if the sessions of user's namespace have reached their count or
+// memory limit multiplied by times, and "" otherwise.
 func (s *State) sessionsFull(user string, times int64) string {
 	home, _ := s.callers.table.Home(user)
 	if home.Sessions > 0 && s.SessionsIn(home)/times >= home.Sessions {
@@ -80,7 +80,8 @@ func (s *State) sessionMemoryFull(user string, times int64) string {
 
 // endOverLimit applies the session limit to a ZooKeeper client, which logs in after opening its
 // session, and reports whether it ended the session. A reattached session logs in again and must
-// not lose its place, so it is admitted up to twice the limit. So is a large further identity.
+// not be ended for that, so it is admitted up to twice the limit. The doubled limit also applies
+// when a session that is already charged to the namespace logs in with a large identity.
 func (s *State) endOverLimit(id session.ID, seq session.Seq, who *access.Identity) bool {
 	full := s.sessionLimit(who.User, s.UserOf(id))
 	if info, _ := s.sessions.Get(id); full != "" && info.Attempt > 1 ||

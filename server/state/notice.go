@@ -2,12 +2,13 @@ package state
 
 import "github.com/coxswain-io/coxswain/wire"
 
-// Notice is a server's message to its peers about its turn to replicate large writes. The log only
-// carries and orders it: it is a command of kind 0, which has no effect in any release.
+// Notice is a server's message to its peers about its place in the queue of servers that take turns
+// replicating large writes. The log only carries and orders it: it is a command of kind 0, which
+// has no effect in any release.
 type Notice struct {
 	Number uint64 // increases within a boot, so that duplicates can be ignored
 	Queued bool   // the server has a turn, or is waiting for one
-	Rank   uint64 // its position in the queue, or 0 to join at the end
+	Rank   uint64 // the server's position in the queue, or 0 to join at the end
 }
 
 const noticeFields = 3

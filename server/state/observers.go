@@ -10,7 +10,7 @@ import (
 
 // observers lists the non-voting servers. Snapshots share the list, so it is copied on write.
 type observers struct {
-	changes uint64 // so far
+	changes uint64 // number of changes to servers so far
 	servers []session.Server
 }
 

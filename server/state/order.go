@@ -18,7 +18,8 @@ const (
 	OrderNone Order = iota
 	// OrderFirst entries always take effect, and may be followed by an OrderNext entry.
 	OrderFirst
-	// OrderNext entries are skipped unless the entry with the previous number has taken effect.
+	// OrderNext entries are skipped unless the server's entry with the previous number has taken
+	// effect.
 	OrderNext
 )
 
@@ -29,7 +30,7 @@ type position struct {
 	number uint64
 }
 
-const positionFields = 4 // in a snapshot, including the section
+const positionFields = 4 // fields in a snapshot record, including the section number
 
 // positions is sorted by server.
 type positions []position
@@ -57,7 +58,7 @@ func (ps positions) find(server session.Server) (int, bool) {
 	return slices.BinarySearchFunc(ps, server, func(p position, s session.Server) int { return cmp.Compare(p.server, s) })
 }
 
-// advance records next and reports true if it is later than the position of its server.
+// advance records next if it is later than the position of its server, and reports whether it was.
 func (ps *positions) advance(next position) bool {
 	i, found := ps.find(next.server)
 	if !found {

@@ -15,8 +15,9 @@ const (
 	// ZooKeeper's 32-bit counter.
 	SequenceGapMax = 1_000_000_000
 
-	// openZxidMax bounds the zxid that anyone may advance an open cluster to. Such a cluster may have no
-	// administrator, and must still be able to fail over with a wrong clock.
+	// openZxidMax is the highest zxid that a non-administrator may advance a cluster to if it
+	// requires no login. Such a cluster may have no administrator, and must still be able to fail
+	// over with a wrong clock.
 	openZxidMax = 8 * zxidEra
 )
 
@@ -24,8 +25,8 @@ const (
 // level 11.
 const forgottenMax = 4096
 
-// checkFence checks that caller may have the cluster's zxid advanced to z. Zxids beyond the current
-// era affect all tenants, because they are not exact as JSON numbers.
+// checkFence checks that caller may advance the cluster's zxid to z. Zxids beyond the current era
+// (see zxidEra) affect all tenants, because they are not exact as JSON numbers.
 func (s *State) checkFence(caller *access.Caller, path string, z znode.Zxid) *znode.Error {
 	switch {
 	case z > zxidMax/2:
@@ -36,9 +37,9 @@ func (s *State) checkFence(caller *access.Caller, path string, z znode.Zxid) *zn
 	return nil
 }
 
-// promote performs one step of a promotion. The first stops the mirror and advances the zxid as a
-// restore does, because the source may have issued fences that the mirror never saw. The subtree
-// becomes writable with the last.
+// promote performs one step of a promotion. The first step stops the mirror and advances the zxid
+// as a restore does, because the source may have issued fencing tokens that the mirror never saw.
+// The last step makes the subtree writable.
 func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
 	if m.Phase == wire.MirrorPromoted {
 		return nil
@@ -46,7 +47,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 	if err := s.checkStamps(txn, m, c); err != nil {
 		return err
 	}
-	var ranks znode.Zxid // the unused zxids that the stamps need below the fence
+	var ranks znode.Zxid // how many unused zxids the stamps need below the fence; see stampsOf
 	if c.Order != 0 {
 		ranks = c.Batch.Fence
 	}
@@ -63,7 +64,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 		return mirrorError(wire.CodeNotReached, m.Path, "the standby is resynchronizing and matches no state of its source")
 	default:
 		last := m.Fence
-		if m.Outgoing() { // the successor has continued after both clusters
+		if m.Outgoing() { // the successor's zxids are past those of both clusters
 			last = max(s.zxid, m.Successor.Zxid)
 		}
 		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(last, s.header.TimeMS))
@@ -73,7 +74,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 		if err := s.checkFence(txn.Caller, m.Path, txn.Zxid); err != nil {
 			return err
 		}
-		if m.Outgoing() { // it has none of its successor's writes
+		if m.Outgoing() { // this cluster has none of its successor's writes
 			m.Source, m.SourcePath = m.Successor.Cluster, m.Successor.Path
 			m.Checkpoint, m.SyncedMS = wire.Checkpoint{}, 0
 		}
@@ -96,8 +97,9 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 	return nil
 }
 
-// ResumeFloor returns the position before which a client's position for path may be another cluster's.
-// Clients fail over as a whole, so a promotion concerns all paths, or all of its namespace (H-2).
+// ResumeFloor returns the lowest zxid from which a client may resume on path; an earlier one may be
+// another cluster's. A client fails over with all its paths, so a promotion affects every path, or
+// every path in the promoted subtree's namespace (H-2).
 func (s *State) ResumeFloor(path string) (floor znode.Zxid) {
 	for i := range s.mirrors {
 		m := &s.mirrors[i]
@@ -111,8 +113,8 @@ func (s *State) ResumeFloor(path string) (floor znode.Zxid) {
 	return floor
 }
 
-// forgetMirror removes the record of a promoted mirror. The hash of its root remains, because a
-// supervisor may restart the mirror at any time.
+// forgetMirror removes the record of a promoted mirror. It keeps the hash of the root, so that a
+// mirror process that a supervisor restarts later is still rejected.
 func (s *State) forgetMirror(i int) {
 	if path := s.mirrors[i].Path; s.level >= LevelBreaks && !s.wasForgotten(path) {
 		s.forgotten = append(s.forgotten, fingerprintOf([]byte(path)))

@@ -75,8 +75,9 @@ func (s *State) readOnlyError(m *wire.MirrorState, path, detail string) *znode.E
 	return e
 }
 
-// promotionAdvice returns how to end a standby. Lower levels have recorded old, which suggests a
-// promotion, although that leaves a running source writable.
+// promotionAdvice returns advice on making a standby writable. Below levelReadOnly it returns old,
+// because recorded replies must not change. That text suggests a promotion, although a promotion
+// leaves a running source writable.
 func (s *State) promotionAdvice(old string) string {
 	if s.level < levelReadOnly {
 		return old
@@ -84,8 +85,9 @@ func (s *State) promotionAdvice(old string) string {
 	return "cox mirror switch makes a standby writable"
 }
 
-// Superseded returns the superseded subtree that contains path, or with below one that overlaps it. Such
-// a subtree receives no more changes, so it must not be served as current.
+// Superseded returns the superseded subtree that contains path, or nil. If below is set, a subtree
+// below path also counts. Such a subtree receives no more changes, so it must not be served as
+// current.
 func (s *State) Superseded(path string, below bool) *wire.MirrorState {
 	for i := range s.mirrors {
 		m := &s.mirrors[i]
@@ -96,8 +98,8 @@ func (s *State) Superseded(path string, below bool) *wire.MirrorState {
 	return nil
 }
 
-// vetoSuperseded rejects a write whose reads, conditions or failure would reveal a superseded subtree.
-// Holders may still delete their nodes.
+// vetoSuperseded rejects a write whose reads, conditions or failure would reveal the data in a
+// superseded subtree. Deletes are exempt, so that lock holders can still release their nodes.
 func (s *State) vetoSuperseded(id session.ID, req *wire.Request) *znode.Error {
 	if s.level < levelReadOnly || len(s.mirrors) == 0 {
 		return nil

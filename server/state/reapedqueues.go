@@ -17,7 +17,7 @@ const (
 	// own, so about 16,000 queues are remembered, in about 1 MB. It is part of feature level 14.
 	reapedPathsMax = 1 << 15
 
-	reapedFields = 3 // in a snapshot, including the section
+	reapedFields = 3 // fields in a snapshot record, including the section number
 )
 
 // reapedQueues remembers the paths of recently reaped queues, so that deleting one still succeeds
@@ -96,8 +96,8 @@ func (q *reapedQueues) decode(d *wire.Decoder) {
 	q.insert(generation, hash)
 }
 
-// recordReaped remembers n, which has just been reaped, if it may have held a queue's items. It also
-// remembers the containers above it, which may go for the same reason.
+// recordReaped remembers n, which has just been reaped, if it may have held a queue's items. It
+// also remembers the containers above it, which may be reaped next.
 func (s *State) recordReaped(n *znode.Node) {
 	if s.level != LevelRecipes || n.Created() == 0 || !layout.MayHoldItems(n.Path()) {
 		return
@@ -108,8 +108,9 @@ func (s *State) recordReaped(n *znode.Node) {
 	}
 }
 
-// deleteReaped is called when ops have failed with CodeNoNode. If a reaped queue was missing, it
-// applies them again, and lets them delete such queues. It returns the error that remains.
+// deleteReaped is called when ops have failed with CodeNoNode. If the missing node was a reaped
+// queue, it applies ops again, this time letting deletes of such queues succeed. It returns the
+// remaining error, if any.
 func (s *State) deleteReaped(txn znode.Txn, ops []znode.Op, failed *znode.Error) *znode.Error {
 	if txn.ZooKeeper || !s.reapedQueues.Contains(failed.Path) {
 		return failed

@@ -10,15 +10,15 @@ import (
 
 const (
 	serverFields    = 8
-	sessionFields   = 12 // and the name, if there is one
-	tombstoneFields = 7  // and the payer, if there is one
+	sessionFields   = 12 // plus one if the session has a name
+	tombstoneFields = 7  // plus one if the tombstone has a payer
 	identityFields  = 3
 	importedFields  = 4
 	observersFields = 3
 	keyFields       = 6
 )
 
-// appendServer appends a server's lease after its section.
+// appendServer appends the fields of a server's lease record, which follow the section number.
 func appendServer(dst []byte, r *session.ServerRecord) []byte {
 	dst = wire.AppendUint(dst, uint64(r.Server))
 	dst = wire.AppendUint(dst, uint64(r.Boot))
@@ -36,7 +36,7 @@ func decodeServer(d *wire.Decoder) session.ServerRecord {
 	}
 }
 
-// appendSession appends a session after its section.
+// appendSession appends the fields of a session record, which follow the section number.
 func appendSession(dst []byte, r *session.Record) []byte {
 	dst = wire.AppendUint(dst, uint64(r.ID))
 	dst = wire.AppendBytes(dst, r.Secret[:])
@@ -55,7 +55,7 @@ func appendSession(dst []byte, r *session.Record) []byte {
 	return dst
 }
 
-// decodeSession reads a session with that many fields.
+// decodeSession reads a session record that has the given number of fields.
 func decodeSession(d *wire.Decoder, fields int) session.Record {
 	r := session.Record{
 		ID: session.ID(d.Uint()), Secret: decodeSecret(d), TimeoutMS: d.Int(), Server: session.Server(d.Uint()), Boot: session.Boot(d.Uint()),
@@ -68,7 +68,7 @@ func decodeSession(d *wire.Decoder, fields int) session.Record {
 	return r
 }
 
-// appendTombstone appends a tombstone after its section.
+// appendTombstone appends the fields of a tombstone record, which follow the section number.
 func appendTombstone(dst []byte, g *session.Grave) []byte {
 	dst = wire.AppendUint(dst, uint64(g.ID))
 	dst = wire.AppendBytes(dst, g.Secret[:])

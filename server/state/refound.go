@@ -11,15 +11,15 @@ import (
 // ZxidGap is how far the log index of a restored cluster starts above the zxid of its data.
 const ZxidGap = 1 << 40
 
-// zxidMax is the highest zxid from which a cluster may go on. No cluster reaches it.
+// zxidMax is the highest zxid from which a cluster may continue. No cluster reaches it in practice.
 const zxidMax = 1 << 62
 
-// errZxidsUsedUp is returned by [State.Refound] for a zxid that no cluster reaches.
+// errZxidsUsedUp is returned by [State.Refound] if the zxid exceeds zxidMax.
 var errZxidsUsedUp = errors.New("its zxid is too high to be that of a cluster")
 
 // SkipCounters advances versions and sequence counters in the subtree at root by gap, at most
-// [SequenceGapMax], before [State.Refound] (H-4). A standby must equal its source, and so skips them at
-// its promotion.
+// [SequenceGapMax], before [State.Refound] (H-4). It leaves standbys unchanged: a standby must
+// equal its source, and its counters advance at its promotion.
 func (s *State) SkipCounters(root string, gap int64) {
 	if gap > 0 {
 		s.tree.SkipCounters(root, gap, func(path string) bool { return !access.Reserved(path) && s.readOnlyAt(path) == nil })

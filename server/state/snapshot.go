@@ -33,7 +33,7 @@ type Snapshot struct {
 	level      Level
 	cluster    ClusterID
 	clock      session.Clock
-	extraSlack session.Clock // beyond session.MaxStepMS
+	extraSlack session.Clock // clock slack beyond session.MaxStepMS
 	refills    session.Clock // State.refillsUntil
 	servers    []session.ServerRecord
 	sessions   []session.Record
@@ -284,7 +284,7 @@ func (n *Snapshot) copyShards(first int, shared Locker) (next int) {
 	return next
 }
 
-// prefetchNodes is how many small nodes stay in a core's first cache.
+// prefetchNodes is how many small nodes fit in a core's L1 cache.
 const prefetchNodes = 64
 
 // prefetch loads nodes into the CPU cache. They are scattered over the heap, and in such a short loop
@@ -358,11 +358,11 @@ var errNoTrailer = &Damaged{"its end is missing"}
 
 // restorer builds a state from the values of a snapshot.
 type restorer struct {
-	add func(znode.Record) error // takes each node
+	add func(znode.Record) error // called for each node
 
 	state      State
 	clock      session.Clock
-	extraSlack session.Clock // beyond session.MaxStepMS
+	extraSlack session.Clock // clock slack beyond session.MaxStepMS
 	servers    []session.ServerRecord
 	sessions   []session.Record
 	tombstones []session.Grave

@@ -36,8 +36,9 @@ func (s *State) checkStamps(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCo
 	return txn.ValidatePath(cmp.Or(b.To.Next, "/"))
 }
 
-// stampsOf moves the stamps of c to m's subtree, and their ranks to the zxids just below its fence.
-// Those are newer than the zxids of any node in either cluster (H-3).
+// stampsOf returns the stamps in c, with their paths rebased to m's subtree and their ranks
+// converted to the zxids just below m.Fence. Those zxids are newer than those of any node in either
+// cluster (H-3).
 func stampsOf(m *wire.MirrorState, c *wire.MirrorCommand) (stamps znode.Stamps) {
 	if c.Order == 0 {
 		return stamps

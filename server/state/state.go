@@ -27,8 +27,10 @@ type State struct {
 	positions positions
 	migration migration.State
 	mirrors   []wire.MirrorState
-	forgotten []fingerprint // the roots of promoted mirrors that have no record, oldest first
-	inherited keyTable      // the keys that mirrors have carried here
+	// forgotten holds the hashed roots of promoted mirrors whose records were removed, oldest
+	// first.
+	forgotten []fingerprint
+	inherited keyTable // idempotency keys that mirrors have copied from other clusters
 	etcd      etcdState
 	deletions deletions.Record // empty below LevelBreaks
 	heads     heads
@@ -41,14 +43,14 @@ type State struct {
 	refounding bool // between Refound and the first entry
 	omitsKeys  bool // see ListEtcdKeys
 
-	// The entry that is being applied, and memory that is reused.
+	// The entry that is being applied, and reusable buffers.
 	header   Header
 	capacity int64 // see [Batch.SetCapacity]
 	decoder  wire.Decoder
 	left     int    // number of commands that are not applied yet
-	reaped   string // the path that its latest Reap named
+	reaped   string // path of the entry's latest Reap command
 	request  wire.Request
-	body     wire.Decoder // for the request
+	body     wire.Decoder // decodes request
 	results  []znode.Result
 	changes  []znode.Change
 	effects  []Effect
@@ -56,7 +58,7 @@ type State struct {
 
 	replacedACLs []*znode.Node
 	replacedAt   znode.Zxid
-	reserved     znode.Zxid // see emptyRevision
+	reserved     znode.Zxid // zxid to reach by the end of the command; see emptyRevision
 }
 
 // Mark is the state's digest right after the cluster clock reached Clock. It must be the same on
@@ -89,7 +91,8 @@ func (s *State) Mark() Mark { return s.mark }
 // changed, as they were before it. Such changes fire no watches, so they are not among the effects.
 func (s *State) ReplacedACLs() []*znode.Node { return s.replacedACLs }
 
-// ReplacedAt returns the transaction of [State.ReplacedACLs]. An empty one may have followed it.
+// ReplacedAt returns the zxid of the transaction that changed the nodes in [State.ReplacedACLs]. It
+// may be below [State.Zxid], because an empty transaction may have followed.
 func (s *State) ReplacedAt() znode.Zxid { return s.replacedAt }
 
 // NeedsClock reports whether the cluster clock must run: there are sessions, containers, TTL nodes,

@@ -20,8 +20,9 @@ import (
 // write, and a session is disconnected and cannot attach again. Both then expire by the usual rules,
 // which already guarantee that their clients have given up.
 
-// switchOver applies a step whose sender has read the record at c.Path. Steps can arrive any time
-// later, so each applies only to that same record.
+// switchOver applies one step of a switch-over. Its sender has read the mirror record at c.Path. A
+// step can be delayed arbitrarily, so it applies only if the record's Settled zxid is still the one
+// that the sender read.
 func (s *State) switchOver(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 	i, found := s.findMirror(c.Path)
 	m := &wire.MirrorState{Path: c.Path, Phase: wire.MirrorPromoted}
@@ -38,7 +39,7 @@ func (s *State) switchOver(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 		return err
 	case c.Action == wire.MirrorThaw && m.Phase == wire.MirrorFrozen:
 		m.Phase, m.Successor, m.Revoked = wire.MirrorPromoted, wire.Successor{}, nil
-		if m.Source == (wire.Cluster{}) { // the freeze has added the record
+		if m.Source == (wire.Cluster{}) { // the record was created by the freeze
 			s.mirrors = slices.Delete(s.mirrors, i, i+1)
 		}
 		return nil
@@ -90,7 +91,8 @@ func (s *State) mayEvict(by, holder session.ID) bool {
 		namespace != "" && s.caller(by).AllowedThroughout(access.Admin, access.NamespacePath(namespace))
 }
 
-// expiresWithin returns the timeout or TTL of the holder of n, once the subtree at root is frozen.
+// expiresWithin returns how long the holder of n takes to expire once the subtree at root is
+// frozen: its session timeout or lease TTL, or math.MaxInt64 if it would not expire.
 func (s *State) expiresWithin(n *znode.Node, root string) (ms int64) {
 	if n.Lease() == 0 {
 		info, _ := s.sessions.Get(session.ID(n.Stat().Owner))
@@ -133,7 +135,8 @@ func evictedDetail(m *wire.MirrorState) string {
 	return "this session must expire, because its ephemeral nodes are in a subtree that is moving to " + m.Successor.Address
 }
 
-// supersedeFrozen is part of [State.Refound]. The switch-over may have finished after the backup.
+// supersedeFrozen marks frozen subtrees as superseded for [State.Refound], because the switch-over
+// may have finished after the backup.
 func (s *State) supersedeFrozen() {
 	for i := range s.mirrors {
 		if m := &s.mirrors[i]; m.Phase == wire.MirrorFrozen {

@@ -32,7 +32,8 @@ func (s *State) rotateToken(id session.ID, r *wire.Rotation) *znode.Error {
 	}
 	end := s.header.TimeMS + r.LifetimeMS
 	if _, member := s.callers.table.Home(user.Name); !member {
-		end = min(end, old.EndMS) // outside namespaces, an administrator's expiry is final
+		// Outside namespaces, users cannot extend the expiry that an administrator set.
+		end = min(end, old.EndMS)
 	}
 	if old.EndMS <= s.header.TimeMS {
 		return &znode.Error{Code: znode.CodeNoAuth, Detail: "the token has expired; an administrator can issue a new one"}
@@ -59,7 +60,8 @@ func (s *State) rotateToken(id session.ID, r *wire.Rotation) *znode.Error {
 }
 
 // tokenToRotate returns the newest secret of the token that was used to log in, or else of the
-// named one. A replaced secret may have leaked, so it cannot rotate.
+// named one. A login with an already replaced secret may not rotate the token, because that secret
+// may have leaked.
 func tokenToRotate(user access.UserRecord, credential, name string) (named access.Token, _ *znode.Error) {
 	for i, t := range user.Tokens {
 		switch own := t.Credential() == credential; {

@@ -12,7 +12,7 @@ type Fate uint8
 
 const (
 	Kept      Fate = iota
-	Withdrawn      // it has no effect
+	Withdrawn      // the command is replaced by one without effect
 	Refused        // a [Batch.Write] loses its body, fails with [wire.CodeForgotten], and consumes its number
 )
 

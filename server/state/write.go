@@ -14,14 +14,15 @@ import (
 // outcome is the result of an admitted write. If code is OK, its results are in State.results.
 type outcome struct {
 	code   wire.Code
-	failed *znode.Error // what was wrong
+	failed *znode.Error // details of the failure
 	unmet  int          // Txn: one more than the index of the first condition that did not hold; 0 if all held
 }
 
-// write applies a session's write under the sequence rule. For brief, see [Batch.WriteBrief].
+// write applies a session's write if its sequence number is the next one; see admit. For brief, see
+// [Batch.WriteBrief].
 func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool) {
 	if !s.serves() {
-		return // the freeze has closed its connection
+		return // the migration has closed the client's connection
 	}
 	req := &s.request
 	req.NoAccess, req.NoZooKeeper, req.NoIncr, req.ZooKeeper = s.level < LevelAccess, s.level < LevelZooKeeper, s.level < LevelIncr, brief
@@ -85,7 +86,8 @@ func (s *State) admit(id session.ID, seq, ack session.Seq, brief bool) bool {
 	switch {
 	case verdict == session.Apply:
 		return true
-	case brief && verdict == session.Replay: // the reply was not recorded, and has no waiter
+	case brief && verdict == session.Replay:
+		// A brief write has no full reply to replay, and no client is waiting for one.
 		s.repliedBriefly(id, outcome{code: wire.CodeForgotten})
 	case brief:
 		s.repliedBriefly(id, outcome{code: wire.Code(code)})
@@ -104,7 +106,8 @@ func (s *State) admit(id session.ID, seq, ack session.Seq, brief bool) bool {
 // close handles write seq, a session's request to close. The reply must precede Ended, which makes
 // the server close the connection.
 func (s *State) close(id session.ID, seq session.Seq, brief bool) {
-	s.outcome = wire.AppendOutcome(s.outcome[:0], wire.CloseSession, s.zxid+1, nil) // as long as a brief one
+	// This outcome has the same size as a brief one, so it is recorded for both kinds of client.
+	s.outcome = wire.AppendOutcome(s.outcome[:0], wire.CloseSession, s.zxid+1, nil)
 	reply := slices.Clone(s.outcome)
 	s.sessions.Record(id, seq, reply)
 	s.sessions.Close(id)
@@ -168,7 +171,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 		txn.Veto = directWriter{s, txn.Caller, s.UserOf(id), guard}
 	}
 	s.permitOpenQuotas(id, &txn)
-	if !txn.ZooKeeper { // its results are not retained
+	if !txn.ZooKeeper { // results of ZooKeeper writes are not retained
 		txn.ResultBytesMax = limit.bytes
 	}
 	if s.level >= LevelAccess {
@@ -242,19 +245,20 @@ func (s *State) choose(id session.ID, req *wire.Request, limit resultLimit) outc
 			failed.Index = i
 			return failure(failed)
 		}
-		if s.tree.Holds(&req.If[i]) != nil { // does not hold: after Validate there is no other error
+		// After Validate, any error means that the condition is false.
+		if s.tree.Holds(&req.If[i]) != nil {
 			branch, before, unmet = req.Else, before+len(req.Ops), i+1
 			break
 		}
 	}
 	if failed := s.operate(id, branch, limit); failed != nil {
-		failed.Index += before // counted through conditions and both branches
+		failed.Index += before // the index runs through the conditions and both branches
 		return failure(failed)
 	}
 	return outcome{unmet: unmet}
 }
 
-// kill ends another session, at an operator's request.
+// kill closes session target at the request of session by.
 func (s *State) kill(by, target session.ID) outcome {
 	if target == by {
 		return outcome{code: wire.CodeBadArguments, failed: &znode.Error{Detail: "a session does not kill itself: close it instead"}}

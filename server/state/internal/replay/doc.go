@@ -1,7 +1,8 @@
 // Package replay pins what Apply does at every feature level. It contains only tests.
 //
-// Replies are part of the state's digest, so every message, limit and condition in Apply is a stored
-// format. A server that applies an old log differently refuses its own data.
+// Replies are part of the state's digest, so every message, limit and condition in Apply is a
+// stored format. A server that applies an old log differently computes another digest, and refuses
+// to run on its own data.
 //
 // A scenario is a fixed series of log entries: scripted for messages and limits, and seeded for the
 // combinations of conditions. Its file in testdata was recorded from a release. It lists the messages
