@@ -11,8 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 )
 
-// subjectIDs returns the identities that a certificate proves: its subject as ZooKeeper writes it,
-// and, if that differs, as Go does, which is the form in ACLs written by earlier releases. Names
+// subjectIDs returns the identities that a certificate proves: its subject as ZooKeeper formats it
+// and, if that differs, as Go formats it. ACLs written by earlier releases use the Go form. Names
 // that an ACL cannot contain are omitted.
 func subjectIDs(cert *x509.Certificate) (ids []access.ID) {
 	var decoded pkix.RDNSequence
@@ -30,7 +30,8 @@ func subjectIDs(cert *x509.Certificate) (ids []access.ID) {
 	return slices.Compact(ids)
 }
 
-// attributeSET is a relative distinguished name. encoding/asn1 requires the suffix.
+// attributeSET is a relative distinguished name. encoding/asn1 decodes it as a SET because the type
+// name ends in SET.
 type attributeSET []struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue

@@ -1,27 +1,35 @@
-// Package login finds out who a client is: it checks passwords, tokens and client certificates.
+// Package login authenticates clients by password, token or client certificate.
 //
-//	Attempt ──▶ token ──▶ slowed down? ──▶ super user file ──▶ password seen before ──▶ one argon2id hash at a time ──▶ Identity
+//	Attempt ──▶ token ──▶ backoff ──▶ super user file ──▶ password cache ──▶ argon2id, one at a time ──▶ Identity
 //
 // # Passwords
 //
-// A password's hash is slow on purpose, so that a stolen one is of little use. Three things keep this from hurting the server:
+// Password hashing is deliberately slow, so that a stolen hash is of little use. Three measures
+// keep it from overloading the server:
 //
-//   - One password is hashed at a time, on one core. A few more wait, the others are told to try again.
-//   - A password that was right is remembered, as a hash with a key that only this process has. When hundreds of sessions come back at once
-//     after a failover, each user's password is hashed once.
-//   - After some wrong passwords for a user from one address, the next attempts of the two have to wait, each time for longer.
-//     Repeating one wrong password counts once. Tokens are never delayed: wrong ones are counted separately, and then refused unhashed.
+//   - One password is hashed at a time, on one core. A few more logins may queue; the rest are told
+//     to retry.
+//   - A correct password is cached as an HMAC under a per-process key. When hundreds of sessions
+//     reconnect at once after a failover, each user's password is hashed only once.
+//   - After several wrong passwords for one user from one address, further attempts for that user
+//     from that address are rejected for a growing backoff period. Repeating the same wrong
+//     password counts once. Valid tokens are never delayed. Wrong tokens are counted separately,
+//     and are rejected without hashing during their backoff.
 //
-// The answer and the time that it takes do not tell whether a user exists.
+// Neither the response nor its timing reveals whether a user exists.
 //
-// The delay begins after five distinct wrong passwords, at 1 s, and doubles up to a minute.
+// The backoff begins after more than five distinct wrong passwords, at 1 s, and doubles up to a
+// minute.
 //
 // # The super user
 //
-// A file on the server names a user who is an administrator there, with a password: see [Config]. So the first administrator is made, and
-// one who is lost is replaced. It is read at each login, and never logged or replicated.
+// A file on the server holds the name and password of a user who is an administrator on that
+// server; see [Config]. It serves to create the first administrator, or to replace one whose
+// credentials are lost. The file is read at each login, and its content is never logged or
+// replicated.
 //
 // # Concurrency
 //
-// A [Door] may be used by any goroutine. [Door.Identify] may wait for a few seconds, so its caller holds no lock.
+// A [Door] is safe for concurrent use. [Door.Identify] may block for a few seconds, so its caller
+// must not hold a lock.
 package login

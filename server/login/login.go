@@ -17,18 +17,20 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Config of a [Door].
+// Config configures a [Door].
 type Config struct {
-	// SuperUserFile has one line NAME:PASSWORD. Who logs in with them is an administrator. Only its owner may have access to the file
-	// (mode 0600), otherwise it is not used. It may be absent, and appear or change at any time.
+	// SuperUserFile names a file with one line, NAME:PASSWORD. A client that logs in with those
+	// credentials is an administrator. The file is ignored unless only its owner can access it
+	// (mode 0600); if root owns it, its group may also read it. It may be absent, and may appear or
+	// change at any time.
 	SuperUserFile string
 	// Now returns the time (default: time.Now).
 	Now func() time.Time
-	// Log receives what is wrong with the SuperUserFile.
+	// Log receives messages about the state of SuperUserFile.
 	Log zerolog.Logger
 }
 
-// Door is where clients log in.
+// A Door authenticates clients.
 type Door struct {
 	now       func() time.Time
 	super     superUser
@@ -38,7 +40,7 @@ type Door struct {
 	close     context.CancelFunc
 }
 
-// NewDoor returns a door, which is to be closed.
+// NewDoor returns a new Door. The caller must close it.
 func NewDoor(c Config) *Door {
 	if c.Now == nil {
 		c.Now = time.Now
@@ -46,14 +48,15 @@ func NewDoor(c Config) *Door {
 	d := &Door{now: c.Now, super: superUser{file: c.SuperUserFile, log: c.Log}}
 	d.closing, d.close = context.WithCancel(context.Background())
 	d.passwords.init(c.Now)
-	_, _ = d.super.read() // says at once what is wrong with it
+	_, _ = d.super.read() // log any problem with the file at startup
 	return d
 }
 
-// Close ends all waiting. Passwords that are not known are answered with Busy from then on.
+// Close aborts the logins that are queued for hashing. Afterwards, a password that is not cached
+// fails with Busy.
 func (d *Door) Close() { d.close() }
 
-// Knows reports whether there is a user with that name, or a super user. It checks no password.
+// Knows reports whether name is a user of the cluster or the super user. It checks no password.
 func (d *Door) Knows(name string, user func(string) (access.UserRecord, bool)) bool {
 	if _, known := user(name); known {
 		return true
@@ -63,24 +66,25 @@ func (d *Door) Knows(name string, user func(string) (access.UserRecord, bool)) b
 	return err == nil && super == name || exhausted(err)
 }
 
-// Attempt is what a client shows.
+// An Attempt holds the credentials that a client presents.
 type Attempt struct {
 	User        string
 	Secret      wire.Secret       // password or token
-	Certificate *x509.Certificate // verified; nil for none
-	Principal   string            // verified by SASL; empty for none
-	Addr        netip.Addr        // of the client; invalid if it has none
+	Certificate *x509.Certificate // already verified; nil if there is none
+	Principal   string            // already verified by SASL; empty if there is none
+	Addr        netip.Addr        // the client's address; invalid if it has none
 
 	staleTicket bool // Secret is known to be wrong, and is not a guess
 }
 
-// Cluster is what the cluster says about logins.
+// Cluster provides the cluster's replicated login settings and users.
 type Cluster struct {
-	Required bool                                        // clients without a user are turned away
-	User     func(name string) (access.UserRecord, bool) // returns a user, and whether there is one with that name
+	Required bool                                        // anonymous clients are rejected
+	User     func(name string) (access.UserRecord, bool) // looks up a user by name
 }
 
-// Identify returns who the client is. Errors are of type [*wire.Refusal]: AuthFailed, or Busy if the client may try again.
+// Identify authenticates a client and returns its identity. Errors are of type [*wire.Refusal],
+// with code AuthFailed, or Busy if the client may retry.
 func (d *Door) Identify(a Attempt, cluster Cluster) (access.Identity, error) {
 	proof, err := d.Authenticate(a, cluster)
 	proof.Credential = ""
@@ -94,7 +98,7 @@ func (d *Door) Authenticate(a Attempt, cluster Cluster) (Proof, error) {
 		a.Addr = a.Addr.Unmap().WithZone("")
 		who.IDs = append(who.IDs, access.ID{Scheme: access.IP, Name: a.Addr.String()})
 	}
-	named := "" // by the certificate
+	named := "" // the user named by the certificate or SASL principal
 	if a.Certificate != nil {
 		named, who.certificateExpiry = a.Certificate.Subject.CommonName, a.Certificate.NotAfter
 		who.IDs = append(who.IDs, subjectIDs(a.Certificate)...)
@@ -140,7 +144,7 @@ func cannotBe(user, named string) string {
 
 // checkSecret verifies a password or token and records in proof which one it was.
 func (d *Door) checkSecret(a Attempt, cluster Cluster, proof *Proof) error {
-	if access.CheckName(a.User) != nil { // before it is kept or logged anywhere
+	if access.CheckName(a.User) != nil { // validate the name before it is stored or logged
 		return refused("a password or token requires a user name")
 	}
 	if a.staleTicket {
@@ -155,7 +159,8 @@ func (d *Door) checkSecret(a Attempt, cluster Cluster, proof *Proof) error {
 	}
 	who := d.passwords.visitor(a)
 	if wait := d.passwords.mustWait(who); wait > 0 {
-		if tokentext.Matches(a.User, string(a.Secret)) { // only a refusal makes a client turn to its next token
+		// a client tries its next token only after AuthFailed, not after Busy.
+		if tokentext.Matches(a.User, string(a.Secret)) {
 			return wrongSecret(a.User)
 		}
 		return busy("too many failed logins for user %q from this address: try again in %v", a.User, wait)
@@ -193,10 +198,10 @@ func (d *Door) checkExpiry(user string, token *access.Token) error {
 	return nil
 }
 
-// tokenOf returns the token of a user that a secret is; nil if it is none.
+// tokenOf returns the token of u that matches secret, or nil.
 func tokenOf(u access.UserRecord, secret wire.Secret) (found *access.Token) {
 	hash := sha256.Sum256([]byte(secret))
-	for i := range u.Tokens { // all, so that the time does not tell which
+	for i := range u.Tokens { // compare all, so that timing does not reveal which one matched
 		if subtle.ConstantTimeCompare(u.Tokens[i].Hash[:], hash[:]) == 1 {
 			found = &u.Tokens[i]
 		}

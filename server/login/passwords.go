@@ -22,37 +22,40 @@ import (
 )
 
 const (
-	// queueMax is the largest number of different passwords that wait for their turn or are being hashed. At the usual cost that is
-	// about a second.
+	// queueMax is the maximum number of distinct passwords that are queued or being hashed. At the
+	// default cost, hashing that many takes about a second.
 	queueMax = 32
 
-	// waitMax is how long a client waits for its turn. It has to get its answer within the time of a handshake.
+	// waitMax is how long a password may be queued for hashing. The client must get its response
+	// within the handshake timeout.
 	waitMax = 2500 * time.Millisecond
 
-	// rememberedMax is the largest number of users whose password is remembered.
+	// rememberedMax is the maximum number of users whose correct password is cached.
 	rememberedMax = 100_000
 )
 
-// errCrowded is for a client whose turn does not come in time.
+// errCrowded is returned if the hashing queue is full or a password has waited for waitMax.
 var errCrowded = busy("too many concurrent logins; retry or try another server")
 
-// sum is a hash with the key of this process. Nobody else can compute it, or find a password by trying.
+// sum is an HMAC under a random per-process key. Without the key, it cannot be used to guess a
+// password.
 type sum [sha256.Size]byte
 
 // passwords checks passwords, one at a time.
 type passwords struct {
 	key  [32]byte
-	turn chan struct{} // capacity 1: who has put something in may hash
+	turn chan struct{} // capacity 1: semaphore held while hashing
 	rest time.Time     // when the next hash may begin; guarded by turn
 
-	mu       sync.Mutex
-	right    map[sum]sum    // the password that a user was last let in with, by user
-	wrong    map[sum]bool   // passwords known to be wrong, keyed like checking
-	checking map[sum]*check // by password, its hash and its user
+	mu    sync.Mutex
+	right map[sum]sum  // each user's last accepted password, keyed by user
+	wrong map[sum]bool // passwords known to be wrong, keyed like checking
+	// checking holds the checks in progress, keyed by the sum of user, stored hash and password.
+	checking map[sum]*check
 	slow     slowdown
 }
 
-// check is the check of one password, for which several clients may wait.
+// A check is a password verification in progress. Several clients may wait for its result.
 type check struct {
 	done  chan struct{} // closed when the fields below are set
 	right bool
@@ -60,13 +63,14 @@ type check struct {
 }
 
 func (p *passwords) init(now func() time.Time) {
-	rand.Read(p.key[:]) // never fails: crypto/rand ends the process instead
+	rand.Read(p.key[:]) // never returns an error: crypto/rand crashes instead
 	p.turn = make(chan struct{}, 1)
 	p.right, p.wrong, p.checking = map[sum]sum{}, map[sum]bool{}, map[sum]*check{}
 	p.slow.init(now)
 }
 
-// sumOf returns the hash of parts. Each is preceded by its length, so that no two lists have the same.
+// sumOf returns the HMAC of parts. Each part is prefixed with its length, so that different lists
+// never produce the same input.
 func (p *passwords) sumOf(parts ...string) (s sum) {
 	h := hmac.New(sha256.New, p.key[:])
 	var length [8]byte
@@ -79,14 +83,16 @@ func (p *passwords) sumOf(parts ...string) (s sum) {
 	return s
 }
 
-// visitor is a user, who may not exist, at an address.
+// A visitor identifies the source of a login attempt. user is the sum of the user name, which need
+// not exist, and place is the sum of that name and the client's address.
 type visitor struct{ user, place sum }
 
-// visitor returns who makes an attempt. The hosts of an IPv6 network of 64 bits are one, because anybody has so many.
+// visitor returns the source of a. All addresses in an IPv6 /64 network count as one, because a
+// single host usually controls the whole network.
 func (p *passwords) visitor(a Attempt) visitor {
 	place := a.Addr.String()
 	if a.Addr.Is6() {
-		network, _ := a.Addr.Prefix(64) // fails for more bits than an address has
+		network, _ := a.Addr.Prefix(64) // cannot fail for an IPv6 address
 		place = network.String()
 	}
 	if tokentext.Matches(a.User, string(a.Secret)) { // revoked tokens must not delay the user's password
@@ -102,15 +108,16 @@ func (p *passwords) mustWait(v visitor) time.Duration {
 	return p.slow.wait(v.place)
 }
 
-// forgive forgets the failures of a visitor who has logged in.
+// forgive resets the backoff of a visitor after a successful login.
 func (p *passwords) forgive(v visitor) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.slow.forget(v.place)
 }
 
-// check reports whether a password has the hash phc; an empty one stands for a user who does not exist or has no password, and takes as
-// long. It returns Busy if there is no turn in time.
+// check reports whether password matches the stored hash phc. An empty phc stands for a user who
+// does not exist or has no password, and takes just as long to check. check fails with Busy if the
+// password cannot be hashed in time.
 func (p *passwords) check(ctx context.Context, v visitor, phc string, password wire.Secret) (bool, error) {
 	s := p.sumOf(string(v.user[:]), phc, string(password))
 	p.mu.Lock()
@@ -125,11 +132,12 @@ func (p *passwords) check(ctx context.Context, v visitor, phc string, password w
 	}
 	if c := p.checking[s]; c != nil {
 		p.mu.Unlock()
-		<-c.done // ends in time, since its own client does not wait for longer than waitMax
+		<-c.done // bounded: the login that started the check queues for at most waitMax
 		return c.right, c.err
 	}
-	// It counts as failed until it was right: many attempts at the same time are no way around the waiting.
-	// That includes attempts rejected for overload, which were compared with remembered passwords.
+	// Count the attempt as a failure until it succeeds, so that concurrent attempts cannot bypass
+	// the backoff. Attempts rejected for overload count too, because they were compared with the
+	// cached password above.
 	p.slow.attempted(v.place, s)
 	if len(p.checking) >= queueMax {
 		p.mu.Unlock()
@@ -155,7 +163,7 @@ func (p *passwords) check(ctx context.Context, v visitor, phc string, password w
 		if len(p.right) >= rememberedMax {
 			clear(p.right)
 		}
-		p.right[v.user] = s // in place of the one from before the user's record has changed
+		p.right[v.user] = s // replaces any entry for an earlier password
 		p.slow.forget(v.place)
 	}
 	return c.right, c.err
@@ -183,17 +191,19 @@ func (p *passwords) hash(ctx context.Context, phc string, password wire.Secret) 
 	}
 	begun := time.Now()
 	right = k.is(password)
-	p.rest = time.Now().Add(time.Since(begun) / 4) // so that a core is enough for the connections of those who try, too
+	// Pause for a quarter of the hashing time, to leave CPU time for connections even on one core.
+	p.rest = time.Now().Add(time.Since(begun) / 4)
 	return right && err == nil, nil
 }
 
-// kept is what is kept of a password.
+// kept is a stored argon2id password hash with its parameters.
 type kept struct {
 	memory, times uint32
 	salt, hash    []byte
 }
 
-// nobodys has the usual cost. No password has this hash.
+// nobodys is a dummy hash with the default cost, for users who do not exist or have no password. No
+// password matches it.
 var nobodys = kept{memory: 19456, times: 2, salt: make([]byte, 16), hash: make([]byte, 32)}
 
 func (k *kept) is(password wire.Secret) bool {
@@ -208,7 +218,7 @@ func parsePHC(phc string) (k kept, err error) {
 		return k, err
 	}
 	k.memory, k.times = h.MemoryKiB, h.Passes
-	decode := func(text string) ([]byte, error) { // some programs write the padding
+	decode := func(text string) ([]byte, error) { // some tools pad the base64 text
 		return base64.RawStdEncoding.DecodeString(strings.TrimRight(text, "="))
 	}
 	if k.salt, err = decode(h.Salt); err != nil {

@@ -11,7 +11,7 @@ import (
 type Proof struct {
 	access.Identity
 
-	superLine         sum       // of the super user file, if Super
+	superLine         sum       // sum of the super user file's line, if Super
 	certificateExpiry time.Time // zero without a client certificate
 }
 

@@ -6,24 +6,24 @@ import (
 )
 
 const (
-	freeFailures = 5                // that nobody has to wait for: people mistype
-	firstWait    = time.Second      // after one more; each further one doubles it
+	freeFailures = 5                // failures allowed without a delay, since people mistype
+	firstWait    = time.Second      // delay after the next failure; each further one doubles it
 	longestWait  = time.Minute      //
-	forgetAfter  = 10 * time.Minute // without another failure
-	slowedMax    = 10_000           // users and addresses that are kept; the oldest make room
+	forgetAfter  = 10 * time.Minute // time without a failure after which the count resets
+	slowedMax    = 10_000           // maximum tracked (user, address) pairs; the oldest are evicted
 )
 
-// slowdown makes those wait who have failed.
+// slowdown tracks failed logins per user and address, and imposes an exponential backoff.
 type slowdown struct {
 	now     func() time.Time
-	entries map[sum]*list.Element // of *failures
-	oldest  list.List             // by their last failure
+	entries map[sum]*list.Element // each element holds a *failures
+	oldest  list.List             // ordered by last failure, oldest first
 }
 
 type failures struct {
 	place  sum
 	number int
-	latest sum // password of the last attempt
+	latest sum // sum of the password in the last attempt
 	last   time.Time
 }
 
@@ -45,10 +45,11 @@ func (s *slowdown) wait(place sum) time.Duration {
 	if wait <= 0 {
 		return 0
 	}
-	return (wait + time.Second - 1).Truncate(time.Second) // as people are told
+	// Round up to whole seconds for the error message.
+	return (wait + time.Second - 1).Truncate(time.Second)
 }
 
-// waitAfter returns the time between a failure and the next attempt.
+// waitAfter returns the backoff after the given number of failures.
 func waitAfter(failures int) time.Duration {
 	if failures <= freeFailures {
 		return 0

@@ -16,16 +16,16 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
-// superFileMax is the largest size of the file: a client cannot send a longer password.
+// superFileMax is the maximum size of the super user file. A client cannot send a longer password.
 const superFileMax = 4 << 10
 
-// superUser is the administrator whom a file on this server names.
+// superUser reads the file that defines this server's super user.
 type superUser struct {
-	file string // empty: there is none
+	file string // empty if no file is configured
 	log  zerolog.Logger
 
 	mu   sync.Mutex
-	said string // what was last logged about the file
+	said string // the last message logged about the file
 }
 
 // exhausted reports whether err is a temporary resource shortage, which says nothing about the file.
@@ -33,7 +33,8 @@ func exhausted(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
 }
 
-// read returns the line of the file, and logs it once if it cannot be used.
+// read returns the file's NAME:PASSWORD line. It logs whether the file is usable whenever that
+// changes.
 func (u *superUser) read() (string, error) {
 	if u.file == "" {
 		return "", fs.ErrNotExist
@@ -59,8 +60,8 @@ func (u *superUser) read() (string, error) {
 	return line, err
 }
 
-// missed notes that a user whom the cluster does not know cannot log in. Without a file that may be the administrator in the files of the other
-// servers, which is logged once.
+// missed is called when a login fails because the user is unknown. If this server has no super user
+// file, it logs a hint once, because the user may be the other servers' super user.
 func (u *superUser) missed() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -71,8 +72,8 @@ func (u *superUser) missed() {
 	}
 }
 
-// CheckSuperUserFile returns why nobody can log in with [Config].SuperUserFile at this moment; nil: its user can. One that is absent is
-// [fs.ErrNotExist].
+// CheckSuperUserFile returns an error if the named file cannot currently be used as
+// [Config].SuperUserFile. The error wraps [fs.ErrNotExist] if the file is absent.
 func CheckSuperUserFile(name string) error {
 	if _, err := readSuperUser(name); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
@@ -80,9 +81,10 @@ func CheckSuperUserFile(name string) error {
 	return nil
 }
 
-// readSuperUser returns NAME:PASSWORD. Errors have nothing of what the file says.
+// readSuperUser returns the NAME:PASSWORD line in the named file. Its errors never include the
+// file's content.
 func readSuperUser(name string) (string, error) {
-	info, err := os.Stat(name) // opening something else, such as a pipe, may wait for ever
+	info, err := os.Stat(name) // stat first: opening a pipe could block forever
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("it does not exist (%w)", fs.ErrNotExist)
 	}
@@ -97,7 +99,7 @@ func readSuperUser(name string) (string, error) {
 		return "", err
 	}
 	defer file.Close()
-	if info, err = file.Stat(); err != nil { // of the file that is read
+	if info, err = file.Stat(); err != nil { // check the file that was actually opened
 		return "", err
 	}
 	if mode := info.Mode().Perm(); mode&0o077 != 0 && !(mode&0o077 == 0o040 && ownedByRoot(info)) {
@@ -110,13 +112,15 @@ func readSuperUser(name string) (string, error) {
 	return parseSuperUser(string(content))
 }
 
-// ownedByRoot reports whether root has made the file. Its group may read it then: so Kubernetes gives secrets to a server that is not root.
+// ownedByRoot reports whether root owns the file. Such a file may be group-readable, because that
+// is how Kubernetes provides secrets to a process that is not root.
 func ownedByRoot(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && stat.Uid == 0
 }
 
-// parseSuperUser reads one line NAME:PASSWORD, with what editors put around it.
+// parseSuperUser extracts the NAME:PASSWORD line, ignoring a byte order mark and surrounding blank
+// lines.
 func parseSuperUser(content string) (string, error) {
 	if len(content) > superFileMax {
 		return "", fmt.Errorf("it is larger than %d bytes", superFileMax)
@@ -132,7 +136,8 @@ func parseSuperUser(content string) (string, error) {
 		return "", errors.New("it must contain one line, NAME:PASSWORD, in UTF-8")
 	case !ok || password == "":
 		return "", errors.New("it must contain a line NAME:PASSWORD")
-	case access.CheckName(name) != nil: // whose text has the name, which may be a part of the password
+	case access.CheckName(name) != nil:
+		// Do not return CheckName's error: it quotes the name, which may be part of the password.
 		return "", errors.New("the name in NAME:PASSWORD may contain only letters, digits and -_.@+")
 	}
 	return line, nil

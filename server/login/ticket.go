@@ -39,20 +39,22 @@ func seal(user, secret, verifier string) string {
 // malformed, forged or revoked yields a wrong secret. Only the super user's ticket can be derived
 // from a guessed password, so only it counts towards the login backoff, once however often it is sent.
 //
-// Unless ok is set, the caller may first wait for newer users and open the ticket again. It is
-// always set for the super user's name, because that wait would reveal a wrong guess without
-// counting it.
+// If ok is false, the caller may wait for its replica to catch up on user changes and open the
+// ticket again. ok is always true for the super user's name, because that wait would reveal a wrong
+// guess without counting it.
 func (d *Door) OpenTicket(ticket string, cluster Cluster) (a Attempt, ok bool) {
 	dot := strings.LastIndexByte(ticket, '.')
 	wrong := d.passwords.sumOf("ticket", ticket)
 	a = Attempt{User: ticket[:max(dot, 0)], Secret: wire.Secret(wrong[:])}
-	sealed, _ := base64.RawURLEncoding.DecodeString(ticket[dot+1:]) // a prefix does not open
+	// Ignore decoding errors: a partly decoded ticket fails to decrypt below.
+	sealed, _ := base64.RawURLEncoding.DecodeString(ticket[dot+1:])
 	record, _ := cluster.User(a.User)
 	line, _ := d.super.read() // empty after an error
 	verifiers := []string{record.Password}
 	if password, super := strings.CutPrefix(line, a.User+":"); super {
 		ok = true
-		// Decrypting it would let the length of a forged secret show in the time taken.
+		// Compare sealed tickets: decrypting would leak the length of a forged secret through
+		// timing.
 		if hmac.Equal([]byte(ticket), []byte(seal(a.User, password, line))) {
 			a.Secret = wire.Secret(password)
 		}

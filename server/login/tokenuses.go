@@ -17,11 +17,11 @@ type TokenUse struct {
 	User string
 	Hash [32]byte // see [access.Token]
 	Last time.Time
-	Name string // of the token
+	Name string // the token's name
 }
 
 type tokenUses struct {
-	mu     sync.Mutex // a leaf
+	mu     sync.Mutex // no other lock is acquired while it is held
 	byHash map[[32]byte]TokenUse
 }
 
