@@ -14,8 +14,8 @@ import (
 // to their product. A one-shot watch costs one append; it counts against the limits until its event
 // is taken.
 //
-// A response, or an event that is not from Fire, must follow the events that were postponed for its
-// watcher until then. A watch that is removed still gets those.
+// A response, or an event that does not come from Fire, must be sent after the events already
+// postponed for its watcher. A watch that is removed still gets its postponed events.
 type Backlog[W comparable] struct {
 	// Postpone makes Fire postpone all events. Otherwise it postpones those that would overtake a
 	// watcher's postponed events.
@@ -23,8 +23,8 @@ type Backlog[W comparable] struct {
 
 	queues  map[*audience[W]]*eventQueue[W]
 	cursors map[W]*position[W]
-	turns   []W // the watchers whose position is listed
-	paused  int // watchers
+	turns   []W // round-robin queue for Next: the watchers whose position is listed
+	paused  int // number of paused watchers
 	weight  int
 	bytes   int
 }
@@ -39,10 +39,10 @@ type position[W comparable] struct {
 type eventQueue[W comparable] struct {
 	audience  *audience[W]
 	last      *queuedEvent
-	total     size                  // of all events that were added
+	total     size                  // total size of all events ever added
 	behind    readers               // watches that have a cursor
-	wantsStat bool                  // one of them has asked for the stat
-	current   []*persistentWatch[W] // the others
+	wantsStat bool                  // some watch with a cursor has requested the stat
+	current   []*persistentWatch[W] // watches that are caught up, and so have no cursor
 }
 
 // size is the memory of events. Their values are kept only for the watches that want data.
@@ -65,12 +65,12 @@ type queuedEvent struct {
 	change znode.Change
 	next   *queuedEvent
 
-	parent *znode.Node // whose ACL governs a postponed ChildrenChanged
+	parent *znode.Node // for a ChildrenChanged event, the node whose ACL governs it
 
-	stat *znode.Stat // of a node whose value was dropped, for the watches that want only that
+	stat *znode.Stat // stat of a node whose data was dropped, for watches that want only the stat
 
-	offset  size    // its queue's total before it
-	readers readers // that have yet to pass it
+	offset  size    // the queue's total size before this event
+	readers readers // cursors that have not passed this event yet
 }
 
 // trim drops the nodes that e's remaining readers do not need, which could otherwise retain large
@@ -81,7 +81,7 @@ func (e *queuedEvent) trim(wantsStat bool) {
 	switch {
 	case e.kind == wire.EventChildrenChanged:
 		n = nil
-		if c.NewParent != nil { // the tree may have lost it by the time of delivery
+		if c.NewParent != nil { // the parent may be deleted before delivery
 			e.parent = c.NewParent.Outline()
 		}
 	case c.New != nil && (e.readers.data > 0 || wantsStat && len(n.Data()) == 0):
@@ -228,7 +228,7 @@ func (b *Backlog[W]) positionOf(w W) *position[W] {
 	return p
 }
 
-// list makes Next visit w, unless it is paused.
+// list queues w for [Backlog.Next], unless it is paused.
 func (b *Backlog[W]) list(w W, p *position[W]) {
 	if !p.listed && !p.paused {
 		p.listed = true
@@ -236,8 +236,8 @@ func (b *Backlog[W]) list(w W, p *position[W]) {
 	}
 }
 
-// Pause postpones all further events of w, and makes [Backlog.Next] skip it. It is for a watcher
-// whose events the caller takes at a pace of its own.
+// Pause postpones all further events of w, and makes [Backlog.Next] skip it. The caller can then
+// take w's events at its own pace.
 func (b *Backlog[W]) Pause(w W) {
 	if p := b.positionOf(w); !p.paused {
 		p.paused = true
@@ -266,7 +266,8 @@ func (b *Backlog[W]) join(a *audience[W], s *persistentWatch[W]) {
 	if q == nil {
 		return
 	}
-	if len(q.current) >= 2*len(*a) { // watches come and go while a slow watcher keeps the queue
+	// Drop removed watches, which pile up while a slow watcher keeps the queue alive.
+	if len(q.current) >= 2*len(*a) {
 		q.current = slices.DeleteFunc(q.current, func(s *persistentWatch[W]) bool { return s.removed })
 	}
 	q.current = append(q.current, s)
@@ -311,7 +312,8 @@ func (b *Backlog[W]) Oldest(w W) (znode.Zxid, bool) {
 	return b.cursors[w].cursors[0].event.zxid, true
 }
 
-// Next returns the watchers that have events, each in turn, or false if there is none.
+// Next returns the next watcher that has postponed events, in round-robin order, or false if there
+// is none.
 func (b *Backlog[W]) Next() (w W, ok bool) {
 	for len(b.turns) > 0 {
 		w, b.turns = b.turns[0], b.turns[1:]
@@ -383,7 +385,8 @@ func (b *Backlog[W]) advance(h *cursors[W]) {
 	heap.Pop(h)
 }
 
-// pass frees what the other readers of c's event do not need.
+// pass records that c has passed its event, and frees what the event's remaining readers do not
+// need.
 func (b *Backlog[W]) pass(c *cursor[W]) {
 	e, size := c.event, c.event.size()
 	b.weight -= e.weight(e.readers)

@@ -5,10 +5,12 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// breaksMax bounds the breaks that a ring tells apart. Beyond it, the oldest applies to all paths.
+// breaksMax bounds the breaks that a ring tracks separately. Beyond it, the oldest applies to all
+// paths.
 const breaksMax = 256
 
-// A historyBreak separates a subtree's history from positions that may be another cluster's (H-2).
+// A historyBreak records that in the subtree at root, zxids before first may come from another
+// cluster, as after a restore or failover (H-2).
 type historyBreak struct {
 	root  string
 	first znode.Zxid

@@ -15,9 +15,9 @@ type Lookup func(path string) (znode.Stat, bool)
 
 // List holds the one-shot watches that a client had when it disconnected.
 type List struct {
-	Data  []string // read with Get, or with Exists while the node was there
-	Exist []string // read with Exists while the node was absent
-	Child []string // read with Children
+	Data  []string // watches set by Get, or by Exists on an existing node
+	Exist []string // watches set by Exists on an absent node
+	Child []string // watches set by Children
 
 	// History, if set, supplies the first event that each watch has missed, as far as it reaches
 	// back. It must be as new as the state.
@@ -132,7 +132,7 @@ func (t *Table[W]) resync(root string, since, zxid znode.Zxid, before, now Looku
 		w    W
 		path string
 	}
-	deleted := map[target]struct{}{} // as in CatchUp
+	deleted := map[target]struct{}{} // one Deleted event serves both kinds of watches
 	for _, m := range all {
 		t.change++
 		k := key{m.kind, m.event.Path}

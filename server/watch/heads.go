@@ -16,8 +16,8 @@ const headsBytesMax = 4 * keyspace.HeadBytesMax
 // headers name that revision until the next such transaction, and clients watch from it, inclusive.
 // It therefore stays until the next one is evicted.
 type heads struct {
-	byDir map[string]head // by the parent of the keys
-	floor znode.Zxid      // the other keyspaces have no later evicted change
+	byDir map[string]head // keyed by the keyspace's key directory
+	floor znode.Zxid      // keyspaces that are not in byDir have no later evicted change
 	bytes int
 }
 
@@ -27,7 +27,7 @@ type head struct {
 	bytes   int
 }
 
-// add takes the next evicted change.
+// add records the next evicted change.
 func (h *heads) add(e *entry) {
 	if dir, ok := e.deletedKeyspace(); ok {
 		h.drop(dir)

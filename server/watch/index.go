@@ -12,7 +12,7 @@ import (
 
 // index finds the watches that match a change.
 type index[W comparable] struct {
-	paths map[string]*pathWatches[W] // none is empty
+	paths map[string]*pathWatches[W] // paths without watches are removed
 
 	// Number of recursive watches at each depth. Ancestor lookups skip depths without any.
 	recursive [znode.MaxDepth + 1]int
@@ -31,18 +31,18 @@ type audience[W comparable] []*persistentWatch[W]
 // persistentWatch is one persistent watch, of either mode.
 type persistentWatch[W comparable] struct {
 	w            W
-	spec         wire.WatchSpec // Since: changes up to this zxid were delivered, or are not wanted
+	spec         wire.WatchSpec // changes up to spec.Since were delivered or are not wanted
 	replay       *Replay[W]     // delivers missed events; nil once the watch is live
 	removed      bool           // gets no more events, even if a replay still refers to it
-	removedAfter uint64         // the last change before that: see Notification.Change
-	position     int            // in the list of its path, once it is live
+	removedAfter uint64         // last Notification.Change before the removal
+	position     int            // index in its audience, once it is live
 }
 
-// delivery is one event for one persistent watch: of the current change, or a gap.
+// delivery is one event for one persistent watch: an event for the current change, or a gap.
 type delivery[W comparable] struct {
 	watch *persistentWatch[W]
 	event wire.EventType
-	from  znode.Zxid // of a gap
+	from  znode.Zxid // for a gap, the zxid at which it starts
 }
 
 func newIndex[W comparable]() index[W] {

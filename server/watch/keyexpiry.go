@@ -6,8 +6,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// expirySteps is how many parts of the age limit the archives tell apart. A change can outlast the
-// limit by one part. A time in each change would take memory from servers that have no limit.
+// expirySteps sets the granularity of the archives' age limit: a change can outlast the limit by
+// 1/expirySteps of it. Storing a time in each change would cost memory even on servers that have no
+// limit.
 const expirySteps = 1000
 
 // keyExpiry records when the archived changes were made.

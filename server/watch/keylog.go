@@ -12,7 +12,7 @@ import (
 // older ones are archived: the ring has evicted them. The others are recent, and share their nodes
 // with the ring.
 type keyLog struct {
-	dir       string // the parent of the keys
+	dir       string // the keyspace's key directory
 	floor     znode.Zxid
 	compacted znode.Zxid // clients can no longer ask for earlier revisions
 
@@ -20,13 +20,13 @@ type keyLog struct {
 	base               int // position of the first change of pages[0]
 	first, recent, end int // the positions [first, recent) are archived, and [recent, end) recent
 
-	archivedBytes, recentBytes int64 // the weights of those changes
+	archivedBytes, recentBytes int64 // total weights of the archived and of the recent changes
 	rank                       int   // index in keyLogs.bySize
 }
 
 type keyChange struct {
 	zxid     znode.Zxid
-	old, new *znode.Node // as in an entry
+	old, new *znode.Node // nil before a create or after a delete; never both
 }
 
 func (c *keyChange) entry() entry {
@@ -36,7 +36,7 @@ func (c *keyChange) entry() entry {
 // weight returns the bytes that c retains once it is archived.
 func (c *keyChange) weight() int64 { return keyChangeBytes + versionsWeight(c.old, c.new) }
 
-// at returns the change at a position that is held.
+// at returns the change at a position in [first, end).
 func (l *keyLog) at(position int) *keyChange {
 	i := position - l.base
 	return &l.pages[i/keyPageLen][i%keyPageLen]

@@ -19,7 +19,7 @@ type keyLogs struct {
 	floor  znode.Zxid // keyspaces without a log have no later change
 	expiry *keyExpiry // nil unless the archives have an age limit
 
-	archivedBytes int64 // of all logs
+	archivedBytes int64 // total over all logs
 	recentChanges int
 }
 
@@ -108,7 +108,7 @@ func (k *keyLogs) edit(log *keyLog, f func()) {
 	heap.Fix(&k.bySize, log.rank)
 }
 
-// add takes a change that enters the ring.
+// add records a change that enters the ring.
 func (k *keyLogs) add(e *entry) {
 	if k.byDir == nil || e.aclOnly() {
 		return
@@ -134,7 +134,7 @@ func (k *keyLogs) compact(dir string, revision znode.Zxid) {
 	}
 }
 
-// archive takes a change that leaves the ring.
+// archive handles a change that leaves the ring. It keeps a change to a key, unless expired is set.
 func (k *keyLogs) archive(e *entry, expired bool) {
 	if len(k.byDir) == 0 {
 		return
@@ -156,8 +156,9 @@ func (k *keyLogs) archive(e *entry, expired bool) {
 // shrink drops the oldest transaction of the largest archive, and reports whether it did. It
 // refuses while all archives and that keyspace's recent changes fit in the reserved bytes.
 //
-// Counting the recent changes lets a busy keyspace fill the whole ring, from which other protocols
-// and mirrors can read them too. Choosing the largest archive protects quiet keyspaces from it.
+// Counting the recent changes lets a busy keyspace fill the whole ring, where mirrors and other
+// protocols can read them too. Choosing the largest archive keeps a busy keyspace from displacing
+// quiet ones.
 func (k *keyLogs) shrink(reserved int64) bool {
 	if k.archivedBytes == 0 {
 		return false

@@ -36,7 +36,8 @@ const (
 	// a microsecond each, that takes about a millisecond.
 	DropWatchesMax = 1024
 
-	// The memory of watches without their paths. TestChargesFollowTheHeap checks these.
+	// The memory that a watch uses, excluding its path. TestChargesFollowTheHeap checks these
+	// values.
 	oneShotBytes    = 96  // a slot in two maps
 	watcherSetBytes = 272 // the one-shot watchers of one path and kind
 	persistentBytes = 192

@@ -16,18 +16,21 @@ type Loader struct {
 	nowMS    int64
 	capacity int64
 
-	breaks  []historyBreak
-	chunks  []*[chunkLen]entry     // newest first, each filled from its end
-	free    uint64                 // entries at the start of the last chunk
-	earlier map[string]*znode.Node // by path: the version before the oldest entry, if there is one
-	floor   znode.Zxid             // of the saved history
-	cut     znode.Zxid             // the newest transaction that does not fit or link; only heads are kept from there
-	ended   bool                   // the ring's end was read
-	done    bool
+	breaks []historyBreak
+	chunks []*[chunkLen]entry // newest first; each chunk is filled from its end
+	free   uint64             // unused entries at the start of the last chunk
+	// earlier maps a path to the node's version before its oldest loaded change, if it existed.
+	earlier map[string]*znode.Node
+	floor   znode.Zxid // floor of the saved history
+	// cut is the newest transaction that did not fit or could not be linked. At and below it, only
+	// heads are kept.
+	cut   znode.Zxid
+	ended bool // the savedEnd value has been read
+	done  bool
 
-	heads    heads              // at floor
-	cutHeads map[string]cutHead // by the parent of the keys
-	keys     *keyLoader         // nil unless they are included
+	heads    heads              // the saved heads, as of floor
+	cutHeads map[string]cutHead // keyed by the keyspace's key directory
+	keys     *keyLoader         // nil unless IncludeKeys was called
 }
 
 // NewLoader returns a loader for the history of tree, which is at zxid, of up to maxBytes.
@@ -109,7 +112,7 @@ func (l *Loader) change(d *wire.Decoder) {
 	l.rewind(&e)
 }
 
-// rewind makes the old version of e the one that the node's next older change must lead to.
+// rewind records e's old version as the result of the node's next older change.
 func (l *Loader) rewind(e *entry) {
 	if e.old != nil {
 		l.earlier[e.path] = e.old
@@ -118,8 +121,8 @@ func (l *Loader) rewind(e *entry) {
 	}
 }
 
-// link sets the nodes of e. It returns false if the later versions do not continue e, as after an
-// import.
+// link sets e.old and e.new, sharing nodes with the later versions where possible. It returns false
+// if the node's later version does not follow from e, as after an import.
 func (l *Loader) link(e *entry, before, after *znode.Record) bool {
 	if after == nil {
 		e.old = l.detacher.Version(*before, nil)
@@ -175,7 +178,7 @@ func (r *Ring) Load(l *Loader) {
 	for _, chunk := range slices.Backward(l.chunks) {
 		for _, e := range chunk {
 			switch {
-			case e.zxid <= l.floor: // which includes the free entries
+			case e.zxid <= l.floor: // this also skips the unused entries
 			case e.zxid <= l.cut:
 				r.heads.add(&e)
 			default:

@@ -32,7 +32,8 @@ func (l List) replay(since znode.Zxid, lookup Lookup) (missed []Notification, re
 	data := selectPaths(l.Data, dataChanged, lookup)
 	child := selectPaths(l.Child, childrenChanged, lookup)
 	exist := selectPaths(l.Exist, childrenChanged, func(path string) (znode.Stat, bool) {
-		return lookup(nodepath.Parent(path)) // a short-lived node leaves no other trace
+		// A node that was created and deleted shows only in its parent's pzxid.
+		return lookup(nodepath.Parent(path))
 	})
 
 	// fire reports e once, even if it fires two kinds of watches on path (W-4).

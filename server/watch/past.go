@@ -14,7 +14,7 @@ type Past struct {
 	nodes []pastNode // in the order of znode.ComparePaths
 }
 
-// pastNode is a node as it was.
+// pastNode is the earlier version of a node.
 type pastNode struct {
 	path string
 	node *znode.Node // nil if it was absent
@@ -70,7 +70,7 @@ func (r *Ring) Past(tree *znode.Tree, root string, asOf, now znode.Zxid) (*Past,
 type listing struct {
 	later            *znode.Node // the node after the changes
 	created, deleted int64
-	pzxid            znode.Zxid // before the changes
+	pzxid            znode.Zxid // the node's pzxid before the changes
 }
 
 func (l *listing) undo(t znode.ChangeType, pzxid znode.Zxid) {

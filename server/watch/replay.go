@@ -23,18 +23,18 @@ type Replay[W comparable] struct {
 	left    int                   // watches that have not been removed
 
 	started bool     // the fields below are set
-	index   index[W] // of watches[:joined]
+	index   index[W] // index of watches[:joined]
 	joined  int
-	broken  uint64     // the ring's, when the scan began
-	next    uint64     // position in the ring of the next change to look at
+	broken  uint64     // Ring.broken when the scan began
+	next    uint64     // ring position of the next change to scan
 	done    znode.Zxid // all events up to this zxid were delivered
 
-	zxid       znode.Zxid    // of the current change, or of the gaps
+	zxid       znode.Zxid    // zxid of the current change, or at which the gaps end
 	change     znode.Change  // the current change
-	number     uint64        // of the current change, or of the gaps: see Notification.Change
+	number     uint64        // Notification.Change for the current change or the gaps
 	whole      bool          // the change is the last in its transaction
 	deliveries []delivery[W] // events of the current change, or gaps
-	delivered  int           // how many of them were delivered
+	delivered  int           // how many deliveries are done
 }
 
 // Begin adds persistent watches for w; [Table.Step] catches them up and makes them live. They count
@@ -102,7 +102,8 @@ func (t *Table[W]) Step(r *Replay[W], ring *Ring, now znode.Zxid, room int, deli
 		if room = r.deliver(room, deliver); r.delivered < len(r.deliveries) {
 			return false
 		}
-		// Restarting within a transaction would repeat events for the watches that the break spares.
+		// Restart only between transactions, or watches that the break does not affect would get
+		// events twice.
 		if r.broken != ring.broken && (r.whole || r.change.Path == "") {
 			t.restart(r, ring, now)
 			continue
@@ -133,7 +134,7 @@ func (t *Table[W]) restart(r *Replay[W], ring *Ring, now znode.Zxid) {
 	t.change++
 	r.number, r.broken = t.change, ring.broken
 	for _, d := range r.deliveries[r.delivered:] {
-		if d.event == wire.EventGap { // or the gap would be lost
+		if d.event == wire.EventGap { // rewind, so that the undelivered gap is not lost
 			d.watch.spec.Since = d.from
 		}
 	}

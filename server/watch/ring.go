@@ -28,7 +28,7 @@ type Ring struct {
 	first, end uint64           // the positions that are held: [first, end)
 
 	floor  znode.Zxid // all later transactions are held
-	newest znode.Zxid // of what was appended
+	newest znode.Zxid // zxid of the latest appended transaction
 	bytes  int64
 
 	// evicted holds the newest evicted change of each namespace, by [slotOf], so that a busy team
@@ -40,7 +40,7 @@ type Ring struct {
 	restricted restrictedChanges
 
 	breaks []historyBreak // oldest first
-	broken uint64         // calls of Break
+	broken uint64         // counts breaks, so that a scan can detect a new one
 }
 
 const namespaceSlots = 1024
@@ -80,7 +80,7 @@ type entry struct {
 	atMS     int64 // when it was appended
 	path     string
 	old, new *znode.Node // nil before a create or after a delete; never both
-	pzxid    znode.Zxid  // of the parent before a create or delete
+	pzxid    znode.Zxid  // the parent's pzxid before a create or delete
 }
 
 // aclOnly reports whether the entry was added by [Ring.AppendACLs].
@@ -218,7 +218,7 @@ func (r *Ring) Trim(nowMS int64) {
 // Reset empties the ring after the state has jumped to zxid, as with a snapshot.
 func (r *Ring) Reset(zxid znode.Zxid) {
 	r.chunks, r.spare = nil, nil
-	r.end++ // the changes in between count as one that was evicted
+	r.end++ // count the skipped changes as one evicted change
 	r.first, r.base = r.end, r.end
 	r.floor, r.newest, r.bytes = zxid, zxid, 0
 	r.heads = heads{floor: zxid}
@@ -245,7 +245,8 @@ func (r *Ring) push(e entry) {
 	r.bytes += e.weight()
 	r.restricted.add(&e)
 	r.keys.add(&e)
-	if dir, ok := e.deletedKeyspace(); ok { // a later namespace of that name must not inherit its past
+	// A later namespace of that name must not inherit its history.
+	if dir, ok := e.deletedKeyspace(); ok {
 		r.heads.drop(dir)
 		r.keys.remove(dir, e.zxid)
 	}
@@ -326,7 +327,7 @@ func (r *Ring) PzxidAtFloor(n *znode.Node) znode.Zxid {
 	return stat.Pzxid
 }
 
-// at returns the change at a position that is held.
+// at returns the change at a position in [first, end).
 func (r *Ring) at(position uint64) *entry {
 	i := position - r.base
 	return &r.chunks[i/chunkLen][i%chunkLen]

@@ -15,14 +15,15 @@ import (
 //	[4, zxid, old, new]              a change of a head, with all data; see [Saver.IncludeHeads]
 //	[3, floor, floor of the heads]   the end; the last field is absent unless heads are included
 //
-// [Saver.IncludeKeys] adds these after the end, where releases up to 0.8.0 stop reading. The first
-// is in the same block as the end.
+// [Saver.IncludeKeys] adds the following values after the end value, where releases up to 0.8.0
+// stop reading. The first of them is in the same block as the end value.
 //
 //	[5, floor, keyspaces]            the start; floor applies to the keyspaces that do not follow
 //	[6, zxid, old, new]              a keyspace's next older change to a key
 //	[7, parent of the keys, floor]   the end of that keyspace
 //
-// A new version lacks its data, which the next old version or the tree has.
+// A change's new version is saved without its data, which the loader takes from the old version of
+// the node's next change, or from the tree.
 const (
 	savedBreak = iota + 1
 	savedChange
@@ -45,16 +46,16 @@ const savedChangesMax = 1 << 16
 type Saver struct {
 	ring   *Ring
 	breaks []historyBreak
-	broken uint64 // the ring's
+	broken uint64 // Ring.broken when saving began
 	next   uint64 // the position after the next change to save
 	zxid   znode.Zxid
 	nowMS  int64
-	space  int64 // bytes left for changes
-	count  int64 // changes left
+	space  int64 // remaining byte budget for changes
+	count  int64 // remaining number of changes that may be saved
 
-	heads *headSaver // nil unless they are included
-	keys  *keySaver  // likewise
-	ended bool       // only keys remain
+	heads *headSaver // nil unless IncludeHeads was called
+	keys  *keySaver  // nil unless IncludeKeys was called and the ring retains keys
+	ended bool       // the ring has been saved; only keys remain
 }
 
 // MarkCompaction does nothing.

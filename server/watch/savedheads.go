@@ -18,7 +18,7 @@ type headSaver struct {
 	next  uint64 // the position of the next change to add to heads
 
 	found   bool
-	floor   znode.Zxid // of the saved history, once found
+	floor   znode.Zxid // floor of the saved history, once found is set
 	entries []entry    // still to be encoded
 }
 
@@ -74,7 +74,7 @@ func (l *Loader) headChange(d *wire.Decoder) {
 		if r == nil || d.Err() != nil {
 			continue
 		}
-		current := l.tree.Get(r.Path) // its ACL also protects earlier versions
+		current := l.tree.Get(r.Path) // the current node's ACL also protects its earlier versions
 		if current != nil && current.Stat().Czxid != r.Czxid {
 			current = nil
 		}

@@ -23,12 +23,12 @@ type keySaver struct {
 type keyCursor struct {
 	log   *keyLog
 	next  int   // the position after the next change to save
-	bytes int64 // of its saved changes, including those of the ring
+	bytes int64 // size of the log's saved changes, including those saved with the ring
 }
 
-// IncludeKeys also saves what [Ring.RetainKeys] keeps. The keyspaces share another [Saver.Limit], and
-// their changes in the saved ring count against it. Call it after Limit, under the same lock as
-// [Ring.Save].
+// IncludeKeys also saves what [Ring.RetainKeys] keeps. The keyspaces share a second budget of the
+// size set by [Saver.Limit], and their changes in the saved ring count against it. Call it after
+// Limit, under the same lock as [Ring.Save].
 func (s *Saver) IncludeKeys() {
 	if !s.ring.RetainsKeys() {
 		return
@@ -87,15 +87,15 @@ type keyLoader struct {
 	byDir    map[string]*loadedKeys
 	capacity int64
 
-	started bool // the history has the output of a keySaver
+	started bool // the savedKeys value has been read
 	floor   znode.Zxid
 	pending uint64 // keyspaces still to be read
 }
 
 type loadedKeys struct {
 	changes []keyChange // newest first
-	floor   znode.Zxid  // 0 until a change is missing
-	listed  bool        // the saved ring had a log for them
+	floor   znode.Zxid  // 0 until a change cannot be loaded
+	listed  bool        // the saved history has a log for this keyspace
 }
 
 // IncludeKeys also loads what [Saver.IncludeKeys] has saved. Call it before [Loader.Add].
@@ -133,7 +133,7 @@ func (k *keyLoader) add(list *loadedKeys, e *entry, linked bool) {
 	list.changes = append(list.changes, c)
 }
 
-// olderKeyChange takes a change that the ring will not hold.
+// olderKeyChange loads a change that the ring will not hold, if it belongs in a key log.
 func (l *Loader) olderKeyChange(e *entry, before, after *znode.Record) {
 	if list := l.keys.continuedBy(e); list != nil {
 		l.keys.add(list, e, l.link(e, before, after))

@@ -29,9 +29,10 @@ type Table[W comparable] struct {
 	// GroupOf, if set, returns a watcher's group or nil. It is called when watches are added.
 	GroupOf func(W) *Group
 
-	// Charge, if set, is told how much memory a watcher's watches take, before they are added and
-	// after they are removed. An error prevents the addition, and is returned. One watcher of each
-	// path pays for what they share, so removing a watch can also raise another watcher's charge.
+	// Charge, if set, is called with the total memory of a watcher's watches, before watches are
+	// added and after they are removed. An error prevents the addition, and is returned. One
+	// watcher of each path is charged for the set of watchers that they share, so removing a watch
+	// can also raise another watcher's charge.
 	Charge func(w W, bytes int) error
 
 	// Backlog holds the events that Fire has postponed.
@@ -45,9 +46,11 @@ type Table[W comparable] struct {
 
 // owned holds one watcher's watches.
 type owned[W comparable] struct {
-	keys map[key]bool                         // true if this watcher pays for the set of watchers
-	sets int                                  // for which it pays
-	ids  map[wire.WatchID]*persistentWatch[W] // also those that are not live yet
+	// keys holds the one-shot watches. A value is true if this watcher is charged for the path's
+	// set of watchers.
+	keys map[key]bool
+	sets int                                  // number of watcher sets charged to this watcher
+	ids  map[wire.WatchID]*persistentWatch[W] // includes watches that are not live yet
 	Account
 }
 
@@ -182,7 +185,7 @@ func (t *Table[W]) Remove(w W, kind wire.WatchKind, path string) bool {
 	return true
 }
 
-// passOn makes any one of the remaining watchers pay for their set.
+// passOn charges the set of watchers to an arbitrary remaining member.
 func (t *Table[W]) passOn(k key, watchers map[W]struct{}) {
 	for w := range watchers {
 		heir := t.owned[w]

@@ -2,10 +2,10 @@ package watch
 
 import "cmp"
 
-// Terms say under which limits a call adds watches.
+// Terms are the limits under which an [Adder] adds watches.
 type Terms struct {
 	Group  *Group // may be nil
-	Exempt bool   // from [Table].Max and the group's limit
+	Exempt bool   // exempt from [Table].Max and the group's limit
 
 	// Deprecated: Guest is ignored.
 	Guest bool
