@@ -21,32 +21,33 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Times and sizes of the HTTP server.
+// Timeouts and size limits of the HTTP server.
 const (
 	headerTimeout  = 5 * time.Second
 	requestTimeout = 10 * time.Second
 	idleTimeout    = time.Minute
 	headerBytesMax = 3*znode.MaxLongPathBytes + 8<<10 // the console escapes paths in URLs
-	// changeTimeout is for one change of the members or of the leader. It is many times longer than an election.
+	// changeTimeout bounds one membership change or leadership transfer. It is many times longer
+	// than an election.
 	changeTimeout = 30 * time.Second
 )
 
-// Listener serves the state of one server.
+// Listener serves one server's admin endpoints.
 type Listener struct {
 	http  http.Server
-	serve atomic.Value  // of handler: the current one
+	serve atomic.Value  // holds the current handler
 	extra http.ServeMux // see Handle
 	addr  net.Addr
 	certs clientcerts.HTTP
 	ended chan struct{}
-	err   error // of Serve; valid when ended is closed
+	err   error // the error from Serve; valid once ended is closed
 }
 
 // handler wraps http.Handlers, because an atomic.Value needs one concrete type.
 type handler struct{ http.Handler }
 
-// Listen serves the state of s on addr (host:port; port 0 picks a free one). With a nil s the server counts as starting, alive but not
-// ready, until [Listener.Started] is called.
+// Listen serves the status of s on addr (host:port; port 0 picks a free one). If s is nil, the
+// server is reported as starting, alive but not ready, until [Listener.Started] is called.
 func Listen(addr string, s *server.Server) (*Listener, error) {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -59,17 +60,19 @@ func Listen(addr string, s *server.Server) (*Listener, error) {
 	return start(listener, Handler(s)), nil
 }
 
-// startingText is said of a server that starts, unless it has said what it waits for.
+// startingText is the response for a starting server until [Listener.Waiting] supplies a more
+// specific one.
 const startingText = "the server is starting: a first start waits for all other members, or, with --join, until it is added; see the server log"
 
-// Waiting has the listener answer what a server that is starting waits for. It must not be called after [Listener.Started] and its like.
+// Waiting sets the response that explains what the starting server is waiting for. It must not be
+// called after [Listener.Started], [Listener.Control] or their variants.
 func (l *Listener) Waiting(what string) { l.serve.Store(handler{starting(what)}) }
 
 // Started serves the state of s from now on.
 func (l *Listener) Started(s *server.Server) { l.StartedWith(s, nil) }
 
-// StartedWith serves the state of s from now on, and below [ConsolePaths] the console, which decides itself whom it answers. A browser that asks
-// for no path is sent there.
+// StartedWith is like Started, and also serves console under [ConsolePaths]. The console does its
+// own authentication. A browser that requests the root path is redirected to it.
 func (l *Listener) StartedWith(s *server.Server, console http.Handler) {
 	l.certs.Report(s.ClientCertificates())
 	mux := condition(s)
@@ -87,12 +90,12 @@ func (l *Listener) StartedWith(s *server.Server, console http.Handler) {
 	})})
 }
 
-// asksForPage reports whether a browser asks for no path.
+// asksForPage reports whether r is a browser's request for the root path.
 func asksForPage(r *http.Request) bool {
 	return r.URL.Path == "/" && strings.Contains(r.Header.Get("Accept"), "text/html")
 }
 
-// ConsolePaths are where the console and its requests are.
+// ConsolePaths are the path prefixes of the console and its API.
 var ConsolePaths = []string{"/console/", "/v1/"}
 
 func start(listener net.Listener, h http.Handler) *Listener {
@@ -135,17 +138,18 @@ func (l *Listener) run(listener net.Listener) {
 	}()
 }
 
-// Addr returns the address of the listener, with the port that was picked.
+// Addr returns the listener's address, including the actual port.
 func (l *Listener) Addr() string { return l.addr.String() }
 
-// Close stops listening and waits for current requests, until ctx ends. It also returns an error that has ended the listener before.
+// Close stops listening and waits for active requests until ctx is done. It also returns any error
+// that stopped the listener earlier.
 func (l *Listener) Close(ctx context.Context) error {
 	err := l.http.Shutdown(ctx)
 	<-l.ended
 	return errors.Join(l.err, err)
 }
 
-// Handler serves the state of s. It changes nothing.
+// Handler returns a read-only handler that serves the status of s.
 func Handler(s *server.Server) http.Handler { return condition(s) }
 
 func condition(s *server.Server) *http.ServeMux {
@@ -201,7 +205,7 @@ func listCommands(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// problems lists what is wrong with a server, a line each.
+// problems formats a server's problems, one per line.
 func problems(st server.Status) string {
 	var lines strings.Builder
 	for _, p := range st.Problems {
@@ -210,7 +214,8 @@ func problems(st server.Status) string {
 	return lines.String()
 }
 
-// starting answers every request for a server that is starting with what it waits for.
+// starting returns the handler for a starting server. It serves liveness probes, and responds to
+// other requests with 503 and what, the reason for the wait.
 func starting(what string) http.Handler {
 	mux := alive()
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { notReady(w, what) })
@@ -221,7 +226,7 @@ func starting(what string) http.Handler {
 	return mux
 }
 
-// alive serves the paths that a server answers from its start.
+// alive returns a mux with the paths that are served even while the server is starting.
 func alive() *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { reply(w, "alive\n") })
@@ -244,12 +249,13 @@ func notReady(w http.ResponseWriter, why string) {
 	http.Error(w, strings.TrimSuffix("not ready: "+why, "\n"), http.StatusServiceUnavailable)
 }
 
-func reply(w io.Writer, text string) { _, _ = io.WriteString(w, text) } // fails only if the client has gone
+// reply writes text to w. It ignores the error, which means that the client has disconnected.
+func reply(w io.Writer, text string) { _, _ = io.WriteString(w, text) }
 
 func replyJSON(w http.ResponseWriter, code int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
-	_ = e.Encode(v) // fails only if the client has gone
+	_ = e.Encode(v) // fails only if the client has disconnected
 }

@@ -7,16 +7,17 @@ import (
 	"github.com/coxswain-io/coxswain/server"
 )
 
-// backupStallMax is how long the reader of a backup may take for one write, which has up to 256 KiB. A server keeps old versions of nodes
-// while it writes a backup.
+// backupStallMax is the timeout for each write of a backup, of up to 256 KiB, to the client. A
+// stalled backup must be aborted because the server keeps old versions of nodes until it ends.
 const backupStallMax = time.Minute
 
-// backupHandler answers with a backup. If the backup fails before its first byte, the answer is a [Failure]. If it fails later, the
-// connection ends without the end of the backup.
+// backupHandler streams a backup. If the backup fails before its first byte, the response is a
+// [Failure]. If it fails later, the connection is aborted, which leaves the backup truncated.
 func backupHandler(s *server.Server) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		out := &backupWriter{w: w, control: http.NewResponseController(w)}
-		err := out.control.SetReadDeadline(time.Time{}) // the limit for a request would end its context
+		// The request's read timeout would cancel its context.
+		err := out.control.SetReadDeadline(time.Time{})
 		if err == nil {
 			err = s.Backup(r.Context(), out)
 		}
@@ -30,7 +31,8 @@ func backupHandler(s *server.Server) http.HandlerFunc {
 	}
 }
 
-// backupWriter gives each write its own time, because a backup may take longer than any other answer.
+// backupWriter renews the write deadline for each write, because a backup may take longer than the
+// server's write timeout.
 type backupWriter struct {
 	w       http.ResponseWriter
 	control *http.ResponseController

@@ -1,5 +1,6 @@
-// Package admin serves the state of one server over HTTP, for probes, Prometheus and people. On a unix socket in the data directory it
-// also changes the members and the leader of the cluster.
+// Package admin serves a server's status over HTTP, for health probes, Prometheus and operators. On
+// a unix socket in the data directory, it also serves requests that change the cluster's membership
+// and leader.
 //
 //	                              TCP, loopback    admin.sock in the data directory, mode 0600
 //	GET  /                             x                x      a list of these paths
@@ -18,23 +19,24 @@
 //	POST /transfer-leader?to=                           x      server.TransferLeader
 //	GET  /members/levels                                x      server.Levels as JSON
 //	POST /members/level?to=                             x      server.RaiseLevel
-//	POST /reload                                        x      the server reads its settings again: Reloaded as JSON
+//	POST /reload                                        x      reloads the server's settings: Reloaded as JSON
 //	/debug/pprof/                                       x      profiles, which coxswain serve adds with Listener.Handle
 //
-// A POST is answered with the new server.Status (200), or with {"error": "…"}: 400 for a bad request, 409 if the change is refused,
-// 503 if it was not complete after half a minute; it may still happen then.
+// A POST returns the new server.Status (200), or {"error": "…"} with status 400 for a bad request,
+// 409 if the change is refused, or 503 if it is not complete after 30 seconds. After a 503 the
+// change may still happen.
 //
 // # Invariants
 //
-//   - Requests over TCP change nothing, but for those of the console.
-//   - No request header is trusted. The permissions of the socket decide who may change something.
+//   - Requests over TCP are read-only, except for the console's.
+//   - No request header is trusted. The socket's file permissions decide who may make changes.
 //
 // # Concurrency
 //
-// A Listener has one goroutine, besides those that net/http has for the connections. Close waits for it.
+// A Listener runs one goroutine, besides net/http's per-connection goroutines. Close waits for it.
 //
-// # What it does not do
+// # Limitations
 //
-// It does not authenticate, so the default address is on loopback. If the path of the data directory is too
-// long for a unix socket, there is no socket.
+// The package does not authenticate users, so the default address is on loopback. If the data
+// directory's path is too long for a unix socket, there is no socket.
 package admin

@@ -37,9 +37,11 @@ func SocketPath(dataDir string) (string, error) {
 	return path, nil
 }
 
-// ListenSocket serves [ControlHandler] on a unix socket in the data directory, which only the user of the server can open. s must be
-// running on that directory: ListenSocket removes the socket of an earlier process. reload answers POST /reload; nil: nobody does. With a
-// nil s the server counts as starting, and has locked the directory, until [Listener.Control] is called.
+// ListenSocket serves [ControlHandler] on a unix socket in the data directory, which only the
+// server's user can open. s must be running on that directory, because ListenSocket removes any
+// socket left by an earlier process. reload handles POST /reload; if it is nil, that path is not
+// served. If s is nil, the caller must have locked the directory, and the server is reported as
+// starting until [Listener.Control] is called.
 func ListenSocket(dataDir string, s *server.Server, reload func() (Reloaded, error)) (*Listener, error) {
 	path, err := SocketPath(dataDir)
 	if err != nil {
@@ -52,7 +54,7 @@ func ListenSocket(dataDir string, s *server.Server, reload func() (Reloaded, err
 	if err != nil {
 		return nil, fmt.Errorf("admin socket: %w", err)
 	}
-	// Before this, the umask and the permissions of the directory protect the socket.
+	// Until this call, the umask and the directory's permissions protect the socket.
 	if err := os.Chmod(path, 0o600); err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
@@ -62,7 +64,7 @@ func ListenSocket(dataDir string, s *server.Server, reload func() (Reloaded, err
 	return start(listener, controlled(s, reload)), nil
 }
 
-// Control serves [ControlHandler] on a socket from now on. reload is that of [ListenSocket].
+// Control serves [ControlHandler] on a socket from now on. reload is as in [ListenSocket].
 func (l *Listener) Control(s *server.Server, reload func() (Reloaded, error)) {
 	l.serve.Store(handler{controlled(s, reload)})
 }
@@ -88,20 +90,21 @@ func controlled(s *server.Server, reload func() (Reloaded, error)) *http.ServeMu
 	return mux
 }
 
-// Reloaded says what a server has done with its changed settings.
+// Reloaded is the result of reloading a server's settings.
 type Reloaded struct {
-	Changed []string `json:"changed"` // settings that have an effect already
-	Restart []string `json:"restart"` // settings that will have one after a restart
-	TLS     bool     `json:"tls"`     // the TLS files were read again
+	Changed []string `json:"changed"` // changed settings that have taken effect
+	Restart []string `json:"restart"` // changed settings that need a restart
+	TLS     bool     `json:"tls"`     // the TLS files were reloaded
 }
 
-// Failure is the JSON answer to a change that has failed or is not complete.
+// Failure is the JSON response to a change that failed or timed out.
 type Failure struct {
 	Error string `json:"error"`
 }
 
-// ControlHandler serves the state of s, backups of it, and changes to the members and the leader of its cluster. It checks no
-// permissions, so serve it only on a protected socket. A change is answered with the new status of the server.
+// ControlHandler serves the status and backups of s, and changes to its cluster's membership and
+// leader. It checks no permissions, so serve it only on a protected socket. A successful change
+// returns the server's new status.
 func ControlHandler(s *server.Server) *http.ServeMux {
 	mux := condition(s)
 	mux.HandleFunc("GET /backup", backupHandler(s))
@@ -118,7 +121,7 @@ func ControlHandler(s *server.Server) *http.ServeMux {
 	return mux
 }
 
-// badRequest is a request that makes no sense.
+// badRequest is the error for a malformed request.
 type badRequest struct{ error }
 
 func number(r *http.Request, name string) (uint64, error) {
@@ -130,8 +133,9 @@ func number(r *http.Request, name string) (uint64, error) {
 	return n, nil
 }
 
-// change answers 200 with the status, 400 for a request that makes no sense, 503 when time ran out, 409 when the server refuses. do gets the
-// number with the given name, and addr, from the request.
+// change returns a handler that calls do with the numeric query parameter name and the parameter
+// addr. It responds with 200 and the server's status on success, 400 for a malformed request, 503
+// on a timeout, and 409 if the server refuses.
 func change(s *server.Server, name string, do func(ctx context.Context, n uint64, addr string) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)

@@ -18,10 +18,11 @@ import (
 	"github.com/coxswain-io/coxswain/server"
 )
 
-// openPaths are for probes, which have no certificate.
+// openPaths need no client certificate, because health probes have none.
 var openPaths = []string{"/livez", "/healthz", "/readyz"}
 
-// ListenTLS is [Listen] by HTTPS. If config verifies the certificates of clients, everything but the paths for probes needs one.
+// ListenTLS is like [Listen], but serves HTTPS. If config verifies client certificates, all paths
+// require one, except for the health probes and the console.
 func ListenTLS(addr string, s *server.Server, config *tls.Config) (*Listener, error) {
 	return listenTLS(addr, s, config, false)
 }
@@ -53,7 +54,8 @@ func listenTLS(addr string, s *server.Server, config *tls.Config, plaintext bool
 	return l, nil
 }
 
-// certified refuses requests without a verified certificate, except those of probes.
+// certified rejects requests without a verified client certificate, except for health probes and
+// the console.
 func certified(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if len(r.TLS.VerifiedChains) == 0 && !slices.Contains(openPaths, r.URL.Path) && !ofConsole(r) {
@@ -64,12 +66,13 @@ func certified(h http.Handler) http.Handler {
 	})
 }
 
-// ofConsole reports whether a request is for the console, where a login is as good as a certificate.
+// ofConsole reports whether r is for the console, which accepts a login instead of a certificate.
 func ofConsole(r *http.Request) bool {
 	return asksForPage(r) || slices.ContainsFunc(ConsolePaths, func(below string) bool { return strings.HasPrefix(r.URL.Path, below) })
 }
 
-// withoutHandshakes drops the lines about failed handshakes, of which anybody can cause any number.
+// withoutHandshakes drops log lines about failed TLS handshakes, with which any client could flood
+// the log.
 type withoutHandshakes struct{ io.Writer }
 
 func (w withoutHandshakes) Write(p []byte) (int, error) {
