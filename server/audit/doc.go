@@ -1,19 +1,21 @@
-// Package audit keeps a file of who has changed what.
+// Package audit writes a log file that records who changed what.
 //
 //	Apply ── Answered ──┐
 //	                    ├──▶ queue ──▶ one goroutine ──▶ FILE, FILE.1, … FILE.5
 //	handshake ─ Login ──┘
 //
-// Each line is a JSON object: time, user, session and address of a client, operation, path, result, and the zxid of a change. A
-// transaction has a line for each of its operations. There are no data, passwords or tokens in it.
+// Each line is a JSON object with the time, the client's user, session and address, the operation,
+// path and result, and the zxid of a change. A transaction has a line for each operation that
+// writes. The log contains no node data, passwords or tokens.
 //
-// Nobody waits for the file. While it cannot be written, the lines are kept in memory and written later, up to a limit; then they are
-// counted. [Config.Changed] lets the server turn clients away meanwhile.
+// Logging never blocks on the file. While the file cannot be written, records are queued in memory
+// up to a limit; beyond it they are dropped and counted. [Config.Changed] lets the server reject
+// clients meanwhile.
 //
-// A server writes the changes that its own clients have asked for, so all servers need the log. When a process is killed, the lines of its
-// last moment can be missing.
+// A server logs only the changes that its own clients requested, so every server needs an audit
+// log. If a process is killed, its last lines may be lost.
 //
 // # Concurrency
 //
-// A [Log] may be used by any goroutine. It has one of its own, which Close waits for.
+// A [Log] is safe for concurrent use. It runs one goroutine, which Close waits for.
 package audit

@@ -10,24 +10,24 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// keep is the number of earlier files.
+// keep is the number of rotated files to keep.
 const keep = 5
 
-// file is the newest file of the log.
+// file is the current log file.
 type file struct {
 	name string
-	size int64 // at which the next one begins
+	size int64 // size in bytes at which the file is rotated
 	log  zerolog.Logger
 
-	open    *os.File // nil: it is opened before the next write
-	written int64    // bytes of it
-	stuck   bool     // the last attempt to begin a new file has failed
+	open    *os.File // if nil, the file is opened before the next write
+	written int64    // current size of the file
+	stuck   bool     // the last rotation failed
 }
 
-// write writes lines at the end of the file, and returns how many bytes were written.
+// write appends lines to the file, and returns how many bytes were written.
 func (f *file) write(lines []byte) (int, error) {
 	if f.open != nil && f.moved() {
-		f.open.Close() // all is written; its error changes nothing
+		f.open.Close() // nothing is buffered, so the error does not matter
 		f.open = nil
 	}
 	if f.open == nil {
@@ -48,7 +48,7 @@ func (f *file) write(lines []byte) (int, error) {
 	return n, err
 }
 
-// moved reports whether somebody else, such as logrotate, has moved or deleted the file.
+// moved reports whether another program, such as logrotate, has moved or deleted the file.
 func (f *file) moved() bool {
 	ours, err := f.open.Stat()
 	if err != nil {
@@ -58,7 +58,8 @@ func (f *file) moved() bool {
 	return err != nil || !os.SameFile(ours, there)
 }
 
-// CheckFile returns why the log of [Config].File cannot be written; nil: it can. It changes nothing.
+// CheckFile returns an error if the named file cannot be written as [Config].File. It leaves the
+// file and its directory unchanged.
 func CheckFile(name string) error {
 	_, err := os.Stat(name)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -70,20 +71,23 @@ func CheckFile(name string) error {
 	}
 	try, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".check-")
 	if err != nil {
-		return fmt.Errorf("%s cannot be created: %w", name, errors.Unwrap(err)) // without the temporary name
+		// Unwrap to omit the temporary name.
+		return fmt.Errorf("%s cannot be created: %w", name, errors.Unwrap(err))
 	}
 	return errors.Join(try.Close(), os.Remove(try.Name()))
 }
 
-// openRegular opens a file to append to it. flags are added.
+// openRegular opens a regular file for appending, with the given additional flags.
 func openRegular(name string, flags int) (*os.File, error) {
-	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // opening a pipe may wait for ever
+	// Opening a pipe could block forever.
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", name)
 	}
 	return os.OpenFile(name, os.O_RDWR|os.O_APPEND|flags, 0o600)
 }
 
-// append opens the file to append to it. If its last line is torn, because a process was killed, the next one begins in a new line.
+// append opens the file for appending. If a killed process left an incomplete last line, append
+// terminates it with a newline.
 func (f *file) append() error {
 	open, err := openRegular(f.name, os.O_CREATE)
 	if err != nil {
@@ -103,8 +107,8 @@ func (f *file) append() error {
 	return err
 }
 
-// rotate begins a new file: FILE becomes FILE.1, FILE.1 becomes FILE.2, and so on. If that is not possible the file goes on, and it reports
-// false.
+// rotate renames FILE to FILE.1, FILE.1 to FILE.2, and so on, and closes the file. If that fails,
+// it returns false and the current file stays in use.
 func (f *file) rotate() bool {
 	var err error
 	for i := keep - 1; i >= 0 && err == nil; i-- {
@@ -120,12 +124,12 @@ func (f *file) rotate() bool {
 		return false
 	}
 	f.stuck = false
-	f.open.Close() // all is written; its error changes nothing
+	f.open.Close() // nothing is buffered, so the error does not matter
 	f.open = nil
 	return true
 }
 
-// numbered returns the name of an earlier file; 0 is the newest.
+// numbered returns the name of the ith rotated file, or of the current file if i is 0.
 func (f *file) numbered(i int) string {
 	if i == 0 {
 		return f.name

@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	// queueBytesMax is about how much memory the records have that wait for the file.
+	// queueBytesMax bounds the estimated memory of the queued records.
 	queueBytesMax = 32 << 20
 
-	// linesBytes is the size from which lines are written before others are made.
+	// linesBytes is the buffer size at which formatted lines are written before more are formatted.
 	linesBytes = 1 << 20
 
-	// retryEvery is the time between attempts to write a file that cannot be written.
+	// retryEvery is the interval between retries after a write has failed.
 	retryEvery = time.Second
 )
 
-// Config of a [Log].
+// Config configures a [Log].
 type Config struct {
 	File string
-	Size int64 // of the file, in bytes, at which a new one begins (default 100 MiB)
+	Size int64 // size in bytes at which the file is rotated (default 100 MiB)
 	// Changed is called when a write fails or has hung for ten seconds, and with nil when the log
 	// can be written again. The calls do not overlap.
 	Changed func(err error)
@@ -39,7 +39,7 @@ type Config struct {
 // Log is an audit log.
 type Log struct {
 	config Config
-	wake   chan struct{} // capacity 1: there is something in queue
+	wake   chan struct{} // capacity 1: queue is not empty
 	stop   chan struct{}
 	done   sync.WaitGroup
 
@@ -48,17 +48,17 @@ type Log struct {
 
 	mu    sync.Mutex
 	queue []record
-	bytes int // about how much memory the queue has
-	lost  int // records for which there was no room
+	bytes int // estimated memory of queue
+	lost  int // records dropped because the queue was full
 
 	// Owned by run.
 	file    file
 	taken   []record
-	lines   bytes.Buffer // that are to be written
+	lines   bytes.Buffer // formatted lines that have not been written yet
 	failing bool
 }
 
-// Open returns a log, which begins to write at once.
+// Open returns a log and starts its writer goroutine.
 func Open(c Config) *Log {
 	c.Size = cmp.Or(c.Size, 100<<20)
 	l := &Log{config: c, wake: make(chan struct{}, 1), stop: make(chan struct{}), file: file{name: c.File, size: c.Size, log: c.Log}}
@@ -74,7 +74,7 @@ func (l *Log) report(err error) {
 	}
 }
 
-// Close writes what is left and closes the file.
+// Close writes the queued records and closes the file.
 func (l *Log) Close() error {
 	close(l.stop)
 	l.done.Wait()
@@ -85,10 +85,11 @@ func (l *Log) Close() error {
 	return err
 }
 
-// Login notes that a client has logged in or was refused.
+// Login records a successful or failed login.
 func (l *Log) Login(c *Client, result wire.Code) { l.add(record{client: c, result: result}, 100) }
 
-// Answered notes the outcome of a write, which is not changed afterwards.
+// Answered records the encoded outcome of a write. The caller must not modify w or outcome
+// afterwards.
 func (l *Log) Answered(w *Write, outcome []byte) { l.addWrite(w, outcome, false) }
 
 // Replayed is like Answered for a retry that changed nothing and got the outcome of the original.
@@ -98,7 +99,8 @@ func (l *Log) addWrite(w *Write, outcome []byte, replayed bool) {
 	l.add(record{client: w.client, write: w, outcome: outcome, replayed: replayed}, 100+100*(len(w.ops)+len(w.otherwise))+len(outcome))
 }
 
-// AnsweredBriefly is Answered for a write whose outcome has values instead of an encoded reply: see state.Effect.
+// AnsweredBriefly is like Answered for a write whose outcome is given as values instead of an
+// encoded reply; see state.Effect.
 func (l *Log) AnsweredBriefly(w *Write, code wire.Code, zxid znode.Zxid, results []znode.Result, failed *znode.Error) {
 	if code == wire.CodeOK {
 		l.Answered(w, wire.AppendOutcome(nil, w.kind, zxid, results))
@@ -126,7 +128,7 @@ func (l *Log) add(r record, bytes int) {
 
 // run writes the records until the log is closed.
 func (l *Log) run() {
-	l.write() // finds out whether the file can be opened
+	l.write() // check at once that the file can be opened
 	for {
 		var retry <-chan time.Time
 		wake := l.wake
@@ -144,7 +146,7 @@ func (l *Log) run() {
 	}
 }
 
-// write writes all that is there, or up to the first error.
+// write writes the queued records, stopping at the first error.
 func (l *Log) write() {
 	for {
 		if len(l.taken) == 0 {
@@ -168,7 +170,7 @@ func (l *Log) write() {
 	}
 }
 
-// take takes the queue.
+// take moves the queue to l.taken, followed by a record of how many records were dropped, if any.
 func (l *Log) take() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

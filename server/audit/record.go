@@ -15,15 +15,15 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Client is who has done something. It is not changed after its first use.
+// Client identifies the client that made a request. It must not be modified after its first use.
 type Client struct {
-	User    string // empty for nobody
-	Super   bool   // it has logged in with the server's super user file
+	User    string // empty for an anonymous client
+	Super   bool   // the client logged in as the server's super user
 	Session session.ID
 	Address string
 }
 
-// Write is a write of a client, without its data.
+// Write describes a client's write request, without its data.
 type Write struct {
 	client         *Client
 	kind           wire.Kind
@@ -40,7 +40,7 @@ type operation struct {
 	acl      access.List
 }
 
-// WriteOf returns what the log needs to know of a request, which can be reused afterwards.
+// WriteOf copies what the log needs from r. The caller may reuse r afterwards.
 func WriteOf(c *Client, r *wire.Request) *Write {
 	w := &Write{client: c, kind: r.Kind, target: r.Target, conditions: len(r.If), ops: operationsOf(r.Ops), otherwise: operationsOf(r.Else)}
 	if r.Mirror != nil {
@@ -60,7 +60,8 @@ func operationsOf(ops []znode.Op) []operation {
 	return all
 }
 
-// record is what a line, or several, are made of: a login, or a write with its outcome.
+// A record is a queued event that becomes one or more lines: a login, a write with its outcome, or
+// a count of dropped records.
 type record struct {
 	time     time.Time
 	client   *Client
@@ -68,25 +69,25 @@ type record struct {
 	write    *Write // nil for a login
 	outcome  []byte
 	replayed bool
-	lost     int // or this many records that were lost
+	lost     int // if positive, the number of dropped records
 	next     int // the first operation of write that has no line yet
 }
 
 // line is one line of the file.
 type line struct {
 	Time      string `json:"time"`
-	ZxidHex   string `json:"zxid_hex,omitempty"` // as cox prints it
+	ZxidHex   string `json:"zxid_hex,omitempty"` // Zxid as cox prints it
 	User      string `json:"user"`
 	Super     bool   `json:"super,omitempty"`
 	Session   string `json:"session,omitempty"`
 	Address   string `json:"address"`
 	Operation string `json:"operation"`
 	Path      string `json:"path,omitempty"`
-	To        string `json:"to,omitempty"`     // of a copy or move
+	To        string `json:"to,omitempty"`     // destination of a copy or move
 	Target    string `json:"target,omitempty"` // the session that was killed
-	ACL       string `json:"acl,omitempty"`    // that the node has from now on
+	ACL       string `json:"acl,omitempty"`    // the node's new ACL
 	Result    string `json:"result"`
-	Zxid      uint64 `json:"zxid,omitempty"`     // of the change
+	Zxid      uint64 `json:"zxid,omitempty"`     // zxid of the change
 	Replayed  bool   `json:"replayed,omitempty"` // a retry that changed nothing
 }
 
@@ -109,11 +110,11 @@ func (r *record) appendTo(b *bytes.Buffer) (complete bool) {
 	return r.next == 0
 }
 
-// appendTo appends a line for each operation that changes something, or was to change it.
-// It starts at operation first. If b fills up, it returns the operation to continue at, otherwise 0.
+// appendTo appends a line for each operation that writes, whether or not it succeeded. It starts at
+// operation first. If b fills up, it returns the operation to continue at, and otherwise 0.
 func (w *Write) appendTo(b *bytes.Buffer, l line, outcome []byte, first int) (next int) {
 	reply, err := wire.DecodeServerFrame(append(wire.AppendUint(wire.AppendUint(wire.AppendArray(nil, 5), uint64(wire.Reply)), 0), outcome...))
-	if err != nil { // impossible: this server has made it
+	if err != nil { // cannot happen: this server encoded the outcome
 		l.Result = err.Error()
 	} else if l.Result = reply.Code.Name(); reply.Code == wire.CodeOK {
 		l.Zxid = uint64(reply.Zxid)
@@ -132,7 +133,7 @@ func (w *Write) appendTo(b *bytes.Buffer, l line, outcome []byte, first int) (ne
 		}
 		one.Operation, one.Path, one.To = op.kind.String(), op.path, op.to
 		if i < len(paths) && op.kind == znode.OpCreate {
-			one.Path = paths[i] // with the digits of a sequential node
+			one.Path = paths[i] // includes the suffix of a sequential node
 		}
 		if op.acl != nil {
 			one.ACL = op.acl.WithoutHashes().String()
@@ -156,14 +157,15 @@ func (w *Write) appendTo(b *bytes.Buffer, l line, outcome []byte, first int) (ne
 	return 0
 }
 
-// carriedOut returns the operations that were carried out, or have failed, and after a success the paths of their results.
+// carriedOut returns the operations that were applied or attempted, which for a Txn are those of
+// the chosen branch. After a success, it also returns the paths in their results.
 func (w *Write) carriedOut(reply wire.ServerFrame) (ops []operation, paths []string) {
 	ops = w.ops
 	add := func(r znode.Result) { paths = append(paths, r.Path) }
 	var err error
 	switch {
 	case reply.Code != wire.CodeOK:
-		// The index is counted through the conditions and both branches.
+		// The failure's index runs through the conditions and both branches.
 		if failure, err := wire.DecodeFailure(reply.Result); err == nil && w.kind == wire.Txn && failure.Index >= w.conditions+len(w.ops) {
 			ops = w.otherwise
 		}
@@ -185,12 +187,13 @@ func (w *Write) carriedOut(reply wire.ServerFrame) (ops []operation, paths []str
 	return ops, paths
 }
 
-// appendTo escapes all characters that could control a terminal or reorder the text around them.
+// appendTo appends l as a line of JSON. It escapes all characters that could control a terminal or
+// reorder the text around them.
 func (l *line) appendTo(b *bytes.Buffer) {
 	start := b.Len()
 	e := json.NewEncoder(b)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(l) // neither strings and numbers nor a buffer fail
+	_ = e.Encode(l) // cannot fail for these field types and a buffer
 	if !bytes.ContainsFunc(b.Bytes()[start:], invisible) {
 		return
 	}
