@@ -1,13 +1,13 @@
 // Package backup reads and writes backup files: the whole state of a cluster at one zxid.
 //
-// A file is a magic number and blocks. A block is
+// A file is a magic number followed by blocks. A block is
 //
-//	length   uint32 big-endian  of the content, at most 1 MiB
+//	length   uint32 big-endian  size of the content, at most 1 MiB
 //	crc      uint32 big-endian  CRC-32C of the block's number (uint64, from 0), the length and the content
 //	content
 //
-// The content of block 0 is the [Header] as JSON. Those of the following ones, joined, are a snapshot as package state writes it. A block
-// without content ends the file.
+// Block 0 contains the [Header] as JSON. The contents of the following blocks, concatenated, are a
+// snapshot in the format of package state. An empty block ends the file.
 //
 //	Server.Backup ──▶ Writer ──▶ admin socket ──▶ Reader ──▶ file
 //	                                                          │
@@ -15,12 +15,13 @@
 //
 // # Invariants
 //
-//   - A changed, missing, repeated or added byte is an error, [*Damaged], that names its place.
-//   - A reader allocates no more than a block, whatever the file says.
-//   - Every release reads the formats of earlier ones. Fields that a release does not know are ignored, so a file that an older one would
-//     misread gets another format number.
+//   - Any changed, missing, repeated or added byte causes a [*Damaged] error that gives its
+//     location.
+//   - A reader allocates no more than one block, whatever lengths the file declares.
+//   - Every release reads the formats of earlier ones. Unknown header fields are ignored, so a
+//     change that an older release would misread requires a new format number.
 //
-// # What it does not do
+// # Limitations
 //
-// It opens no files and does not encrypt. Values are not safe for concurrent use.
+// The package opens no files and does not encrypt. Its types are not safe for concurrent use.
 package backup

@@ -11,24 +11,25 @@ import (
 // Format is the version of the files that [Writer] writes.
 const Format = 1
 
-// Header says what is in a backup.
+// Header describes a backup.
 type Header struct {
 	Format    int        `json:"format"`
-	Zxid      znode.Zxid `json:"zxid"`   // of the newest transaction in it
-	Digest    string     `json:"digest"` // of the state, in hexadecimal digits, as in server.Status
+	Zxid      znode.Zxid `json:"zxid"`   // the latest transaction in the backup
+	Digest    string     `json:"digest"` // the state's digest in hexadecimal, as in server.Status
 	Time      time.Time  `json:"time"`
-	Release   string     `json:"release"` // of the server that has written it
-	Server    uint64     `json:"server"`  // its number
+	Release   string     `json:"release"` // release of the server that wrote the backup
+	Server    uint64     `json:"server"`  // ID of that server
 	Nodes     int64      `json:"nodes"`
 	DataBytes int64      `json:"data_bytes"`
 	Sessions  int        `json:"sessions"`
 
-	// Cluster is the identity of the cluster, as in server.Status; empty at the first feature level, and in backups of older releases.
+	// Cluster is the cluster ID, as in server.Status. It is empty at feature level 1, and in
+	// backups from older releases.
 	Cluster string `json:"cluster,omitempty"`
 }
 
 func decodeHeader(text []byte) (h Header, err error) {
-	// The version is read by itself: a later one may have changed everything else.
+	// Decode the version first, because a later format may change all other fields.
 	var version struct {
 		Format int `json:"format"`
 	}

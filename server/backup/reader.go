@@ -11,10 +11,10 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Damaged is the error for a file that is no backup, or not as it was written.
+// Damaged is the error for a corrupt or truncated backup.
 type Damaged struct {
-	At     int64 // the byte at which the damaged block begins
-	End    int64 // the byte after it, if that is known; else 0
+	At     int64 // offset of the damaged block
+	End    int64 // offset of the block's end, or 0 if unknown
 	Detail string
 }
 
@@ -42,19 +42,21 @@ func (gzipError) Error() string {
 
 func (gzipError) Unwrap() error { return ErrNoBackup }
 
-// Reader reads a backup. Its Read returns the snapshot of the state. It returns io.EOF only after the whole file has been verified.
+// Reader reads a backup. Read returns the bytes of the state snapshot, and io.EOF only after the
+// whole file has been verified.
 type Reader struct {
 	Header Header
 
 	r      io.Reader
-	at     int64  // where the next block begins
-	number uint64 // of the next block
-	block  []byte // memory for blocks
-	unread []byte // of the current block
+	at     int64  // offset of the next block
+	number uint64 // number of the next block
+	block  []byte // reusable block buffer
+	unread []byte // unread part of the current block
 	err    error
 }
 
-// NewReader reads the header. It reads r in blocks, and no byte more than the backup has, except to see that there is none.
+// NewReader reads the header from r and returns a Reader for the rest. The Reader does not buffer
+// ahead. After the last block it tries to read one more byte, to detect trailing data.
 func NewReader(r io.Reader) (*Reader, error) {
 	b := &Reader{r: r, at: int64(len(magic))}
 	head := make([]byte, len(magic))
@@ -95,7 +97,8 @@ func (b *Reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// next returns the content of the next block, or io.EOF after the last one. It is valid until the following call.
+// next returns the content of the next block, or io.EOF after the last one. The content is valid
+// until the next call.
 func (b *Reader) next() ([]byte, error) {
 	start := b.at
 	short := func(err error) error {
@@ -159,7 +162,7 @@ func ReadState(r io.Reader) (Header, *state.State, error) {
 	return b.Header, st, nil
 }
 
-// finish reads the rest of the file after the state, which is only its end.
+// finish verifies that only the end marker follows the state.
 func (b *Reader) finish() error {
 	n, err := io.Copy(io.Discard, b)
 	if err == nil && n > 0 {
@@ -168,11 +171,11 @@ func (b *Reader) finish() error {
 	return err
 }
 
-// errEnough ends the reading of nodes that nobody wants.
+// errEnough stops reading nodes when the caller breaks out of the loop.
 var errEnough = errors.New("enough")
 
-// Nodes returns the nodes of the backup in the order of [znode.CompareStored], one after the other, so that a backup of any size can be
-// read. An error is the last element. It can be used once.
+// Nodes iterates over the backup's nodes in the order of [znode.CompareStored]. It streams them, so
+// it can read a backup of any size. An error ends the sequence. The iterator can be used only once.
 func (b *Reader) Nodes() iter.Seq2[znode.Record, error] {
 	return func(yield func(znode.Record, error) bool) {
 		err := state.ReadNodes(b, func(node znode.Record) error {
@@ -190,5 +193,5 @@ func (b *Reader) Nodes() iter.Seq2[znode.Record, error] {
 	}
 }
 
-// DigestText returns a digest as headers have it.
+// DigestText formats a digest as in [Header].Digest.
 func DigestText(digest uint64) string { return fmt.Sprintf("%x", digest) }

@@ -8,17 +8,19 @@ import (
 )
 
 const (
-	magic          = "CXBACKUP\r\n" // a copy in text mode changes the line ending
+	magic          = "CXBACKUP\r\n" // the line ending detects a copy made in text mode
 	blockHeadBytes = 8
-	// blockBytes is the content of a block that is written. Damage is located to that many bytes.
+	// blockBytes is the content size of the blocks that a Writer writes, and so the precision with
+	// which damage is located.
 	blockBytes = 256 << 10
-	// blockBytesMax is the largest content that is read.
+	// blockBytesMax is the largest content size that a Reader accepts.
 	blockBytesMax = 1 << 20
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// blockSum returns the checksum of a block. With the number in it, a block that is missing or at another place is found.
+// blockSum returns the checksum of a block. It covers the block's number, so that missing or
+// reordered blocks are detected.
 func blockSum(number uint64, content []byte) uint32 {
 	var head [12]byte
 	binary.BigEndian.PutUint64(head[:], number)
@@ -26,11 +28,11 @@ func blockSum(number uint64, content []byte) uint32 {
 	return crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, content)
 }
 
-// Writer writes a backup. Its Write takes the snapshot of the state.
+// Writer writes a backup. Write accepts the bytes of the state snapshot.
 type Writer struct {
 	w      io.Writer
-	number uint64 // of the next block
-	buf    []byte // the block that is being filled, with room for its head
+	number uint64 // number of the next block
+	buf    []byte // the block being filled, including space for its header
 }
 
 // NewWriter writes the header, with the current format, and returns a Writer for the snapshot. The backup is complete after Close.
@@ -65,7 +67,7 @@ func (b *Writer) Write(p []byte) (int, error) {
 	return written, nil
 }
 
-// Close writes the end. It does not close the underlying writer.
+// Close writes any buffered data and the end marker. It does not close the underlying writer.
 func (b *Writer) Close() error {
 	if len(b.buf) > blockHeadBytes {
 		if err := b.flush(); err != nil {

@@ -21,32 +21,37 @@ import (
 )
 
 const (
-	// lookEvery is the usual time between two looks at the directory. It is short, because other servers and the operator change it too.
+	// lookEvery is the maximum interval between directory scans while backups succeed. It is short
+	// because other servers and the operator also change the directory.
 	lookEvery = 10 * time.Second
-	// retryAfter is the time after a failure, so that a full disk is not filled again and again.
+	// retryAfter is the maximum pause after a failure. It keeps a nearly full disk from being
+	// filled again and again.
 	retryAfter = 5 * time.Minute
-	// stallMax is how long the file system may take for a piece of a backup. A server keeps old versions of nodes while it writes one.
+	// stallMax is how long the file system may take to write one piece of a backup. The server
+	// keeps old versions of nodes until the backup ends.
 	stallMax = time.Minute
 	// stallMin is the shortest stall that is reported, however frequent the backups. It exceeds a
 	// server's wait for a quorum.
 	stallMin = 20 * time.Second
-	// rate is the highest speed in bytes a second, to spare the clients: that of coxswain backup.
+	// rate limits the write speed, in bytes per second, to protect client latency. It matches the
+	// limit of coxswain backup.
 	rate = 40 << 20
-	// pieceBytes is how much is written at once.
+	// pieceBytes is the size of each write.
 	pieceBytes = 256 << 10
-	// spaceEvery is after how many bytes the free space is measured again.
+	// spaceEvery is the number of bytes between two checks of the free disk space.
 	spaceEvery = 16 << 20
 )
 
-// Config says which backups to keep, and how to make them.
+// Config configures an [Archive].
 type Config struct {
 	Dir    string
-	Every  time.Duration // from one backup to the next
-	Keep   int           // number of backups
-	Server uint64        // the number of this server
+	Every  time.Duration // interval between backups
+	Keep   int           // number of backups to keep
+	Server uint64        // this server's ID
 
-	Write    func(ctx context.Context, w io.Writer) error // writes a backup
-	Position func() (cluster string, zxid znode.Zxid)     // of the server's state
+	Write func(ctx context.Context, w io.Writer) error // writes a backup
+	// Position returns the server's cluster ID and current zxid.
+	Position func() (cluster string, zxid znode.Zxid)
 	FreeDisk func(dir string) (uint64, error)
 	Reserve  uint64 // bytes that a backup leaves free on the disk
 	Log      zerolog.Logger
@@ -56,15 +61,15 @@ type Config struct {
 type Archive struct {
 	config Config
 	duty   *duty.Duty
-	pruned string // the newest backup when old ones were last deleted
+	pruned string // name of the newest backup at the last pruning
 
-	newestSeconds atomic.Int64 // when the newest backup was made, in Unix time; 0: there is none
+	newestSeconds atomic.Int64 // Unix time of the newest backup, or 0 if there is none
 	newestBytes   atomic.Int64
 	failed        atomic.Uint64
-	failing       atomic.Pointer[failure] // nil: the newest look was fine
+	failing       atomic.Pointer[failure] // nil if the latest attempt succeeded
 }
 
-// failure is why backups fail, since the first one that did.
+// failure holds the latest error, and the time of the first failure since the last success.
 type failure struct {
 	since time.Time
 	err   error
@@ -102,7 +107,7 @@ func (a *Archive) report(err error) {
 
 func (a *Archive) retryPause() time.Duration { return min(retryAfter, a.config.Every) }
 
-// Run makes backups until ctx ends.
+// Run writes periodic backups until ctx is done.
 func (a *Archive) Run(ctx context.Context) {
 	stallLimit := min(max(a.config.Every, stallMin), stallMax)
 	for {
@@ -116,7 +121,8 @@ func (a *Archive) Run(ctx context.Context) {
 		if err != nil {
 			pause = a.retryPause()
 		}
-		if sleep.For(ctx, pause/2+rand.N(pause/2+1)) != nil { // a random part, so that servers do not look at the same moment
+		// Add jitter, so that servers do not scan at the same moment.
+		if sleep.For(ctx, pause/2+rand.N(pause/2+1)) != nil {
 			return
 		}
 	}
@@ -155,12 +161,12 @@ func (a *Archive) look(ctx context.Context) error {
 	return nil
 }
 
-// due reports whether another backup is due after the newest one; nil if there is none.
+// due reports whether another backup is due. newest is nil if there is no backup.
 func (a *Archive) due(newest *entry) bool {
 	return newest == nil || time.Since(newest.made) >= a.config.Every
 }
 
-// save makes a backup, unless another server does.
+// save writes a backup, unless another server is writing one or has just finished one.
 func (a *Archive) save(ctx context.Context) error {
 	began := time.Now().UTC()
 	path := filepath.Join(a.config.Dir, nameOf(began, a.config.Server))
@@ -176,7 +182,8 @@ func (a *Archive) save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.duty.Progress(2 * duty.SyncTime(uint64(bytes))) // to sync the file and read it back
+	// Allow time to sync the file and read it back.
+	a.duty.Progress(2 * duty.SyncTime(uint64(bytes)))
 	header, err := verify(file)
 	if err != nil {
 		return err
@@ -191,7 +198,7 @@ func (a *Archive) save(ctx context.Context) error {
 	return nil
 }
 
-// verify reads what was written.
+// verify syncs file, reads it back to check its checksums, and returns its header.
 func verify(file *wholefile.File) (header backup.Header, err error) {
 	if err := file.Sync(); err != nil {
 		return header, err
@@ -207,10 +214,10 @@ func verify(file *wholefile.File) (header backup.Header, err error) {
 	return r.Header, err
 }
 
-// errStalled is the error for a file system that does not take a piece of a backup.
+// errStalled is returned if writing a piece of a backup takes longer than stallMax.
 var errStalled = fmt.Errorf("no write progress for %v; check the file system", stallMax)
 
-// write writes a backup to file. The server's snapshot is given up when the file system does not answer.
+// write writes a backup to file. It aborts the server's snapshot if the file system hangs.
 func (a *Archive) write(ctx context.Context, file io.Writer) (bytes int64, err error) {
 	in, out := io.Pipe()
 	written := make(chan struct{})

@@ -18,9 +18,9 @@ import (
 // A Series summarizes one cluster's scheduled backups in a directory.
 type Series struct {
 	File          string `json:"file"` // the name of the backup with the highest zxid
-	backup.Header        // of File
+	backup.Header        // the header of File
 
-	first, last time.Time // by the file names
+	first, last time.Time // times of the oldest and newest backups, from their file names
 	hadNodes    bool
 }
 
@@ -86,7 +86,8 @@ func scan(dir string) (all []Series, damage, err error) {
 			}
 			continue
 		}
-		// Without an ID, a zxid that has gone back is the only sign of another cluster.
+		// Without a cluster ID, the only sign of another cluster is that the zxid has decreased
+		// over time.
 		i := slices.IndexFunc(all, func(s Series) bool { return s.Cluster == h.Cluster && (h.Cluster != "" || h.Zxid <= s.Zxid) })
 		if i < 0 {
 			i = len(all)

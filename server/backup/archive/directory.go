@@ -16,10 +16,11 @@ import (
 	"github.com/coxswain-io/coxswain/server/backup"
 )
 
-// abandonedAfter is the age of a temporary file that no server writes any more.
+// abandonedAfter is how long a temporary file may go unmodified before it counts as abandoned.
 const abandonedAfter = 10 * time.Minute
 
-// The names of backups have the time in UTC and the number of the server that has made them. Temporary names are those of package wholefile.
+// timeForm is the format of the UTC time in a backup's file name, which also contains the ID of the
+// server that wrote it. Temporary names are chosen by package wholefile.
 const timeForm = "20060102T150405Z"
 
 var (
@@ -31,7 +32,7 @@ func nameOf(made time.Time, server uint64) string {
 	return fmt.Sprintf("coxswain-%s-server-%d.backup", made.Format(timeForm), server)
 }
 
-// entry is a file with the name of a backup.
+// entry describes a backup file, based on its name and size.
 type entry struct {
 	name   string
 	made   time.Time
@@ -39,7 +40,7 @@ type entry struct {
 	bytes  int64
 }
 
-// list returns the files that have the names of backups, the newest first.
+// list returns the files that are named like backups, newest first.
 func (a *Archive) list() ([]entry, error) {
 	files, err := os.ReadDir(a.config.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -64,7 +65,8 @@ func (a *Archive) list() ([]entry, error) {
 	return found, nil
 }
 
-// CheckDirectory returns why backups cannot be kept in dir; nil: they can. It changes nothing.
+// CheckDirectory returns an error if backups cannot be listed and written in dir. It leaves the
+// directory unchanged.
 func CheckDirectory(dir string) error {
 	if _, err := (&Archive{config: Config{Dir: dir}}).list(); err != nil {
 		return err
@@ -77,7 +79,8 @@ func CheckDirectory(dir string) error {
 	return nil
 }
 
-// newest returns the newest backup of this cluster, or nil. One from the future was made before a clock was set back: it does not count.
+// newest returns the newest backup of this cluster, or nil. It ignores backups dated more than one
+// interval in the future, which were made before a clock was set back.
 func (a *Archive) newest(found []entry) *entry {
 	for i := range found {
 		if time.Until(found[i].made) > a.config.Every {
@@ -112,8 +115,9 @@ func (a *Archive) header(name string) (backup.Header, error) {
 	return r.Header, nil
 }
 
-// turn reports whether this server may write the backup for which it has created a temporary file: no other server is writing one, and
-// none has just finished. Of two servers that create their files at the same time, at least one sees the other's.
+// turn reports whether this server may write the backup for which it has created the named
+// temporary file. It may if no other server is writing one or has just finished one. If two servers
+// create their files at the same time, at least one sees the other's.
 func (a *Archive) turn(temporary string) (bool, error) {
 	files, err := os.ReadDir(a.config.Dir)
 	if err != nil {
@@ -130,20 +134,21 @@ func (a *Archive) turn(temporary string) (bool, error) {
 		}
 		info, err := f.Info()
 		if err != nil {
-			continue // it is finished, or given up
+			continue // the file has been renamed or discarded
 		}
-		// Both times are those of the file system, whatever the clocks of the servers say.
+		// Both times come from the file system, so clock skew between the servers does not matter.
 		if parts[1] != strconv.FormatUint(a.config.Server, 10) && mine.ModTime().Sub(info.ModTime()) < abandonedAfter {
 			return false, nil
 		}
-		_ = os.Remove(filepath.Join(a.config.Dir, f.Name())) // of a server that was killed; the next backup tries it again
+		// A killed server left this file. If removing it fails, the next backup tries again.
+		_ = os.Remove(filepath.Join(a.config.Dir, f.Name()))
 	}
 	found, err := a.list()
 	return err == nil && a.due(a.newest(found)), err
 }
 
-// prune deletes the oldest backups of this server, until the directory has no more than the number to keep. Those that the cluster has
-// yet to reach are from other data, and stay.
+// prune deletes this server's backups that are not among the cluster's newest Config.Keep. Backups
+// whose zxid is ahead of the cluster's contain other data, and are neither counted nor deleted.
 func (a *Archive) prune(found []entry) error {
 	type kept struct {
 		entry
