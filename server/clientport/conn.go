@@ -14,8 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 )
 
-// handshakeTimeout is how long a client has for the TLS handshake, from its first byte. It is also the limit if its network takes
-// nothing, which the read deadline does not notice.
+// handshakeTimeout bounds the TLS handshake, from the client's first byte. It also covers writes
+// that block, which the read deadline does not.
 const handshakeTimeout = 5 * time.Second
 
 // listener accepts TLS and plaintext.
@@ -26,7 +26,7 @@ type listener struct {
 	tracker *clientcerts.Tracker // may be nil
 }
 
-// Listen returns a listener whose connections are all a [*Conn].
+// Listen returns a listener whose Accept always returns a [*Conn].
 func Listen(l net.Listener, config *tls.Config) net.Listener {
 	return ListenTracked(l, config, "", nil)
 }
@@ -46,21 +46,22 @@ func (l *listener) Accept() (net.Conn, error) {
 	return &Conn{Conn: socket, listener: l, lifetime: &lifetime{ctx, cancel}, err: net.ErrClosed}, nil
 }
 
-// Conn is the connection of a client. Deadlines and Close are those of the TCP connection below.
+// Conn is a client connection. Deadlines and Close apply to the underlying TCP connection.
 type Conn struct {
 	net.Conn
 	listener *listener
 	lifetime *lifetime
 
 	begin  sync.Once
-	stream net.Conn  // what the client reads and writes
-	secure *tls.Conn // the same; nil: plaintext
-	err    error     // why there is no stream
+	stream net.Conn  // the decrypted or plaintext stream
+	secure *tls.Conn // stream as a TLS connection; nil for plaintext
+	err    error     // why stream could not be set up
 
 	offersHTTP1 bool
 }
 
-// lifetime ends when a connection is closed. Conn refers to it by pointer to remain comparable.
+// lifetime is canceled when a connection is closed. Conn refers to it by pointer to remain
+// comparable.
 type lifetime struct {
 	ctx context.Context
 	end context.CancelFunc
@@ -88,7 +89,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return c.stream.Write(p)
 }
 
-// open waits for the first byte of the client, and does the TLS handshake if that is what it begins.
+// open waits for the client's first byte, and performs the TLS handshake if that byte starts one.
 func (c *Conn) open() {
 	stream, secured, err := tlsfiles.Begun(c.Conn)
 	if err != nil || !secured {
@@ -111,7 +112,7 @@ func (c *Conn) open() {
 	c.stream, c.secure, c.err = secure, secure, nil
 }
 
-// connKey finds the Conn in the context of its handshake.
+// connKey is the context key for the Conn during its TLS handshake.
 type connKey struct{}
 
 // RecordOffer checks a client's application protocols for [Conn.OffersHTTP1]. Call it from
@@ -126,7 +127,7 @@ func RecordOffer(hello *tls.ClientHelloInfo) {
 // Write.
 func (c *Conn) OffersHTTP1() bool { return c.offersHTTP1 }
 
-// CloseWrite ends the sending side. It may be called after a successful Read or Write.
+// CloseWrite shuts down the writing side. It may be called after a successful Read or Write.
 func (c *Conn) CloseWrite() error {
 	if c.secure != nil {
 		return c.secure.CloseWrite()
@@ -140,8 +141,8 @@ func (c *Conn) CloseWrite() error {
 // Plaintext reports whether the client speaks plaintext. It may be called after a successful Read or Write.
 func (c *Conn) Plaintext() bool { return c.secure == nil }
 
-// Certificate returns the client's certificate, which was verified; nil if it has shown none. It may be called after a successful Read
-// or Write.
+// Certificate returns the client's verified certificate, or nil if it presented none. It may be
+// called after a successful Read or Write.
 func (c *Conn) Certificate() *x509.Certificate {
 	if c.secure == nil {
 		return nil
@@ -152,7 +153,7 @@ func (c *Conn) Certificate() *x509.Certificate {
 	return nil
 }
 
-// HandshakeError is why the TLS handshake with a client has failed.
+// HandshakeError reports a failed TLS handshake with a client.
 type HandshakeError struct{ cause error }
 
 func (e *HandshakeError) Error() string { return "TLS handshake: " + e.cause.Error() }

@@ -1,12 +1,14 @@
-// Package clientport accepts clients by TLS, and recognises those that speak plaintext.
+// Package clientport accepts client connections over TLS, and detects clients that use plaintext.
 //
-//	Listen ── Accept ──▶ Conn ── first Read or Write: is the first byte one of TLS? ─┬─ yes: TLS handshake ──▶ Certificate
-//	                                                                                └─ no: plaintext, see Conn.Plaintext
+//	Listen ── Accept ──▶ Conn ── first Read or Write: does the first byte begin TLS? ─┬─ yes: TLS handshake ──▶ Certificate
+//	                                                                                  └─ no: plaintext, see Conn.Plaintext
 //
-// A server that requires TLS also reads the first message of a plaintext client, to answer it in a way that it understands.
+// A server that requires TLS still reads a plaintext client's first message, so that it can reject
+// the client with an error that the client understands.
 //
 // # Concurrency
 //
-// Accept never waits for a client. Reading and writing may be done by a goroutine each. Whichever comes first begins the connection, and
-// the other waits for it. The read deadline bounds that.
+// Accept never waits for a client. One goroutine may read while another writes. Whichever call
+// comes first detects the protocol and performs the handshake, and the other waits for it. The read
+// deadline bounds that wait.
 package clientport

@@ -9,15 +9,16 @@ import (
 	"syscall"
 )
 
-// Inside is the server's end of a connection from within this process.
+// Inside is the server's end of an in-process connection.
 type Inside struct {
 	net.Conn
 	from        net.Addr
 	certificate *x509.Certificate
 }
 
-// Connect returns the two ends of a connection within this process. At the server's end it has the address and the certificate of the
-// client for which it was made, which may be nil.
+// Connect returns both ends of an in-process connection, made on behalf of a remote client. The
+// server's end reports from and certificate, which may be nil, as that client's address and
+// certificate.
 func Connect(from net.Addr, certificate *x509.Certificate) (client net.Conn, server *Inside, err error) {
 	syscall.ForkLock.RLock()
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
@@ -47,17 +48,17 @@ func NewInside(socket net.Conn, from net.Addr, certificate *x509.Certificate) *I
 	return &Inside{socket, from, certificate}
 }
 
-// connOf returns the connection of a socket, which belongs to it from then on.
+// connOf wraps a socket descriptor in a net.Conn, and takes ownership of the descriptor.
 func connOf(socket int) (net.Conn, error) {
 	file := os.NewFile(uintptr(socket), "connection within the server")
-	defer file.Close() // FileConn has its own copy
+	defer file.Close() // FileConn duplicates the descriptor
 	return net.FileConn(file)
 }
 
 // RemoteAddr returns the address of the client.
 func (c *Inside) RemoteAddr() net.Addr { return c.from }
 
-// Certificate returns the certificate of the client; nil if it has shown none.
+// Certificate returns the client's certificate, or nil if it presented none.
 func (c *Inside) Certificate() *x509.Certificate { return c.certificate }
 
 // SyscallConn implements [syscall.Conn].
