@@ -55,7 +55,7 @@ var libraryMetrics = []Metric{
 	{"process_io_write_syscalls_total", "counter", "System calls that write"},
 	{"process_io_storage_read_bytes_total", "counter", "Bytes read from disks"},
 	{"process_io_storage_written_bytes_total", "counter", "Bytes written to disks"},
-	// The control group of the process, on Linux systems that report these.
+	// The process's control group, on Linux systems that report these.
 	{"process_cgroup_cpu_throttled_seconds_total", "counter", "Time for which the CPU limit throttled the control group"},
 	{"process_pressure_cpu_waiting_seconds_total", "counter", "Time in which some tasks of the control group waited for a CPU"},
 	{"process_pressure_cpu_stalled_seconds_total", "counter", "Time in which all tasks of the control group waited for a CPU"},

@@ -22,8 +22,9 @@ var metricsByName = func() map[string]*Metric {
 	return byName
 }()
 
-// Describe writes samples, lines in Prometheus's text format in any order. It puts those of a metric together, as the format requires, after
-// the description of the metric.
+// Describe writes samples, which are lines in the Prometheus text format in any order, to w. It
+// groups the lines by metric, as the format requires, and precedes each group with its HELP and
+// TYPE lines.
 func Describe(w io.Writer, samples []byte) {
 	type family struct {
 		name  string
@@ -52,10 +53,11 @@ func Describe(w io.Writer, samples []byte) {
 			out.Write(line)
 		}
 	}
-	_, _ = w.Write(out.Bytes()) // fails only if the reader has gone
+	_, _ = w.Write(out.Bytes()) // fails only if the client has disconnected
 }
 
-// nameOf returns the name of the metric that a line belongs to. Those of a histogram or summary end with a suffix.
+// nameOf returns the name of the metric that a line belongs to, without the _bucket, _sum or _count
+// suffix of a histogram or summary.
 func nameOf(line []byte) string {
 	name := string(line)
 	if end := strings.IndexAny(name, "{ \n"); end >= 0 {

@@ -7,19 +7,20 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Operation is a request whose answer is ready. It has no data and no secrets.
+// Operation describes a completed request. It contains no node data and no secrets.
 type Operation struct {
 	Kind    wire.Kind
-	Path    string // of its first node; empty: none
+	Path    string // path of the request's first node, or empty
 	Code    wire.Code
 	Session session.ID
-	Client  string // address
+	Client  string // the client's address
 	Trace   wire.Trace
 
 	User, Namespace string // empty if there is none
 
 	Ended time.Time
-	Took  time.Duration // since the request arrived
-	// The parts of Took for a write, see the picture of the package; 0 for others.
+	Took  time.Duration // time from arrival until the response was ready
+	// The stages of Took for a write, as in the package comment's diagram. They are 0 for other
+	// requests.
 	Queue, Commit, Apply time.Duration
 }

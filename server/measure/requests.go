@@ -24,15 +24,17 @@ func Now() time.Duration {
 	return time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC))
 }
 
-// Requests are the answered requests of a server and what took their time. The zero value is ready for use by any goroutine.
+// Requests holds the counts and latencies of a server's completed requests. The zero value is ready
+// to use, and it is safe for concurrent use.
 type Requests struct {
-	// Stages of writes, see the picture of the package: all of an entry have the same Commit and Apply.
+	// The stages of writes, as in the package comment's diagram. All writes in one log entry have
+	// the same Commit and Apply times.
 	Queue, Commit, Apply histogram.Histogram
-	// Answer is how long it took to send answers, all of a connection that were ready.
+	// Answer is the time taken to send all the responses that were ready on a connection.
 	Answer histogram.Histogram
 
-	kinds [wire.AddWatches + 1]struct { // 0: those that this release does not know
-		took histogram.Histogram // until the answer was ready
+	kinds [wire.AddWatches + 1]struct { // index 0 counts unknown kinds
+		took histogram.Histogram // time until the response was ready
 		ok   atomic.Uint64
 	}
 
@@ -40,13 +42,13 @@ type Requests struct {
 	failed map[failure]uint64 // guarded by mu
 }
 
-// failure is the requests of a kind that had the same error.
+// failure is the key under which failed requests are counted.
 type failure struct {
 	kind wire.Kind
 	code wire.Code
 }
 
-// Add counts a request whose answer is ready, and how long that took since it arrived.
+// Add counts a completed request. took is the time from its arrival until its response was ready.
 func (r *Requests) Add(kind wire.Kind, code wire.Code, took time.Duration) {
 	if !kind.Known() || int(kind) >= len(r.kinds) {
 		kind = 0
@@ -73,7 +75,8 @@ func (r *Requests) Totals() (requests int64, latency time.Duration) {
 	return requests, latency
 }
 
-// Write writes the metrics in Prometheus's text format. Kinds without a request are left out.
+// Write writes the metrics in the Prometheus text format. It omits the kinds that have had no
+// requests.
 func (r *Requests) Write(w io.Writer) {
 	for _, s := range []struct {
 		name  string
@@ -95,7 +98,7 @@ func (r *Requests) Write(w io.Writer) {
 	}
 }
 
-// KindName is the name of a kind in labels and logs: one word in lower case.
+// KindName returns the name of a request kind for labels and logs, in lower case with underscores.
 func KindName(k wire.Kind) string {
 	if !k.Known() {
 		return "unknown"

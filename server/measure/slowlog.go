@@ -9,17 +9,18 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-// slowLinesMax is how many lines a [SlowLog] writes in a second. After an outage thousands of requests are slow at once.
+// slowLinesMax is the maximum number of lines that a [SlowLog] writes per second. After an outage,
+// thousands of requests are slow at once.
 const slowLinesMax = 10
 
-// SlowLog logs what took long. Any goroutine may use it.
+// SlowLog logs slow requests and slow clients. It is safe for concurrent use.
 type SlowLog struct {
 	log zerolog.Logger
 
 	mu      sync.Mutex
-	second  int64 // of the newest line, by [Now]
-	lines   int   // in that second
-	skipped int   // since the newest line
+	second  int64 // the current second, according to [Now]
+	lines   int   // lines written in that second
+	skipped int   // lines suppressed since the last one written
 }
 
 // NewSlowLog returns a SlowLog that writes to log.
@@ -39,7 +40,7 @@ func (l *SlowLog) Request(o *Operation) {
 	line.Msg("slow request")
 }
 
-// Answer logs a client that took long to accept so many bytes of answers and events.
+// Answer logs a client that was slow to read the given number of bytes of responses and events.
 func (l *SlowLog) Answer(id session.ID, client string, bytes int, took time.Duration) {
 	l.Client(&Operation{Session: id, Client: client, Took: took}, bytes)
 }
@@ -61,7 +62,7 @@ func (o *Operation) attribute(line *zerolog.Event) {
 	}
 }
 
-// line begins a line; nil if there were too many.
+// line starts a log line. It returns nil if the rate limit has been reached.
 func (l *SlowLog) line() *zerolog.Event {
 	l.mu.Lock()
 	defer l.mu.Unlock()
