@@ -1,11 +1,11 @@
-// Package overload counts what the clients of one server take of it, and says when that is too much.
+// Package overload tracks the load that clients put on one server, and decides when to shed it.
 //
-//	requests and bytes in flight   below 1/2 of the limit   everybody may pipeline
-//	                               from 1/2                 each connection has one request at a time
-//	                               from 3/4                 no new connections: clients go to other servers
-//	                               from the limit on        writes are refused, but for deletes
+//	requests and bytes in flight   below 1/2 of the limit   all connections may pipeline
+//	                               at least 1/2             each connection has one request at a time
+//	                               at least 3/4             no new connections: clients go to other servers
+//	                               at the limit             writes are rejected, except deletes
 //
-// Heartbeats, reads and what the servers tell each other go on in all of them.
+// Heartbeats, reads and traffic between servers continue at every stage.
 //
-// A session that returns to its server can still connect when new connections are rejected.
+// A client can still reconnect to its session's server while new connections are rejected.
 package overload

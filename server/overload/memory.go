@@ -5,25 +5,26 @@ import (
 	"sync/atomic"
 )
 
-// MemoryLimitMin is the smallest limit of memory with which a server is of use.
+// MemoryLimitMin is the smallest usable memory limit for a server.
 const MemoryLimitMin = 64 << 20
 
-// Memory says when the process has no memory left for more data. It counts what is in use: what the last garbage collection has left, and by how
-// much the data has grown since. So neither garbage nor the moment of a collection changes what it says.
+// Memory detects when the process has no memory left for more data. It estimates the memory in use
+// as the live heap after the last garbage collection, plus the growth of the data since then. The
+// result thus depends neither on garbage nor on the timing of collections.
 //
-// Look is for one goroutine; the other methods may be called from any.
+// Only one goroutine may call Look. The other methods are safe for concurrent use.
 type Memory struct {
 	collections, live uint64 // as of the last collection
-	data              uint64 // size of the data then
+	data              uint64 // size of the data at that collection
 	used, room        atomic.Uint64
 	capacity          atomic.Uint64
 	low               atomic.Bool
 }
 
-// Heap is what the last garbage collection has found.
+// Heap holds the results of the last garbage collection.
 type Heap struct {
-	Collections uint64 // number of them so far
-	Live        uint64 // bytes that were in use, and those of the stacks
+	Collections uint64 // number of completed collections
+	Live        uint64 // live heap plus goroutine stacks, in bytes
 }
 
 // ReadHeap returns the Heap of this process.
@@ -33,18 +34,19 @@ func ReadHeap() Heap {
 	return Heap{samples[0].Value.Uint64(), samples[1].Value.Uint64() + samples[2].Value.Uint64()}
 }
 
-// Look compares the memory in use with the limit of the process, 0 for none. data is the size of the data, by estimate. Memory counts as low
-// until a tenth of what is for data is free again. Look reports whether that has changed.
+// Look compares the memory in use with the process's memory limit, which is 0 if there is none.
+// data is the estimated size of the data. Once memory is low, it stays low until a tenth of the
+// usable share of the limit is free again. Look reports whether [Memory.Low] has changed.
 //
-// Two thirds of the limit are for what is in use. The rest is for garbage, for requests in flight, for what changes while a snapshot is written,
-// and for the program itself.
+// The usable share is two thirds of the limit. The rest is left for garbage, requests in flight,
+// nodes that change while a snapshot is written, and the program itself.
 func (m *Memory) Look(limit, data uint64, heap Heap) (changed bool) {
 	if heap.Collections != m.collections {
 		m.collections, m.live, m.data = heap.Collections, heap.Live, data
 	}
 	used := m.live + data
 	used -= min(used, m.data)
-	used = max(used, data) // nodes that share their data stop doing so after a restart
+	used = max(used, data) // nodes that share data now will each have a copy after a restart
 	room := limit / 3 * 2
 	m.used.Store(used)
 	m.room.Store(room)
@@ -58,7 +60,8 @@ func (m *Memory) Look(limit, data uint64, heap Heap) (changed bool) {
 // Low reports whether there is no memory for more data.
 func (m *Memory) Low() bool { return m.low.Load() }
 
-// Used returns the bytes in use, and how many there may be, 0 without a limit.
+// Used returns the bytes in use, and the usable share of the limit, which is 0 if there is no
+// limit.
 func (m *Memory) Used() (used, room uint64) { return m.used.Load(), m.room.Load() }
 
 // Capacity returns the size that the data can reach before memory is low.

@@ -5,27 +5,27 @@ import (
 	"sync/atomic"
 )
 
-// Work is the requests in flight of all connections: those that have arrived and were not answered. Its methods may be called from any
-// goroutine, and on nil, which has no limits.
+// Work counts the requests in flight on all connections: those that have arrived and have no
+// response yet. It is safe for concurrent use. A nil *Work has no limits.
 type Work struct {
 	requestsMax, bytesMax atomic.Int64
 	requests, bytes       atomic.Int64
 }
 
-// NewWork returns a Work with its limits, which are above 0.
+// NewWork returns a Work with the given limits, which must be positive.
 func NewWork(requestsMax, bytesMax int64) *Work {
 	w := &Work{}
 	w.SetLimits(requestsMax, bytesMax)
 	return w
 }
 
-// SetLimits replaces the limits, which are above 0.
+// SetLimits replaces the limits, which must be positive.
 func (w *Work) SetLimits(requestsMax, bytesMax int64) {
 	w.requestsMax.Store(requestsMax)
 	w.bytesMax.Store(bytesMax)
 }
 
-// Add counts so many more requests and bytes, or fewer.
+// Add adds to the counts of requests and bytes in flight. The arguments may be negative.
 func (w *Work) Add(requests, bytes int) {
 	if w != nil && requests|bytes != 0 {
 		w.requests.Add(int64(requests))
@@ -41,19 +41,22 @@ func (w *Work) InFlight() (requests, bytes int64) {
 	return w.requests.Load(), w.bytes.Load()
 }
 
-// OneByOne reports whether a connection must wait for an answer before its next request is accepted.
+// OneByOne reports whether a connection must wait for a response before its next request is
+// accepted.
 func (w *Work) OneByOne() bool {
 	requests, bytes := w.InFlight()
 	return w != nil && (requests >= w.requestsMax.Load()/2 || bytes >= w.bytesMax.Load()/2)
 }
 
-// Crowded returns why no new connection is accepted, for people; "" if they are.
+// Crowded returns a message that explains why new connections are rejected, or "" if they are
+// accepted.
 func (w *Work) Crowded() string { return w.over(3) }
 
-// Full returns why no writes are accepted, for people; "" if they are.
+// Full returns a message that explains why writes are rejected, or "" if they are accepted.
 func (w *Work) Full() string { return w.over(4) }
 
-// over returns which limit is used up to that many quarters, and "" if none is.
+// over returns a message about the limit whose usage has reached the given number of quarters, or
+// "" if neither has.
 func (w *Work) over(quarters int64) string {
 	if w == nil {
 		return ""
@@ -69,11 +72,12 @@ func (w *Work) over(quarters int64) string {
 	return ""
 }
 
-// Tally counts things by their owner, such as connections by address. The zero value of K is nobody and is not counted. A Tally needs a
-// lock.
+// Tally counts things by owner, such as connections by address. The zero value of K means no owner,
+// and is not counted. A Tally is not safe for concurrent use.
 type Tally[K comparable] struct{ by map[K]int }
 
-// Add counts one more of k, unless that would be more than most; 0 is no limit. It returns how many k has.
+// Add increments the count of k, unless it has reached the limit most; 0 is no limit. It returns
+// the resulting count and whether the limit allowed the addition.
 func (t *Tally[K]) Add(k K, most int) (n int, ok bool) {
 	var nobody K
 	if k == nobody {
@@ -89,7 +93,7 @@ func (t *Tally[K]) Add(k K, most int) (n int, ok bool) {
 	return n + 1, true
 }
 
-// Remove counts one less of k, which was added.
+// Remove undoes a successful Add of k.
 func (t *Tally[K]) Remove(k K) {
 	if n := t.by[k]; n > 1 {
 		t.by[k] = n - 1
@@ -101,7 +105,7 @@ func (t *Tally[K]) Remove(k K) {
 // Count returns the count of k.
 func (t *Tally[K]) Count(k K) int { return t.by[k] }
 
-// Most returns how many the one has who has most.
+// Most returns the highest count of any owner.
 func (t *Tally[K]) Most() (most int) {
 	for _, n := range t.by {
 		most = max(most, n)
