@@ -1,2 +1,3 @@
-// Package problem keeps the list of what is wrong with a server. Whoever finds a problem, or its end, notes it here; the list logs both.
+// Package problem keeps the list of a server's current problems. Components report when a problem
+// begins and ends, and the list logs both events.
 package problem

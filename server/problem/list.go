@@ -10,8 +10,8 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 )
 
-// List is what is wrong with a server at this moment. There is at most one problem of a kind for each server that it is about. May be used
-// by any goroutine.
+// List holds the problems that a server currently detects. There is at most one problem for each
+// combination of code and affected server. It is safe for concurrent use.
 type List struct {
 	log   zerolog.Logger
 	tasks tasks
@@ -22,16 +22,18 @@ type List struct {
 
 type entry struct {
 	health.Problem
-	quiet bool // it follows from another one, and is not logged
+	quiet bool // added by Follow, so it is not logged
 }
 
 // New returns an empty list.
 func New(log zerolog.Logger) *List { return &List{log: log} }
 
-// Begin notes a problem, and logs it. If it is known already, only its texts are replaced.
+// Begin records and logs a problem. If the problem is already listed, Begin only updates its What
+// and Do.
 func (l *List) Begin(p health.Problem) { l.begin(entry{Problem: p}) }
 
-// Follow notes a problem that follows from another one, and does not log it.
+// Follow is like Begin, but does not log the problem. It is for a consequence of something that is
+// already logged.
 func (l *List) Follow(p health.Problem) { l.begin(entry{p, true}) }
 
 func (l *List) begin(e entry) {
@@ -52,8 +54,8 @@ func (l *List) begin(e entry) {
 	event.Str("problem", string(e.Code)).Uint64("server", e.Server).Str("do", e.Do).Msg(e.What)
 }
 
-// End notes that a problem of a server has ended, and logs over, which says so, with how long it has lasted. It does nothing if there is no
-// such problem.
+// End removes a server's problem, and logs the message over together with the problem's duration.
+// It does nothing if there is no such problem.
 func (l *List) End(now time.Time, code health.Code, server uint64, over string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -69,7 +71,7 @@ func (l *List) End(now time.Time, code health.Code, server uint64, over string) 
 	}
 }
 
-// Set is Begin if p is a problem at now, else End. A Since that is zero means now.
+// Set calls Begin if wrong is true, and End otherwise. A zero p.Since defaults to now.
 func (l *List) Set(now time.Time, wrong bool, p health.Problem, over string) {
 	if !wrong {
 		l.End(now, p.Code, p.Server, over)
@@ -81,7 +83,8 @@ func (l *List) Set(now time.Time, wrong bool, p health.Problem, over string) {
 	l.Begin(p)
 }
 
-// Forget removes all problems of a kind without a word: this server does not look for them any more.
+// Forget removes all problems with the given code without logging, for when this server stops
+// checking for them.
 func (l *List) Forget(code health.Code) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,7 +113,7 @@ func (l *List) Current() []health.Problem {
 	return all
 }
 
-// index returns the place of a problem, or -1. The caller holds mu.
+// index returns the index of a problem in l.current, or -1. The caller holds mu.
 func (l *List) index(code health.Code, server uint64) int {
 	return slices.IndexFunc(l.current, func(e entry) bool { return e.Code == code && e.Server == server })
 }

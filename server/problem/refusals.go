@@ -14,7 +14,7 @@ import (
 // log lines about one limit and namespace.
 const RefusalsFor = time.Minute
 
-// refusalAdvice contains the problems that refusals raise.
+// refusalAdvice lists the problems that rejected requests raise, with the advice for each.
 var refusalAdvice = []struct {
 	code health.Code
 	do   string
