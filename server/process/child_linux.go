@@ -21,7 +21,7 @@ func awaitStop(pid int) error {
 	for {
 		err := unix.Waitid(unix.P_PID, pid, nil, unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil)
 		switch {
-		case errors.Is(err, unix.ECHILD): // it has ended
+		case errors.Is(err, unix.ECHILD): // it has already exited
 			return nil
 		case !errors.Is(err, unix.EINTR):
 			return os.NewSyscallError("waitid", err)

@@ -40,8 +40,8 @@ type Cluster struct {
 type member struct {
 	Place
 	id     int
-	added  bool   // by Add
-	binary string // set by Use; empty: the cluster's
+	added  bool   // created by Add, not an initial member
+	binary string // set by Use; if empty, the cluster's binary is used
 	cmd    *exec.Cmd
 	ended  chan struct{} // closed when cmd has been waited for
 }
@@ -72,7 +72,7 @@ func (c *Cluster) Add() (int, error) {
 // RaftAddr returns the raft address of server i, as the other servers reach it.
 func (c *Cluster) RaftAddr(i int) string { return c.servers[i].raft() }
 
-// Len returns the number of servers, including those that do not run.
+// Len returns the number of servers, including stopped ones.
 func (c *Cluster) Len() int { return len(c.servers) }
 
 // Addrs returns the client addresses of all servers.
@@ -200,7 +200,7 @@ func (c *Cluster) Status(ctx context.Context, i int) (server.Status, error) {
 	return status, json.NewDecoder(response.Body).Decode(&status)
 }
 
-// Leader waits until a majority of the servers agree on the leader, and returns its number.
+// Leader waits until a majority of the servers agree on the leader, and returns its index.
 func (c *Cluster) Leader(ctx context.Context) (int, error) {
 	for {
 		votes := map[uint64]int{}

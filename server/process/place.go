@@ -76,7 +76,7 @@ func (c *Cluster) waitAllReady(ctx context.Context) error {
 	}
 	wg.Wait()
 	close(failed)
-	return <-failed // nil if none has
+	return <-failed // nil if no server failed
 }
 
 // Move changes the place of server i, effective at its next start. The caller must inform the

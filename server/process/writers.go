@@ -20,10 +20,10 @@ type Writers struct {
 	stop    atomic.Bool
 	wg      sync.WaitGroup
 	errs    []error
-	acked   []int64 // number of acknowledged pairs of a create and a set, by writer
+	acked   []int64 // acknowledged create-and-set pairs, by writer
 
 	mu      sync.Mutex
-	last    time.Time // of any writer's last answer
+	last    time.Time // time of the last response to any writer
 	longest time.Duration
 	count   int64
 }
