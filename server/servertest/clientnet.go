@@ -33,13 +33,13 @@ type front struct {
 	passages map[*passage]struct{}
 	paused   bool          // frames are held back
 	refusing bool          // new connections are closed at once
-	delay    time.Duration // of each frame, each way
+	delay    time.Duration // added to each frame, in each direction
 }
 
 // A drop is a pending request to drop a reply.
 type drop struct {
-	session client.SessionID // 0: any session's
-	front   *front           // nil: any server's
+	session client.SessionID // 0 matches any session
+	front   *front           // nil matches any server
 	done    chan struct{}    // closed when the reply was dropped
 }
 
@@ -71,7 +71,7 @@ func (f *front) open(backend string) error {
 	return nil
 }
 
-// shut refuses new connections. Existing ones stay.
+// shut stops accepting connections. Existing ones stay open.
 func (f *front) shut() {
 	f.net.change(func() {
 		if f.listener != nil {
@@ -137,7 +137,7 @@ func (f *front) admit(socket net.Conn) {
 	late := f.listener == nil || f.refusing
 	f.net.mu.Unlock()
 	p.start()
-	if late { // the front was shut before this passage was in the list
+	if late { // shut or cut may have run before p was registered
 		p.close()
 	}
 }

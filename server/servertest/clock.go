@@ -76,7 +76,7 @@ func (k *manualClock) step(left time.Duration) time.Duration {
 	}
 	k.now += step
 	k.mu.Unlock()
-	for range 2 { // the second tick is received when the work of the first is done
+	for range 2 { // delivering a second tick shows that the first has been handled
 		for _, t := range tickers {
 			select {
 			case t.ticks <- time.Time{}:
@@ -117,7 +117,7 @@ func (c *Cluster) Advance(d time.Duration) {
 	c.converge()
 }
 
-// healthy returns, by number, the running servers that can reach a majority.
+// healthy returns, by index, the running servers that can reach a majority.
 func (c *Cluster) healthy() map[int]*server.Server {
 	healthy := map[int]*server.Server{}
 	for i, s := range c.all() {

@@ -42,7 +42,7 @@ type host interface {
 	Dial(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-// machine is the host of real sockets.
+// machine is the host that opens real sockets.
 type machine struct{}
 
 func (machine) Listen(network, addr string) (net.Listener, error) { return net.Listen(network, addr) }
@@ -221,7 +221,9 @@ func (c *Cluster) start(i int) error {
 	c.mu.Lock()
 	c.servers[i] = s
 	c.mu.Unlock()
-	if config := &c.configs[i]; c.between.memory != nil { // a real port may be taken after a restart
+	// Reuse the ZooKeeper ports only on the in-memory network. A real port may be taken by the time
+	// the server restarts.
+	if config := &c.configs[i]; c.between.memory != nil {
 		config.ZooKeeperAddr, config.ZooKeeper.SecureAddr = s.ZooKeeperAddr(), s.ZooKeeperSecureAddr()
 	}
 	return c.clients.fronts[i].open(s.ClientAddr())

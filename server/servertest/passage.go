@@ -26,8 +26,8 @@ type passage struct {
 	sending        sync.Mutex    // held to send one frame to the server
 
 	// guarded by front.net.mu
-	asked   client.SessionID // the session that the client attaches; 0: a new one, or not known yet
-	session client.SessionID // attached; 0: not yet
+	asked   client.SessionID // the session that the client asked to attach; 0 if new or not known yet
+	session client.SessionID // the attached session, or 0 before the handshake
 	writes  map[wire.Xid]struct{}
 }
 
@@ -54,7 +54,7 @@ func (p *passage) start() {
 	running.Go(func() { p.pass(down, p.toClient) })
 }
 
-// close closes both sides. Frames that wait are lost.
+// close closes both sides. Queued frames are lost.
 func (p *passage) close() {
 	p.once.Do(func() {
 		close(p.closed)
@@ -246,7 +246,7 @@ func (p *passage) dropped(body []byte) *drop {
 // lease closes the connection instead of replying.
 func (p *passage) ping() {
 	select {
-	case <-p.pong: // the answer to an earlier ping that came too late
+	case <-p.pong: // discard a late reply to an earlier ping
 	default:
 	}
 	frame := wire.AppendRequest(nil, &wire.Request{Kind: wire.Ping, Xid: kitXid})
@@ -266,7 +266,7 @@ func (p *passage) ping() {
 	}
 }
 
-// notPong reports whether a frame is for the client, and not the answer to a ping of the proxy.
+// notPong reports whether a frame is for the client, rather than the reply to the proxy's own ping.
 func (p *passage) notPong(body []byte) bool {
 	f, err := wire.DecodeServerFrame(body)
 	if err != nil || f.Kind != wire.Reply || f.Xid != kitXid {

@@ -17,16 +17,17 @@ import (
 // without losing data, like TCP under packet loss. The connection resumes when the fault is lifted,
 // unless either end has closed it.
 type serverNet struct {
-	// memory is nil for real sockets, which are stalled by links. In a bubble it stalls connections
-	// itself: a link blocks writes, and a server that writes under a mutex would stop the clock.
+	// memory is the in-memory network, or nil for real sockets, which are stalled by wrapping them
+	// in a link. The in-memory network stalls connections itself, because a link blocks writes, and
+	// a server that blocks under a mutex would stop a synctest bubble's clock.
 	memory *memnet.Network
 
 	mu      sync.Mutex
 	changed chan struct{}  // closed at the next change of the fields below
-	index   map[string]int // of the server with that raft address
-	group   []int          // of each server: those of different groups cannot reach each other
+	index   map[string]int // server index by Raft address
+	group   []int          // each server's partition number
 	blocked map[way]bool
-	delay   time.Duration // one way; only in memory
+	delay   time.Duration // one-way latency; only with the in-memory network
 	paused  []bool
 	dead    []bool // killed: its connections are closed, new ones are refused
 	links   map[*link]struct{}
@@ -177,11 +178,11 @@ func (n *serverNet) revive(i int) {
 	n.change(func() { n.dead[i], n.paused[i] = false, false })
 }
 
-// link is one connection between two servers, on the side that has dialed it.
+// link is the dialing side of a connection between two servers.
 type link struct {
 	net.Conn
 	net    *serverNet
-	way    way // of written data; read data comes the other way
+	way    way // direction of written data; reads use the opposite direction
 	closed chan struct{}
 	once   sync.Once
 
@@ -202,7 +203,7 @@ func (l *link) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write waits while the way is blocked.
+// Write blocks while the outbound direction is stalled.
 func (l *link) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	by := l.writeBy
@@ -237,10 +238,10 @@ func (l *link) SetDeadline(t time.Time) error {
 	return l.SetWriteDeadline(t)
 }
 
-// CloseWrite closes the writing side at once, even while the way is blocked.
+// CloseWrite closes the writing side at once, even while the outbound direction is stalled.
 func (l *link) CloseWrite() error { return l.Conn.(*net.TCPConn).CloseWrite() }
 
-// Close also wakes the goroutines that wait for a blocked way.
+// Close closes the connection and wakes any Read or Write that is stalled.
 func (l *link) Close() error {
 	l.once.Do(func() {
 		close(l.closed)
