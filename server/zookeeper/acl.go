@@ -11,7 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
-// DigestID returns the identity that a client proves with the credentials "user:password" of the scheme digest.
+// DigestID returns the identity that "user:password" credentials prove under the digest scheme.
 func DigestID(credentials []byte) access.ID {
 	user, _, _ := strings.Cut(string(credentials), ":")
 	sum := sha1.Sum(credentials)
@@ -46,7 +46,8 @@ func malformedLength(b []byte) int {
 	return n
 }
 
-// listOf returns an access control list as the cluster has it: none, if everybody may do everything.
+// listOf converts a ZooKeeper ACL to the cluster's form. It returns nil for the open ACL, which
+// grants everything to everyone.
 func listOf(acl []jute.ACL) (access.List, wire.Code) {
 	if len(acl) == 0 {
 		return nil, wire.CodeInvalidACL
@@ -62,7 +63,7 @@ func listOf(acl []jute.ACL) (access.List, wire.Code) {
 	return list, wire.CodeOK
 }
 
-// appendList appends an access control list. A node without one is open.
+// appendList appends list as a ZooKeeper ACL. An empty list becomes the open ACL.
 func appendList(out []byte, list access.List) []byte {
 	if len(list) == 0 {
 		return jute.AppendACLs(out, []jute.ACL{jute.OpenACL})

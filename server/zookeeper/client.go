@@ -7,44 +7,47 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Client is the state of one connection. The zero value is that of a new one.
+// Client holds the protocol state of one connection. The zero value is ready for a new connection.
 type Client struct {
-	hasReadOnly     bool // the connect request had that field, and so must the answer
+	hasReadOnly     bool // the connect request had a readOnly field, so the response needs one
 	acceptsReadOnly bool
-	password        wire.Password // of the session, as the client knows it
+	password        wire.Password // the session password, as the client knows it
 
-	// Owned by the goroutine that reads.
-	last    session.Seq  // number of the session's newest write
-	request jute.Request // the newest one
-	encoded []byte       // the newest write as a native request
+	// Owned by the goroutine that reads from the connection.
+	last    session.Seq  // sequence number of the session's latest write
+	request jute.Request // the latest request
+	encoded []byte       // the latest write, encoded as a native request
 
 	// Owned by the goroutine that appends frames.
-	persistent  map[watchKey]wire.WatchID // the persistent watches of the connection
-	newestID    wire.WatchID
-	notified    notified   // the newest notification
-	replayed    notified   // likewise among those of missed changes, which may be encoded ahead of their turn
+	persistent map[watchKey]wire.WatchID // the persistent watches of the connection
+	newestID   wire.WatchID
+	notified   notified // the latest live notification
+	// replayed is the latest notification of a missed change. These are tracked separately, because
+	// they may be encoded ahead of their turn.
+	replayed    notified
 	newestEvent znode.Zxid // see NewestEvent
-	caughtUp    int        // paths of the setWatches that is being answered whose missed changes were notified
-	replaying   bool       // the same for its persistent watches, which are added
+	caughtUp    int        // one-shot watches of the current setWatches that have been restored
+	replaying   bool       // the current request's persistent watches are added and catching up
 }
 
-// Next says how a connection goes on after an answer.
+// Next tells the server what to do with a connection after a response.
 type Next uint8
 
 const (
-	Go    Next = iota // with the next answer
-	More              // the answer is not complete: Answer must be called again with the same request when there is room
-	Close             // it ends when all that was appended is sent
+	Go    Next = iota // continue with the next response
+	More              // incomplete: call Answer again once there is buffer space
+	Close             // close the connection once all appended frames are sent
 )
 
-// Connect reads the first frame of a client. After an error the connection cannot go on, and there is no answer.
+// Connect decodes a client's first frame. After an error, the caller must close the connection
+// without a response.
 func (c *Client) Connect(body []byte) (wire.Hello, error) {
 	r, err := jute.DecodeConnectRequest(body)
 	if err != nil {
 		return wire.Hello{}, err
 	}
 	c.hasReadOnly, c.acceptsReadOnly = r.HasReadOnly, r.ReadOnly
-	if len(r.Password) == len(c.password) { // any other one is wrong, as zeros are
+	if len(r.Password) == len(c.password) { // any other length leaves zeros, which are also wrong
 		copy(c.password[:], r.Password)
 	}
 	return wire.Hello{
@@ -55,13 +58,14 @@ func (c *Client) Connect(body []byte) (wire.Hello, error) {
 // AcceptsReadOnly reports whether the client asked to be served even without a quorum.
 func (c *Client) AcceptsReadOnly() bool { return c.acceptsReadOnly }
 
-// AppendConnected answers Connect. The writes of the connection are numbered from w.LastSeq on. Of the refusals the client is only told that
-// its session has expired; the others have no answer. After each refusal the connection ends.
+// AppendConnected appends the response to the connect request. The connection's writes are numbered
+// after w.LastSeq. The only rejection that gets a response is an expired session. After any
+// rejection, the caller closes the connection.
 func (c *Client) AppendConnected(out []byte, w *wire.Welcome) []byte {
 	r := jute.ConnectResponse{HasReadOnly: c.hasReadOnly}
 	switch {
 	case w.Code == wire.CodeOK:
-		if w.Password != (wire.Password{}) { // of a new session
+		if w.Password != (wire.Password{}) { // set only for a new session
 			c.password = w.Password
 		}
 		c.last, r.ReadOnly = w.LastSeq, w.Version == wire.StaleVersion
@@ -74,7 +78,7 @@ func (c *Client) AppendConnected(out []byte, w *wire.Welcome) []byte {
 	return jute.AppendConnectResponse(out, &r)
 }
 
-// Refused answers a request that is not carried out.
+// Refused appends the response to a rejected request.
 func (c *Client) Refused(out []byte, xid wire.Xid, f Form, code wire.Code, zxid znode.Zxid) ([]byte, Next) {
 	sent, ends := projectCode(code)
 	switch {
@@ -106,18 +110,19 @@ func appendLoginReply(out []byte, xid wire.Xid, f Form, code jute.Code) []byte {
 	return jute.EndFrame(out, start)
 }
 
-// Pong answers a ping.
+// Pong appends the response to a ping.
 func (c *Client) Pong(out []byte, xid wire.Xid, zxid znode.Zxid) []byte {
 	return appendHeader(out, xid, zxid, jute.CodeOK)
 }
 
-// appendHeader appends an answer that has no body.
+// appendHeader appends a response that has no body.
 func appendHeader(out []byte, xid wire.Xid, zxid znode.Zxid, code jute.Code) []byte {
 	out, start := beginReply(out, xid, zxid, code)
 	return jute.EndFrame(out, start)
 }
 
-// beginReply appends the header of an answer, of which jute.EndFrame completes the frame.
+// beginReply starts a response frame and appends its header. The caller completes the frame with
+// jute.EndFrame.
 func beginReply(out []byte, xid wire.Xid, zxid znode.Zxid, code jute.Code) (_ []byte, start int) {
 	out, start = jute.BeginFrame(out)
 	return jute.AppendReplyHeader(out, jute.ReplyHeader{Xid: int32(uint32(xid)), Zxid: zxid, Code: code}), start

@@ -13,17 +13,18 @@ const (
 	CodeReadOnly      = wire.Code(jute.CodeNotReadOnly)
 )
 
-// projectCode returns what a client is told instead of a native code. If it ends the connection the client is told nothing: it connects to
-// another server, or learns there that its session has expired.
+// projectCode maps a native error code to a ZooKeeper code. If ends is true, no code fits and the
+// connection must be closed without a response. The client then connects to another server, where
+// it learns if its session has expired.
 func projectCode(code wire.Code) (_ jute.Code, ends bool) {
 	switch code {
 	case wire.CodeOK, wire.CodeRuntimeInconsistency, wire.CodeUnimplemented, wire.CodeBadArguments, wire.CodeNoNode,
 		wire.CodeNoAuth, wire.CodeBadVersion, wire.CodeNoChildrenForEphemerals, wire.CodeNodeExists, wire.CodeNotEmpty, wire.CodeInvalidACL,
 		wire.CodeAuthFailed, wire.CodeNoWatcher:
 		return jute.Code(code), false
-	case wire.CodeTooLarge: // it can never succeed
+	case wire.CodeTooLarge: // a retry can never succeed
 		return jute.CodeBadArguments, false
-	case wire.CodeNoSpace, wire.CodeThrottled, wire.CodeNotReached: // programs that use Curator try again
+	case wire.CodeNoSpace, wire.CodeThrottled, wire.CodeNotReached: // Curator retries on a timeout
 		return jute.CodeOperationTimeout, false
 	case wire.CodeQuotaExceeded, wire.CodeTooMany, wire.CodeMismatch, wire.CodeCompacted, wire.CodeNoSession, wire.CodeNotNumber, wire.CodeOverflow,
 		wire.CodeKeyReused, wire.CodeAlreadyApplied:
@@ -32,7 +33,8 @@ func projectCode(code wire.Code) (_ jute.Code, ends bool) {
 	return 0, true
 }
 
-// FailureIn returns the code of a failed answer, which is a header without a body; OK for all others.
+// FailureIn returns the error code in a response frame that consists only of a header, as error
+// responses do. It returns OK for all other frames.
 func FailureIn(frame []byte) wire.Code {
 	const header = 4 + 4 + 8 + 4 // length, xid, zxid, code
 	if len(frame) != header {

@@ -1,5 +1,5 @@
-// Package zookeeper lets a server answer the clients of ZooKeeper. It translates their requests into those of package wire, and answers them
-// from the replicated state in the form that they expect.
+// Package zookeeper lets a server serve ZooKeeper clients. It translates their requests into those
+// of package wire, and builds responses in ZooKeeper's format from the replicated state.
 //
 //	frame ── Client.Take ──▶ a write, for the log ──▶ Effect ── Client.Wrote ────┐
 //	                     └─▶ a wire.Request ──▶ its turn ───── Client.Answer ────┼──▶ frames for the client
@@ -7,24 +7,27 @@
 //
 // Because requests are translated, the log needs no second request format.
 //
-// # What is done for the client
+// # Per-connection state
 //
-// The clients of ZooKeeper do less than native ones. A [Client] numbers their writes, and knows their persistent watches by path and mode.
-// One change gives one notification, however many watches match it.
+// ZooKeeper clients keep less state than native ones, so a [Client] keeps it for them. It numbers
+// their writes, and maps the path and mode of each persistent watch to a watch ID. A change causes
+// one notification, however many watches match it.
 //
-// # Differences
+// # Differences from ZooKeeper
 //
-//   - Numbers of 32 bits are the low bits of those that the cluster has.
+//   - 32-bit fields hold the low bits of the cluster's 64-bit values.
 //   - /zookeeper and the nodes below it are not stored. Only the quotas among them can be changed.
-//   - An access control list that gives everything to everybody is no list.
-//   - Only error codes are sent that clients of ZooKeeper 3.4 know, because older ones crash on others. Where none fits, the connection ends,
-//     and the client connects to another server.
+//   - An ACL that grants everything to everyone is stored as no ACL.
+//   - Only the error codes that ZooKeeper 3.4 clients know are sent, because older clients crash on
+//     others. If none fits, the server closes the connection, and the client connects to another
+//     server.
 //
 // A server that is too busy to verify a password also closes the connection, so that the client
 // retries.
 //
 // # Concurrency
 //
-// Nothing here locks. Connect, Take and GiveBack belong to the goroutine that reads from the connection; all other methods need the lock
-// under which frames are appended for it, and those with a [View] also the lock of the state.
+// This package does no locking. Only the goroutine that reads from the connection may call Connect,
+// Take and GiveBack. All other methods require the lock that guards the connection's outgoing
+// frames, and those that take a [View] also require the state lock.
 package zookeeper

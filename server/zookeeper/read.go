@@ -14,28 +14,30 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// answerBytesMax is the longest answer to one request, in bytes. Lists of children have no pages. A longer one ends the connection.
+// answerBytesMax is the maximum size of a response, in bytes. ZooKeeper does not paginate lists of
+// children. A larger response closes the connection.
 const answerBytesMax = 32 << 20
 
 // countBytes is the size of the length prefix of a frame or a buffer.
 const countBytes = 4
 
-// View is what an answer needs to know of the server. Nothing of it is kept.
+// View provides the server state that a response needs. It is not retained.
 type View struct {
 	State    *state.State
 	Session  session.ID
-	Caller   *access.Caller  // what the client may do
-	Identity access.Identity // what it has proven
-	Watches  Watches         // of the connection
+	Caller   *access.Caller  // the client's permissions
+	Identity access.Identity // the client's authenticated identity
+	Watches  Watches         // the connection's watches
 	Config   string          // the data of /zookeeper/config
 	Seen     znode.Zxid      // earlier connections of the session may have delivered events up to here
-	Room     int             // so many bytes of notifications may be appended at once
+	Room     int             // bytes of notifications that may be appended in one call
 
-	// Share, if set, may offer to send an immutable value at an offset of out, which saves a copy.
+	// Share, if set, offers to send the immutable value at offset at of the output without copying
+	// it. If it returns true, the value must not be appended.
 	Share func(at int, value []byte) bool
 }
 
-// Answer answers a request that Take has told to Ask.
+// Answer appends the response to a request for which Take returned [Ask].
 func (c *Client) Answer(out []byte, v *View, req *wire.Request, f Form) ([]byte, Next) {
 	before, zxid := len(out), v.State.Zxid()
 	next := Go
@@ -68,7 +70,7 @@ func (c *Client) Answer(out []byte, v *View, req *wire.Request, f Form) ([]byte,
 	return out, next
 }
 
-// answerRead answers a read of one node.
+// answerRead appends the response to a read of one node.
 func (v *View) answerRead(out []byte, req *wire.Request, op jute.Op) ([]byte, Next) {
 	tree, zxid := v.State.Tree(), v.State.Zxid()
 	n, builtin := tree.Get(req.Path), v.lookUpBuiltin(req.Path, op)
@@ -125,7 +127,8 @@ func (v *View) answerRead(out []byte, req *wire.Request, op jute.Op) ([]byte, Ne
 	return jute.EndFrame(out, start), Go
 }
 
-// mayRead returns NoAuth if the client may not read n, the node at path, if any. Who may administer a node may read its list.
+// mayRead returns NoAuth if the client may not read the node at path. n is that node, or nil if it
+// does not exist. A client with admin permission on a node may also read its ACL.
 func (v *View) mayRead(path string, n *znode.Node, op jute.Op) jute.Code {
 	if visible.MayRead(v.Caller, v.State.Tree(), path, n) == nil || op == jute.OpGetACL && n != nil && v.Caller.Allowed(access.Admin, path, n.ACL()) {
 		return jute.CodeOK
@@ -141,7 +144,8 @@ func appendData(out []byte, n *znode.Node) []byte {
 	return append(jute.AppendCount(out, len(n.Data())), n.Data()...)
 }
 
-// appendChildren appends the names of all children of a node. It stops when the answer has become too long.
+// appendChildren appends the names of all children of a node. It stops once they exceed
+// answerBytesMax.
 func appendChildren(out []byte, tree *znode.Tree, path string, stat *znode.Stat) []byte {
 	count := int(stat.NumChildren)
 	if path == "/" {
@@ -159,11 +163,13 @@ func appendChildren(out []byte, tree *znode.Tree, path string, stat *znode.Stat)
 	return out
 }
 
-// answerEphemerals answers with the paths of the session's ephemeral nodes that begin with a text.
+// answerEphemerals responds with the paths of the session's ephemeral nodes that have the prefix
+// req.Path.
 func (v *View) answerEphemerals(out []byte, req *wire.Request) ([]byte, Next) {
 	var paths []string
 	bytes := 0
-	add := func(path string) bool { // in the order of their bytes, so those that begin with the text follow each other
+	// Paths arrive in byte order, so those with the prefix are adjacent.
+	add := func(path string) bool {
 		if !strings.HasPrefix(path, req.Path) {
 			return false
 		}
@@ -185,7 +191,7 @@ func (v *View) answerEphemerals(out []byte, req *wire.Request) ([]byte, Next) {
 	return jute.EndFrame(jute.AppendStrings(out, paths), start), Go
 }
 
-// answerIdentity answers a whoAmI, and a login step that bypasses the log.
+// answerIdentity responds to a whoAmI, or to a login step that bypasses the log.
 func (v *View) answerIdentity(out []byte, req *wire.Request, f Form) []byte {
 	if f.IsLogin() {
 		return appendLoginReply(out, req.Xid, f, jute.CodeOK)
@@ -196,7 +202,7 @@ func (v *View) answerIdentity(out []byte, req *wire.Request, f Form) []byte {
 	}
 	for _, id := range v.Identity.IDs {
 		user := id.Name
-		if id.Scheme == access.Digest { // without the hash
+		if id.Scheme == access.Digest { // omit the hash
 			user, _, _ = strings.Cut(user, ":")
 		}
 		all = append(all, jute.Identity{Scheme: id.Scheme, User: user})
@@ -204,7 +210,7 @@ func (v *View) answerIdentity(out []byte, req *wire.Request, f Form) []byte {
 	return jute.AppendResponse(out, jute.ReplyHeader{Xid: int32(uint32(req.Xid)), Zxid: v.State.Zxid()}, &jute.Response{Op: jute.OpWhoAmI, Identities: all})
 }
 
-// answerMultiRead answers several reads. Each succeeds or fails for itself.
+// answerMultiRead responds to a multiRead. Each read succeeds or fails independently.
 func (v *View) answerMultiRead(out []byte, req *wire.Request) ([]byte, Next) {
 	tree := v.State.Tree()
 	out, start := beginReply(out, req.Xid, v.State.Zxid(), jute.CodeOK)

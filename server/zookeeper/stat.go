@@ -7,8 +7,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// projectStat returns the stat of the node at path as clients of ZooKeeper see it. Versions keep their low 31 bits, so that none is -1, which
-// stands for any in a request.
+// projectStat converts the stat of the node at path to ZooKeeper's form. Version and Aversion keep
+// only their low 31 bits, so that neither is -1, which means any version in a request.
 func projectStat(path string, s *znode.Stat) jute.Stat {
 	p := jute.Stat{
 		Czxid: s.Czxid, Mzxid: s.Mzxid, Pzxid: s.Pzxid, CtimeMS: s.CtimeMS, MtimeMS: s.MtimeMS,
@@ -18,7 +18,7 @@ func projectStat(path string, s *znode.Stat) jute.Stat {
 	if s.Kind == znode.Ephemeral {
 		p.Owner = s.Owner
 	}
-	if path == "/" { // its child /zookeeper is not stored
+	if path == "/" { // count the child /zookeeper, which is not stored
 		p.NumChildren++
 		p.Cversion--
 	}

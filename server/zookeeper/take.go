@@ -16,13 +16,19 @@ import (
 type Verb uint8
 
 const (
-	Ask          Verb = iota // answer it from the state in turn, when its Level allows: see [Client.Answer]
-	Propose                  // add Action.Write to the log: see [Client.Wrote]
-	Authenticate             // find out who the client is, and add that to the log as write Action.Seq: see [Client.Wrote]
-	Ping                     // answer it at once: see [Client.Pong]
-	Refuse                   // answer it in turn with Action.Code: see [Client.Refused]
-	End                      // close the connection: these bytes are no request
-	SASL                     // continue the SASL exchange with the token in Action.Credentials: see [Action.Challenge]
+	// Ask means to respond from the state, in order, once the request's Level allows: see
+	// [Client.Answer].
+	Ask Verb = iota
+	// Propose means to add Action.Write to the log, and respond once it is applied: see
+	// [Client.Wrote].
+	Propose
+	// Authenticate means to identify the client, and add its identity to the log as write
+	// Action.Seq: see [Client.Wrote].
+	Authenticate
+	Ping   // respond immediately: see [Client.Pong]
+	Refuse // respond in order with Action.Code: see [Client.Refused]
+	End    // close the connection: the frame is malformed
+	SASL   // continue the SASL exchange with the token in Action.Credentials: see [Action.Challenge]
 )
 
 // Action says what to do with a request.
@@ -30,17 +36,19 @@ type Action struct {
 	Do          Verb
 	Code        wire.Code
 	Form        Form
-	Seq         session.Seq // of a write
+	Seq         session.Seq // sequence number of a write
 	Write       []byte      // the body of a native request; valid until the next Take
 	Credentials []byte      // a digest login or SASL token; valid as long as the frame
 }
 
-// Form is what the answer to a request needs besides the request.
+// Form holds what the response needs in addition to the translated request.
 type Form struct {
 	op        jute.Op
-	watchType int32  // removeWatches, checkWatches
-	failed    int    // multi: one more than the index of the part for which it is refused; 0: the request as a whole
-	parts     string // multi: the operation that the answer to each part has, in a byte
+	watchType int32 // the watch type of a removeWatches or checkWatches
+	// failed is, for a multi, 1 + the index of the rejected part, or 0 if it is rejected as a
+	// whole.
+	failed    int
+	parts     string // for a multi, each part's response opcode, one byte per part
 	quotaPath string // the path in the quota subtree that the client writes
 	token     string // the server's SASL token; empty is sent as null
 }
@@ -52,7 +60,8 @@ func (f Form) IsLogin() bool { return f.op == jute.OpAuth || f.op == jute.OpSASL
 // [Ask], or as [Authenticate] if the step completes the login.
 func (a *Action) Challenge(token []byte) { a.Form.token = string(token) }
 
-// Take decodes a request into req, of which nothing is a view of the frame but the data of writes, and says what to do with it.
+// Take decodes a request frame into req and returns what to do with it. Only the node data of
+// writes in req aliases body.
 func (c *Client) Take(body []byte, req *wire.Request) Action {
 	r := &c.request
 	err := r.Decode(body)
@@ -100,11 +109,12 @@ func (a Action) refuse(code wire.Code) Action {
 	return a
 }
 
-// propose numbers a write and encodes it. The answer to the write before it is acknowledged: nobody will ask for it again.
+// propose numbers a write and encodes it. It acknowledges the previous write's reply, because
+// ZooKeeper clients never resend a write.
 func (c *Client) propose(a Action, req *wire.Request) Action {
 	const (
 		keepBytes   = 64 << 10
-		lengthBytes = 4 // in front of a frame, but not in the log
+		lengthBytes = 4 // the frame's length prefix, which the log omits
 	)
 	if cap(c.encoded) > keepBytes {
 		c.encoded = nil
@@ -121,10 +131,12 @@ func (c *Client) next() session.Seq {
 	return c.last
 }
 
-// GiveBack takes back the number of the write that Take has just returned, because it was not added to the log.
+// GiveBack releases the sequence number of the write that Take has just returned, if that write was
+// not added to the log.
 func (c *Client) GiveBack() { c.last-- }
 
-// takeMulti translates a multi. An operation that cannot be in the log has it refused as the cluster would refuse it.
+// takeMulti translates a multi. If one of its operations cannot be put in the log, the multi is
+// rejected with the error that applying it would have produced.
 func (c *Client) takeMulti(a Action, r *jute.Request, req *wire.Request) Action {
 	if r.NumParts() > znode.MaxOpsZooKeeper {
 		return a.refuse(wire.CodeTooLarge)
@@ -149,7 +161,8 @@ func (c *Client) takeMulti(a Action, r *jute.Request, req *wire.Request) Action 
 	return c.propose(a, req)
 }
 
-// operation translates a write, or a part of a multi. It returns the reason if the cluster cannot carry it out.
+// operation translates a write, or a part of a multi. refused is the error code if the operation
+// cannot be applied.
 func operation(r *jute.Request) (op znode.Op, refused wire.Code) {
 	op.Path = strings.Clone(r.Path)
 	switch r.Op {
@@ -171,7 +184,8 @@ func operation(r *jute.Request) (op znode.Op, refused wire.Code) {
 		op.Guard = znode.IfVersion(int64(r.Version))
 	}
 	switch {
-	case op.Path == builtinRoot && op.Mode.Sequential(): // a sibling
+	case op.Path == builtinRoot && op.Mode.Sequential():
+		// This creates a sibling of /zookeeper, not a node in it.
 	case builtin(op.Path):
 		if refused = builtinWrite(&op); refused == wire.CodeOK {
 			op = alwaysOK
@@ -195,11 +209,12 @@ func looksUpInvalidPath(op *znode.Op) bool {
 	return err != nil && err.Code == znode.CodeBadArguments && !strings.Contains(op.Path, "\x00")
 }
 
-// anyVersion stands for no condition in a request.
+// anyVersion in a request matches any version of a node.
 const anyVersion = -1
 
-// refuseReconfig returns why a reconfig is refused: operators change the members by commands of coxswain. kazoo does not know the code for a
-// reconfig that is disabled, so the answer is the one for a client that may not do it.
+// refuseReconfig returns the error code for a reconfig, which is not supported: operators change
+// the membership with coxswain commands. kazoo does not know the ReconfigDisabled code, so a
+// well-formed request gets NoAuth instead.
 func refuseReconfig(r *jute.Request) wire.Code {
 	for member := range strings.SplitSeq(r.Joining, ",") {
 		if member != "" && !(strings.HasPrefix(member, "server.") && strings.Contains(member, "=")) {
@@ -209,7 +224,8 @@ func refuseReconfig(r *jute.Request) wire.Code {
 	return wire.CodeNoAuth
 }
 
-// takeAuth translates the proof of an identity. The connection already proves address and certificate.
+// takeAuth translates an addauth request. The ip and x509 schemes need no login, because the
+// connection already proves those identities.
 func (c *Client) takeAuth(a Action, r *jute.Request, req *wire.Request) Action {
 	switch r.Scheme {
 	case access.Digest:
@@ -222,8 +238,8 @@ func (c *Client) takeAuth(a Action, r *jute.Request, req *wire.Request) Action {
 	return a.refuse(wire.CodeAuthFailed)
 }
 
-// takeRead translates what is answered from the state or concerns the connection. The kind of req tells the server how long the answer may
-// be, and whether it may come in parts.
+// takeRead translates a request that is served from the state or affects only the connection.
+// req.Kind tells the server how large the response may be, and whether it may be produced in parts.
 func takeRead(a Action, r *jute.Request, req *wire.Request) Action {
 	req.Path, req.Watch, req.Level = strings.Clone(r.Path), r.Watch, wire.Session
 	if r.Op != jute.OpSync {
@@ -244,7 +260,8 @@ func takeRead(a Action, r *jute.Request, req *wire.Request) Action {
 		req.Kind = wire.Ephemerals
 	case jute.OpWhoAmI:
 		req.Kind = wire.Access
-	case jute.OpSync: // with a barrier, a read after it sees everything that was acknowledged before
+	case jute.OpSync:
+		// A read barrier ensures that later reads see everything acknowledged before the sync.
 		req.Kind, req.Level = wire.Sync, wire.Linearizable
 	case jute.OpMultiRead:
 		return takeMultiRead(a, r, req)
@@ -286,7 +303,8 @@ func takeMultiRead(a Action, r *jute.Request, req *wire.Request) Action {
 	return a
 }
 
-// takeSetWatches translates the watches that a client sets again after it has connected again.
+// takeSetWatches translates a setWatches request, with which a client restores its watches after
+// reconnecting.
 func takeSetWatches(r *jute.Request, req *wire.Request) {
 	req.Kind, req.Since = wire.AddWatches, r.Since
 	req.DataPaths, req.ExistPaths, req.ChildPaths = cloned(req.DataPaths, r.DataPaths), cloned(req.ExistPaths, r.ExistPaths), cloned(req.ChildPaths, r.ChildPaths)

@@ -10,8 +10,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Watches are the watches of one connection: see the methods of watch.Table with the same names. Only notifications that the client may know
-// are delivered.
+// Watches manages one connection's watches; see the watch.Table methods of the same names. It
+// delivers only the notifications that the client has permission to see.
 type Watches interface {
 	Add(kind wire.WatchKind, path string) error
 	Has(kind wire.WatchKind, path string) bool
@@ -19,24 +19,26 @@ type Watches interface {
 	RemoveID(id wire.WatchID) bool
 	CatchUp(since znode.Zxid, list watch.List, deliver func(watch.Notification)) error
 	Begin(specs []wire.WatchSpec) error
-	Step(room int, deliver func(watch.Notification)) (done bool) // of the watches of the newest Begin
+	// Step delivers the missed events of the watches from the latest Begin.
+	Step(room int, deliver func(watch.Notification)) (done bool)
 }
 
-// watchKey names a persistent watch: the client has no other name for it.
+// watchKey identifies a persistent watch, since ZooKeeper clients have no watch IDs.
 type watchKey struct {
 	mode wire.WatchMode
 	path string
 }
 
-// notified is what a notification was about.
+// notified identifies a notification, to detect duplicates.
 type notified struct {
 	change uint64
 	event  wire.EventType
 	path   string
 }
 
-// Told appends a notification, unless the client was just notified of the same because of another watch. If a persistent watch may have missed
-// changes the connection ends: clients read again what they watch when they have connected again, and know no other sign.
+// Told appends a notification, unless another watch has just produced the same one. If a persistent
+// watch may have missed changes, Told returns Close: the protocol has no gap event, but clients
+// reread what they watch after reconnecting.
 func (c *Client) Told(out []byte, n *watch.Notification) ([]byte, Next) {
 	if n.Event.Type == wire.EventGap {
 		return out, Close
@@ -62,7 +64,8 @@ func (c *Client) NewestEvent() (zxid znode.Zxid, persistent bool) {
 	return c.newestEvent, len(c.persistent) > 0
 }
 
-// catchUp restores one-shot watches. The tree would report the built-in nodes as deleted.
+// catchUp restores one-shot watches. It sets those on built-in nodes directly, because the tree
+// would report these nodes as deleted.
 func (v *View) catchUp(since znode.Zxid, list watch.List, deliver func(watch.Notification)) (err error) {
 	stored := func(kind wire.WatchKind, paths []string) []string {
 		return slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
@@ -77,13 +80,15 @@ func (v *View) catchUp(since znode.Zxid, list watch.List, deliver func(watch.Not
 	return cmp.Or(err, v.Watches.CatchUp(since, list, deliver))
 }
 
-// catchUpMax is the number of one-shot watches that are set again in one step, under the locks of the state and the watches.
+// catchUpMax is the number of one-shot watches that are restored in one step, under the state and
+// watch locks.
 const catchUpMax = wire.WatchPathsPerFrameMax
 
 // addWatches responds to an addWatch or setWatches, after the events that the watches have missed.
 func (c *Client) addWatches(out []byte, v *View, req *wire.Request, f Form) ([]byte, Next) {
 	deliver := func(n watch.Notification) {
-		if n.Event.Type != wire.EventGap { // the client has just lost a connection, and reads again
+		// Skip gaps: a client that has just reconnected rereads what it watches anyway.
+		if n.Event.Type != wire.EventGap {
 			out = c.notify(out, &n, &c.replayed)
 		}
 	}
@@ -128,7 +133,8 @@ func (c *Client) addWatches(out []byte, v *View, req *wire.Request, f Form) ([]b
 // rejection must close the connection.
 func (f Form) restoresWatches() bool { return f.op == jute.OpSetWatches || f.op == jute.OpSetWatches2 }
 
-// nextWatches returns the next one-shot watches of a setWatches that are to be set again, and their number.
+// nextWatches returns the next batch of one-shot watches to restore for a setWatches, and their
+// number.
 func (c *Client) nextWatches(req *wire.Request) (list watch.List, n int) {
 	skip := c.caughtUp
 	take := func(paths []string) []string {
@@ -170,7 +176,8 @@ func (c *Client) newWatches(list []wire.WatchSpec, seen znode.Zxid) []wire.Watch
 	return specs
 }
 
-// findWatches reports whether the connection has a watch of the type in f on path, and removes all of them if that was asked for.
+// findWatches reports whether the connection has a watch of type f.watchType on path. For a
+// removeWatches, it also removes all such watches.
 func (c *Client) findWatches(v *View, path string, f Form) (found bool) {
 	remove := f.op == jute.OpRemoveWatches
 	oneShot := func(kind wire.WatchKind) {

@@ -9,11 +9,12 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Words are the four-letter words that are answered. A client sends one instead of a connect request, gets a text, and the connection ends.
+// Words lists the supported four-letter words. A client sends one instead of a connect request and
+// receives a text response, after which the server closes the connection.
 var Words = []string{"conf", "cons", "dirs", "envi", "isro", "mntr", "ruok", "srvr", "stat", "wchs"}
 
-// Word returns the four-letter word that a connection begins with, and false if it begins with a connect request. As the length of a frame a word
-// would be above 1.6 billion.
+// Word returns the four-letter word in a connection's first bytes, or false if they begin a connect
+// request. The two cannot be confused: read as a frame length, a word would exceed 1.6 billion.
 func Word(first [4]byte) (string, bool) {
 	for _, b := range first {
 		if b < 'a' || b > 'z' {
@@ -36,57 +37,60 @@ type Latency struct {
 
 // Figures are the statistics that words and AdminServer commands report.
 type Figures struct {
-	Serving bool   // it serves requests
-	Version string // of the server
-	Built   string // when, as "01/02/2006 15:04 UTC"
+	Serving bool   // the server is serving requests
+	Version string // the server's version
+	Built   string // build time, as "01/02/2006 15:04 UTC"
 	Mode    string // leader, follower, observer, standalone or read-only
 
-	// Of the port for clients of ZooKeeper.
-	Received, Sent uint64 // frames
+	// Statistics of the ZooKeeper port.
+	Received, Sent uint64 // frame counts
 	Connections    int
 	Clients        []ClientFigures // for stat and cons
 
-	// Of the server.
-	Outstanding                                      int64 // requests without an answer
-	Zxid                                             znode.Zxid
-	Nodes, DataBytes                                 int64
-	Watches                                          int
-	Followers, SyncedFollowers                       int    // mntr: of a leader
-	Ephemerals, FilesOpen, FilesMax                  int64  // mntr
-	WatchedPaths, WatchingConnections                int    // wchs
-	DataDirBytes                                     int64  // dirs
-	Host                                             string // envi
-	DataDir                                          string
-	ServerID                                         uint64
-	ClientPort, ConnectionsMax                       int // of an address; 0: no limit
+	// Statistics of the whole server.
+	Outstanding                       int64 // requests in flight
+	Zxid                              znode.Zxid
+	Nodes, DataBytes                  int64
+	Watches                           int
+	Followers, SyncedFollowers        int    // for mntr on a leader
+	Ephemerals, FilesOpen, FilesMax   int64  // for mntr
+	WatchedPaths, WatchingConnections int    // for wchs
+	DataDirBytes                      int64  // for dirs
+	Host                              string // for envi
+	DataDir                           string
+	ServerID                          uint64
+	// ConnectionsMax is the limit per client address; 0 is no limit.
+	ClientPort, ConnectionsMax                       int
 	TickMS, SessionTimeoutMinMS, SessionTimeoutMaxMS int64
 
 	Latency    Latency
 	UptimeMS   int64
 	SecurePort int
 	Voters     int
-	Observers  int // mntr: the live non-voters of a leader
+	Observers  int // for mntr on a leader: the live non-voters
 	LeaderID   uint64
 	LeaderHost string
-	Ensemble   string // conf: the data of /zookeeper/config
+	Ensemble   string // for conf: the data of /zookeeper/config
 }
 
-// ClientFigures are those of one connection.
+// ClientFigures are the statistics of one connection.
 type ClientFigures struct {
 	Addr           string // address and port
-	Queued         int    // requests without an answer
-	Received, Sent uint64 // frames
+	Queued         int    // requests in flight
+	Received, Sent uint64 // frame counts
 	Session        session.ID
-	ConnectedMS    int64 // when, since 1970
+	ConnectedMS    int64 // connection time, in Unix milliseconds
 	TimeoutMS      int64
 	Latency        Latency
 }
 
-// AppendWord appends the answer to a word. enabled are the words that may be answered, "*" for all.
+// AppendWord appends the response to a four-letter word. enabled lists the allowed words; "*"
+// allows all.
 func AppendWord(out []byte, word string, enabled []string, f *Figures) []byte {
 	switch {
 	case !slices.Contains(enabled, word) && !slices.Contains(enabled, "*"):
-		return fmt.Appendf(out, "%s is not executed because it is not in the whitelist.\n", word) // what tools look for
+		// Tools match this exact text.
+		return fmt.Appendf(out, "%s is not executed because it is not in the whitelist.\n", word)
 	case !slices.Contains(Words, word):
 		return fmt.Appendf(out, "%s is not executed because it is not supported. The supported words are %s.\n", word, strings.Join(Words, ", "))
 	case word == "ruok":
@@ -124,10 +128,12 @@ func AppendWord(out []byte, word string, enabled []string, f *Figures) []byte {
 	case "wchs":
 		return fmt.Appendf(out, "%d connections watching %d paths\nTotal watches:%d\n", f.WatchingConnections, f.WatchedPaths, f.Watches)
 	}
-	return fmt.Appendf(out, "datadir_size: %d\nlogdir_size: %d\n", f.DataDirBytes, f.DataDirBytes) // dirs
+	// The only remaining word, dirs.
+	return fmt.Appendf(out, "datadir_size: %d\nlogdir_size: %d\n", f.DataDirBytes, f.DataDirBytes)
 }
 
-// version returns the version of ZooKeeper whose protocol is spoken, and that of the server. Clients parse it: it has letters, digits, dots and
+// version returns the emulated ZooKeeper version, followed by the server's own version and build
+// time. Clients parse it, so the server's version is restricted to letters, digits, dots and
 // hyphens.
 func (f *Figures) version() string {
 	own := strings.Map(func(r rune) rune {
@@ -139,14 +145,16 @@ func (f *Figures) version() string {
 	return "3.9.5-" + own + ", built on " + f.Built
 }
 
-// appendServer appends the lines of srvr after the first. go-zookeeper parses them by one expression.
+// appendServer appends all lines of the srvr response but the first. go-zookeeper parses them with
+// a single regular expression.
 func (f *Figures) appendServer(out []byte) []byte {
 	out = fmt.Appendf(out, "Latency min/avg/max: %d/%.3f/%d\n", f.Latency.MinMS, f.Latency.AvgMS, f.Latency.MaxMS)
 	return fmt.Appendf(out, "Received: %d\nSent: %d\nConnections: %d\nOutstanding: %d\nZxid: 0x%x\nMode: %s\nNode count: %d\n",
 		f.Received, f.Sent, f.Connections, f.Outstanding, uint64(f.Zxid), f.Mode, f.Nodes+builtinNodes+1)
 }
 
-// append appends the line of a connection. What is not known of its requests is NA or 0.
+// append appends the connection's line of the cons response. Fields that are not tracked are NA or
+// 0.
 func (c *ClientFigures) append(out []byte) []byte {
 	return fmt.Appendf(out, " /%s[1](queued=%d,recved=%d,sent=%d,sid=0x%x,lop=NA,est=%d,to=%d,lcxid=0x0,lzxid=0x0,lresp=0,llat=%d,minlat=%d,avglat=%.0f,maxlat=%d)\n",
 		c.Addr, c.Queued, c.Received, c.Sent, uint64(c.Session), c.ConnectedMS, c.TimeoutMS,

@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Wrote answers a write with its outcome.
+// Wrote appends the response to a write whose outcome is e.
 func (c *Client) Wrote(out []byte, xid wire.Xid, f Form, e *state.Effect) ([]byte, Next) {
 	code, ends := projectCode(e.Code)
 	switch {
@@ -41,12 +41,13 @@ func (c *Client) Wrote(out []byte, xid wire.Xid, f Form, e *state.Effect) ([]byt
 	return jute.EndFrame(out, start), Go
 }
 
-// partFailed reports whether a multi has failed because of one of its parts. Otherwise none was tried.
+// partFailed reports whether a multi failed because of one of its parts, rather than being rejected
+// as a whole.
 func partFailed(e *state.Effect) bool {
 	return e.Failed != nil && e.Code != wire.CodeNoSpace && e.Code != wire.CodeThrottled
 }
 
-// appendResult appends what the answer to an operation has.
+// appendResult appends the response body for a successful operation.
 func appendResult(out []byte, op jute.Op, r *znode.Result) []byte {
 	switch op {
 	case jute.OpCreate:
@@ -59,7 +60,8 @@ func appendResult(out []byte, op jute.Op, r *znode.Result) []byte {
 	return out
 }
 
-// appendFailedMulti answers a multi that has failed at one of its parts. The C client needs as many parts as it has asked for.
+// appendFailedMulti appends the response to a multi that failed at one of its parts. The C client
+// requires a result for every part of its request.
 func appendFailedMulti(out []byte, xid wire.Xid, zxid znode.Zxid, parts, failed int, code jute.Code) []byte {
 	out, start := beginReply(out, xid, zxid, jute.CodeOK)
 	for i := range parts {
