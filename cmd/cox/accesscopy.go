@@ -156,12 +156,12 @@ type accessCopy struct {
 	Unchanged int      `json:"unchanged"`
 	Kept      []string `json:"kept"` // the records that still differ from the source
 
-	deletes  bool   // the records that the source lacks
+	deletes  bool   // whether to delete records that the source lacks
 	spared   string // a record that is neither changed nor deleted
 	from, to *accessState
 	batches  [][]client.Op // one transaction each
-	ops      int           // left in the last batch
-	bytes    int           // likewise
+	ops      int           // operations that still fit in the last batch
+	bytes    int           // bytes that still fit in the last batch
 }
 
 // planAccessCopy orders the changes so that restrictions come first, and users follow the limits that
@@ -177,7 +177,7 @@ func planAccessCopy(from, to *accessState, spared string, deletes bool) *accessC
 			p.put(path)
 		}
 	}
-	p.ops = 0 // a namespace must have lost its members in an earlier transaction
+	p.ops = 0 // start a new transaction: a namespace's members must be removed first
 	for _, root := range []string{access.NamespaceRoot, access.RoleRoot, access.QuotaRoot} {
 		p.prune(root)
 	}

@@ -22,7 +22,7 @@ denied and 2 on error.
 }
 
 type permissionRecord struct {
-	User    string `json:"user,omitempty"` // absent: the client itself
+	User    string `json:"user,omitempty"` // absent for the caller itself
 	Path    string `json:"path"`
 	Verb    string `json:"verb"`
 	Allowed bool   `json:"allowed"`
@@ -37,7 +37,7 @@ func (r *permissionRecord) PrintText(o *render.Output) {
 	o.Printf("%-6s  %s  %s\n", r.Verb, answer, r.Why)
 }
 
-// permissions are what acl check can be asked about, in the order of cdrwa.
+// permissions lists the permissions that acl check accepts, in cdrwa order.
 var permissions = []access.Perms{access.Create, access.Delete, access.Read, access.Write, access.Admin}
 
 func runACL(c *call) error {

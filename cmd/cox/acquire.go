@@ -40,21 +40,24 @@ func (c *call) library() (recipes.Library, error) {
 	return library, nil
 }
 
-// acquisition is what lock, semaphore and elect ask for.
+// An acquisition describes what a lock, semaphore or elect command requests.
 type acquisition struct {
 	path    string
 	acquire func(ctx context.Context, cl *client.Client, try bool) (*recipes.Hold, error)
-	resume  func(ctx context.Context, cl *client.Client, node string) (*recipes.Hold, error) // nil: a session can hold several
+	// resume recovers a hold that the session already has. It is nil for semaphores, where one
+	// session can have several holds.
+	resume func(ctx context.Context, cl *client.Client, node string) (*recipes.Hold, error)
 
-	done  string // what is printed when it is held: "Locked"
-	value string // of a candidate
-	term  bool   // the fence is the term of a leader
+	done  string // word printed on success, such as "Locked"
+	value string // an election candidate's value
+	term  bool   // the fence is an election term
 
-	shared bool // with others who share it
-	take   int  // permits of a semaphore
+	shared bool // acquire as a reader
+	take   int  // semaphore permits to take
 }
 
-// acquire waits until the session holds what a asks for, and keeps it while a program runs, or until Ctrl-C.
+// acquire waits until the session is granted a. It then holds the grant while the program runs or,
+// without a program, until Ctrl-C. With --lease it returns at once.
 func (c *call) acquire(a acquisition) error {
 	status, err := c.Number(conflictOption.Long, statusMax, exitFailed)
 	if err != nil {
@@ -118,11 +121,12 @@ func holdVariables(h *recipes.Hold) []string {
 	return []string{"COXSWAIN_FENCE=" + strconv.FormatUint(uint64(h.Fence()), 10), "COXSWAIN_LOCK=" + h.Path()}
 }
 
-// leased returns what an earlier command with --lease has acquired in the same session, or nil. The session would wait for itself; if it
-// cannot be otherwise, leased returns an error with status.
+// leased returns the claim that an earlier --lease command acquired in this session, or nil. If the
+// new request could only wait for the session's own claims, leased returns an error instead. status
+// is the exit status for a semaphore in that case.
 func (c *call) leased(cl *client.Client, a acquisition, status int) (*recipes.Claim, error) {
 	if len(c.shell.leases) == 0 && c.shell.shared == nil {
-		return nil, nil // there was no such command
+		return nil, nil // no earlier command can hold anything
 	}
 	ctx, cancel := c.requestContext()
 	defer cancel()
@@ -161,7 +165,7 @@ func (c *call) leased(cl *client.Client, a acquisition, status int) (*recipes.Cl
 	return nil, nil
 }
 
-// ownClaims returns what a session holds of a lock, an election or a semaphore.
+// ownClaims returns the claims that session holds on a lock, election or semaphore.
 func ownClaims(e recipes.Explanation, session client.SessionID) (own []recipes.Claim) {
 	if e.Purpose != recipes.PurposeLock && e.Purpose != recipes.PurposeElection && e.Purpose != recipes.PurposeSemaphore {
 		return nil
@@ -169,8 +173,8 @@ func ownClaims(e recipes.Explanation, session client.SessionID) (own []recipes.C
 	return slices.DeleteFunc(e.Holders(), func(h recipes.Claim) bool { return h.Session.ID != session })
 }
 
-// resume returns the hold of a claim that this session has. All commands of a run use the same one, because it watches the claim's node
-// until that is deleted.
+// resume returns the hold for a claim that this session already has. All commands in a run share
+// that hold, because it watches the claim's node until the node is deleted.
 func (c *call) resume(ctx context.Context, cl *client.Client, a acquisition, claim *recipes.Claim) (*recipes.Hold, error) {
 	for _, h := range c.shell.leases {
 		if h.Fence() == claim.Stat.Czxid && h.Context().Err() == nil {
@@ -184,17 +188,17 @@ func (c *call) resume(ctx context.Context, cl *client.Client, a acquisition, cla
 	return h, err
 }
 
-// addLease adds what the session holds until its end, and removes what it has lost.
+// addLease records a hold that lasts until the session ends, and forgets holds that were lost.
 func (s *shell) addLease(h *recipes.Hold) {
 	s.leases = append(slices.DeleteFunc(s.leases, func(old *recipes.Hold) bool { return old == h || old.Context().Err() != nil }), h)
 }
 
-// heldRecord is printed when something is held without a program.
+// heldRecord is printed after a grant if there is no program to run.
 type heldRecord struct {
 	Path  string `json:"path"`
 	Node  string `json:"node"`
 	Fence uint64 `json:"fence"`
-	Value string `json:"value,omitempty"` // of a leader
+	Value string `json:"value,omitempty"` // the leader's value, in an election
 
 	done string
 }
@@ -203,7 +207,7 @@ func (r *heldRecord) PrintText(o *render.Output) {
 	o.Printf("%s %s: fence %d, node %s\n", r.done, r.Path, r.Fence, r.Node)
 }
 
-// waitContext returns the context in which a verb waits for others, which --wait bounds.
+// waitContext returns the context for waiting on other sessions, which is limited by --wait.
 func (c *call) waitContext() (context.Context, context.CancelFunc, error) {
 	d, ok, err := c.Duration(waitOption.Long)
 	switch {
@@ -219,13 +223,13 @@ func (c *call) waitContext() (context.Context, context.CancelFunc, error) {
 	return ctx, cancel, nil
 }
 
-// heldBySession is the text of a heldError if the session waits for itself.
+// heldBySession is the heldError text for a session that would wait for itself.
 const heldBySession = "held by this session itself, until unlock"
 
-// errWaitTimeout is the cause of a context that --wait has ended.
+// errWaitTimeout is the context's cause when --wait expires.
 var errWaitTimeout = errors.New("wait timed out")
 
-// heldError is something that another session holds.
+// A heldError reports that another session holds the requested resource.
 type heldError struct {
 	path    string
 	text    string
@@ -241,7 +245,7 @@ func (e *heldError) Error() string {
 	return text
 }
 
-// waitTimeoutError is a wait that has timed out although no other session is known to hold what was waited for.
+// A waitTimeoutError reports that a wait timed out, but no other holder is known.
 type waitTimeoutError struct {
 	path, reason string
 	exit         int
@@ -251,7 +255,8 @@ func (e *waitTimeoutError) Error() string {
 	return errWaitTimeout.Error() + ": " + e.path + ": " + e.reason
 }
 
-// explainRefusal adds to the error of an acquisition who holds what it asked for. Other errors are returned as they are.
+// explainRefusal converts a conflict or wait timeout into an error that names the current holders.
+// It returns other errors unchanged.
 func (c *call) explainRefusal(cl *client.Client, path string, status int, err error) error {
 	timedOut := errors.Is(err, errWaitTimeout)
 	if !timedOut && !errors.Is(err, recipes.ErrHeld) {
@@ -279,8 +284,9 @@ func (c *call) explainRefusal(cl *client.Client, path string, status int, err er
 	return &waitTimeoutError{path, "nobody holds it now", status}
 }
 
-// reportWait reports a wait that takes long: to a user at a terminal who holds what the command waits for, and to one who has set --timeout
-// which option limits the wait. The caller calls stop at the end of the wait.
+// reportWait prints notes if a wait lasts longer than reportWaitAfter. On a terminal it names the
+// holders. If the user set --timeout, it explains that --wait limits the wait. Call stop when the
+// wait ends.
 func (c *call) reportWait(cl *client.Client, path string) (stop func()) {
 	unlimited := c.limited && !c.Has(waitOption.Long)
 	if !c.out.Interactive && !unlimited {

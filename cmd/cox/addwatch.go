@@ -71,7 +71,7 @@ func runAddWatch(c *call) error {
 	}
 	c.noteBlindSpots(c.ctx, cl, path, false)
 	list := &c.shell.watches.list
-	c.shell.printEvents() // of the watch that this one may replace
+	c.shell.printEvents() // flush the events of a watch that this one may replace
 	earlier := slices.IndexFunc(*list, func(w watch) bool { return w.persistent() && w.path == path })
 	if earlier >= 0 {
 		if old, ok := (*list)[earlier].eventSource.(*client.PersistentWatch); ok && !c.Has(sinceOption.Long) {

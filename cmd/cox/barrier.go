@@ -79,8 +79,8 @@ func runBarrier(c *call) error {
 	return c.print(&barrierRecord{path, action == "raise", action})
 }
 
-// awaitBarrier waits until the barrier is lifted. If the wait times out, which may happen before any server was asked, it looks once
-// more.
+// awaitBarrier waits until the barrier is lifted. After a timeout it checks once more, because the
+// wait may have expired before any request was sent.
 func (c *call) awaitBarrier(ctx context.Context, cl *client.Client, path string) error {
 	stop := c.reportWait(cl, path)
 	err := recipes.NewBarrier(cl, path).Wait(ctx)
@@ -100,10 +100,10 @@ func (c *call) awaitBarrier(ctx context.Context, cl *client.Client, path string)
 	return nil
 }
 
-// setBarrier raises or lifts a barrier, unless the node is something else.
+// setBarrier raises or lifts a barrier. It fails if the node is not a barrier.
 func setBarrier(ctx context.Context, cl *client.Client, path, action string) error {
 	barrier := recipes.NewBarrier(cl, path)
-	if action == "raise" { // an existing node stays as it is
+	if action == "raise" { // Raise leaves an existing node unchanged
 		if err := barrier.Raise(ctx); err != nil {
 			return err
 		}
@@ -113,13 +113,13 @@ func setBarrier(ctx context.Context, cl *client.Client, path, action string) err
 		return err
 	}
 	err := barrier.Lift(ctx)
-	if errors.Is(err, client.ErrNotEmpty) { // it got children after the check
+	if errors.Is(err, client.ErrNotEmpty) { // a child was created after the check
 		return checkBarrier(ctx, cl, path)
 	}
 	return err
 }
 
-// checkBarrier returns an error if there is a node that is no barrier.
+// checkBarrier returns an error if the node at path exists and is not a barrier.
 func checkBarrier(ctx context.Context, cl *client.Client, path string) error {
 	stat, _, err := cl.Exists(ctx, path)
 	switch {

@@ -13,22 +13,23 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
-// call is one command being carried out.
+// A call is one execution of a command.
 type call struct {
 	parse.Command
 	verb    *verb
 	words   []parse.Word // the operations of a transaction
 	timeout time.Duration
-	limited bool            // the user has set the timeout
-	ctx     context.Context // ends with Ctrl-C, and with the timeout unless that is per request
+	limited bool // the user set --timeout
+	// ctx is canceled by Ctrl-C, and by the timeout unless verb.timeoutPerRequest is set.
+	ctx context.Context
 
 	shell *shell
 	out   *render.Output
 
-	mirrorsChecked bool // by warnOfMirroredAccess
+	mirrorsChecked bool // warnOfMirroredAccess has run
 
-	stale    *client.Client // of --level stale; nil until it is needed
-	upToDate time.Time      // when its answer was certainly up to date; zero: unknown
+	stale    *client.Client // client for --level stale; created on demand
+	upToDate time.Time      // the stale read was current as of this time; zero if unknown
 }
 
 // newCall parses the words that follow a command's name.
@@ -71,7 +72,7 @@ func (s *shell) newCall(v *verb, words []parse.Word) (*call, error) {
 	return c, err
 }
 
-// leadingOptions splits words after the options with which they begin.
+// leadingOptions splits words into the leading options and the rest.
 func leadingOptions(words []parse.Word) (options, rest []parse.Word) {
 	n := 0
 	for n < len(words) && words[n].Bare && strings.HasPrefix(words[n].Text, "-") {
@@ -83,7 +84,7 @@ func leadingOptions(words []parse.Word) (options, rest []parse.Word) {
 	return words[:n], words[n:]
 }
 
-// run carries the command out.
+// run executes the command.
 func (c *call) run(ctx context.Context) error {
 	c.ctx = ctx
 	if c.limited {
@@ -112,7 +113,7 @@ func (c *call) finish(err error) error {
 	return errors.Join(err, c.stale.Close(c.ctx))
 }
 
-// noteAge says how old the answer of --level stale may be.
+// noteAge prints an upper bound on the age of a --level stale result.
 func (c *call) noteAge() {
 	if c.upToDate.IsZero() {
 		c.out.Note("data age unknown: the server has not reached its peers since it started")
@@ -160,14 +161,14 @@ func (c *call) freshness() ([]client.ReadOption, error) {
 	return options, err
 }
 
-// print prints the command's answer, after the events that came before it.
+// print prints the command's result, after any watch events that preceded it.
 func (c *call) print(a render.Answer) error {
 	c.shell.printEvents()
 	return c.out.Print(a)
 }
 
-// read returns the client and the options of a read: --level, --at-least and, as the last, -w. The read stores the watch in *w when it
-// succeeds.
+// read returns the client and read options for --level, --at-least and -w. The watch option is
+// always last; a successful read stores the watch in *w.
 func (c *call) read(w **client.Watch) (*client.Client, []client.ReadOption, error) {
 	options, err := c.freshness()
 	if err != nil {
@@ -186,7 +187,7 @@ func (c *call) read(w **client.Watch) (*client.Client, []client.ReadOption, erro
 	return cl, options, err
 }
 
-// pathOf returns the path that NAME stands for: itself, or one below parent if it has no leading slash.
+// pathOf resolves a NAME argument. A name without a leading slash is relative to parent.
 func (c *call) pathOf(name, parent string) (string, error) {
 	full := name
 	if !strings.HasPrefix(name, "/") {

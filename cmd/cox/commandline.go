@@ -58,7 +58,7 @@ func aliasesOf(o parse.Option) []string {
 	return strings.Fields(o.Short)
 }
 
-// configure takes the options before the command.
+// configure applies the global options, which precede the command.
 func (s *shell) configure(c *cli.Context) error {
 	s.out.JSON = c.Bool("json")
 	s.out.EtcdNames = c.Bool("etcd-names")
@@ -104,7 +104,7 @@ func (s *shell) configureNamespace(c *cli.Context) error {
 	case name == "":
 		return nil
 	case s.root != "" && c.String("servers") != os.Getenv("COXSWAIN_SERVERS"):
-		return nil // a path on the command line overrides the environment
+		return nil // a chroot in --servers overrides the environment
 	default:
 		return s.selectNamespace(name)
 	}
@@ -114,13 +114,13 @@ func (s *shell) configureNamespace(c *cli.Context) error {
 func (s *shell) ignoredNamespace(c *cli.Context) string {
 	ownServers := c.String("servers") != os.Getenv(clientenv.Servers)
 	if c.IsSet("namespace") || ownServers && s.root != "" && s.namespace == "" {
-		return "" // the command line has chosen
+		return "" // the command line overrides the environment
 	}
 	return clientenv.IgnoredNamespace(s.root, ownServers, "pass --namespace or also set "+namespaceVariable,
 		clientenv.Namespace, clientenv.Servers, clientenv.HTTPServers)
 }
 
-// reconfigure takes the options of a command line that is being typed.
+// reconfigure applies the global options of a command line that is being completed.
 func (s *shell) reconfigure(options []parse.Word) error {
 	if len(options) == 0 {
 		return nil
@@ -133,7 +133,8 @@ func (s *shell) reconfigure(options []parse.Word) error {
 	return app.Run(append([]string{"cox"}, parse.Texts(options)...))
 }
 
-// splitGlobalOptions splits the words of a command line before the command. open is the option whose value is still missing.
+// splitGlobalOptions splits a command line into the global options and the rest. If the line ends
+// with an option that still needs its value, open is that option.
 func splitGlobalOptions(words []parse.Word) (options, rest []parse.Word, open *parse.Option) {
 	n := 0
 	for n < len(words) && words[n].IsOption() {

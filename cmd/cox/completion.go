@@ -20,7 +20,8 @@ command line or in COXSWAIN_SERVERS.
 	}
 }
 
-// completionScripts run cox completion line -- TEXT, which prints the completions at the end of TEXT, one on each line.
+// completionScripts holds the script for each shell. The scripts run "cox completion line -- TEXT",
+// which prints the completions of TEXT's last word, one per line.
 var completionScripts = map[string]string{
 	"bash": `_cox() {
   local IFS=$'\n' line=${COMP_LINE:0:COMP_POINT}

@@ -47,7 +47,7 @@ but keeps nested configurations: deleting pay does not affect pay/limits.
 type configRecord struct {
 	Path    string          `json:"path"`
 	Version int64           `json:"version"`
-	Value   json.RawMessage `json:"value,omitempty"` // absent if it is no JSON
+	Value   json.RawMessage `json:"value,omitempty"` // absent if the stored value is not JSON
 	Zxid    string          `json:"zxid"`
 	TimeMS  int64           `json:"time_ms"`
 	By      string          `json:"by,omitempty"`
@@ -295,7 +295,7 @@ func (c *call) configWatch(path string) error {
 		err := w.Err()
 		select {
 		case <-w.Done():
-			return nil, w.Err() // err may be from before the end
+			return nil, w.Err() // err may predate the end of the watch
 		default:
 		}
 		if v.Version > 0 && v.Zxid != shown {

@@ -32,7 +32,7 @@ func runConnect(c *call) error {
 
 // reconnect closes the session and opens another one.
 func (c *call) reconnect(servers []string, root string) error {
-	// If the old session cannot be closed in time, it expires after its timeout: that is no reason not to open a new one.
+	// Open the new session even if closing the old one fails, since that one will expire.
 	if err := c.shell.closeSession(); err != nil {
 		c.out.Note("%v", err)
 	}

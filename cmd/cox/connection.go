@@ -14,11 +14,11 @@ import (
 	"github.com/coxswain-io/coxswain/internal/reach"
 )
 
-// errClosed is the error of a command after close.
+// errClosed is returned by commands that run after the close command.
 var errClosed = errors.New("not connected: connect opens a session (connect HOST:PORT chooses the server)")
 
-// connect returns the client of the session. It opens the session if there is none. It never replaces one that has expired: the user
-// must know that the ephemeral nodes and watches are gone.
+// connect returns the session's client, opening a session if there is none. It never replaces an
+// expired session, because the user must learn that its ephemeral nodes and watches are gone.
 func (s *shell) connect(ctx context.Context) (*client.Client, error) {
 	switch {
 	case s.client != nil:
@@ -32,17 +32,17 @@ func (s *shell) connect(ctx context.Context) (*client.Client, error) {
 	return s.client, nil
 }
 
-// openError is a session that could not be opened.
+// An openError reports that a session could not be opened.
 type openError struct {
-	cause   error // of client.Dial
+	cause   error // the error from client.Dial
 	reached bool  // some server has accepted a connection
-	ended   error // why the context ended; nil if it did not
+	ended   error // the context's cancellation cause, or nil
 }
 
 func (e *openError) Error() string { return e.cause.Error() }
 func (e *openError) Unwrap() error { return e.cause }
 
-// errUnreachable is why openSession gives up when no server has accepted a connection.
+// errUnreachable cancels a dial when no server has accepted a connection.
 var errUnreachable = errors.New("no server reachable")
 
 func (s *shell) openSession(ctx context.Context) error {
@@ -77,10 +77,10 @@ func (s *shell) openSession(ctx context.Context) error {
 	return err
 }
 
-// connectString is what -s takes, for programs that cox runs.
+// connectString returns the servers and chroot in the format of -s, for programs that cox runs.
 func (s *shell) connectString() string { return strings.Join(s.servers, ",") + s.root }
 
-// wholePath returns the cluster's name of a path that the user has written.
+// wholePath converts a path relative to the shell's root into an absolute path in the cluster.
 func (s *shell) wholePath(path string) string {
 	if path == "/" && s.root != "" {
 		return s.root
@@ -88,11 +88,12 @@ func (s *shell) wholePath(path string) string {
 	return s.root + path
 }
 
-// reserved reports whether a path that the user has written is the service's own.
+// reserved reports whether a path relative to the shell's root is reserved for the service.
 func (s *shell) reserved(path string) bool { return access.Reserved(s.wholePath(path)) }
 
-// dial gives up once every address has failed to accept a connection and reachMax has passed, unless the user is patient. A server that
-// accepts one has as long as ctx allows, because an election may be under way.
+// dial opens a client. Without --waitforconnection, it gives up once reachMax has passed and no
+// address has accepted a connection. Once a server accepts one, dial waits as long as ctx allows,
+// because an election may be in progress.
 func (s *shell) dial(ctx context.Context, config client.Config) (*client.Client, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -115,13 +116,13 @@ func (s *shell) dial(ctx context.Context, config client.Config) (*client.Client,
 	return c, nil
 }
 
-// config is how to reach the servers, and as whom.
+// config returns the client configuration for the shell's servers and login.
 func (s *shell) config() client.Config {
 	return client.Config{
 		Servers: s.servers, Name: cmp.Or(s.sessionName, sessionName()), TLS: s.tls,
 		User: s.login.user, Password: s.login.password, Token: s.login.token, InsecureLogin: s.login.insecure,
 		PasswordFile: s.login.passwordFile, TokenFile: s.login.tokenFile, CAFile: s.caFile,
-		RetryFor: math.MaxInt64, // --timeout ends calls, also those that a busy server rejects
+		RetryFor: math.MaxInt64, // retry busy servers until --timeout ends the call
 	}
 }
 
@@ -142,7 +143,7 @@ func (s *shell) closeSession() error {
 	return err
 }
 
-// closeContext returns the context in which a session is closed or left.
+// closeContext returns the context for closing or detaching from the session.
 func (s *shell) closeContext() (context.Context, context.CancelFunc) {
 	most := closeMax
 	if s.unanswered {

@@ -40,7 +40,7 @@ a bare number means milliseconds, as in zkCli. You cannot combine -c with -e or 
 type createdRecord struct {
 	Path    string           `json:"path"`
 	Stat    *render.StatJSON `json:"stat"`
-	Existed bool             `json:"existed,omitempty"` // with --if-absent: it was there
+	Existed bool             `json:"existed,omitempty"` // --if-absent found the node
 }
 
 func (r *createdRecord) PrintText(o *render.Output) {
@@ -82,7 +82,8 @@ func runCreate(c *call) error {
 	return c.print(&createdRecord{path, render.NewStatJSON(stat), existed})
 }
 
-// explainMissingParent adds to the error of a create, if the parent is missing, how to create it.
+// explainMissingParent adds a hint about -p to err if a create failed because the parent is
+// missing.
 func (c *call) explainMissingParent(path string, err error) error {
 	if missing, ok := errors.AsType[*client.Error](err); ok && errors.Is(err, client.ErrNoNode) {
 		missing.Detail = fmt.Sprintf("the parent of %s is missing; %s -p creates parents", path, c.verb.Name)

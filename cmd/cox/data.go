@@ -6,8 +6,8 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 )
 
-// data returns the data of a command: the argument at index, or in a single command a file or standard input. ok is false if there are
-// none.
+// data returns a command's data, from the argument at index or, for a single command, from a file
+// or standard input. ok is false if no data was given.
 func (c *call) data(index int) (data []byte, ok bool, err error) {
 	name := c.Values[parse.DataFile.Long]
 	switch {

@@ -92,7 +92,7 @@ func runDeleteall(c *call) error {
 	return c.print(&deletedAllRecord{path, d.deleted, false})
 }
 
-// deletion deletes a subtree in parts, because it has too many nodes for one transaction.
+// A deletion deletes a subtree in batches, because it has too many nodes for one transaction.
 type deletion struct {
 	call    *call
 	client  *client.Client
@@ -100,14 +100,14 @@ type deletion struct {
 	deleted int64
 }
 
-// deleteTree deletes a node and all below it in one transaction.
+// deleteTree deletes a subtree in one transaction.
 func (d *deletion) deleteTree(path string, guard ...client.WriteOption) (int64, error) {
 	ctx, cancel := d.call.requestContext()
 	defer cancel()
 	return d.client.DeleteTree(ctx, path, guard...)
 }
 
-// deleteInParts deletes what is below a node, then the node. As soon as the rest fits into one transaction, it uses one.
+// deleteInParts deletes a node's descendants in batches, and then the node.
 func (d *deletion) deleteInParts(path string) error {
 	for {
 		if err := d.deleteBelow(path); err != nil {
@@ -118,13 +118,15 @@ func (d *deletion) deleteInParts(path string) error {
 		if errors.Is(err, client.ErrNoNode) {
 			return nil // deleted by another session
 		}
-		if !errors.Is(err, client.ErrTooMany) { // others may have created that many nodes again
+		// On ErrTooMany, other sessions have refilled the subtree.
+		if !errors.Is(err, client.ErrTooMany) {
 			return err
 		}
 	}
 }
 
-// deleteBelow deletes the children of a node. It always reads the first page, because it deletes what it has read.
+// deleteBelow deletes a node's descendants. It always reads the first page of children, because it
+// has deleted the previous one.
 func (d *deletion) deleteBelow(path string) error {
 	for {
 		page, err := d.readPage(path)
@@ -163,8 +165,9 @@ func (d *deletion) deleteChild(path string) error {
 	return err
 }
 
-// deleteLeaves deletes nodes without children in one transaction, or one by one if others have deleted some of them or created children. Nodes
-// with children are in the next page again.
+// deleteLeaves deletes childless nodes in one transaction. If another session has deleted one of
+// them or added a child, it deletes them one by one. Nodes that have gained children reappear in
+// the next page.
 func (d *deletion) deleteLeaves(paths []string) error {
 	if len(paths) == 0 {
 		return nil

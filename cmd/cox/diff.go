@@ -47,10 +47,10 @@ func runDiff(c *call) error {
 	for i, name := range c.Args {
 		if strings.HasPrefix(name, "/") {
 			if len(name) > 1 {
-				name = strings.TrimSuffix(name, "/") // completion leaves one
+				name = strings.TrimSuffix(name, "/") // tab completion appends a slash
 			}
 			sides[i] = withoutEphemerals(name, c.nodes(name, &unreadable[i], asOf...))
-			asOf = nil // of FROM only
+			asOf = nil // --as-of applies only to FROM
 			continue
 		}
 		file, err := c.readExport(name, export.Options{DropFields: true, CompareOnly: true})
@@ -60,7 +60,7 @@ func runDiff(c *call) error {
 		defer file.Close()
 		sides[i] = file.Nodes()
 	}
-	unknown := "" // the last node that a file has only the path of
+	unknown := "" // the latest node that an export marks as unreadable
 	for p, err := range export.Compare(sides[0], sides[1]) {
 		if err != nil {
 			return err
@@ -84,7 +84,7 @@ func runDiff(c *call) error {
 	return c.out.Flush()
 }
 
-// withoutEphemerals returns the nodes that an export has, too.
+// withoutEphemerals filters out the transient nodes, which exports omit too.
 func withoutEphemerals(root string, nodes iter.Seq2[export.Node, error]) iter.Seq2[export.Node, error] {
 	return func(yield func(export.Node, error) bool) {
 		for n, err := range nodes {
@@ -95,7 +95,7 @@ func withoutEphemerals(root string, nodes iter.Seq2[export.Node, error]) iter.Se
 	}
 }
 
-// printDifference prints a node as it is on both sides.
+// printDifference prints both versions of a node.
 func (c *call) printDifference(p export.Pair) error {
 	if c.out.JSON {
 		return c.out.PrintJSON(p.Difference())

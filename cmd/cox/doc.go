@@ -1,4 +1,4 @@
-// Command cox is the shell of coxswain: it carries out commands from its arguments, from a script, or from a user at a terminal.
+// Command cox is the coxswain shell. It runs commands from its arguments, a script or a terminal.
 //
 //	arguments ────────────────────┐
 //	script   ──▶ lines ──┐        ▼                             ┌──▶ client, recipes ──▶ servers
@@ -7,74 +7,84 @@
 //	    │                                                       ▼
 //	    └────────────── events of watches ────────────▶ package render ──▶ stdout, stderr
 //
-// A verb is a file: its syntax, its help, what it does, and how its answer looks. cox help lists the verbs and cox help COMMAND explains
-// one; testdata/help.txt has all of it.
+// Each verb has a file that contains its syntax, help, implementation and output format. "cox help"
+// lists the verbs and "cox help COMMAND" explains one; testdata/help.txt contains all of that text.
 //
 // # Invariants
 //
-//   - Single commands, scripts and the interactive shell use the same table of verbs and the same parser.
-//   - One run has one session. It is opened when the first command needs it and closed at the end of the run, so that its ephemeral nodes
-//     are gone by then; with --session-file it goes on for the next run. When it has expired, only connect opens another. The exceptions are single commands that hold nothing (watch,
-//     observe), or only what is registered again (group join, service register): they continue in a new session.
-//   - Characters that are not printable are escaped: \n, \x1b, \u202e. Only get writes data unchanged, if stdout is no terminal.
-//   - The data of a node are bytes, and are stored as they are. Scripts, operations and JSON values are text; see package parse.
-//   - The event of a watch is printed before any answer that shows the change. Only events that come while ls prints a list of several
-//     pages are printed after the list.
-//   - Lists of any length (ls, find, du) are printed while they are read, so that memory does not grow with them.
-//   - --timeout bounds a command, or each request of a command that walks a subtree or waits for its user. --wait bounds the wait for a
-//     lock. A single command with -w waits for its watch without a limit, unless the user has set --timeout.
-//   - SIGINT, SIGTERM, SIGHUP and SIGQUIT end a command after it has released what it holds. If it runs a program while it holds something,
-//     the program gets the signals.
+//   - Single commands, scripts and the interactive shell share one verb table and one parser.
+//   - A run has one session. It is opened on first use and closed at the end of the run, which
+//     deletes its ephemeral nodes. With --session-file it stays open for the next run.
+//   - After the session expires, only connect opens another. The exceptions are single commands
+//     that hold nothing (watch, observe) or that can register again (group join, service register),
+//     which continue in a new session.
+//   - Unprintable characters are escaped: \n, \x1b, \u202e. Only get writes data unchanged, and
+//     only if stdout is not a terminal.
+//   - Node data is stored as raw bytes. Scripts, operations and JSON values are text; see package
+//     parse.
+//   - A watch event is printed before any result that reflects the change. The exception is a
+//     multi-page ls: events that arrive during the listing are printed after it.
+//   - Unbounded lists (ls, find, du) are streamed, so memory use does not grow with their length.
+//   - --timeout bounds a command, or each request of a command that walks a subtree or waits for
+//     its user. --wait bounds the wait for a lock. A single command with -w waits for its watch
+//     indefinitely, unless --timeout is set.
+//   - On SIGINT, SIGTERM, SIGHUP or SIGQUIT, a command releases what it holds and exits. If it is
+//     running a program while holding something, it forwards the signals to the program.
 //
 // # Exit status
 //
-//	0          done; also the usual end, by a signal, of a command that continues until then
-//	1          failed; also exists of an absent node, grep without a match, diff of subtrees that differ, status of a cluster with a problem, and a script with a command that failed
-//	2          the command line cannot be understood; also any error of exists, grep, diff, acl check and lock --try, whose status 1 is an answer
+//	0          success, including a signal that stops a command meant to run until interrupted
+//	1          failure, including a failed command in a script; or a negative result: exists finds
+//	           no node, grep finds no match, diff finds a difference, status finds a problem
+//	2          usage error; also any error in exists, grep, diff, acl check and lock --try, which
+//	           use status 1 for a negative result
 //	128 + N    interrupted by signal N
 //
-// A command that runs a program while it holds something has the exit status of the program, or 128 + N if signal N ended it, 126 if it
-// cannot be run, 127 if it is not found. That is so even if what it held could not be released at once.
+// A command that runs a program while holding something exits with the program's status: 128 + N if
+// signal N killed it, 126 if it cannot be run, and 127 if it is not found. This applies even if the
+// release fails.
 //
-// An error is one line on stderr, "cox: no node: /x", sometimes with a second one that says what to do. In a script it has the number of
-// the line.
+// An error is one line on stderr, such as "cox: no node: /x", sometimes followed by a line of
+// advice. In a script it includes the line number.
 //
 // # JSON
 //
-// With --json each command prints one object on one line; find, grep, get -R, sessions and watch print one for each entry or event. Fields
-// are never renamed or removed, but new ones may be added. If a list fails while it is printed, its line ends early and is no object.
+// With --json each command prints one object on one line; find, grep, get -R, sessions and watch
+// print one per entry or event. Fields are never renamed or removed, but new ones may be added. If
+// a listing fails midway, its line is cut short and is not valid JSON.
 //
-//	create                {"path", "stat", "existed"}: existed, true, only if --if-absent has found the node there
+//	create                {"path", "stat", "existed"}: existed is set only if --if-absent found the node
 //	get                   {"path", "data", "encoding", "stat"}: encoding is absent if data is the text itself, "base64" if it
 //	                      is not valid UTF-8 or -b was given, "hex" with -x; with -R one for each node
 //	set, stat             {"path", "stat"}
-//	put, touch            {"path", "created", "stat"}: created, or set
+//	put, touch            {"path", "created", "stat"}: created is false if the node was overwritten
 //	incr                  {"path", "value"}
 //	delete                {"path"}
 //	deleteall             {"path", "deleted", "atomic"}: how many nodes, and whether in one transaction
-//	exists                {"path", "exists", "stat"}: stat is absent if the node is
+//	exists                {"path", "exists", "stat"}: stat is absent if the node does not exist
 //	ls                    {"path", "children", "stat"}, with --page also "more"; with -l "entries", each {"name", "stat"}, in
 //	                      place of children; with -R {"path", "paths", "zxid"}
 //	tree                  {"path", "tree"}: a tree is {"name", "kind", "children"}, children absent if there are none
 //	find                  {"path", "stat"} for each node, with --values as get
-//	grep                  {"path", "name", "lines": [{"number", "text"}, …], "binary"} for each node that matches: its name, lines
-//	                      of its data, or data that are no text
+//	grep                  {"path", "name", "lines": [{"number", "text"}, …], "binary"} for each node that matches in its
+//	                      name, in lines of its data, or in binary data
 //	du                    {"path", "children": [{"path", "nodes", "bytes"}, …], "nodes", "bytes", "zxid"}
 //	cp, mv                {"from", "to", "nodes", "stat"}
 //	export                the lines of package cmd/cox/internal/export, with and without --json
 //	import                {"path", "created", "set", "deleted", "unchanged", "atomic", "dry_run"}: how many nodes, and whether in one
-//	                      transaction; dry_run, true, only with --dry-run, after the lines of diff
+//	                      transaction; with --dry-run, dry_run is true and the object follows diff lines
 //	diff                  {"from", "to"} for each node that differs, as export prints it; absent where there is no such node
 //	getAllChildrenNumber  {"path", "descendants"}
 //	getEphemerals         {"prefix", "ephemerals"}
 //	watch                 events, see below
 //	addWatch              {"path", "mode"}
-//	removewatches         {"path", "removed"}: how many
-//	lock, semaphore       {"path", "node", "fence"}: without a program, when it is held, also with --lease; with one nothing is printed; semaphore
-//	                      --set {"path", "permits"}
-//	unlock                {"path", "released"}: how many grants the session had of it
+//	removewatches         {"path", "removed"}: the number of watches removed
+//	lock, semaphore       {"path", "node", "fence"}: printed once granted, unless there is a program
+//	                      to run; semaphore --set prints {"path", "permits"}
+//	unlock                {"path", "released"}: the number of grants released
 //	elect                 {"path", "node", "fence", "value"}, likewise
-//	observe               {"term", "session", "node", "at", "missed", "data", "encoding"} for each; without a term nobody leads
+//	observe               {"term", "session", "node", "at", "missed", "data", "encoding"} for each change;
+//	                      term is absent if there is no leader
 //	barrier               {"path", "raised"}
 //	queue                 put {"path"}; length {"path", "length"}; take {"id", "path", "attempt", "data", "encoding"};
 //	                      list {"queues": [{"name", "path", "length", "waiting"}, …]}; items {"id", "path", "state",
@@ -86,19 +96,19 @@
 //	                      watch {"event", "instance": INSTANCE}, event being passing, critical or gone, an INSTANCE {"id",
 //	                      "address", "health", "note", "tags", "metadata", "session"}; deregister {"service", "id", "deleted"}
 //	config                {"path", "version", "value", "zxid", "time_ms", "by", "user", "comment", "error"}, the last four in a history,
-//	                      which is {"path", "versions"}; value is the JSON itself, and absent if it is none;
+//	                      which is {"path", "versions"}; value is the JSON itself, and absent if it is invalid;
 //	                      list {"configs": [{"name", "path", "time_ms"}, …]}; delete {"path"}
 //	why                   {"path", "purpose", "zxid", "stat", "claims", "permits", "left_ms"} for each path, a claim being {"path",
 //	                      "holds", "shared", "permits", "waits_for", "fence", "since_ms", "session", "ended", "lease", "data",
 //	                      "encoding"}, its session as sessions prints it; and {"circle": claims} for each deadlock
-//	multi                 {"results": [{"op", "path", "stat", "existed", "from", "nodes", "value", "data", "encoding"}, …]}: each has what
-//	                      its operation gives
-//	txn                   {"held", "failed", "results", "zxid"}: failed is the first condition that does not hold, from 1
+//	multi                 {"results": [{"op", "path", "stat", "existed", "from", "nodes", "value", "data", "encoding"}, …]}: each has the
+//	                      fields that apply to its operation
+//	txn                   {"held", "failed", "results", "zxid"}: failed is the first condition that failed, counting from 1
 //	getAcl                {"path", "acl", "stat"}: acl is a list of entries such as "user:alice:rw", empty if the node has none
-//	setAcl                the same, with -R also "nodes": how many, the stat being that of PATH
+//	setAcl                the same, with -R also "nodes": the number changed; stat describes PATH
 //	acl                   {"user", "path", "verb", "allowed", "why"} for each verb
-//	whoami                {"user", "administrator", "others", "login_required", "roles", "namespaces"}: without user
-//	                      no user is logged in; the last two are absent if empty
+//	whoami                {"user", "administrator", "others", "login_required", "roles", "namespaces"}: user is absent
+//	                      if not logged in; the last two are absent if empty
 //	login                 as session
 //	user                  add, role, password {"user", "roles", "password", "tokens": [{"name", "end_ms"}, …]}; list {"users"};
 //	                      token {"user", "name", "token"}; rotate {"token", "end_ms"}; delete {"user", "deleted"}
@@ -124,31 +134,37 @@
 //	completion            {"completion"}
 //	help                  {"help"}
 //
-// The fence of a grant, and the term of a leader, are numbers, as in COXSWAIN_FENCE.
+// Fences and election terms are JSON numbers, with the same value as COXSWAIN_FENCE.
 //
-// A stat is {"czxid", "mzxid", "pzxid", "ctime_ms", "mtime_ms", "version", "cversion", "aversion", "owner", "data_length",
-// "num_children", "kind", "ttl_ms", "ttl_left_ms"}: transactions and sessions as hexadecimal strings "0x1f", times in milliseconds since
-// 1970, kind one of persistent, ephemeral, container and ttl; owner only of an ephemeral node, ttl_ms only of a TTL node, ttl_left_ms
-// only while it has no children.
+// A stat is {"czxid", "mzxid", "pzxid", "ctime_ms", "mtime_ms", "version", "cversion", "aversion",
+// "owner", "data_length", "num_children", "kind", "ttl_ms", "ttl_left_ms"}. Zxids and session IDs
+// are hexadecimal strings such as "0x1f", and times are Unix milliseconds. kind is persistent,
+// ephemeral, container or ttl. Only ephemeral nodes have owner, only TTL nodes have ttl_ms, and
+// only childless TTL nodes have ttl_left_ms.
 //
-// The event of a watch is an object of its own: {"event": {"type", "path", "zxid"}} with type Created, Deleted, DataChanged,
-// ChildrenChanged or Gap. A Gap also has "from": the events after from and up to zxid are lost. With --values it has
-// "data", "encoding" and "stat" if the node was created or set, with --before also "before": {"data", "encoding"} if it was there. A watch that ends without an event gives {"event": {"type":
-// "Ended"}, "reason"}, with the path if addWatch has set it.
+// A watch event is a separate object, {"event": {"type", "path", "zxid"}}, whose type is Created,
+// Deleted, DataChanged, ChildrenChanged or Gap. A Gap also has "from": the events in (from, zxid]
+// were lost. With --values, an event that creates or sets a node has "data", "encoding" and "stat".
+// With --before, it also has "before": {"data", "encoding"} if the node existed. A watch that ends
+// without an event prints {"event": {"type": "Ended"}, "reason"}, which includes the path if
+// addWatch set the watch.
 //
-// With --json stderr has only objects, too: {"note"}, and for an error {"error": {"code", "name", "path", "message"}, "line"}. code and
-// name are those of the server's error; for other errors there is no code, and name is Usage, Unreachable, NoQuorum, Timeout,
-// Interrupted, Held, Lost, Closed or Failed. line is that of a script.
+// With --json, stderr also carries only objects: {"note"}, and for an error {"error": {"code",
+// "name", "path", "message"}, "line"}. code and name identify a server error. Other errors have no
+// code, and their name is Usage, Unreachable, NoQuorum, Timeout, Interrupted, Held, Lost, Closed or
+// Failed. line is the line number in a script.
 //
 // # Concurrency
 //
-// One goroutine carries out commands and uses the shell. While it waits for a line of input, another one prints events as they come; it
-// has ended before the next command begins. So the output needs no lock. While a command at a terminal waits for a lock, a goroutine
-// reports who holds it, and has ended before the command continues.
+// One goroutine executes commands and owns the shell. While it waits for input, a second goroutine
+// prints events as they arrive. That goroutine exits before the next command begins, so the output
+// needs no lock. Likewise, while a command waits for a lock, a goroutine reports the holder and
+// exits before the command continues.
 //
 // # What it does not do
 //
-// It keeps no watch after a run: watch --since continues an earlier one. It stores nothing but the history of the interactive shell, with
-// mode 0600, in XDG_STATE_HOME or ~/.local/state, the token of a session in --session-file, and while import runs a temporary copy of its
-// standard input. It opens no connection for help and version.
+// Watches do not outlive a run, but watch --since resumes an earlier one. cox stores only the
+// interactive history (mode 0600, under XDG_STATE_HOME or ~/.local/state), the session token in
+// --session-file, and a temporary copy of standard input during an import. help and version open no
+// connection.
 package main

@@ -30,7 +30,7 @@ come from one consistent snapshot, and the last line is the total. PATH defaults
 	}
 }
 
-// usage is what a subtree takes.
+// usage is the size of a subtree.
 type usage struct {
 	Path   string `json:"path"`
 	Nodes  int64  `json:"nodes"`
@@ -80,7 +80,8 @@ func runDu(c *call) error {
 		case c.Has("summary"):
 			return nil
 		}
-		if child.Nodes == 0 || !nodepath.Within(e.Path, child.Path) { // a subtree is listed in one piece
+		// The nodes of a subtree are listed consecutively.
+		if child.Nodes == 0 || !nodepath.Within(e.Path, child.Path) {
 			print(child)
 			child = usage{Path: e.Path}
 		}

@@ -13,10 +13,10 @@ const eventTime = "2006-01-02T15:04:05.000Z"
 // eventRecord is an event of a watch, or the end of a watch.
 type eventRecord struct {
 	Event  eventFields `json:"event"`
-	Reason string      `json:"reason,omitempty"` // of the end
+	Reason string      `json:"reason,omitempty"` // why the watch ended
 
 	bare   bool // printed by watch, which prints nothing but events
-	values bool // the data are printed
+	values bool // print the node's data
 	times  bool // the text has a time column
 	event  client.Event
 	before []byte // Event.Before
@@ -26,14 +26,14 @@ type eventFields struct {
 	Type   string `json:"type"`
 	Path   string `json:"path,omitempty"`
 	Zxid   string `json:"zxid,omitempty"`
-	From   string `json:"from,omitempty"`    // of a Gap
+	From   string `json:"from,omitempty"`    // set only for a Gap
 	TimeMS int64  `json:"time_ms,omitempty"` // with --times, if the event has a stat
 	*render.DataJSON
 	Stat   *render.StatJSON `json:"stat,omitempty"`
 	Before *render.DataJSON `json:"before,omitempty"` // the data before the change
 }
 
-// newEventRecord returns an event for printing, with its data if values is set and it has any.
+// newEventRecord returns the record for e. If values is set, it includes any data in the event.
 func newEventRecord(e client.Event, values bool) *eventRecord {
 	r := &eventRecord{Event: eventFields{Type: e.Type.String(), Path: e.Path, Zxid: e.Zxid.String()}, event: e}
 	if e.Type == client.EventGap {
@@ -46,7 +46,8 @@ func newEventRecord(e client.Event, values bool) *eventRecord {
 	return r
 }
 
-// newWatchEndRecord returns the end of a watch for printing. Only that of a persistent one has a path.
+// newWatchEndRecord returns the record for the end of w. It includes the path only if w is
+// persistent.
 func newWatchEndRecord(w watch) *eventRecord {
 	r := &eventRecord{Event: eventFields{Type: "Ended"}, Reason: w.Err().Error()}
 	if w.persistent() {

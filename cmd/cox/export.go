@@ -60,7 +60,7 @@ func runExport(c *call) error {
 	begun, ephemerals := false, int64(0)
 	for n, err := range c.nodes(root, &unreadable, append(options, client.WithZxid(&zxid))...) {
 		if err != nil {
-			if begun { // who reads only the output must not take it for the whole
+			if begun { // mark the output, so that a reader cannot mistake it for a full export
 				_ = c.out.PrintJSON(export.Incomplete{Reason: err.Error()})
 				_ = c.out.Flush() // the command returns err
 			}
@@ -109,7 +109,8 @@ func runExport(c *call) error {
 	return c.out.Flush()
 }
 
-// notReadable returns the error of a command that needs all nodes of a subtree, but may not read some. advice says how to do without them.
+// notReadable returns the error for a command that needs a whole subtree but may not read paths.
+// advice is appended to the message.
 func notReadable(paths []string, advice string) error {
 	detail := "this needs permission to read it"
 	if more := paths[1:]; len(more) > 0 {
@@ -118,7 +119,7 @@ func notReadable(paths []string, advice string) error {
 	return &client.Error{Code: client.ErrNoAuth.(client.Code), Path: paths[0], Detail: detail + "; " + advice}
 }
 
-// some returns the first of some paths, and how many more there are.
+// some lists the first five paths, followed by the number of remaining ones.
 func some(paths []string) string {
 	const shown = 5
 	if len(paths) <= shown {
@@ -130,8 +131,9 @@ func some(paths []string) string {
 // errStopped ends a walk whose caller needs no more nodes.
 var errStopped = errors.New("stopped")
 
-// nodes returns a node and all below it, as of one transaction and in the order of their paths. What the service keeps for itself is only
-// there if root is in it. After the last node *unreadable has the paths of those that the user may not read.
+// nodes iterates over a consistent snapshot of the subtree at root, in path order. It omits the
+// service's reserved nodes unless root is one of them. After the last node, *unreadable lists the
+// paths that the user may not read.
 func (c *call) nodes(root string, unreadable *[]string, with ...client.ReadOption) iter.Seq2[export.Node, error] {
 	return func(yield func(export.Node, error) bool) {
 		paths, err := c.readableSubtree(root, func(e client.Entry) error {

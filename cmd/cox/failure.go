@@ -16,19 +16,21 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Exit statuses. A command that has run a program has others; see package run.
+// Exit statuses. A command that runs a program exits with the program's status; see package run.
 const (
 	exitDone   = 0
 	exitFailed = 1
-	exitUsage  = 2 // the command line cannot be understood
+	exitUsage  = 2 // invalid command line
 
-	exitNoAnswer = 2 // an error of a command whose status 1 is an answer, as of grep, diff and test
+	// exitNoAnswer reports an error in a command whose status 1 means a negative result, as in
+	// grep, diff and test.
+	exitNoAnswer = 2
 )
 
-// heldName is the name of the failure that somebody else holds something.
+// heldName is the failure name for a resource that another session holds.
 const heldName = "Held"
 
-// operationError is an operation of a transaction that the server has rejected.
+// An operationError reports that the server rejected one operation of a transaction.
 type operationError struct {
 	cause     *client.Error
 	operation string // its number and its text
@@ -37,7 +39,7 @@ type operationError struct {
 func (e *operationError) Error() string { return e.cause.Error() }
 func (e *operationError) Unwrap() error { return e.cause }
 
-// describe turns the error of a command into what is printed.
+// describe converts a command's error into a printable failure.
 func (s *shell) describe(err error) render.Failure {
 	var (
 		usage     *parse.UsageError
@@ -84,7 +86,7 @@ func (s *shell) describe(err error) render.Failure {
 		return s.describeWaitError(waited)
 	case errors.Is(err, client.ErrAuthFailed):
 		return s.describeFailedLogin(err)
-	case errors.Is(err, client.ErrSessionExpired): // of a watch, or of the session as a whole
+	case errors.Is(err, client.ErrSessionExpired): // a bare error, from a watch or the session
 		return s.describeServerError(&client.Error{Code: client.ErrSessionExpired.(client.Code)})
 	case errors.Is(err, errClosed), errors.Is(err, client.ErrClosed):
 		f.Name = "Closed"
@@ -112,13 +114,13 @@ func (s *shell) describeInterruption() render.Failure {
 	return render.Failure{Name: "Interrupted", Message: "interrupted", Exit: s.interruptedStatus()}
 }
 
-// withoutPath are the calls of the client that have no path.
+// withoutPath is the set of client calls that take no path.
 var withoutPath = map[string]bool{
 	"kill session": true, "sessions": true, "sync": true, "multi": true, "transaction": true, "close": true,
 	"rotate token": true,
 }
 
-// describeServerError describes a request that the server has rejected, or the client on its behalf.
+// describeServerError describes a rejection by the server, or by the client's own validation.
 func (s *shell) describeServerError(e *client.Error) render.Failure {
 	f := render.Failure{Code: int32(e.Code), Name: e.Code.Name(), Path: e.Path, Exit: exitFailed}
 	kind := e.Code.Error() + ": "

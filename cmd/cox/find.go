@@ -38,7 +38,7 @@ func findVerb() *verb {
 	}
 }
 
-// condition reports whether a node meets an option of find.
+// A condition reports whether a node matches one of find's options.
 type condition func(client.Entry) bool
 
 // nodeKinds are the values of find -type.
@@ -78,7 +78,7 @@ func runFind(c *call) error {
 	return err
 }
 
-// conditions returns the conditions of the options.
+// conditions converts find's options into conditions.
 func (c *call) conditions() (all []condition, err error) {
 	if glob, ok := c.Values["name"]; ok {
 		if _, err := path.Match(glob, ""); err != nil {

@@ -2,8 +2,8 @@ package main
 
 import "github.com/coxswain-io/coxswain/client"
 
-// follow calls show whenever there may be something new to print, until Ctrl-C, which is the usual end. show returns a channel that is
-// closed at the next change, or the error that ends what is followed.
+// follow calls show at the start and after each change, until Ctrl-C, which is not an error. show
+// returns a channel that is closed at the next change, or an error to stop.
 func (c *call) follow(cl *client.Client, what string, show func() (<-chan struct{}, error)) error {
 	status := c.report(cl, what)
 	for {
@@ -23,8 +23,8 @@ func (c *call) follow(cl *client.Client, what string, show func() (<-chan struct
 	}
 }
 
-// renewingClient returns the client of a command that continues in a new session when its own has expired, because it holds nothing, or
-// only what is registered again.
+// renewingClient returns a client that, in a single command, replaces an expired session. It is for
+// commands that hold nothing, or only registrations that are recreated automatically.
 func (c *call) renewingClient() (*client.Client, error) {
 	c.shell.renew = c.shell.mode == oneShot
 	return c.client()

@@ -50,7 +50,7 @@ type gotRecord struct {
 
 	node    client.Node
 	options *parse.Command
-	exact   bool // the text is the data byte by byte, without a newline
+	exact   bool // print the raw data, without a trailing newline
 }
 
 func (r *gotRecord) PrintText(o *render.Output) {

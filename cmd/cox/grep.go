@@ -42,14 +42,14 @@ PATTERN is a Go (RE2) regular expression and should be quoted.
 type matchRecord struct {
 	Path   string      `json:"path"`
 	Name   bool        `json:"name"`             // its name matches
-	Lines  []lineMatch `json:"lines,omitempty"`  // of its data
-	Binary bool        `json:"binary,omitempty"` // its data match, and are no text
+	Lines  []lineMatch `json:"lines,omitempty"`  // the matching lines of its data
+	Binary bool        `json:"binary,omitempty"` // its data matches but is not text
 
 	pathOnly bool
 }
 
 type lineMatch struct {
-	Number int    `json:"number"` // from 1
+	Number int    `json:"number"` // starts at 1
 	Text   string `json:"text"`
 }
 
@@ -100,7 +100,7 @@ func runGrep(c *call) error {
 	return err
 }
 
-// searchNode returns what of a node matches a pattern.
+// searchNode matches pattern against a node's name and data.
 func searchNode(pattern *regexp.Regexp, e client.Entry) *matchRecord {
 	r := &matchRecord{Path: e.Path, Name: pattern.MatchString(path.Base(e.Path))}
 	if !utf8.Valid(e.Data) || bytes.IndexByte(e.Data, 0) >= 0 {

@@ -118,7 +118,7 @@ func runGroup(c *call) error {
 }
 
 func (c *call) joinGroup(path string) error {
-	c.shell.renew = c.shell.mode == oneShot // the member joins again
+	c.shell.renew = c.shell.mode == oneShot // the member rejoins in a new session
 	cl, program, err := c.holder(c.ctx)
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
-// helpGroup has the commands that need no session.
+// helpGroup is the group of commands that need no session.
 const helpGroup = "Help"
 
 func helpVerb() *verb {
@@ -50,7 +50,8 @@ func runHelp(c *call) error {
 	return c.print(&helpRecord{v.explain(width)})
 }
 
-// overview is the text of cox help. It fits a screen, and ends with what a newcomer needs.
+// overview returns the text of "cox help". It fits on one screen and ends with examples for
+// newcomers.
 func overview(verbs []*verb, width int) string {
 	var b strings.Builder
 	b.WriteString(render.Reflow(`cox is the command-line client for coxswain. It creates, reads, watches and deletes nodes in the

@@ -12,14 +12,14 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 )
 
-// history is what was typed, in this shell and in earlier ones.
+// history holds the commands typed in this shell and in earlier ones.
 type history struct {
-	path     string   // of the file; empty: there is none
-	earlier  []string // from the file
-	commands []string // of this shell, numbered from 1
+	path     string   // the history file; empty if there is none
+	earlier  []string // loaded from the file
+	commands []string // typed in this shell; shown numbered from 1
 }
 
-// historyPath returns the path of the history file, "" if the user has no place for it.
+// historyPath returns the path of the history file, or "" if there is no state or home directory.
 func historyPath(env func(string) string) string {
 	if dir := env("XDG_STATE_HOME"); filepath.IsAbs(dir) {
 		return filepath.Join(dir, "cox", "history")
@@ -61,7 +61,8 @@ func keepable(line string) bool {
 // add adds a command.
 func (h *history) add(line string) { h.commands = append(h.commands, line) }
 
-// save writes the file, and keeps what other shells have saved meanwhile. Only the user can read it, because typed data may be secret.
+// save appends this shell's commands to the file, keeping those that other shells have saved in the
+// meantime. Only the user can read the file, because typed data may be secret.
 func (h *history) save() error {
 	kept := slices.DeleteFunc(slices.Clone(h.commands), func(line string) bool { return !keepable(line) })
 	if h.path == "" || len(kept) == 0 {
@@ -72,7 +73,7 @@ func (h *history) save() error {
 	}
 	lines := append(readHistory(h.path), kept...)
 	lines = slices.Compact(lines[max(0, len(lines)-historyLines):])
-	// A new file replaces the old one, so that there is always a complete one, with the permissions of CreateTemp.
+	// Replace the file by renaming, so that it is always complete and has CreateTemp's permissions.
 	f, err := os.CreateTemp(filepath.Dir(h.path), ".history-*") // 0600
 	if err != nil {
 		return err

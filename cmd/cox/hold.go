@@ -13,7 +13,8 @@ import (
 
 var sessionOption = parse.Setting("", "session", "DURATION", "session timeout, 1s to 10m (default 10s)")
 
-// holder returns the client of a verb that holds something, and the program that runs meanwhile, nil if there is none.
+// holder returns the client for a verb that holds something, and the program to run while it is
+// held, or nil.
 func (c *call) holder(ctx context.Context) (*client.Client, *run.Program, error) {
 	program, err := c.findProgram()
 	if err != nil {
@@ -46,8 +47,9 @@ func (c *call) findProgram() (*run.Program, error) {
 	return p, p.Find()
 }
 
-// clientWithin returns the client of a command that then waits for others as long as ctx allows. That the servers answer at all must not
-// take longer than one request may, nor than ctx allows; but connecting always gets connectMin.
+// clientWithin returns the client for a command that will wait for other sessions until ctx is
+// done. Reaching a server is limited by the request timeout and by ctx's deadline, but the deadline
+// never leaves it less than connectMin.
 func (c *call) clientWithin(ctx context.Context) (*client.Client, error) {
 	most := c.timeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -61,12 +63,13 @@ func (c *call) clientWithin(ctx context.Context) (*client.Client, error) {
 	return c.shell.connect(requestCtx)
 }
 
-// session returns what package run needs of the command's session.
+// session returns the command's session in the form that package run uses.
 func (c *call) session(cl *client.Client) run.Session {
 	return run.Session{Client: cl, Server: c.shell.server, Out: c.out}
 }
 
-// report returns a reporter for something that continues until the user ends it, which --timeout does not.
+// report returns a status reporter for an activity that runs until the user stops it. If --timeout
+// is set, it notes that the option does not limit the activity.
 func (c *call) report(cl *client.Client, what string) *run.StatusReporter {
 	if c.limited {
 		c.out.Note("%s has no time limit: --timeout limits each request", what)
@@ -74,7 +77,8 @@ func (c *call) report(cl *client.Client, what string) *run.StatusReporter {
 	return c.session(cl).Report(what)
 }
 
-// hold runs the program while something is held, or without a program prints what is held and waits for Ctrl-C. Then it releases it.
+// hold runs p while h is held. If p is nil, it prints held and waits for Ctrl-C. It then releases
+// h.
 func (c *call) hold(h *run.Holding, p *run.Program, variables []string, held render.Answer) error {
 	var err error
 	if p != nil {
@@ -101,7 +105,8 @@ func (c *call) hold(h *run.Holding, p *run.Program, variables []string, held ren
 	return nil
 }
 
-// programExited makes the exit status of a program that of a single command. In a shell or a script a program that fails is an error.
+// programExited records the program's exit status as that of a single command. In the shell or a
+// script, it returns an error if the program failed.
 func (c *call) programExited(exit run.Exit) error {
 	single := c.shell.mode == oneShot
 	c.shell.programRan = single
@@ -113,7 +118,8 @@ func (c *call) programExited(exit run.Exit) error {
 	return nil
 }
 
-// otherOwner returns a note if another session has the node that is to be registered, so that the registration waits; else "".
+// otherOwner returns a note if a registration at path must wait because the node exists and belongs
+// to someone else. Otherwise it returns "".
 func (c *call) otherOwner(ctx context.Context, cl *client.Client, path string) string {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()

@@ -89,7 +89,7 @@ func (r *importRecord) PrintText(o *render.Output) {
 func runImport(c *call) error {
 	to := c.Values["to"]
 	if len(to) > 1 {
-		to = strings.TrimSuffix(to, "/") // completion leaves one
+		to = strings.TrimSuffix(to, "/") // tab completion appends a slash
 	}
 	options := export.Options{Root: to, DropFields: c.Has("drop-fields"), Etcd: c.Has("etcd")}
 	var space keyspace.Space
@@ -182,7 +182,8 @@ func (p *importPlan) confirmTrailingDeletes() error {
 	return nil
 }
 
-// readExport opens a file of export, or standard input for "-". If it has several mistakes they are printed before the error is returned.
+// readExport opens an export file, or standard input for "-". If the file has several mistakes, it
+// prints them before returning the error.
 func (c *call) readExport(name string, options export.Options) (*export.File, error) {
 	in, shown := c.shell.in, "standard input"
 	if name != "-" {

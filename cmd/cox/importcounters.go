@@ -19,16 +19,16 @@ func countersOf(s client.Stat) znode.Counters {
 // importParent is a node of the file whose children are still being planned.
 type importParent struct {
 	path      string
-	step      int // that writes its data, or -1
+	step      int // index of the step that writes its data, or -1
 	isNew     bool
 	container bool
 	had       int64 // its sequence counter before the import
 	creates   int64 // the children that the import creates
-	named     int64 // the counter that follows its children's names
+	named     int64 // the smallest counter above the numbers in its children's names
 	recorded  int64 // the counter in the file
 
-	prefix     string // of the latest child that matched paddedName
-	number     int64  // its number
+	prefix     string // name prefix of the latest child that matched paddedName
+	number     int64  // that child's number
 	inSequence bool   // two children with that prefix had consecutive numbers
 }
 
@@ -58,8 +58,9 @@ func (p *importParent) sequenceOf(path string) (sequence int64, ok bool) {
 	return sequence, ok
 }
 
-// planCounters takes note of a node of the file and its step, which is the next one unless it is unchanged.
-// A sequence continues after the file's counter, and after every name that looks sequential.
+// planCounters updates the counter plan for a node in the file. Unless the node is unchanged, step
+// must be the next one appended to p.steps. A parent's sequence continues after both the file's
+// counter and every child name that looks sequential.
 func (p *importPlan) planCounters(pair export.Pair, step *importStep) {
 	p.finishParents(step.path)
 	if n := len(p.parents); n > 0 && p.parents[n-1].path == nodepath.Parent(step.path) {
@@ -104,9 +105,9 @@ func (p *importPlan) finishParents(next string) {
 	}
 }
 
-// needs reports whether the parent's counter must be raised to sequence. That of an existing node is raised
-// only if the import adds children, and it would repeat a name. A queue must not repeat the IDs of
-// finished items either.
+// needs reports whether the parent's counter must be raised to sequence. An existing node's counter
+// is raised only if the import adds children and a later create would repeat a name. A queue must
+// not repeat the IDs of finished items either.
 func (p importParent) needs(sequence int64) bool {
 	has := p.had + p.creates
 	if p.container && layout.MayHoldItems(p.path) {
@@ -118,7 +119,7 @@ func (p importParent) needs(sequence int64) bool {
 	return has < p.named && p.creates > 0
 }
 
-// raiseCounters carries out p.raises. The nodes are imported by then, so a refusal is only reported.
+// raiseCounters applies p.raises. The nodes are already imported, so a rejection is only a note.
 func (p *importPlan) raiseCounters() error {
 	for _, step := range p.raises {
 		err := p.raise(step)
@@ -134,7 +135,7 @@ func (p *importPlan) raiseCounters() error {
 	return nil
 }
 
-// raise writes a node's own data again, with the counters of step.
+// raise rewrites a node's current data in order to set the counters in step.
 func (p *importPlan) raise(step importStep) error {
 	node, err := p.call.readEntry(p.call.shell.client, step.path)
 	if err != nil {
@@ -156,7 +157,8 @@ func (s *importStep) withCounters(op client.Op) client.Op {
 	return client.WithCounters(op, s.counters.Sequence, s.counters.Version)
 }
 
-// checkCounters reports once if the cluster has ignored the counters of steps, which were committed with these results.
+// checkCounters prints a note, once, if results show that the cluster ignored the counters in
+// steps.
 func (p *importPlan) checkCounters(steps []importStep, results []client.Result) {
 	for _, s := range steps {
 		c := countersOf(results[0].Stat)

@@ -56,7 +56,7 @@ func (p *importPlan) carryOutForEtcd(space keyspace.Space) error {
 	} else if err != nil {
 		return err
 	}
-	// An empty node compacts up to its own change.
+	// While this node is empty, revisions before its last change count as compacted.
 	if _, err := cl.Multi(ctx, client.CreateOp(space.Compacted(), nil, client.Parents(), client.IfAbsent()), client.SetOp(space.Compacted(), nil)); err != nil {
 		return err
 	}

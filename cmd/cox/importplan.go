@@ -14,40 +14,43 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// importPlan is what an import will change. It is complete before anything is written. It has the paths of the nodes, but not their data.
+// An importPlan lists the changes that an import will make. It is complete before anything is
+// written, and holds the nodes' paths but not their data.
 type importPlan struct {
 	call       *call
 	file       *export.File
-	replace    bool // set nodes that have other data
+	replace    bool // overwrite nodes whose data differs
 	delete     bool // delete nodes that the file does not have
 	deleteACLs bool // remove ACLs that the file does not have
 	dryRun     bool // print each change
 
 	steps                            []importStep
-	bytes                            int // of all steps
+	bytes                            int // total size of all steps
 	created, set, deleted, unchanged int64
 
 	trailing []string // deleted nodes that sort after the last node in the file
 
-	kept         map[string]bool // nodes that are never deleted, and all above them: ephemeral ones, and those that the user may not read
-	unreadable   map[string]bool // nodes that are there and that the user may not read
-	unknown      string          // the last node of the file that its export could not read
-	conflicts    []string        // why the first nodes that differ must not be changed
-	conflict     int             // how many nodes that are
+	// kept holds the paths that are never deleted: ephemeral and unreadable nodes, and their
+	// ancestors.
+	kept         map[string]bool
+	unreadable   map[string]bool // existing nodes that the user may not read
+	unknown      string          // the latest node that the file marks as unreadable
+	conflicts    []string        // messages for the first importConflictsShown conflicts
+	conflict     int             // total number of conflicts
 	parents      []importParent  // the ancestors of the current node, and itself
-	raises       []importStep    // of sequence counters, after the steps
-	lostCounters bool            // the cluster is too old to raise them
-	otherKind    int64           // nodes that have another kind or TTL than in the file
+	raises       []importStep    // sequence counters to raise after the steps
+	lostCounters bool            // the cluster is too old to raise counters
+	otherKind    int64           // count of nodes whose kind or TTL differs from the file's
 }
 
-// importStep is the change of one node.
+// An importStep is the change to one node.
 type importStep struct {
 	change change
 	path   string
-	node   int         // the node of the file; not for a delete
-	mzxid  client.Zxid // of the node that is there: if another session changes it meanwhile, the transaction fails
-	bytes  int         // that the operation takes
-	acl    bool        // the node that is there gets the access control list of the file
+	node   int         // index of the node in the file; unused for a delete
+	mzxid  client.Zxid // the existing node's mzxid, which guards against concurrent changes
+	bytes  int         // estimated size of the operation
+	acl    bool        // set the existing node's ACL to the file's
 
 	counters znode.Counters
 }
@@ -58,17 +61,17 @@ const (
 	unchanged change = iota
 	created
 	set
-	protected // it has the data of the file, and gets its access control list
+	protected // the data is unchanged, and only the ACL is set
 	deleted
 )
 
-// make compares the file with the nodes that are there. It fails if some of them must not be changed.
+// make builds the plan by comparing the file with the existing nodes. It fails on conflicts.
 func (p *importPlan) make() error {
 	if err := p.findKept(); err != nil {
 		return err
 	}
 	var deletes []importStep
-	node := -1 // of the file
+	node := -1 // index in the file
 	for pair, err := range export.Compare(p.existing(), p.file.Nodes()) {
 		if err != nil {
 			return err
@@ -112,7 +115,7 @@ func (p *importPlan) make() error {
 	return p.report()
 }
 
-// change decides what is done with a node, and counts it.
+// change decides what to do with a node and updates the counts.
 func (p *importPlan) change(pair export.Pair) change {
 	before, after := pair.Old, pair.New
 	if after != nil && after.Unreadable {
@@ -164,7 +167,7 @@ func (p *importPlan) otherACL(pair export.Pair) bool {
 		!slices.Equal(pair.Old.ACL, pair.New.ACL)
 }
 
-// refuse notes that a node must not be changed.
+// refuse records a conflict: n differs from the file but must not be changed.
 func (p *importPlan) refuse(n *export.Node, why string) change {
 	if p.conflict++; p.conflict <= importConflictsShown {
 		p.conflicts = append(p.conflicts, p.file.Path(n)+" "+why)
@@ -172,7 +175,7 @@ func (p *importPlan) refuse(n *export.Node, why string) change {
 	return unchanged
 }
 
-// report returns an error if there are conflicts. If there are several, it prints them before.
+// report returns an error if there are conflicts. If there are several, it prints them first.
 func (p *importPlan) report() error {
 	switch {
 	case p.conflict == 1:
@@ -188,10 +191,10 @@ func (p *importPlan) report() error {
 	return nil
 }
 
-// existing returns the nodes that are there; none if the root is missing.
+// existing iterates over the nodes in the cluster. It yields none if the root is missing.
 func (p *importPlan) existing() iter.Seq2[export.Node, error] {
 	return func(yield func(export.Node, error) bool) {
-		var unreadable []string // findKept has found them
+		var unreadable []string // unused: findKept has already found them
 		for n, err := range p.call.nodes(p.file.Root, &unreadable) {
 			if errors.Is(err, client.ErrNoNode) || !yield(n, err) {
 				return
@@ -200,8 +203,8 @@ func (p *importPlan) existing() iter.Seq2[export.Node, error] {
 	}
 }
 
-// findKept finds the nodes that cannot be deleted because they, or nodes below, are ephemeral or may not be read. An export does not have
-// those, but they are in use.
+// findKept finds the nodes that must not be deleted because they or their descendants are ephemeral
+// or unreadable. Such nodes are missing from an export even though they are in use.
 func (p *importPlan) findKept() error {
 	p.kept, p.unreadable = map[string]bool{}, map[string]bool{}
 	keep := func(path string) {

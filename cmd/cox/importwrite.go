@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 )
 
-// carryOut makes the changes, in one transaction if they fit.
+// carryOut applies the plan, in one transaction if it fits.
 func (p *importPlan) carryOut() error {
 	if _, err := p.call.client(); err != nil {
 		return err
@@ -37,10 +37,10 @@ func (p *importPlan) carryOut() error {
 	return p.raiseCounters()
 }
 
-// fitsOne reports whether one transaction takes all changes.
+// fitsOne reports whether all changes fit in one transaction.
 func (p *importPlan) fitsOne() bool { return p.nextPart(0, importOpsMax) == len(p.steps) }
 
-// nextPart returns how many steps from first on fit into one transaction.
+// nextPart returns how many steps, starting at index first, fit in one transaction.
 func (p *importPlan) nextPart(first, opsMax int) int {
 	n, ops, bytes := 0, 0, 0
 	for _, step := range p.steps[first:] {
@@ -118,7 +118,7 @@ func (p *importPlan) operations(s *importStep) ([]client.Op, error) {
 	return []client.Op{s.withCounters(data(&n, client.CreateOp(s.path, n.Data, options...)))}, nil
 }
 
-// data returns a create or set of a node of the file, which may have null data.
+// data marks op as writing null data if n's data is null.
 func data(n *export.Node, op client.Op) client.Op {
 	if n.Null {
 		return client.NullData(op)

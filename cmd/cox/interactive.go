@@ -15,12 +15,13 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
 )
 
-// runInteractive is the shell on a terminal. It returns the exit status.
+// runInteractive runs the shell on a terminal and returns the exit status.
 func (s *shell) runInteractive(ctx context.Context) int {
 	s.mode = interactive
 	ctx, stop := run.WithSignals(ctx, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGQUIT)
 	defer stop()
-	run.Notify(make(chan os.Signal, 1), os.Interrupt) // a Ctrl-C that comes after the end of its command must not end the shell
+	// A Ctrl-C that arrives after its command must not kill the shell.
+	run.Notify(make(chan os.Signal, 1), os.Interrupt)
 	s.history = openHistory(historyPath(os.Getenv))
 	editor := newLineEditor(s)
 	s.lines = editor
@@ -38,7 +39,8 @@ func (s *shell) runInteractive(ctx context.Context) int {
 		if err != nil || strings.TrimSpace(line) == "" {
 			continue
 		}
-		if !strings.HasPrefix(line, " ") && !strings.HasPrefix(line, "addauth ") { // which would have a password, as in zkCli
+		// Keep passwords out of the history: zkCli's addauth takes one as an argument.
+		if !strings.HasPrefix(line, " ") && !strings.HasPrefix(line, "addauth ") {
 			s.history.add(line)
 			editor.state.AppendHistory(line)
 		}
@@ -50,14 +52,14 @@ func (s *shell) runInteractive(ctx context.Context) int {
 		s.out.Note("the history is not saved: %v", err)
 	}
 	status := s.finish(run.InterruptedStatus(ctx, exitDone))
-	// Last, because an editor that still reads changes the terminal when a line comes.
+	// Close the editor last, because a pending read changes the terminal mode when a line arrives.
 	if err := editor.state.Close(); err != nil {
 		s.out.Note("restoring the terminal: %v", err)
 	}
 	return status
 }
 
-// runInterruptible carries out a line. Ctrl-C ends the command and not the shell.
+// runInterruptible executes a line. Ctrl-C cancels the command but does not exit the shell.
 func (s *shell) runInterruptible(ctx context.Context, line string) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()

@@ -10,35 +10,38 @@ const (
 	// wrong port is reported within a second.
 	reachMax = 750 * time.Millisecond
 
-	// connectMin is the least time to connect for a command with a shorter --wait. A busy machine needs more than a second.
+	// connectMin is the minimum time allowed for connecting, even with a shorter --wait. A busy
+	// machine needs more than a second.
 	connectMin = 2 * time.Second
 
-	// closeMax bounds closing the session at the end of a command or a shell; closeSoon does so when the servers did not answer just
-	// before.
+	// closeMax bounds closing the session at the end of a run. closeSoon replaces it if the servers
+	// have just failed to respond.
 	closeMax  = 5 * time.Second
 	closeSoon = 250 * time.Millisecond
 
-	// identityMax bounds the question who the user is, after something was not permitted, and explainMax the question who holds
-	// something, after a wait for it has timed out. The answers are what the user needs next, so busy servers get time for them.
+	// identityMax bounds the identity lookup after a permission error, and explainMax the holder
+	// lookup after a wait times out. They allow for busy servers, because the user needs the
+	// results.
 	identityMax = 2 * time.Second
 	explainMax  = 2 * time.Second
 
 	// reportWaitAfter is how long a command waits for something before it reports who holds it, and which option limits the wait.
 	reportWaitAfter = time.Second
 
-	// statusMax is the greatest exit status that -E takes.
+	// statusMax is the largest exit status that -E accepts.
 	statusMax = 255
 )
 
 // Sessions that several commands share.
 const (
-	// sharedSessionPoll is the time between two looks whether another command still uses the session.
+	// sharedSessionPoll is the interval between attempts to lock the session file.
 	sharedSessionPoll = 20 * time.Millisecond
 
-	// sharedSessionBytesMax bounds what is read of the file of a session, which has 102 bytes.
+	// sharedSessionBytesMax limits how much of a session file is read. A valid one has 102 bytes.
 	sharedSessionBytesMax = 1024
 
-	// sharedSessionRenewals is how often session keep renews a session within its timeout.
+	// sharedSessionRenewals is the number of renewals that "session keep" makes per session
+	// timeout.
 	sharedSessionRenewals = 4
 )
 
@@ -50,56 +53,62 @@ const (
 
 // Reads and deletes of many nodes.
 const (
-	// pageLength is how many children a walk reads at a time. A page of long names is far smaller than a reply may be.
+	// pageLength is the number of children that a walk reads at a time. Even with long names, a
+	// page is far below the response size limit.
 	pageLength = 1000
 
 	// pageMax bounds ls --page. A server returns fewer if they do not fit into a reply.
 	pageMax = 1_000_000
 
-	// batchDefault is how many nodes deleteall deletes at a time if it works in parts, as in zkCli. batchMax bounds -b, for scripts that
-	// were written for zkCli. deletesMax is how many it uses at most, because a transaction takes no more.
+	// batchDefault is deleteall's default batch size, as in zkCli. batchMax is the largest -b that
+	// is accepted, for scripts written for zkCli. deletesMax caps the size actually used at the
+	// limit of one transaction.
 	batchDefault = 1000
 	batchMax     = 10_000
 	deletesMax   = 1000
 )
 
-// Imports. A larger one is done in parts.
+// Import limits. A larger import is split into several transactions.
 const (
-	// importOpsMax is how many nodes one transaction of an import changes: as many as a transaction takes.
+	// importOpsMax is the maximum number of operations per import transaction, which is the
+	// servers' limit.
 	importOpsMax = 1000
 
-	// importBytesMax is how many bytes of paths and data it has at most, more than one node of the largest size; the servers take 2 MiB.
-	// importOpBytes is added for each operation: its options and conditions.
+	// importBytesMax limits the paths and data in one import transaction. It exceeds the largest
+	// node and is below the servers' limit of 2 MiB. importOpBytes is the allowance for each
+	// operation's options and guards.
 	importBytesMax = 3 << 19
 	importOpBytes  = 64
 
-	// importConflictsShown is how many nodes an import names that it must not change.
+	// importConflictsShown is the number of conflicts that an import lists.
 	importConflictsShown = 20
 )
 
 // Watches of a shell.
 const (
-	// watchesMax bounds their number; the select over them takes time in proportion.
+	// watchesMax limits the number of watches, because selecting over them takes linear time.
 	watchesMax = 10_000
 
-	// newestZxidMax bounds the request for the newest transaction of the server, when more events have come than a channel holds.
+	// newestZxidMax bounds the request for the server's latest zxid, which is made when a watch's
+	// channel is full.
 	newestZxidMax = 300 * time.Millisecond
 
-	// burstPoll is the time between two looks whether all events of a burst have been read, burstMax the time for all. The client delivers
-	// some hundred thousand events in a second, and buffers no more than a few thousand.
+	// burstPoll is the interval between checks for the end of a burst of events, and burstMax
+	// bounds the whole burst. The client delivers a few hundred thousand events per second, and
+	// buffers at most a few thousand.
 	burstPoll = time.Millisecond
 	burstMax  = time.Second
 )
 
 // Services.
 const (
-	serviceTTLDefault = 30 * time.Second // after a passed check, the instance is healthy for that long
+	serviceTTLDefault = 30 * time.Second // how long a passed check keeps an instance healthy
 	checksPerTTL      = 3
 )
 
 // History.
 const (
-	historyLines   = 1000 // in the file
-	historyLineMax = 4096 // bytes of a line in the file; longer ones are mostly pasted data
+	historyLines   = 1000 // lines kept in the file
+	historyLineMax = 4096 // longest saved line, in bytes; longer ones are mostly pasted data
 	historyShown   = 11   // commands that history prints, as in zkCli
 )

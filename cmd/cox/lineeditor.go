@@ -16,17 +16,17 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
 )
 
-// errAborted is a line that the user has given up with Ctrl-C.
+// errAborted reports that the user abandoned a line with Ctrl-C.
 var errAborted = errors.New("interrupted")
 
 // lineEditor reads lines from a terminal, with editing, history and completion.
 type lineEditor struct {
 	state *terminal
-	quote rune           // left open by the command's earlier lines; 0 if none
-	lines chan typedLine // of a prompt on the screen; nil if there is none
+	quote rune           // quote left open by the command's earlier lines; 0 if none
+	lines chan typedLine // receives the result of the active prompt; nil if there is none
 }
 
-// typedLine is what the editor has returned.
+// typedLine is the result of a prompt.
 type typedLine struct {
 	text string
 	err  error
@@ -49,8 +49,9 @@ func newLineEditor(s *shell) *lineEditor {
 	return e
 }
 
-// next shows the prompt and waits for a line, or until ctx ends. It returns io.EOF for Ctrl-D, and if the terminal is gone. The editor
-// cannot be interrupted while it reads: when ctx ends it continues, for the next call or until the process ends.
+// next shows the prompt and waits for a line or for ctx to be done. It returns io.EOF on Ctrl-D or
+// if the terminal is gone. A read cannot be interrupted, so it continues after ctx is done, and the
+// next call receives its result.
 func (e *lineEditor) next(ctx context.Context, prompt string) (string, error) {
 	if e.lines == nil {
 		e.lines = make(chan typedLine, 1)
@@ -112,7 +113,8 @@ func (l typedLine) result() (string, error) {
 	return l.text, l.err
 }
 
-// printAbove prints something while the user is typing: it clears the line, and the editor draws it again below.
+// printAbove calls print while the user is typing. It clears the input line first, and the editor
+// redraws it below the output.
 func (e *lineEditor) printAbove(print func()) {
 	clear := "\r\x1b[J"
 	if !liner.TerminalSupported() {

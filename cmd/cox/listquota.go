@@ -59,7 +59,7 @@ type quotaRecord struct {
 	UserKeys limitRecord `json:"user_keys,omitzero"`
 }
 
-// limitRecord has 0 for no limit.
+// limitRecord is a quota limit and its usage. A limit of 0 means unlimited.
 type limitRecord struct {
 	Soft int64 `json:"soft"`
 	Hard int64 `json:"hard"`
@@ -102,7 +102,7 @@ func (c *call) listQuotas(cl *client.Client) error {
 	return c.printQuotas(c.Args[0], all)
 }
 
-// listAllQuotas prints the quotas of all paths that the shell shows.
+// listAllQuotas prints all quotas within the shell's root.
 func (c *call) listAllQuotas() error {
 	cl, _, err := c.scopedCluster()
 	if err != nil {

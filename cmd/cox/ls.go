@@ -61,7 +61,8 @@ func runLs(c *call) error {
 		return err
 	}
 	if c.Has("long") {
-		options = append([]client.ReadOption{client.WithStats()}, options...) // -w stays the last
+		// The -w option must stay last.
+		options = append([]client.ReadOption{client.WithStats()}, options...)
 	}
 	l := listing{call: c, path: c.Args[0], limit: limit, long: c.Has("long"), object: c.out.NewObject()}
 	if err := l.run(cl, options); err != nil {
@@ -74,17 +75,17 @@ func runLs(c *call) error {
 	return nil
 }
 
-// listing prints the children of a node page by page, so that memory does not grow with the list. On a terminal the names stand in
-// brackets, as in zkCli: [a, b].
+// A listing prints a node's children page by page, so that memory use does not grow with the list.
+// On a terminal the names are enclosed in brackets, as in zkCli: [a, b].
 type listing struct {
 	call  *call
 	path  string
-	limit int  // 0: all
-	long  bool // a table
+	limit int  // 0 means no limit
+	long  bool // print a table
 
 	object *render.Object // with --json
-	count  int            // of the printed names
-	width  int            // of the current line on a terminal
+	count  int            // names printed so far
+	width  int            // width of the current terminal line
 }
 
 // entryRecord is one line of a table in JSON.
@@ -110,7 +111,7 @@ func (l *listing) run(cl *client.Client, options []client.ReadOption) error {
 			return l.end(&page)
 		}
 		if after = page.Children[len(page.Children)-1].Name; first && l.call.Has(parse.Watch.Long) {
-			options = options[:len(options)-1] // the watch of the first page is for all of them
+			options = options[:len(options)-1] // drop -w: the first page has set the watch
 		}
 	}
 }
@@ -213,7 +214,7 @@ func (l *listing) end(page *client.Page) error {
 		if next += " " + parse.Quote(l.path); out.Terminal || l.long {
 			out.Printf("there are more: %s\n", next)
 		} else {
-			out.Note("there are more: %s", next) // on stdout each line is a name
+			out.Note("there are more: %s", next) // stdout must contain only names
 		}
 	}
 	if c.Has(parse.Stat.Long) {

@@ -22,7 +22,7 @@ func main() {
 	os.Exit(runCommandLine(os.Args, os.Stdin, os.Stdout, os.Stderr))
 }
 
-func init() { cli.HelpFlag = nil } // --help is a flag of ours, which also explains commands
+func init() { cli.HelpFlag = nil } // cox defines its own --help, which also covers commands
 
 // runCommandLine is the whole program. It returns the exit status.
 func runCommandLine(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
@@ -33,9 +33,9 @@ func runCommandLine(args []string, stdin io.Reader, stdout, stderr io.Writer) in
 		Writer: stdout, ErrWriter: io.Discard,
 		Flags: globalFlags(),
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			s.out.JSON = slices.Contains(args, "--json") // the options were not understood
+			s.out.JSON = slices.Contains(args, "--json") // the options could not be parsed
 			hint := "cox help lists the options"
-			if strings.HasSuffix(err.Error(), ": -client-configuration") { // of zkCli
+			if strings.HasSuffix(err.Error(), ": -client-configuration") { // a zkCli option
 				hint = "--ca, --cert and --key are for TLS, --user logs in"
 			}
 			return &parse.UsageError{Text: err.Error() + " (" + hint + ")"}
@@ -53,7 +53,7 @@ func runCommandLine(args []string, stdin io.Reader, stdout, stderr io.Writer) in
 	return status
 }
 
-// start carries out what the command line asks for.
+// start runs a single command, a script or the interactive shell, as the command line selects.
 func (s *shell) start(c *cli.Context, terminal bool) (int, error) {
 	if err := s.configure(c); err != nil {
 		return exitUsage, err
@@ -68,7 +68,8 @@ func (s *shell) start(c *cli.Context, terminal bool) (int, error) {
 	if len(words) == 0 && terminal && s.out.Terminal {
 		return s.runInteractive(context.Background()), nil
 	}
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the session is closed also if the reader of the output has gone
+	// Survive a closed stdout, so that the session is still closed.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	ctx, stop := run.WithSignals(context.Background(), run.TerminationSignals...)
 	defer stop()
 	s.interrupt = ctx
@@ -79,7 +80,7 @@ func (s *shell) start(c *cli.Context, terminal bool) (int, error) {
 	return s.runOne(ctx, words), nil
 }
 
-// runOne carries out a single command, waits for its watch if it has set one, and closes the session.
+// runOne runs a single command, waits for any watch that it has set, and closes the session.
 func (s *shell) runOne(ctx context.Context, words []parse.Word) int {
 	s.mode = oneShot
 	err := s.execute(ctx, words)

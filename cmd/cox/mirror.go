@@ -73,7 +73,7 @@ mirror.
 	}
 }
 
-// mirrorOptions lists the actions that take each option. Those of the source count as "from".
+// mirrorOptions lists the actions that accept each option. "from" stands for all --from-* options.
 var mirrorOptions = map[string][]string{
 	"from": {"run", "switch", "promote", "reset"}, "max-lag": {"status"}, "sequence-gap": {"promote"},
 	"access": {"run"}, "both-ways": {"run"}, "max-wait": {"switch", "promote"}, "undo": {"switch"},
@@ -175,12 +175,14 @@ func (c *call) newMirror(path string) (*mirror.Mirror, error) {
 	}
 	m := &mirror.Mirror{
 		Source: source.mirrorSide(from), Target: c.shell.mirrorSide(path), Timeout: c.timeout,
-		Notify: func(e mirror.Event) { _ = c.print(mirrorEventRecord(e)) }, // a lost log must not stop the mirror
+		// A logging failure must not stop the mirror.
+		Notify: func(e mirror.Event) { _ = c.print(mirrorEventRecord(e)) },
 	}
 	switch whole := source.root == "" && c.shell.root == ""; {
 	case c.Has("access") && !whole:
 		return nil, c.Misuse("--access applies to whole clusters; remove the namespace, and the path from the server addresses")
-	case c.Has("access"), c.Args[0] != "run" && whole: // the other actions do as the mirror does
+	case c.Has("access"), c.Args[0] != "run" && whole:
+		// Other actions copy access records if the mirror does.
 		m.Access = accessMirror{c, m.Notify}
 	}
 	return m, nil

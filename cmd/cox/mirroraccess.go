@@ -67,14 +67,14 @@ func (a accessMirror) Copy(source, target *client.Client, root string) error {
 	}
 }
 
-// plan is empty if root is no longer a standby.
+// plan returns the changes needed in target. It is empty if root is no longer a standby.
 func (a accessMirror) plan(source, target *client.Client, root string) (*accessCopy, error) {
 	from, to, err := a.read(source, target)
 	if err != nil {
 		return nil, err
 	}
-	// If the target is still a standby, the plan knows no record from after a promotion, and its guards
-	// fail for those that change from now on.
+	// If the target is still a standby after the read, the plan contains no record written after a
+	// promotion, and its guards fail for any record that changes later.
 	ctx, cancel := a.call.requestContext()
 	defer cancel()
 	m, err := mirror.Find(ctx, target, root)

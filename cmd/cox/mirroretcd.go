@@ -31,7 +31,8 @@ func (c *call) warnOfOmittedKeyspaces(m *mirror.Mirror) {
 			return nil, err
 		}
 		once.Do(func() {
-			ctx, cancel := context.WithTimeout(ctx, c.timeout/2) // the mirror needs the rest
+			// Leave half of the timeout for the mirror.
+			ctx, cancel := context.WithTimeout(ctx, c.timeout/2)
 			defer cancel()
 			if omitted := c.withoutMirrored(ctx, namespacesWithKeys(ctx, source)); len(omitted) > 0 {
 				c.out.Note("warning: %s does not contain the etcd keys of %s; run a mirror for each, or a failover loses them",

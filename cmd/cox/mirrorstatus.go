@@ -17,20 +17,21 @@ type mirrorsRecord struct {
 }
 
 type mirrorRecord struct {
-	Path            string             `json:"path"`
-	State           standby.State      `json:"state"`
-	SourceCluster   string             `json:"source_cluster"`
-	SourcePath      string             `json:"source_path"`
-	SourceZxid      string             `json:"source_zxid"`
-	LagMS           *int64             `json:"lag_ms,omitempty"`
-	Resyncs         int64              `json:"resynchronizations"`
-	Problem         string             `json:"problem,omitempty"`
-	Fence           string             `json:"fence,omitempty"`
-	CurrentAsOfMS   int64              `json:"current_as_of_ms,omitempty"` // at the promotion
+	Path          string        `json:"path"`
+	State         standby.State `json:"state"`
+	SourceCluster string        `json:"source_cluster"`
+	SourcePath    string        `json:"source_path"`
+	SourceZxid    string        `json:"source_zxid"`
+	LagMS         *int64        `json:"lag_ms,omitempty"`
+	Resyncs       int64         `json:"resynchronizations"`
+	Problem       string        `json:"problem,omitempty"`
+	Fence         string        `json:"fence,omitempty"`
+	// CurrentAsOfMS is when the standby was last up to date before its promotion.
+	CurrentAsOfMS   int64              `json:"current_as_of_ms,omitempty"`
 	PromotionLagMS  *int64             `json:"promotion_lag_ms,omitempty"`
-	Lossless        bool               `json:"lossless,omitempty"` // the promotion
+	Lossless        bool               `json:"lossless,omitempty"` // the promotion lost no writes
 	CopiesAccess    bool               `json:"copies_access,omitempty"`
-	Revoked         []string           `json:"revoked,omitempty"` // in this cluster only
+	Revoked         []string           `json:"revoked,omitempty"` // revoked here, but not in the source
 	MovedTo         string             `json:"moved_to,omitempty"`
 	DirectWrites    int64              `json:"direct_writes"`
 	LastDirectWrite *directWriteRecord `json:"last_direct_write,omitempty"`
@@ -109,7 +110,7 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 	}
 }
 
-// lastCurrent says which writes of the source a promoted standby may lack.
+// lastCurrent describes when a promoted standby was last current, and which writes it may lack.
 func (r *mirrorRecord) lastCurrent() string {
 	if r.CurrentAsOfMS == 0 {
 		return "never; any write to the source may be lost"

@@ -54,7 +54,7 @@ func (c *call) promoteMirror(path string) (err error) {
 		}
 	}
 	var withSource *mirror.Mirror
-	var silence error // of the source
+	var silence error // why the source could not be reached
 	if c.hasSourceOption() {
 		if withSource, err = c.newMirror(path); err != nil {
 			return err
@@ -96,7 +96,7 @@ func (c *call) promoteMirror(path string) (err error) {
 			return fmt.Errorf("nothing was promoted: %w", err)
 		case err != nil:
 			c.shell.hint = "check the addresses and logins, and see mirror status in both clusters; if the source's data is lost, " + hint
-			if unusable { // its error code would be taken for this cluster's
+			if unusable { // hide the source's error code, which would look like this cluster's
 				err = errors.New(err.Error())
 			}
 			return fmt.Errorf("nothing was promoted: %w", err)
@@ -154,7 +154,8 @@ func (c *call) promoteMirror(path string) (err error) {
 	return nil
 }
 
-// isSourceDown reports whether the source was given up on without a session, rather than rejecting one.
+// isSourceDown reports whether opening a session at the source timed out or found no server, as
+// opposed to being rejected.
 func isSourceDown(err error) bool {
 	_, ofSource := errors.AsType[*mirror.SourceError](err)
 	failed, ok := errors.AsType[*openError](err)

@@ -39,15 +39,16 @@ type multiRecord struct {
 }
 
 type opRecord struct {
-	Op   string           `json:"op"`
-	Path string           `json:"path"`
-	Stat *render.StatJSON `json:"stat,omitempty"` // of create, set, incr, cp, mv, and of get if the node exists
+	Op   string `json:"op"`
+	Path string `json:"path"`
+	// Stat is set for create, set, incr, cp and mv, and for get if the node exists.
+	Stat *render.StatJSON `json:"stat,omitempty"`
 
-	Existed          *bool  `json:"existed,omitempty"` // of create --if-absent and get
-	From             string `json:"from,omitempty"`    // of cp, mv
-	Nodes            *int64 `json:"nodes,omitempty"`   // of deleteall, cp, mv
-	Value            *int64 `json:"value,omitempty"`   // of incr
-	*render.DataJSON        // of get
+	Existed          *bool  `json:"existed,omitempty"` // for create --if-absent and get
+	From             string `json:"from,omitempty"`    // for cp and mv
+	Nodes            *int64 `json:"nodes,omitempty"`   // for deleteall, cp and mv
+	Value            *int64 `json:"value,omitempty"`   // for incr
+	*render.DataJSON        // for get
 
 	result client.Result
 }
@@ -162,9 +163,10 @@ func newOpRecords(operations []parse.Operation, results []client.Result) []opRec
 	return records
 }
 
-// linesToEnd reads the operations of a transaction that follow on lines of their own, up to a line "end". It leaves out comments and
-// empty lines. A script that ends before that line does nothing; for a single command the end of the input is enough. All lines are
-// read before any is parsed, so that after a mistake the shell does not take the others for commands.
+// linesToEnd reads a transaction's operations from the following lines, up to the line "end",
+// skipping comments and blank lines. In the shell or a script, a missing "end" is an error; a
+// single command also accepts the end of input. All lines are read before any is parsed, so that
+// after a mistake the remaining lines do not run as commands.
 func (c *call) linesToEnd() (lines []string, err error) {
 	next := c.shell.nextLine
 	if c.shell.mode == oneShot {

@@ -34,9 +34,9 @@ With cox -r, the first result is a stale read, so --count 1 works without a quor
 	}
 }
 
-// termRecord is a term, or the time without a leader after one.
+// termRecord describes a leader's term, or a period without a leader.
 type termRecord struct {
-	Term    uint64 `json:"term,omitempty"` // absent: there is no leader
+	Term    uint64 `json:"term,omitempty"` // absent if there is no leader
 	Session string `json:"session,omitempty"`
 	Node    string `json:"node,omitempty"`
 	At      string `json:"at"`
@@ -130,7 +130,7 @@ func (c *call) printTerms(cl *client.Client, observation *recipes.Observation, c
 	for count > 0 {
 		select {
 		case <-c.ctx.Done():
-			return nil // the usual end
+			return nil // Ctrl-C is not an error
 		case <-status.Changed():
 		case term, ok := <-observation.C():
 			if !ok {

@@ -79,7 +79,7 @@ func runOnce(c *call) error {
 }
 
 func (c *call) runProgramOnce(waiting context.Context, cl *client.Client, program *run.Program, path string, keep time.Duration) error {
-	// Neither --wait nor a later signal may prevent the record of a program that has finished.
+	// Neither --wait nor a later signal may prevent recording that the program has finished.
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(waiting))
 	defer cancel(nil)
 	endWait := context.AfterFunc(waiting, func() { cancel(context.Cause(waiting)) })
@@ -111,7 +111,7 @@ func (c *call) runProgramOnce(waiting context.Context, cl *client.Client, progra
 		return c.programExited(exit)
 	case errors.Is(err, errWaitTimeout):
 		return &waitTimeoutError{path, "no run is known to have finished", exitFailed}
-	case err == nil && c.out.Interactive: // cron would mail it
+	case err == nil && c.out.Interactive: // under cron, any output would be mailed
 		c.out.Note("already done: %q", record)
 	}
 	return err

@@ -8,7 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
-// parentsOption is -p of the commands that create a node only if there is none.
+// parentsOption is the -p option of commands that create a node only if it is absent.
 var parentsOption = parse.Flag("p", "parents", "create missing parents in the same transaction")
 
 func putVerb() *verb {
@@ -63,7 +63,9 @@ func runPut(c *call) error {
 		return err
 	}
 	path := c.Args[0]
-	for { // a transaction of both would have the data twice, and no room for large ones
+	// A single transaction with both branches would contain the data twice, and large values would
+	// not fit.
+	for {
 		stat, err := cl.Set(c.ctx, path, data)
 		if err == nil {
 			return c.printWritten(false, stat)
@@ -81,7 +83,7 @@ func runPut(c *call) error {
 	}
 }
 
-// parents returns the option of a create for -p.
+// parents returns the create option for -p, if it is set.
 func (c *call) parents() (options []client.CreateOption) {
 	if c.Has(parentsOption.Long) {
 		options = append(options, client.Parents())

@@ -19,7 +19,7 @@ import (
 
 const (
 	itemReadsMax     = 32 // concurrent reads of items' data, each of up to 1 MiB
-	itemPreviewRunes = 60 // of an item's data in the table
+	itemPreviewRunes = 60 // length of the data preview in the table
 )
 
 type listedItemRecord struct {

@@ -159,7 +159,7 @@ func (c *call) processItem(cl *client.Client, item *recipes.Delivery, program *r
 func (c *call) endItem(item *recipes.Delivery, end func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), max(c.timeout, closeMax))
 	defer cancel()
-	defer item.Release(ctx) // otherwise the end of the session requeues it
+	defer item.Release(ctx) // if this fails, closing the session requeues the item
 	return end(ctx)
 }
 
@@ -168,7 +168,8 @@ func (c *call) putBack(ctx context.Context, item *recipes.Delivery, policy failu
 	if item.Attempt() >= policy.maxAttempts {
 		moved, err := item.Move(ctx, policy.failedQueue)
 		if err != nil {
-			_ = item.Retry(ctx, cmp.Or(policy.retryAfter, unmovedItemDelay)) // otherwise it is released
+			// If this fails, the item is released instead.
+			_ = item.Retry(ctx, cmp.Or(policy.retryAfter, unmovedItemDelay))
 			return fmt.Errorf("cannot move %s to %s: %w", item.ID(), policy.failedQueue, err)
 		}
 		c.out.Note("%s has used its attempts, and was moved to %s", item.ID(), moved)

@@ -2,7 +2,7 @@
 
 package main
 
-// redraw does nothing, because there is no signal for it: the editor draws the line again at the next key.
+// redraw does nothing, because this system has no SIGWINCH. The editor redraws at the next key.
 func redraw() {}
 
 // giveColumns does nothing: here every terminal knows its width.

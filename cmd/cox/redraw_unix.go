@@ -14,12 +14,13 @@ func redraw() {
 	_ = syscall.Kill(syscall.Getpid(), syscall.SIGWINCH) // a process may always signal itself
 }
 
-// giveColumns gives a terminal the usual width if it does not know its own, as on a serial line or in a container. Without one the line
-// editor asks for no password.
+// giveColumns sets the terminal's width to 80 if it is unknown, as on a serial line or in a
+// container. The line editor refuses to prompt for a password without a width.
 func giveColumns() {
 	terminal := int(os.Stdout.Fd())
 	if size, err := unix.IoctlGetWinsize(terminal, unix.TIOCGWINSZ); err == nil && size.Col == 0 {
 		size.Col = 80
-		_ = unix.IoctlSetWinsize(terminal, unix.TIOCSWINSZ, size) // then the prompt fails, and says so
+		// On failure, the prompt reports an error.
+		_ = unix.IoctlSetWinsize(terminal, unix.TIOCSWINSZ, size)
 	}
 }

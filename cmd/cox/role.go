@@ -118,7 +118,7 @@ func runRole(c *call) error {
 	}
 	resolved := slices.Clone(grants)
 	for i, g := range grants {
-		if strings.HasPrefix(g.Pattern, "/") { // Put rejects any other
+		if strings.HasPrefix(g.Pattern, "/") { // Put rejects relative patterns
 			resolved[i].Pattern = c.shell.wholePath(g.Pattern)
 		}
 	}

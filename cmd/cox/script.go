@@ -11,8 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
-// runScript carries out the commands of standard input in one session and returns the exit status. Unless keepGoing is set, the first
-// command that fails ends the script.
+// runScript runs the commands on standard input in one session and returns the exit status. Unless
+// keepGoing is set, it stops at the first failure.
 func (s *shell) runScript(ctx context.Context, keepGoing bool) int {
 	lines := newScriptLines(s.in)
 	s.lines = lines
@@ -38,7 +38,7 @@ func (s *shell) runScript(ctx context.Context, keepGoing bool) int {
 	return s.finish(status)
 }
 
-// runLine carries out one line: a command, a comment, or nothing.
+// runLine executes one line. It ignores comments and blank lines.
 func (s *shell) runLine(ctx context.Context, line string) error {
 	line = strings.TrimSpace(line)
 	if line == "" || line[0] == '#' {
@@ -61,13 +61,13 @@ func warnOfChangedJSON(out *render.Output, lines ...string) {
 	}
 }
 
-// scriptLines are the lines of a script. A goroutine reads them, because a read from a pipe cannot be interrupted. If it waits for input
-// for ever, it ends with the process.
+// scriptLines is the lineSource for a script. A goroutine does the reading, because a read from a
+// pipe cannot be interrupted. If no input arrives, the goroutine lives until the process exits.
 type scriptLines struct {
 	lines chan string
 	err   error // written before lines is closed
-	count int   // of the lines that next has returned
-	ended error // err, when next has returned it
+	count int   // number of lines that next has returned
+	ended error // set to err once next has returned it
 }
 
 func newScriptLines(r io.Reader) *scriptLines {

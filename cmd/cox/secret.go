@@ -18,18 +18,19 @@ import (
 
 // Passwords come from a prompt or a file, never from a command line, where other users of the machine and the history would see them.
 
-// login is as whom cox connects.
+// login holds the credentials that cox connects with.
 type login struct {
 	user                    string
 	password, token         client.Secret
 	passwordFile, tokenFile string
 	doubt                   string   // a likely mistake in passwordFile
-	prefix                  string   // of its options: "--" or "--from-"
+	prefix                  string   // prefix of the options that set it: "--" or "--from-"
 	insecure                bool     // a password may be sent in plaintext to another machine
 	variables               []string // for programs that cox runs
 }
 
-// newLogin reads the password or token file; "" is none. Errors name the options with prefix.
+// newLogin returns a login with the secret from passwordFile or tokenFile, either of which may be
+// empty. Errors name the options with prefix.
 func newLogin(prefix, user, passwordFile, tokenFile string) (login, error) {
 	l := login{prefix: prefix, user: user, passwordFile: passwordFile, tokenFile: tokenFile}
 	var fileVariables, userVariable string
@@ -71,12 +72,14 @@ func (s *shell) variables() []string {
 		variables = append(variables, namespaceVariable+"="+name)
 	}
 	if s.shared != nil {
-		variables = append(variables, "COX_SESSION_FILE=") // while the program runs, cox itself uses the session
+		// The session stays locked by cox while the program runs.
+		variables = append(variables, "COX_SESSION_FILE=")
 	}
 	return variables
 }
 
-// askPassword asks for the password of the user who logs in, unless it is known, or a certificate takes its place.
+// askPassword prompts for the user's password, unless there is already a password, token or client
+// certificate.
 func (s *shell) askPassword() error {
 	l := &s.login
 	if l.user == "" || !l.password.IsZero() || !l.token.IsZero() || s.tls != nil && len(s.tls.Certificates) > 0 {
@@ -89,10 +92,10 @@ func (s *shell) askPassword() error {
 	return err
 }
 
-// errNoTerminal is a password that cannot be asked for.
+// errNoTerminal reports that there is no terminal on which to prompt for a password.
 var errNoTerminal = errors.New("cannot prompt for a password without a terminal")
 
-// askSecret asks for a secret, which is not shown.
+// askSecret prompts for a secret without echoing it.
 func (s *shell) askSecret(prompt string) (client.Secret, error) {
 	state, release := s.promptTerminal()
 	if state == nil {
@@ -111,7 +114,7 @@ func (s *shell) askSecret(prompt string) (client.Secret, error) {
 	return client.NewSecret(text), nil
 }
 
-// newPassword returns the password that a user is to get: from the file of --new-password-file, or typed twice.
+// newPassword returns a user's new password. It reads --new-password-file or prompts twice.
 func (c *call) newPassword(user string) (client.Secret, error) {
 	if file, ok := c.Values[newPasswordOption.Long]; ok {
 		return client.ReadSecret(file)

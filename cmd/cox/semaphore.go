@@ -82,7 +82,7 @@ func (r *permitsRecord) PrintText(o *render.Output) {
 	o.Printf("Set %s (%s)\n", r.Path, render.Count(int64(r.Permits), "permit"))
 }
 
-// setPermits changes the number of permits. It fails if the node is no semaphore.
+// setPermits changes the number of permits. It fails if the node is not a semaphore.
 func (c *call) setPermits(path string, permits int) error {
 	cl, err := c.client()
 	if err != nil {

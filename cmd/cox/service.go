@@ -219,7 +219,7 @@ func (c *call) registerService() error {
 	case !c.Has("check"):
 		return c.Misuse("--ttl needs a --check")
 	}
-	c.shell.renew = c.shell.mode == oneShot // the instance is registered again
+	c.shell.renew = c.shell.mode == oneShot // the instance re-registers in a new session
 	cl, program, err := c.holder(c.ctx)
 	if err != nil {
 		return err

@@ -54,7 +54,7 @@ type sessionRecord struct {
 	Name       string `json:"name"`
 	Zxid       string `json:"zxid"`
 
-	created bool // scripts want the id only
+	created bool // print only the ID, for scripts
 }
 
 func (r *sessionRecord) PrintText(o *render.Output) {
@@ -117,7 +117,8 @@ func (c *call) sessionInfo(cl *client.Client) *sessionRecord {
 	}
 }
 
-// sessionName returns the name of the session in lists, by which the process can be found.
+// sessionName returns the default session name, cox@HOST/PID, which identifies the process in
+// listings.
 func sessionName() string {
 	const hostMax = 64 // bytes; the servers accept 128 for the whole name
 	name := "cox"

@@ -90,7 +90,7 @@ func runSessions(c *call) error {
 type sessionPrinter struct {
 	*call
 	own     client.SessionID
-	watches bool // adds their columns
+	watches bool // add the watch columns
 	begun   bool
 }
 

@@ -24,7 +24,8 @@ type watchUsage struct {
 	sessionless []listedClient
 }
 
-// readWatchUsage only notes a failure, which leaves all watches unknown.
+// readWatchUsage asks the servers for their watchers. On failure it prints a note, and the usage
+// stays unknown.
 func (c *call) readWatchUsage() *watchUsage {
 	ctx, cancel := c.requestContext()
 	defer cancel()
@@ -55,7 +56,8 @@ func (u *watchUsage) of(e client.SessionEntry) listedClient {
 	return listedClient{e, usage}
 }
 
-// sortByWatchMemory puts the largest first, and the unknown before those without watches.
+// sortByWatchMemory sorts clients by descending watch memory. Clients with unknown usage precede
+// those without watches.
 func sortByWatchMemory(clients []listedClient) {
 	bytes := func(l listedClient) int { return cmp.Or(l.usage, &health.Watcher{Bytes: 1}).Bytes }
 	slices.SortStableFunc(clients, func(a, b listedClient) int { return cmp.Compare(bytes(b), bytes(a)) })

@@ -41,7 +41,7 @@ ACL). ACLs are not inherited; pass one to create to protect a new node.
 
 type setACLRecord struct {
 	aclRecord
-	Nodes int `json:"nodes,omitempty"` // with -R: how many
+	Nodes int `json:"nodes,omitempty"` // with -R, the number of nodes changed
 }
 
 func (r *setACLRecord) PrintText(o *render.Output) {
@@ -97,7 +97,8 @@ func (c *call) printNewACL(path string, list access.List, stat client.Stat, node
 	return c.print(r)
 }
 
-// noteUnknown says which users of a list do not exist, perhaps because a name is mistyped. Only administrators may know that.
+// noteUnknown warns about users in list that do not exist, which may be typos. The check works only
+// for administrators.
 func (c *call) noteUnknown(list access.List) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
@@ -111,8 +112,8 @@ func (c *call) noteUnknown(list access.List) {
 	}
 }
 
-// setACLs sets the list of a node and of all below it, those first, so that the client does not lose its permissions half-way. Nodes that
-// are deleted meanwhile are left out.
+// setACLs sets the ACL of every node in a subtree. It starts with the descendants, so that the
+// client does not lose its permissions midway. Nodes deleted concurrently are skipped.
 func (c *call) setACLs(root string, list access.List) error {
 	var paths []string
 	_, err := c.subtree(root, func(e client.Entry) error {

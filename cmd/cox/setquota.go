@@ -34,7 +34,7 @@ rights, unless the cluster is open and has no users and no super user.
 	}
 }
 
-// quotaOptions are the limits of a quota, by the options that name them.
+// quotaOptions maps option names to the limits in q.
 func quotaOptions(q *access.Quota) map[string]*int64 {
 	return map[string]*int64{
 		"soft-nodes": &q.Nodes.Soft, "soft-bytes": &q.Bytes.Soft, "hard-nodes": &q.Nodes.Hard, "hard-bytes": &q.Bytes.Hard,
@@ -50,7 +50,8 @@ func newLimit(c *call, option string) (int64, error) {
 	return int64(n), nil
 }
 
-// changeQuota replaces the limits whose options were given by what limit returns, and prints the quotas of the path.
+// changeQuota sets each limit whose option was given to the result of limit, and prints the path's
+// quotas.
 func (c *call) changeQuota(limit func(c *call, option string) (int64, error)) error {
 	limits := map[string]int64{}
 	for option := range quotaOptions(new(access.Quota)) {

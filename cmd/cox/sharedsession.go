@@ -20,11 +20,11 @@ import (
 // lasting token, which stays valid if the command is killed or loses its server.
 type sharedSession struct {
 	path   string
-	create bool     // the session is to be created
+	create bool     // the command creates the session
 	file   *os.File // nil while other commands may use the session
 }
 
-// noSessionError is a file that has no session.
+// A noSessionError reports that the session file is missing or empty.
 type noSessionError struct{ path string }
 
 func (e *noSessionError) Error() string { return "there is no session in " + e.path }
@@ -70,7 +70,8 @@ func (s *sharedSession) lock(ctx context.Context) error {
 	}
 }
 
-// inPlace reports whether f is the file at the path: the command before may have ended the session and removed it.
+// inPlace reports whether f is still the file at s.path. The previous command may have ended the
+// session and removed the file.
 func (s *sharedSession) inPlace(f *os.File) bool {
 	ours, err := f.Stat()
 	there, gone := os.Stat(s.path)
@@ -111,7 +112,8 @@ func (s *sharedSession) save(h client.Handover) error {
 	return err
 }
 
-// takeOver returns the token of the session that the commands share; the zero value if a new session is to be opened.
+// takeOver locks the session file and returns its token. It returns the zero value if a new session
+// must be opened.
 func (s *shell) takeOver(ctx context.Context) (client.Handover, error) {
 	if s.shared == nil {
 		return client.Handover{}, nil
@@ -158,7 +160,8 @@ func (s *shell) claimSession(ctx context.Context) (client.Handover, error) {
 	return s.recoverToken(ctx, h)
 }
 
-// leaveSession ends the use of the session at the end of a run. A shared one goes on without cox, any other is closed.
+// leaveSession releases the session at the end of a run. A shared session stays open, and any other
+// is closed.
 func (s *shell) leaveSession() error {
 	if s.shared == nil {
 		return s.closeSession()
@@ -177,7 +180,8 @@ func (s *shell) leaveSession() error {
 	}
 	s.client = nil
 	s.watches.list = nil
-	if err != nil && !errors.Is(err, client.ErrSessionExpired) { // the next command finds that out
+	// If the session has expired, the next command reports that.
+	if err != nil && !errors.Is(err, client.ErrSessionExpired) {
 		return fmt.Errorf("the session in %s could not be renewed, and pending changes may still apply: %w", s.shared.path, err)
 	}
 	return nil
@@ -218,7 +222,8 @@ func (c *call) createSession() error {
 	return c.print(r)
 }
 
-// keepSession renews the session until somebody ends it. Other commands use it in between.
+// keepSession renews the session until another command ends it. Other commands can use it between
+// renewals.
 func (c *call) keepSession() error {
 	pause := time.Duration(0)
 	for {
@@ -246,7 +251,7 @@ func (c *call) keepSession() error {
 	}
 }
 
-// endSession closes the session and removes its file. A session that has expired has ended, too.
+// endSession closes the session and removes its file. It also succeeds if the session has expired.
 func (c *call) endSession() error {
 	ctx, cancel := c.requestContext()
 	defer cancel()

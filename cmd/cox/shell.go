@@ -28,39 +28,40 @@ const (
 	interactive             // a terminal
 )
 
-// shell is what the commands of one run share. One goroutine uses it at a time; see doc.go.
+// shell is the state that the commands of one run share. One goroutine uses it at a time; see
+// doc.go.
 type shell struct {
 	// How cox was started.
 	mode         mode
-	servers      []string        // connect may change them, and root
+	servers      []string        // the connect command may change servers and root
 	namespace    namespace.Scope // from --namespace; it determines root
 	scope        namespace.Scope // the namespace at root; valid once the command has a client
-	root         string          // the path of the node below which commands see all others; "": they see all
-	tls          *tls.Config     // nil: plaintext
+	root         string          // chroot that all paths are relative to; empty if none
+	tls          *tls.Config     // nil for plaintext
 	caFile       string
 	tlsVariables []string // for programs that cox runs
-	login        login    // login may change it
+	login        login    // the login command may change it
 	timeout      time.Duration
-	timeoutText  string          // timeout as the user wrote it; empty: the default
-	patient      bool            // wait for a server as long as timeout allows
+	timeoutText  string          // the timeout as the user wrote it; empty for the default
+	patient      bool            // --waitforconnection: wait up to timeout for a server
 	stale        bool            // reads are at level stale unless the command says otherwise
-	interrupt    context.Context // ended by signals; nil in the interactive shell
+	interrupt    context.Context // canceled by signals; nil in the interactive shell
 	verbs        []*verb
 	in           io.Reader
 	out          *render.Output
 
 	// The session.
-	client         *client.Client  // sees what is below root; nil until a command needs it, and after close
-	cluster        *client.Client  // the same, but sees all: users, roles and quotas are nodes of the whole cluster
-	closed         bool            // by close: only connect opens another session
-	renew          bool            // it may be replaced when it has expired, because it holds nothing, or only what is registered again
-	shared         *sharedSession  // nil: the session ends with the run
-	sessionName    string          // of the next session; empty: the default
-	sessionTimeout time.Duration   // of the next session; 0: the default of package client
+	client         *client.Client  // chrooted; nil before first use and after close
+	cluster        *client.Client  // without the chroot, for users, roles and quotas
+	closed         bool            // the close command ran, so only connect opens another session
+	renew          bool            // replace the session if it expires; see [call.renewingClient]
+	shared         *sharedSession  // nil if the session ends with the run
+	sessionName    string          // name for the next session; empty for the default
+	sessionTimeout time.Duration   // timeout for the next session; 0 for the client's default
 	address        atomic.Value    // string: the server that was dialed last
-	leases         []*recipes.Hold // what lock --lease has acquired, or a later command has resumed
-	unanswered     bool            // the servers have just not answered, so closing the session does not wait long for them
-	reported       client.State    // the state that the user at the prompt knows
+	leases         []*recipes.Hold // holds acquired with --lease or resumed by a later command
+	unanswered     bool            // the servers just failed to respond, so closing uses closeSoon
+	reported       client.State    // the session state last shown at the prompt
 	watches        watches
 
 	// The input.
@@ -72,14 +73,14 @@ type shell struct {
 	commandOut  *render.Output // out, or out with --json
 	bareTimeout string         // its timeout, if that was written without a unit
 	hint        string         // see [call.namespaceHint]
-	asks        bool           // its status 1 is an answer; see verb.asks
+	asks        bool           // its exit status 1 means a negative result; see verb.asks
 	status      int            // the exit status of a single command that has not failed
-	programRan  bool           // status is that of its program
+	programRan  bool           // status is the exit status of the command's program
 
 	namespaceWarning string // about ignored variables; printed at the first connection
 }
 
-// execute carries out one command: its name and what follows.
+// execute runs one command. words contains its name and arguments.
 func (s *shell) execute(ctx context.Context, words []parse.Word) error {
 	s.commandOut, s.hint = s.out, ""
 	v, err := s.find(words[0].Text)
@@ -95,18 +96,18 @@ func (s *shell) execute(ctx context.Context, words []parse.Word) error {
 	}
 	s.commandOut, s.asks = c.out, v.asks
 	if s.client == nil && v.group != helpGroup {
-		if err := s.askPassword(); err != nil { // not within the time of the command
+		if err := s.askPassword(); err != nil { // prompt before the command's timeout starts
 			return err
 		}
 	}
 	return c.run(ctx)
 }
 
-// failed prints the error of the last command, after the events that came before, and returns the exit status. line is that of a script,
-// or 0.
+// failed prints pending events and then the last command's error, and returns the exit status. line
+// is the line number in a script, or 0.
 func (s *shell) failed(err error, line int) int {
 	if errors.Is(err, syscall.EPIPE) {
-		return exitFailed // the reader of the answer has gone, as in "cox ls / | head -1"
+		return exitFailed // stdout was closed, as in "cox ls / | head -1"
 	}
 	s.printEvents()
 	f := s.describe(err)

@@ -31,7 +31,7 @@ cox status exits with status 1 if there are problems.
 	}
 }
 
-// statusRetry separates the attempts of --waitforconnection.
+// statusRetry is the delay between attempts with --waitforconnection.
 const statusRetry = 200 * time.Millisecond
 
 func runStatus(c *call) error {
@@ -136,14 +136,14 @@ func serverState(s *health.Server) string {
 	case s.Starting:
 		return "not ready"
 	case s.Report == nil:
-		return "answers" // its release has no report
+		return "answers" // an older release, which sends no report
 	case !s.Report.Ready:
 		return "not ready"
 	}
 	return "ready"
 }
 
-// binaryBytes writes a size in its largest fitting unit.
+// binaryBytes formats a size in B, KiB, MiB or GiB, using the largest unit that yields at least 10.
 func binaryBytes(n uint64) string {
 	unit := 0
 	for ; n >= 10<<10 && unit < 3; unit++ {

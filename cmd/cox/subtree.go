@@ -34,8 +34,9 @@ func (c *call) subtree(root string, visit func(client.Entry) error, with ...clie
 	return z, nil
 }
 
-// listSubtree visits a node and all below it as of one transaction, which it returns: a node before its children, siblings in the order of
-// their names. It reads page by page, so that memory does not grow with the tree, and flushes what visit has printed after each page.
+// listSubtree visits a consistent snapshot of the subtree at root and returns its zxid. It visits
+// parents before children, and siblings in name order. It reads one page at a time, so that memory
+// use does not grow with the tree, and flushes the output after each page.
 func (c *call) listSubtree(root string, visit func(client.Entry) error, with ...client.ReadOption) (client.Zxid, error) {
 	options, err := c.freshness()
 	if err != nil {
@@ -53,7 +54,7 @@ func (c *call) listSubtree(root string, visit func(client.Entry) error, with ...
 	for after := ""; ; {
 		page, err := c.subtreePage(cl, root, after, options)
 		if err != nil {
-			_ = c.out.Flush() // of what was printed so far; the command returns err
+			_ = c.out.Flush() // show the partial output; the command returns err
 			return 0, err
 		}
 		if after == "" {
@@ -68,12 +69,13 @@ func (c *call) listSubtree(root string, visit func(client.Entry) error, with ...
 		if err := c.out.Flush(); err != nil || !page.More {
 			return page.Zxid, err
 		}
-		// This server has already applied what the first page showed, so it need not ask the others again.
+		// This server has already applied the first page's zxid, so later pages need no quorum
+		// read.
 		options = append([]client.ReadOption{client.AsOf(page.Zxid), client.AtLevel(later)}, with...)
 	}
 }
 
-// asOf returns the option of a list for --as-of.
+// asOf returns the read option for --as-of, if it is set.
 func (c *call) asOf() ([]client.ReadOption, error) {
 	z, ok, err := c.Zxid(parse.AsOf.Long)
 	if !ok || err != nil {
@@ -107,8 +109,9 @@ func (c *call) subtreePage(cl *client.Client, root, after string, options []clie
 	return cl.ListPage(ctx, root, after, 0, options...)
 }
 
-// readableSubtree is [call.listSubtree], with stats. It also returns the paths of the nodes that the user may not read, which are not visited.
-// Nodes below those are not among them. What the service keeps for itself is only there if root is in it.
+// readableSubtree is like [call.listSubtree], with stats. It also returns the paths that it skipped
+// because the user may not read them, excluding their unlisted descendants. It omits the service's
+// reserved nodes unless root is one of them.
 func (c *call) readableSubtree(root string, visit func(client.Entry) error, with ...client.ReadOption) (unreadable []string, err error) {
 	var gaps gapFinder
 	_, err = c.listSubtree(root, func(e client.Entry) error {
@@ -131,7 +134,8 @@ func (c *call) readableSubtree(root string, visit func(client.Entry) error, with
 	return slices.DeleteFunc(unreadable, func(path string) bool { return root == "/" && c.shell.reserved(path) }), nil
 }
 
-// findUnreadable finds the children of a node that the user may not read: a list of children has their names, but no stats.
+// findUnreadable adds parent's unreadable children to gaps. A child listing has their names but no
+// stats.
 func (c *call) findUnreadable(parent counted, gaps *gapFinder) error {
 	cl, err := c.client()
 	if err != nil {
@@ -165,21 +169,23 @@ func (c *call) findUnreadable(parent counted, gaps *gapFinder) error {
 	}
 }
 
-// isReadable reports whether the user may read a node that is in a list of children with stats. Only the root has no czxid.
+// isReadable reports whether the user may read a child, given its stat from a listing. An
+// unreadable child has a zero stat, and only the root really has a czxid of 0.
 func isReadable(s client.Stat) bool { return s.Czxid != 0 }
 
-// unreadable stands for the kind of a node that the user may not read.
+// unreadable is shown in place of the kind of a node that the user may not read.
 const unreadable = "unreadable"
 
-// gapFinder finds out where nodes are missing in the list of a subtree. The servers leave out those that the user may not read, but count
-// them as children of their parents.
+// A gapFinder detects nodes that are missing from a subtree listing. The servers omit nodes that
+// the user may not read, but still include them in the parent's child count.
 type gapFinder struct {
-	above   []counted       // the node visited last, and all above it
+	above   []counted       // the last visited node and its ancestors
 	parents []counted       // nodes with missing children whose names are unknown
 	found   map[string]bool // the missing nodes whose names are known
 }
 
-// counted is a node and how many of its children were not visited. That is not above 0 if it is unknown.
+// counted is a node and the number of its children that have not been visited. left is zero or
+// negative if that number is unknown.
 type counted struct {
 	path string
 	left int64
@@ -208,7 +214,8 @@ func (g *gapFinder) visit(e *client.Entry) {
 	g.above = append(g.above, counted{e.Path, e.Stat.NumChildren})
 }
 
-// leave ends the nodes that are not above path; "" is below none.
+// leave pops the nodes that are not ancestors of path, and records those with missing children. An
+// empty path pops all.
 func (g *gapFinder) leave(path string) {
 	for n := len(g.above); n > 0 && (path == "" || !nodepath.Within(path, g.above[n-1].path)); n-- {
 		if last := g.above[n-1]; last.left > 0 {

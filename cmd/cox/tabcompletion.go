@@ -44,7 +44,7 @@ func (s *shell) candidates(before []parse.Word, partial string) []string {
 		case open != nil:
 			return optionValues(*open, partial)
 		case s.reconfigure(options) != nil:
-			return nil // running the line says what is wrong
+			return nil // running the command reports the error
 		case len(command) == 0 && strings.HasPrefix(partial, "-"):
 			return completed(partial, optionNames(globalOptions))
 		}
@@ -58,7 +58,7 @@ func (s *shell) candidates(before []parse.Word, partial string) []string {
 		return nil
 	}
 	args := 0
-	options := true // there was no "--"
+	options := true // no "--" seen yet
 	for i := 1; i < len(before); i++ {
 		w := before[i]
 		switch {
@@ -76,7 +76,7 @@ func (s *shell) candidates(before []parse.Word, partial string) []string {
 			if i == len(before)-1 {
 				return optionValues(o[len(o)-1], partial)
 			}
-			i++ // its value is no argument
+			i++ // skip the option's value
 		}
 	}
 	switch {
@@ -128,7 +128,7 @@ func optionValues(o parse.Option, partial string) []string {
 	return completed(partial, o.Choices)
 }
 
-// fileValue is how usages call the name of a file on this machine.
+// fileValue is the placeholder for a local file name in usage text.
 const fileValue = "FILE"
 
 // takesFile reports whether argument i is the name of a file.
@@ -154,7 +154,7 @@ func files(partial string) []string {
 	return found
 }
 
-// ended adds to a path what follows it: a slash if there is more below it, else a space.
+// ended appends a slash to a completed path if it has children, and a space otherwise.
 func ended(path string, more bool) string {
 	switch {
 	case !more:
@@ -181,11 +181,12 @@ func (s *shell) sessionIDs() (ids []string) {
 	return ids
 }
 
-// canComplete reports whether there is a session to ask. Only cox completion opens one: the shell must not wait for it while somebody types.
+// canComplete reports whether there is a session to query. Only "cox completion" opens one, because
+// the interactive shell must not block while the user types.
 func (s *shell) canComplete(ctx context.Context) bool {
 	if s.client == nil && s.mode == oneShot {
-		s.shared = nil        // other commands must not wait for somebody who types
-		_, _ = s.connect(ctx) // without servers there are no paths
+		s.shared = nil        // do not lock the shared session for a completion
+		_, _ = s.connect(ctx) // on failure, no paths are offered
 	}
 	return s.client != nil
 }

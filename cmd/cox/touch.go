@@ -23,7 +23,8 @@ func touchVerb() *verb {
 	}
 }
 
-// runTouch writes only what it has read: if somebody else has set, created or deleted the node in between, it reads again.
+// runTouch rewrites the data that it has read, and retries if another session changes, creates or
+// deletes the node in between.
 func runTouch(c *call) error {
 	cl, err := c.client()
 	if err != nil {

@@ -48,7 +48,7 @@ func runTree(c *call) error {
 	}
 	record := &treeRecord{Path: root}
 	lineage := []*treeNode{} // from the root to the node visited last
-	lasts := []bool{}        // of each of them: whether it is the last of its siblings
+	lasts := []bool{}        // whether each node in lineage is the last of its siblings
 	lines := 0
 	w := treeWalk{call: c, client: cl, options: append(options, client.WithStats()), visit: func(v visitedNode) error {
 		if !c.out.JSON {
@@ -77,13 +77,13 @@ func runTree(c *call) error {
 		return nil
 	}}
 	if err := w.below(visitedNode{path: root, name: root, last: true}); err != nil {
-		_ = c.out.Flush() // of what was drawn so far; the command returns err
+		_ = c.out.Flush() // show the partial tree; the command returns err
 		return err
 	}
 	return c.print(record)
 }
 
-// kindMark follows the name of a node that is not persistent.
+// kindMark returns the suffix that shows a node's kind, or "" for a persistent node.
 func kindMark(s client.Stat) string {
 	switch s.Kind {
 	case client.KindPersistent:
@@ -95,12 +95,12 @@ func kindMark(s client.Stat) string {
 	}
 }
 
-// visitedNode is a node that a treeWalk has come to.
+// A visitedNode is a node that a treeWalk has reached.
 type visitedNode struct {
 	path  string
 	name  string
 	depth int  // 0 for the root of the walk
-	last  bool // of its siblings
+	last  bool // the last of its siblings
 	stat  client.Stat
 }
 
@@ -115,12 +115,12 @@ type treeWalk struct {
 	visit   func(visitedNode) error
 }
 
-// below visits the nodes below parent. It also visits the root of the walk itself, which was in no page.
+// below visits parent's descendants. If parent is the root of the walk, it visits parent first.
 func (w *treeWalk) below(parent visitedNode) error {
 	for after, first := "", true; ; first = false {
 		page, err := w.page(parent.path, after)
 		if errors.Is(err, client.ErrNoNode) && parent.depth > 0 {
-			return nil // deleted after the page that it was in
+			return nil // deleted since its parent was listed
 		}
 		if err != nil {
 			return err

@@ -37,11 +37,11 @@ there is no "else".
 
 type txnRecord struct {
 	Held    bool       `json:"held"`
-	Failed  int        `json:"failed,omitempty"` // the first condition that does not hold, from 1
+	Failed  int        `json:"failed,omitempty"` // the first failed condition, counting from 1
 	Results []opRecord `json:"results"`
 	Zxid    string     `json:"zxid"`
 
-	condition string // as it was written, of Failed
+	condition string // text of the failed condition
 }
 
 func (r *txnRecord) PrintText(o *render.Output) {
@@ -133,7 +133,8 @@ func (c *call) readTxnParts() (parts txnParts, err error) {
 	return parts, err
 }
 
-// splitParts splits words or lines at "then" and "else", which keyword returns.
+// splitParts splits words or lines into the if, then and else parts. keyword returns the text of an
+// element to compare with those keywords.
 func splitParts[T any](c *call, all []T, keyword func(T) string) (parts [3][]T, err error) {
 	at := 0
 	for i, one := range all {

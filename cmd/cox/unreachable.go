@@ -42,13 +42,14 @@ func (s *shell) describeOpenError(e *openError) render.Failure {
 	if errors.Is(e.cause, client.ErrAuthFailed) {
 		return s.describeFailedLogin(e.cause)
 	}
-	if errors.Is(e.cause, client.ErrSessionExpired) { // the one that commands share
+	if errors.Is(e.cause, client.ErrSessionExpired) { // the session in --session-file
 		f := s.describeServerError(&client.Error{Code: client.ErrSessionExpired.(client.Code)})
 		f.Hint = "cox session create opens another"
 		return f
 	}
 	reasons := describeAttempts(e.cause)
-	if reasons == "" && e.ended == nil && !errors.Is(e.cause, context.DeadlineExceeded) { // no server was asked
+	if reasons == "" && e.ended == nil && !errors.Is(e.cause, context.DeadlineExceeded) {
+		// No server was contacted, so the configuration is invalid.
 		return render.Failure{Name: "Usage", Message: e.cause.Error(), Exit: exitUsage}
 	}
 	timedOut := reasons == "" || anyTimeout(e.cause)
@@ -69,7 +70,7 @@ func (s *shell) describeOpenError(e *openError) render.Failure {
 	return f
 }
 
-// describeFailedLogin describes a session that was refused or ended because of its user.
+// describeFailedLogin describes an authentication failure, at login or after a revocation.
 func (s *shell) describeFailedLogin(err error) render.Failure {
 	f := render.Failure{Code: int32(client.ErrAuthFailed.(client.Code)), Name: "AuthFailed", Message: err.Error(), Exit: exitFailed}
 	if s.login.user == "" && s.login.token.IsZero() {
@@ -87,7 +88,8 @@ func (s *shell) howToLogIn() string {
 	return "cox --user NAME … logs in"
 }
 
-// onlyTimeouts reports whether no server that accepted the connection has answered. A server without a majority does that.
+// onlyTimeouts reports whether every server that accepted a connection then timed out, as servers
+// without a quorum do.
 func onlyTimeouts(err error) bool {
 	dial, ok := errors.AsType[*client.DialError](err)
 	if !ok {
@@ -129,7 +131,7 @@ func describeAttempts(err error) string {
 	return strings.Join(slices.Compact(all), "; ")
 }
 
-// describeDialError leaves out the address, which precedes it.
+// describeDialError describes err without the address, which the caller prints before it.
 func describeDialError(err error) string {
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
 		return "the name cannot be resolved (" + dns.Err + ")"

@@ -53,7 +53,7 @@ It extends the token only if you are a member of a namespace, and reports the ex
 type userRecord struct {
 	User     string        `json:"user"`
 	Roles    []string      `json:"roles"`
-	Password bool          `json:"password"` // whether there is one
+	Password bool          `json:"password"` // whether the user has a password
 	Tokens   []tokenRecord `json:"tokens"`
 
 	done string
@@ -212,7 +212,7 @@ func (c *call) changeUser(name, done string, roles []string, change func(admin.U
 	if err != nil {
 		return err
 	}
-	before, _ := users.Get(c.ctx, name) // change reports what is wrong
+	before, _ := users.Get(c.ctx, name) // on failure, change reports the error
 	if err := change(users); err != nil {
 		return err
 	}

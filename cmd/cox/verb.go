@@ -9,29 +9,33 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
-// verb is one command: how it is called, how it is explained, and what it does. Each verb has a file of its own. Single commands, the
-// shell and scripts use the same table of them, allVerbs.
+// A verb defines a command: its syntax, help and implementation. Each verb has its own file. Single
+// commands, the shell and scripts share the table in allVerbs.
 type verb struct {
 	parse.Syntax
 	aliases []string
-	actions []string // what the first argument may be, if it is one of a few words
+	actions []string // subcommands accepted as the first argument, if any
 	where   availability
 
 	group   string // heading in the list of commands
 	summary string // one line, without a full stop
 	details string // what help COMMAND adds: rules and examples
 
-	run               func(*call) error
-	readOnly          func(*call) bool // whether cox -r applies, for a verb without --level; nil: never
-	timeoutPerRequest bool             // --timeout bounds each request, because the verb makes many or waits for its user; else it bounds the command
-	changesAccess     bool             // unless readOnly, it changes users, roles, quotas or namespaces
-	asks              bool             // status 1 is an answer, such as that there is no such node, so an error has exitNoAnswer
-	operations        bool             // after its options come operations of a transaction; they are in call.words
+	run func(*call) error
+	// readOnly reports whether cox -r applies to a verb without --level. Nil means never.
+	readOnly func(*call) bool
+	// timeoutPerRequest applies --timeout to each request instead of the whole command. It is set
+	// for verbs that make many requests or wait for the user.
+	timeoutPerRequest bool
+	changesAccess     bool // unless readOnly, it changes users, roles, quotas or namespaces
+	// asks is set if exit status 1 means a negative result. Errors then exit with exitNoAnswer.
+	asks       bool
+	operations bool // transaction operations follow the options; see call.words
 }
 
 func always(*call) bool { return true }
 
-// actionIs returns a test of a command's first argument.
+// actionIs returns a predicate that matches calls whose first argument is one of actions.
 func actionIs(actions ...string) func(*call) bool {
 	return func(c *call) bool { return slices.Contains(actions, c.Arg(0)) }
 }
@@ -92,7 +96,7 @@ const (
 	automatic   = "the servers do this automatically"
 )
 
-// foreignCommands are commands of other shells, with what cox has instead.
+// foreignCommands maps commands from other shells to hints about the cox equivalent.
 var foreignCommands = map[string]string{
 	"clear": "Ctrl-L clears the screen",
 	"cox":   "you are already in cox; type the command alone (help lists them)",

@@ -14,7 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
-// persistPause separates the attempts of a read, which fail at once while the session is being replaced.
+// persistPause is the delay between read attempts, which fail immediately while the session is
+// being replaced.
 const persistPause = 200 * time.Millisecond
 
 var initialOption = parse.Flag("", "initial", "report existing nodes as Created events first")
@@ -64,7 +65,7 @@ func runWatch(c *call) error {
 	if err != nil {
 		return err
 	}
-	var program *run.EventProgram // nil: events are printed
+	var program *run.EventProgram // nil to print events instead
 	if c.Program != nil {
 		program = &run.EventProgram{Program: run.Program{Args: c.Program, Servers: c.shell.connectString(), TLS: c.shell.variables(), Out: c.out}}
 		if err := program.Find(); err != nil {
@@ -108,7 +109,7 @@ func runWatch(c *call) error {
 		err = c.handleEvents(cl, w, program, &earlier, count)
 	}
 	if errors.Is(err, context.Canceled) {
-		err = nil // the usual end
+		err = nil // Ctrl-C is not an error
 	}
 	if program == nil || err != nil {
 		return err
@@ -126,8 +127,8 @@ func (c *call) noteBlindSpots(ctx context.Context, cl *client.Client, path strin
 	}
 }
 
-// handlePresent handles the nodes that were there after transaction z as if that had created them, and returns how many events are left of
-// count.
+// handlePresent handles the nodes that existed at zxid z as Created events, at most count of them.
+// It returns the remaining count.
 func (c *call) handlePresent(cl *client.Client, z client.Zxid, program *run.EventProgram, earlier *earlierData, count int) (int, error) {
 	err := c.listPresent(cl, z, func(e client.Entry) error {
 		if count == 0 {
@@ -143,7 +144,7 @@ func createdEvent(e client.Entry, z client.Zxid) client.Event {
 	return client.Event{Type: client.EventCreated, Path: e.Path, Zxid: z, Data: e.Data, Stat: e.Stat}
 }
 
-// listPresent calls handle for the watched nodes that were there after transaction z.
+// listPresent calls handle for the watched nodes that existed at zxid z.
 func (c *call) listPresent(cl *client.Client, z client.Zxid, handle func(client.Entry) error) (err error) {
 	if c.Has("recursive") {
 		_, err = c.subtree(c.Args[0], handle, client.AsOf(z), client.WithData(), client.WithStats())
@@ -159,7 +160,8 @@ func (c *call) listPresent(cl *client.Client, z client.Zxid, handle func(client.
 	return err
 }
 
-// handleEvents prints so many events, or runs the program for them. Ctrl-C is the usual end and no error.
+// handleEvents prints up to count events, or runs the program for each. Ctrl-C stops it without an
+// error.
 func (c *call) handleEvents(cl *client.Client, w *client.PersistentWatch, program *run.EventProgram, earlier *earlierData, count int) error {
 	status := c.report(cl, "the watch")
 	for count > 0 {
@@ -189,12 +191,14 @@ func (c *call) handleEvents(cl *client.Client, w *client.PersistentWatch, progra
 	return nil
 }
 
-// runEventProgram runs the program for e. If e has no data although its node may exist, it supplies them.
+// runEventProgram runs the program for e. If e carries no data but its node may exist, it fetches
+// the data first.
 func (c *call) runEventProgram(program *run.EventProgram, e client.Event, earlier *earlierData) error {
 	c.shell.printEvents()
 	hasData := e.Type != client.EventDeleted
 	switch {
-	case e.Type == client.EventChildrenChanged && earlier.latest != nil: // a read for each would fall behind
+	case e.Type == client.EventChildrenChanged && earlier.latest != nil:
+		// Reading the node for each event would be too slow.
 		e.Data, e.Stat = earlier.latest.Data, earlier.latest.Stat
 	case e.Type == client.EventChildrenChanged || e.Type == client.EventGap:
 		err := persist(c.ctx, func() error { return c.readInto(earlier.client, &e) })
@@ -210,11 +214,11 @@ func (c *call) runEventProgram(program *run.EventProgram, e client.Event, earlie
 	return program.Run(c.ctx, e, hasData)
 }
 
-// readInto sets e's data and stat to those that its node had after it.
+// readInto fills in e's data and stat as of e.Zxid.
 func (c *call) readInto(cl *client.Client, e *client.Event) error {
 	node, err := c.nodeAsOf(cl, e.Path, e.Zxid)
 	e.Data, e.Stat = node.Data, node.Stat
-	if errors.Is(err, client.ErrCompacted) { // the later events follow
+	if errors.Is(err, client.ErrCompacted) { // use the current data; later events will follow
 		ctx, cancel := c.requestContext()
 		defer cancel()
 		var now client.Node
@@ -224,7 +228,8 @@ func (c *call) readInto(cl *client.Client, e *client.Event) error {
 	return err
 }
 
-// persist repeats read for as long as an outage or a lost session fails it, as the watch itself outlasts those.
+// persist retries read while it fails because of an outage or an expired session, both of which the
+// watch itself survives.
 func persist(ctx context.Context, read func() error) error {
 	for {
 		err := read()
@@ -267,7 +272,7 @@ func (c *call) handleEvent(e client.Event, program *run.EventProgram, earlier *e
 	return c.print(r)
 }
 
-// earlierData finds out which data a node had before an event.
+// earlierData looks up the data that a node had before an event.
 type earlierData struct {
 	call   *call
 	client *client.Client
@@ -276,12 +281,12 @@ type earlierData struct {
 	// ChildrenChanged, so that event concerns the same node.
 	latest *client.Event
 
-	zxid client.Zxid       // the newest transaction,
-	data map[string][]byte // and what it has written so far: it may change a node several times
+	zxid client.Zxid       // the transaction of the latest event
+	data map[string][]byte // data that it has written so far; it may change a node repeatedly
 }
 
-// before returns the data that the node of e had before it. It is called for each event, in their order. ok is false if there was no node,
-// or if the servers no longer know.
+// before returns the data that e's node had before e. It must be called for every event, in order.
+// ok is false if the node did not exist or that history is no longer available.
 func (d *earlierData) before(e client.Event) (data []byte, ok bool) {
 	if e.Zxid != d.zxid {
 		d.zxid, d.data = e.Zxid, map[string][]byte{}
@@ -300,5 +305,5 @@ func (d *earlierData) before(e client.Event) (data []byte, ok bool) {
 // read returns the data that a node had after a transaction.
 func (d *earlierData) read(path string, z client.Zxid) ([]byte, bool) {
 	node, err := d.call.nodeAsOf(d.client, path, z, client.AtLevel(client.Session))
-	return node.Data, err == nil // without them the event is printed all the same
+	return node.Data, err == nil // on failure, the event is printed without the data
 }

@@ -12,22 +12,23 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
-// watches are the watches of the shell's session: one-shot ones that have not fired, and persistent ones. While a command runs nobody
-// reads from them. Its answer is printed after the events, because the servers send an event before any answer that shows the change.
-// Between commands relayEvents prints events as they come.
+// watches holds the session's persistent watches and its one-shot watches that have not fired.
+// Nothing reads them while a command runs. Pending events are printed before the command's result,
+// because the servers send an event before any response that reflects the change. Between commands,
+// relayEvents prints events as they arrive.
 type watches struct {
 	list     []watch
 	silent   bool      // printwatches off
-	deadline time.Time // of a single command with -w; zero: none
+	deadline time.Time // when a single command with -w stops waiting; zero means never
 }
 
-// watch is a watch with what removewatches knows it by.
+// A watch is an event source, with the kind and path by which removewatches finds it.
 type watch struct {
 	eventSource
 	kind   watchKind
 	path   string
 	values bool           // its events have data
-	out    *render.Output // of the command that has set it
+	out    *render.Output // output of the command that set it
 }
 
 // eventSource is what one-shot and persistent watches have in common.
@@ -37,14 +38,14 @@ type eventSource interface {
 	Close()
 }
 
-// watchKind is what a watch looks at.
+// watchKind is the scope and lifetime of a watch.
 type watchKind uint8
 
 const (
 	dataWatch       watchKind = iota // one-shot: the node itself
 	childWatch                       // one-shot: its children
 	persistentWatch                  // the node and its children
-	recursiveWatch                   // the node and all below
+	recursiveWatch                   // the whole subtree
 )
 
 func (w watch) persistent() bool { return w.kind >= persistentWatch }
@@ -56,7 +57,7 @@ type watchEvent struct {
 	ended bool
 }
 
-// checkRoom returns an error if no other watch may be set.
+// checkRoom returns an error if the watch limit has been reached.
 func (w *watches) checkRoom() error {
 	if len(w.list) >= watchesMax {
 		return fmt.Errorf("watch limit (%d) reached; remove some with removewatches, or all with connect", len(w.list))
@@ -64,17 +65,17 @@ func (w *watches) checkRoom() error {
 	return nil
 }
 
-// keepWatch keeps the watch that a read has set; nil is none.
+// keepWatch records the watch that a read has set. It ignores nil.
 func (c *call) keepWatch(w *client.Watch, kind watchKind) {
 	if w != nil {
 		c.shell.watches.list = append(c.shell.watches.list, watch{eventSource: w, kind: kind, path: c.Args[0], out: c.out})
 	}
 }
 
-// printEvents prints the events that have come.
+// printEvents prints the pending events.
 func (s *shell) printEvents() { s.print(s.readEvents(nil)) }
 
-// readEvents adds all events that have come to those already read, and forgets the watches that have ended.
+// readEvents appends all pending events to read, and removes the watches that have ended.
 func (s *shell) readEvents(read []watchEvent) []watchEvent {
 	s.watches.list = slices.DeleteFunc(s.watches.list, func(w watch) bool {
 		p, persistent := w.eventSource.(*client.PersistentWatch)
@@ -88,7 +89,7 @@ func (s *shell) readEvents(read []watchEvent) []watchEvent {
 	return read
 }
 
-// read reads what is in the channel, and reports whether the watch has ended.
+// read appends the events buffered in w's channel to *read, and reports whether w has ended.
 func (w watch) read(read *[]watchEvent) bool {
 	for {
 		select {
@@ -103,8 +104,9 @@ func (w watch) read(read *[]watchEvent) bool {
 	}
 }
 
-// readBurst reads the events that did not fit into the channel of a persistent watch, and reports whether the watch has ended. The last
-// of them is recognised by the watch's zxid only, which is updated a little later: so it is polled.
+// readBurst reads the events that did not fit in a persistent watch's channel, and reports whether
+// the watch has ended. Only the watch's zxid shows that the last event has arrived. It is updated
+// slightly later, so readBurst polls it.
 func (s *shell) readBurst(w watch, p *client.PersistentWatch, read *[]watchEvent) bool {
 	poll := time.NewTicker(burstPoll)
 	defer poll.Stop()
@@ -137,7 +139,8 @@ func (s *shell) newestZxid() (z client.Zxid) {
 	return z
 }
 
-// relayEvents prints events and changes of the session as they come, until stop is closed. above does the printing.
+// relayEvents prints watch events and session state changes as they arrive, until stop is closed.
+// above wraps each print, so that it does not disturb the prompt.
 func (s *shell) relayEvents(stop <-chan struct{}, above func(print func())) {
 	for {
 		cases := []reflect.SelectCase{
@@ -166,7 +169,8 @@ func (s *shell) relayEvents(stop <-chan struct{}, above func(print func())) {
 	}
 }
 
-// awaitWatches prints events until every watch has fired or ctx ends. A single command with -w does that.
+// awaitWatches prints events until every watch has fired or ctx is done. It is used by a single
+// command with -w.
 func (s *shell) awaitWatches(ctx context.Context) error {
 	var timeout <-chan time.Time
 	if !s.watches.deadline.IsZero() {
@@ -207,7 +211,7 @@ func (s *shell) print(events []watchEvent) {
 	}
 }
 
-// position orders events by their transactions, and ends after all events.
+// position returns e's sort key: its zxid, or the maximum for the end of a watch.
 func (e *watchEvent) position() client.Zxid {
 	if e.ended {
 		return ^client.Zxid(0)

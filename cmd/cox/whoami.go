@@ -22,7 +22,7 @@ ACLs can match: your IP address and certificate subject.
 }
 
 type identityRecord struct {
-	User          string   `json:"user,omitempty"` // absent: not logged in
+	User          string   `json:"user,omitempty"` // absent if not logged in
 	Administrator bool     `json:"administrator"`
 	Others        []string `json:"others"`
 	LoginRequired bool     `json:"login_required"`
@@ -53,7 +53,8 @@ func (r *identityRecord) PrintText(o *render.Output) {
 	}
 }
 
-// describeIdentity returns the beginning of a sentence that says who the user is; "" if the servers do not answer soon.
+// describeIdentity returns a hint prefix such as "you are alice; ", or "" if the servers do not
+// respond in time.
 func (s *shell) describeIdentity() string {
 	if s.client == nil {
 		return ""

@@ -109,7 +109,8 @@ func (c *call) noteHTTPHolders(all []recipes.Explanation) {
 	}
 }
 
-// explain explains the node with a name or path, with -r also everything below it. An absent node has an explanation, too.
+// explain explains the node with the given name or path, and with -r its whole subtree. An absent
+// node also gets an explanation.
 func (c *call) explain(ctx context.Context, cl *client.Client, name string) ([]recipes.Explanation, error) {
 	absent := []recipes.Explanation{{Path: name, Purpose: recipes.PurposeAbsent}}
 	path, err := c.findPath(ctx, cl, name)
@@ -146,7 +147,8 @@ func (c *call) orEtcdLock(ctx context.Context, cl *client.Client, name string, a
 // recipeParents are the parents of names without a leading slash.
 var recipeParents = []string{layout.LocksRoot, layout.SemaphoresRoot, layout.ElectionsRoot, "/barriers", "/groups", servicesPath, layout.ConfigRoot}
 
-// findPath returns the path that NAME stands for: itself, or the only node of that name below the recipeParents, "" if there is none.
+// findPath resolves a NAME argument. A name without a leading slash must exist under exactly one of
+// recipeParents. If it exists under none, findPath returns "".
 func (c *call) findPath(ctx context.Context, cl *client.Client, name string) (string, error) {
 	if strings.HasPrefix(name, "/") {
 		return name, nil
