@@ -14,11 +14,11 @@
 //	{"path":"key","kind":"ttl","ttl_ms":60000,"base64":"/wA="}
 //
 //	path     relative to root; "." is the root itself
-//	kind     container or ttl; absent: persistent
+//	kind     container or ttl; absent for a persistent node
 //	ttl_ms   only with kind ttl
-//	data     the node's data if they are valid UTF-8; absent if there are none
-//	base64   the node's data if they are not
-//	null     true if a client of ZooKeeper has written null instead of empty data
+//	data     the node's data if it is valid UTF-8; absent if empty
+//	base64   the node's data if it is not valid UTF-8
+//	null     true if a ZooKeeper client wrote null instead of empty data
 //	acl      the access control list, such as user:alice:rw,world:anyone:r; absent if the node has none
 //	mzxid    only with export --zxids, which also adds "zxid" to the first line: see [Header]
 //
@@ -30,7 +30,7 @@
 //
 // # Reading
 //
-//	file ─────────────────┐               ┌──▶ index: path, place in the file
+//	file ─────────────────┐               ┌──▶ index: path, offset in the file
 //	standard input ──▶ temporary file ──▶ [Read]: checks all
 //	                                      └──▶ mistakes, with their lines
 //	index ──▶ [File.Nodes], [File.Node]: read each node when it is needed
