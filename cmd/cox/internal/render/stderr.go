@@ -8,9 +8,8 @@ import (
 
 // Failure is an error as it is printed.
 type Failure struct {
-	Code int32 `json:"code,omitempty"` // the server's error code; absent for other errors
-	// The server's error name, or Usage, Unreachable, NoQuorum, ….
-	Name    string `json:"name"`
+	Code    int32  `json:"code,omitempty"` // the server's error code; absent for other errors
+	Name    string `json:"name"`           // the server's error name, or one such as Usage
 	Path    string `json:"path,omitempty"`
 	Message string `json:"message"`
 
