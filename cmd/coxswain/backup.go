@@ -21,7 +21,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
-// backupRateMin is the lowest rate of a backup, in bytes a second. The server gives up on a reader that is much slower.
+// backupRateMin is the lowest allowed backup rate, in bytes per second. The server gives up on a
+// much slower reader.
 const backupRateMin = 64 << 10
 
 func backupCommand() *cli.Command {
@@ -89,7 +90,8 @@ func runBackup(c *cli.Context) error {
 	return printBackup(o, c.Args().First(), header, bytes)
 }
 
-// save writes a backup of the server to out, or of its data if it is stopped.
+// save writes a backup to out, from the running server or, if it is stopped, from its data
+// directory.
 func (o *operator) save(out io.Writer, rate uint64) (header backup.Header, bytes int64, err error) {
 	header, bytes, err = o.saveBackup(out, rate)
 	if stopped := (noServerError{}); errors.As(err, &stopped) {
@@ -98,7 +100,8 @@ func (o *operator) save(out io.Writer, rate uint64) (header backup.Header, bytes
 	return header, bytes, err
 }
 
-// saveStopped writes a backup of the data of a server that does not run. Other servers of its cluster may have newer data.
+// saveStopped writes a backup from a stopped server's data directory. It fails if the cluster has
+// other servers, because they may have newer data.
 func (o *operator) saveStopped(out io.Writer, stopped noServerError) (header backup.Header, bytes int64, err error) {
 	if err := checkOwner(o.dir); err != nil {
 		return header, 0, err
@@ -109,7 +112,7 @@ func (o *operator) saveStopped(out io.Writer, stopped noServerError) (header bac
 	} else if err != nil {
 		return header, 0, err
 	}
-	defer data.Close() // a lock that ends with this process, too
+	defer data.Close() // only releases a lock, as exiting does too
 	if len(data.Others) > 0 {
 		return header, 0, fmt.Errorf("%w. A stopped server cannot be backed up, because its peers may have newer data. %s",
 			stopped, recoverAdvice(o.dir))
@@ -121,7 +124,7 @@ func (o *operator) saveStopped(out io.Writer, stopped noServerError) (header bac
 	return header, file.n, err
 }
 
-// saveBackup writes a backup of the server to out, and verifies it on the way.
+// saveBackup streams a backup from the server to out, verifying it in transit.
 func (o *operator) saveBackup(out io.Writer, rate uint64) (header backup.Header, bytes int64, err error) {
 	request, err := http.NewRequestWithContext(o.ctx, http.MethodGet, "http://coxswain/backup", nil)
 	if err != nil {
@@ -153,7 +156,7 @@ func (o *operator) saveBackup(out io.Writer, rate uint64) (header backup.Header,
 	return r.Header, file.n, nil
 }
 
-// printBackup says what is in a backup.
+// printBackup prints a summary of a backup.
 func printBackup(o *operator, name string, h backup.Header, bytes int64) error {
 	if o.json {
 		return printJSON(o.out, backupReport{h, bytes})

@@ -19,7 +19,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// errDifferent makes the exit status 1 without a message.
+// errDifferent causes exit status 1 without a message.
 var errDifferent = errors.New("the backups differ")
 
 func diffCommand() *cli.Command {
@@ -62,7 +62,7 @@ status 1 if the backups differ.`,
 	}
 }
 
-// exported returns the nodes of a backup that an export would have, in the order of the backup. Errors name the file.
+// exported yields a backup's non-ephemeral nodes in stored order. Errors include the file name.
 func exported(b *backup.Reader, name string) iter.Seq2[export.Node, error] {
 	return func(yield func(export.Node, error) bool) {
 		for node, err := range b.Nodes() {
@@ -80,7 +80,7 @@ func exported(b *backup.Reader, name string) iter.Seq2[export.Node, error] {
 	}
 }
 
-// differences returns the nodes that differ, in the order of paths. Only these are in memory.
+// differences returns the nodes that differ, in path order. It keeps only those nodes in memory.
 func differences(before, after iter.Seq2[export.Node, error]) ([]export.Difference, error) {
 	type placed struct {
 		path string

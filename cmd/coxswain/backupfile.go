@@ -14,7 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
-// verifyCommand and inspectCommand look at backups. They need no server.
+// verifyCommand returns the verify command. Like inspect, it reads backup files and needs no
+// server.
 
 func verifyCommand() *cli.Command {
 	return &cli.Command{
@@ -40,7 +41,7 @@ func verifyBackup(c *cli.Context, name string, in io.Reader) error {
 	}
 	if c.Bool("json") {
 		report := struct {
-			File string `json:"file,omitempty"` // if there are several
+			File string `json:"file,omitempty"` // set only when verifying several files
 			backupReport
 		}{backupReport: backupReport{h, count.n}}
 		if c.NArg() > 1 {
@@ -125,7 +126,8 @@ func backupUsage(c *cli.Context) error {
 	return usageError{fmt.Errorf("usage: coxswain backup %s %s", c.Command.Name, c.Command.ArgsUsage)}
 }
 
-// withBackupFile opens a backup, or the newest one in a directory, for do, and adds the file name to its error.
+// withBackupFile calls do with the named backup, or with the newest one if name is a directory. It
+// adds the file name to any error.
 func withBackupFile(name string, do func(io.Reader) error) (err error) {
 	if dir := name; isBackupDir(dir) {
 		if name, err = archive.Newest(dir); err != nil {
@@ -164,7 +166,7 @@ func openBackup(name string) (*os.File, error) {
 	return os.Open(name)
 }
 
-// countingWriter counts what it passes on, and remembers the error of the writer.
+// countingWriter counts the bytes written to w and records w's last error.
 type countingWriter struct {
 	w   io.Writer
 	n   int64

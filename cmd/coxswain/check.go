@@ -22,7 +22,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
-// errProblems ends a check that has printed its findings.
+// errProblems is returned by a check after it has printed its problems.
 var errProblems = errors.New("this server would not start or would not work as configured; fix the problems listed above")
 
 func checkCommand() *cli.Command {
@@ -79,7 +79,7 @@ func printFindings(out io.Writer, findings []preflight.Finding, asJSON bool) err
 	return table.Flush()
 }
 
-// findingsOf checks the server that has these settings.
+// findingsOf runs all checks for a server with the settings in o.
 func findingsOf(o *options) []preflight.Finding {
 	ctx, config := context.Background(), o.Config
 	lowered, err := config.Check()
@@ -106,7 +106,8 @@ func findingsOf(o *options) []preflight.Finding {
 		findings = append(findings, preflight.New("open files", preflight.OK, "enough for %d connections", config.ConnectionsMax))
 	}
 	findings = append(findings, preflight.Directory(config.DataDir)...)
-	if free, err := consensus.FreeDisk(preflight.Existing(config.DataDir)); err == nil { // otherwise the directory is a problem already
+	// If FreeDisk fails, the directory check has already reported a problem.
+	if free, err := consensus.FreeDisk(preflight.Existing(config.DataDir)); err == nil {
 		findings = append(findings, preflight.Space(free, config.DiskWatermark))
 	}
 	findings = append(findings, filesOf(config)...)
@@ -117,12 +118,14 @@ func findingsOf(o *options) []preflight.Finding {
 	return append(findings, preflight.Clock())
 }
 
-// membersOf says which server of which cluster this is. known are the servers that its data directory knows, none before the first start, and err
-// is why the server would refuse that directory.
+// membersOf returns a finding about the server's ID and cluster size. known lists the members
+// recorded in the data directory, and is nil before the first start. err is the reason that the
+// server would reject that directory, if any.
 func membersOf(config server.Config, known map[uint64]string, err error) preflight.Finding {
 	var refusal *consensus.Refusal
 	switch n := len(config.Members); {
-	case errors.As(err, &refusal) && refusal.Reason == consensus.ReasonRaftAddr && len(known) > 1: // the others may know the new address
+	case errors.As(err, &refusal) && refusal.Reason == consensus.ReasonRaftAddr && len(known) > 1:
+		// Peers may already know the new address.
 		return preflight.New("settings", preflight.Warning, "%v", err)
 	case err != nil:
 		return preflight.New("settings", preflight.Problem, "%v", err)
@@ -137,7 +140,8 @@ func membersOf(config server.Config, known map[uint64]string, err error) preflig
 	}
 }
 
-// filesOf checks the files without which a server starts, but does not do all that its settings say.
+// filesOf checks the super user file, audit log and backup directory. A server starts even if they
+// are unusable, but then lacks those features.
 func filesOf(config server.Config) (findings []preflight.Finding) {
 	superUser, auditLog, backups := config.CheckFiles()
 	if free, err := consensus.FreeDisk(config.BackupDir); backups == nil && err == nil {
@@ -153,7 +157,8 @@ func filesOf(config server.Config) (findings []preflight.Finding) {
 			findings = append(findings, superUserFinding(file.name))
 		case file.err == nil:
 			findings = append(findings, preflight.New(file.setting, preflight.OK, "%s can be used", file.name))
-		case file.setting == "super-user-file" && errors.Is(file.err, fs.ErrNotExist): // it may come later
+		case file.setting == "super-user-file" && errors.Is(file.err, fs.ErrNotExist):
+			// The file may be created later.
 			findings = append(findings, preflight.New(file.setting, preflight.Warning, "%v: it cannot be used to log in", file.err))
 		default:
 			findings = append(findings, preflight.New(file.setting, preflight.Problem, "%v", file.err))
@@ -212,7 +217,8 @@ func portsOf(ctx context.Context, o *options, checked server.Config) (findings [
 	}
 	addrs := o.listenAddrs()
 	addrs["client-addr"], addrs["raft-addr"] = checked.ClientAddr, checked.RaftAddr // with defaults applied
-	if o.ZooKeeper.TakeOver {                                                       // ZooKeeper is expected to hold them
+	if o.ZooKeeper.TakeOver {
+		// ZooKeeper is still using these ports.
 		addrs["zookeeper-addr"], addrs["zookeeper-secure-addr"] = "", ""
 	}
 	for _, name := range listenSettings {

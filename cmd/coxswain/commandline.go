@@ -35,7 +35,8 @@ func suggestFlag(command *cli.Command, err error) error {
 	return fmt.Errorf("%w: did you mean --%s?", err, near)
 }
 
-// helpLast turns help NAME into NAME --help: only there the library lists the subcommands.
+// helpLast rewrites "help NAME" as "NAME --help", because package cli lists subcommands only for
+// the latter.
 func helpLast(args []string, commands []*cli.Command) []string {
 	if len(args) < 3 || args[1] != "help" && args[1] != "h" || !slices.ContainsFunc(commands, func(c *cli.Command) bool { return c.Name == args[2] }) {
 		return args
@@ -43,7 +44,8 @@ func helpLast(args []string, commands []*cli.Command) []string {
 	return append(slices.Concat(args[:1], args[2:]), "--help")
 }
 
-// flagsFirst moves the flags of a command that has operands before them, where the library expects them, but behind the subcommand.
+// flagsFirst reorders a command line so that flags come after the subcommand and before the
+// operands, as package cli requires.
 func flagsFirst(args []string, commands []*cli.Command) []string {
 	i := slices.IndexFunc(commands, func(c *cli.Command) bool { return len(args) > 2 && c.Name == args[1] })
 	if i < 0 || commands[i].ArgsUsage == "" && len(commands[i].Subcommands) == 0 {
@@ -57,7 +59,8 @@ func flagsFirst(args []string, commands []*cli.Command) []string {
 			subcommand = 1
 		}
 	}
-	if len(command.Flags) == 0 { // the flags may stand before the subcommand, and no operand begins with a dash
+	if len(command.Flags) == 0 {
+		// Flags may precede the subcommand, and no operand starts with a dash.
 		rest = slices.DeleteFunc(slices.Clone(rest), func(a string) bool { return a == "--" })
 		subcommand = 1
 	}

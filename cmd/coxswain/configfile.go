@@ -48,7 +48,7 @@ func (o *options) mergeConfig(file []byte) error {
 			known, setters[s.name] = append(known, s.name), s.set
 		}
 	}
-	lines := map[string]int{} // of the keys
+	lines := map[string]int{} // line number of each key
 	for _, key := range keysOf(settings) {
 		name, node := keyName(key), settings[key]
 		if setters[name] == nil {
@@ -82,13 +82,15 @@ func keyName(key string) string {
 	return strings.ToLower(strings.ReplaceAll(strings.TrimSpace(key), "_", "-"))
 }
 
-// quotedValue is what errors of the YAML library quote from a file. It may be a password, if the wrong file was named.
+// quotedValue matches file content that the YAML library quotes in its errors. That content may be
+// a password if the wrong file was named.
 var quotedValue = regexp.MustCompile("(?s)`.*`|'.*' referenced")
 
-// parseYAML returns the values by their keys, as nodes with the text that was written: YAML reads 010 as 8.
+// parseYAML returns the top-level values by key. They are undecoded nodes, to preserve the original
+// text: YAML would decode 010 as 8.
 func parseYAML(text string) (map[string]yaml.Node, error) {
 	var settings map[string]yaml.Node
-	text = strings.ReplaceAll(text, ":\u00a0", ": ") // copied from a web page
+	text = strings.ReplaceAll(text, ":\u00a0", ": ") // no-break spaces from a web page
 	documents := yaml.NewDecoder(strings.NewReader(text))
 	err := documents.Decode(&settings)
 	if err == nil && documents.Decode(new(yaml.Node)) != io.EOF {
@@ -128,7 +130,8 @@ func scalar(node *yaml.Node) (string, error) {
 	return node.Value, nil
 }
 
-// memberList returns the value of members, which may also be a map of addresses by id, or a list.
+// memberList converts a scalar, a list or a map of addresses by ID to the comma-separated form of
+// --members.
 func memberList(node *yaml.Node) (string, error) {
 	var members []string
 	switch node.Kind {

@@ -8,8 +8,8 @@ import (
 
 // metricsRule applies the admin port's access rules to /metrics on the etcd port.
 type metricsRule struct {
-	adminIP     net.IP // that the admin port listens on
-	certificate bool   // it requires a client certificate
+	adminIP     net.IP // the IP address that the admin port listens on
+	certificate bool   // the admin port requires a client certificate
 }
 
 func (o *options) metricsRule(adminAddr string) metricsRule {

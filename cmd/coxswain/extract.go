@@ -63,7 +63,7 @@ Since feature level 12, the export includes versions and sequence counters.`,
 	}
 }
 
-// usedCounters returns n's counters, except those that were 0 before they skipped gap.
+// usedCounters returns n's counters, omitting those that were 0 before gap was added to them.
 func usedCounters(n *znode.Node, gap int64) (c znode.Counters) {
 	if n.Created() != gap {
 		c.Sequence = n.Created()
@@ -74,7 +74,8 @@ func usedCounters(n *znode.Node, gap int64) (c znode.Counters) {
 	return c
 }
 
-// writeExport writes a subtree in the form of cox export. It leaves out ephemeral nodes, and returns their number.
+// writeExport writes a subtree in the format of cox export. It skips ephemeral nodes and returns
+// their number.
 func writeExport(w io.Writer, tree *znode.Tree, root string, counters func(*znode.Node) znode.Counters) (ephemerals int, err error) {
 	out := bufio.NewWriter(w)
 	lines := json.NewEncoder(out)
@@ -96,7 +97,8 @@ func writeExport(w io.Writer, tree *znode.Tree, root string, counters func(*znod
 		}
 		tree.Children(path, "", func(name string, child *znode.Node) bool {
 			below := nodepath.Join(path, name)
-			return root == "/" && access.Reserved(below) || write(below, child) // users and roles only by their own path
+			// Reserved nodes, such as users and roles, are exported only when named explicitly.
+			return root == "/" && access.Reserved(below) || write(below, child)
 		})
 		return err == nil
 	}

@@ -30,7 +30,8 @@ func variableOf(name string) string {
 	return environment + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
-// switchFlag is a flag that needs no value, like a cli.BoolFlag, and takes the values of usertext.Bool.
+// switchFlag is a flag that needs no value, like a cli.BoolFlag, but accepts any value that
+// usertext.Bool does.
 type switchFlag struct{ *cli.BoolFlag }
 
 // Apply implements cli.Flag.
@@ -43,7 +44,7 @@ func (f switchFlag) Apply(set *flag.FlagSet) error {
 	return nil
 }
 
-// switchText is the text of a switch as it was given.
+// switchText is the unparsed value of a switchFlag.
 type switchText string
 
 func (s *switchText) String() string        { return string(*s) }

@@ -12,10 +12,10 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// healthTimeout is how long a server may take to say how it is.
+// healthTimeout limits the health request to the server.
 const healthTimeout = 5 * time.Second
 
-// healthAnswerMax is how much of the answer is read.
+// healthAnswerMax limits how much of a response is read.
 const healthAnswerMax = 64 << 10
 
 func healthCommand() *cli.Command {

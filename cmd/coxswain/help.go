@@ -12,7 +12,8 @@ import (
 // helpWidth is the width of help, in characters.
 const helpWidth = 80
 
-// The library writes a flag and its description into one line of any length. Here the description stands below the flag.
+// Package cli prints each flag and its description on one unwrapped line. This init function moves
+// the description below the flag and wraps it.
 func init() {
 	describe, print := cli.FlagStringer, cli.HelpPrinterCustom
 	cli.FlagStringer = func(f cli.Flag) string {

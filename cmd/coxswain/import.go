@@ -23,7 +23,7 @@ import (
 const (
 	// importDialMax is how long an import waits for the cluster.
 	importDialMax = 30 * time.Second
-	// importShown is how many nodes an import names that cannot come, or that differ.
+	// importShown is the number of unsupported or differing nodes that an import lists.
 	importShown = 20
 )
 
@@ -103,7 +103,7 @@ func runImport(c *cli.Context) error {
 	return err
 }
 
-// importClient returns how to connect to the cluster.
+// importClient returns the client configuration for the target cluster.
 func importClient(c *cli.Context) (config client.Config, err error) {
 	config = client.Config{User: c.String("user"), InsecureLogin: c.Bool("insecure-login")}
 	servers := c.String("servers")
@@ -115,7 +115,8 @@ func importClient(c *cli.Context) (config client.Config, err error) {
 		if err != nil {
 			return config, err
 		}
-		if servers, err = consensus.AdvertisedAddr(o.ClientAddr, "", true); err != nil { // loopback for a wildcard
+		// AdvertisedAddr maps a wildcard address to loopback.
+		if servers, err = consensus.AdvertisedAddr(o.ClientAddr, "", true); err != nil {
 			return config, err
 		}
 	}
@@ -139,13 +140,13 @@ func importClient(c *cli.Context) (config client.Config, err error) {
 	return config, nil
 }
 
-// importer is an import under way.
+// An importer holds the state of a running import.
 type importer struct {
 	ctx        context.Context
 	out, notes io.Writer
 	progress   *progress
 	cluster    *client.Client
-	writing    bool // the cluster has perhaps some of the nodes
+	writing    bool // writing has begun, so the cluster may have some nodes
 	incomplete bool // --allow-incomplete overrode a failed verification
 }
 
@@ -154,7 +155,7 @@ func (i *importer) note(format string, args ...any) {
 	fmt.Fprintf(i.notes, format+"\n", args...)
 }
 
-// left says what an import that ends too early has left.
+// left returns an error message suffix that describes the state after an incomplete import.
 func (i *importer) left() string {
 	if i.writing {
 		return ": the import is incomplete; run it again to resume"
@@ -193,7 +194,7 @@ func (i *importer) done(nodes *zookeeper.Copy) error {
 	return err
 }
 
-// check fails if the cluster cannot take some of the nodes.
+// check applies --skip, and fails if any remaining node cannot be imported.
 func (i *importer) check(c *cli.Context, nodes *zookeeper.Copy) error {
 	for _, path := range c.StringSlice("skip") {
 		if !strings.HasPrefix(path, "/") || len(path) > 1 && strings.HasSuffix(path, "/") {
@@ -208,13 +209,13 @@ func (i *importer) check(c *cli.Context, nodes *zookeeper.Copy) error {
 	return i.checkUser(nodes)
 }
 
-// checkUser fails if the user may not read all that is imported: both sides could not be compared.
+// checkUser fails if the user may not read all imported nodes, which the final comparison requires.
 func (i *importer) checkUser(nodes *zookeeper.Copy) error {
 	protected := nodes.Protected()
 	if protected == 0 {
 		return nil
 	}
-	_, _, err := i.cluster.Exists(i.ctx, access.Root) // only administrators may ask
+	_, _, err := i.cluster.Exists(i.ctx, access.Root) // succeeds only for administrators
 	if errors.Is(err, client.ErrNoAuth) {
 		return fmt.Errorf("%s with access control lists, which only an administrator can compare, so nothing was written; log in with --user and --password-file, "+
 			"for example as the user in the servers' --super-user-file", nodesText(int64(protected)))
@@ -245,7 +246,7 @@ func (i *importer) write(nodes *zookeeper.Copy) error {
 	return i.report(differences, count, "different in the cluster and in ZooKeeper")
 }
 
-// report names the first nodes of count with a problem, and returns an error if there are any.
+// report prints the problems in first, and returns an error if their total count is not zero.
 func (i *importer) report(first []zookeeper.Problem, count int, what string) error {
 	for _, p := range first {
 		i.note("%v", p)

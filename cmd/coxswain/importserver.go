@@ -16,9 +16,11 @@ import (
 )
 
 const (
-	// fewChanges is how many changed nodes are so few that the programs need not go on while they are read.
+	// fewChanges is the backlog of changed nodes that is small enough to read while ZooKeeper's
+	// clients are stopped.
 	fewChanges = 1000
-	// roundsMax is how often changes are read before the import takes for granted that there will always be some.
+	// roundsMax limits the rounds of reading changes. After that, the import assumes that writes
+	// will not stop.
 	roundsMax = 10
 )
 
@@ -46,7 +48,7 @@ func (i *importer) fromServer(c *cli.Context) error {
 	checked := i.checkSource(source, nodes)
 	if err := i.write(nodes); err != nil {
 		cancel()
-		_ = checked() // it says that the connection was closed
+		_ = checked() // its error only reports the cancellation
 		return err
 	}
 	if err := checked(); err != nil {
@@ -63,7 +65,8 @@ func zooKeeperCredentials(file string) (string, error) {
 	return secret.Reveal(), err
 }
 
-// read copies the nodes while programs use them, and what has changed meanwhile when they are stopped.
+// read copies the nodes while ZooKeeper's clients are running. It then waits for the operator to
+// stop the clients, and copies the remaining changes.
 func (i *importer) read(c *cli.Context, source *zookeeper.Reader, from string) (*zookeeper.Copy, error) {
 	failed := func(err error) error { return fmt.Errorf("reading ZooKeeper at %s: %w%s", from, err, i.left()) }
 	i.note("Reading %s", from)
@@ -82,7 +85,7 @@ func (i *importer) read(c *cli.Context, source *zookeeper.Reader, from string) (
 		return nil, failed(err)
 	}
 	if !c.Bool("programs-stopped") {
-		if err := i.check(c, nodes); err != nil { // before anybody has to stop
+		if err := i.check(c, nodes); err != nil { // fail before the clients are stopped
 			return nil, err
 		}
 		i.note("Read %s. Now stop all programs that use ZooKeeper, then press Enter", nodesText(int64(nodes.Len())))
@@ -108,10 +111,11 @@ func (i *importer) read(c *cli.Context, source *zookeeper.Reader, from string) (
 	return nodes, i.check(c, nodes)
 }
 
-// awaitEnter reads what changes until the user presses Enter.
+// awaitEnter keeps the copy up to date until the user presses Enter.
 func (i *importer) awaitEnter(source *zookeeper.Reader) error {
 	entered := make(chan error, 1)
-	go func() { // reading standard input cannot be interrupted: if the import ends before, this ends with the program
+	go func() {
+		// The read cannot be interrupted, so this goroutine may live until the process exits.
 		_, err := bufio.NewReader(os.Stdin).ReadString('\n')
 		entered <- err
 	}()
@@ -130,7 +134,8 @@ func (i *importer) awaitEnter(source *zookeeper.Reader) error {
 	}
 }
 
-// checkSource compares ZooKeeper with the copy, while that is written. The returned function waits for the result.
+// checkSource compares ZooKeeper with the copy in the background, while the copy is being written.
+// The returned function waits for the result.
 func (i *importer) checkSource(source *zookeeper.Reader, nodes *zookeeper.Copy) (result func() error) {
 	type outcome struct {
 		first          []zookeeper.Problem

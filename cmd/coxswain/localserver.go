@@ -8,7 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// The files of a package installation. Tests replace them.
+// Paths used by the OS package. Tests replace them.
 var packagedDataDir, packagedConfig = "/var/lib/coxswain", "/etc/coxswain.yaml"
 
 // localFlags returns the flags that select a server on this machine, followed by a command's own.
@@ -93,8 +93,9 @@ func configuredDataDir(c *cli.Context) (string, error) {
 	return o.texts["data-dir"], err
 }
 
-// orPackaged returns the packaged server's directory in place of a dir that does not exist, unless
-// --config selects the server. Its variable does not, since a shell may set that for all commands.
+// orPackaged returns the packaged server's directory if dir does not exist, unless the --config
+// flag selects the server. COXSWAIN_CONFIG does not count, since a shell may set it for all
+// commands.
 func orPackaged(c *cli.Context, dir string) string {
 	selected := c.String("config") != os.Getenv(variableOf("config"))
 	if !selected && !exists(dir) && exists(packagedDataDir) {

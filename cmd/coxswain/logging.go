@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// errorWait is how long logging an error waits until the line is written: a panic may follow, and queued lines would be lost.
+	// errorWait is how long logging an error waits for the line to be written. A panic may follow,
+	// which would lose queued lines.
 	errorWait = 100 * time.Millisecond
-	// exitFlushWait is how long the process waits at its end until the log is written.
+	// exitFlushWait is how long the process waits for the log to be written before exiting.
 	exitFlushWait = time.Second
 )
 
@@ -68,7 +69,8 @@ func levelOf(text string) (zerolog.Level, error) {
 	return level, nil
 }
 
-// newLogger returns a logger that writes to out. It does not wait until lines are written, except for a moment after errors.
+// newLogger returns a logger that writes to out asynchronously. After an error it waits up to
+// errorWait for the line to be written.
 func newLogger(level zerolog.Level, style logStyle, out *logQueue) zerolog.Logger {
 	out.setNotice(func(dropped int) []byte {
 		var line bytes.Buffer

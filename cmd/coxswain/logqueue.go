@@ -8,30 +8,30 @@ import (
 	"time"
 )
 
-// logQueueMax is how many bytes of the log are queued while its reader is slow: some 5,000 lines.
+// logQueueMax limits the bytes queued for a slow log reader. It holds about 5,000 lines.
 const logQueueMax = 1 << 20
 
-// logQueue writes the log from a goroutine of its own, so that the server never waits for a pager, a pipe or a log driver that reads it.
-// Lines that do not fit into the queue or cannot be written are dropped and counted. The count is logged as soon as lines can be written
-// again.
+// A logQueue writes the log from its own goroutine, so that the server never blocks on a pager,
+// pipe or log driver. Lines that do not fit in the queue or cannot be written are dropped and
+// counted. The count is logged as soon as writing succeeds again.
 type logQueue struct {
 	out  io.Writer
-	wake chan struct{} // has a token when there may be something to do
+	wake chan struct{} // signaled when there may be work
 	done chan struct{} // closed when the writing goroutine has ended
 
 	mu      sync.Mutex
 	lines   []queuedLine
-	bytes   int                      // of lines
-	dropped int                      // lines that came after those
-	closed  bool                     // nothing is accepted any more
+	bytes   int                      // total size of lines
+	dropped int                      // lines dropped since the writer last took the queue
+	closed  bool                     // no more lines are accepted
 	stalled bool                     // a flush has timed out, and nothing was written since
-	notice  func(dropped int) []byte // the line that reports dropped lines
+	notice  func(dropped int) []byte // formats the line that reports dropped lines
 }
 
-// queuedLine is a line, or a mark without text that a flush waits for.
+// A queuedLine is a log line, or a marker without text that a flush waits for.
 type queuedLine struct {
 	text    []byte
-	written chan struct{} // closed when a mark is reached; nil for a line
+	written chan struct{} // closed when the writer reaches the marker; nil for a line
 }
 
 func newLogQueue(out io.Writer) *logQueue {
@@ -76,7 +76,7 @@ func (q *logQueue) flush(timeout time.Duration) {
 	q.wait(mark, timeout)
 }
 
-// close writes the queued lines, or what it can until the timeout. Later lines are dropped.
+// close writes the queued lines, waiting at most timeout. Later lines are dropped.
 func (q *logQueue) close(timeout time.Duration) {
 	q.mu.Lock()
 	q.closed = true

@@ -1,9 +1,11 @@
-// Command coxswain is the server: coxswain serve starts one, coxswain members shows and changes the cluster it is in, coxswain backup
-// saves its data, coxswain restore makes a new cluster of them, and coxswain import copies the data of ZooKeeper.
-// coxswain zookeeper takes over from a running ZooKeeper.
+// Command coxswain is the server and its administration tool. "coxswain serve" starts a server,
+// "members" shows and changes its cluster, "backup" saves its data, and "restore" creates a new
+// cluster from a backup. "import" copies ZooKeeper's data, and "zookeeper" takes over from a
+// running ZooKeeper.
 //
-// coxswain help serve lists the flags, each of which is also an environment variable and a key of a configuration file.
-// Exit status: 0 after an orderly stop or when done, 1 for an error or if backups differ, 2 for wrong usage.
+// "coxswain help serve" lists the flags, each of which is also an environment variable and a
+// configuration file key. The exit status is 0 on success or after an orderly stop, 1 on an error
+// or if backups differ, and 2 on a usage error.
 package main
 
 import (
@@ -28,7 +30,7 @@ func main() {
 // usageError is a mistake in the command line, the environment or the configuration file.
 type usageError struct{ error }
 
-// run carries out a command line and returns the exit status. It prints errors to stderr.
+// run executes a command line and returns the exit status. It prints errors to stderr.
 func run(args []string, stderr *logQueue) int {
 	unsetEmptyVariables()
 	app := &cli.App{
@@ -57,7 +59,7 @@ func run(args []string, stderr *logQueue) int {
 	fmt.Fprintln(stderr, "coxswain:", strings.ReplaceAll(err.Error(), "\n", "\n          "))
 	var failed serveError
 	if errors.As(err, &failed) && failed.style == styleJSON {
-		zerolog.SetGlobalLevel(zerolog.ErrorLevel) // whatever --log-level says
+		zerolog.SetGlobalLevel(zerolog.ErrorLevel) // override --log-level
 		log := newLogger(zerolog.ErrorLevel, failed.style, stderr)
 		log.Error().Err(err).Msg("the server has failed")
 	}

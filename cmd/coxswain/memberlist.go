@@ -13,23 +13,25 @@ import (
 	"github.com/coxswain-io/coxswain/server"
 )
 
-// row is one server of the cluster.
+// A row describes one server in the member list.
 type row struct {
 	ID       uint64 `json:"id"`
 	RaftAddr string `json:"raft_addr"`
 	Role     string `json:"role"` // leader, voter, joining or observer
-	This     bool   `json:"this"` // the server that was asked
+	This     bool   `json:"this"` // the server that was queried
 
-	// What the server says about its release, see server.MemberLevel. Absent if it does not say it.
+	// The server's release and highest supported feature level, if it reports them; see
+	// server.MemberLevel.
 	Release string `json:"release,omitempty"`
 	Newest  uint64 `json:"newest_level,omitempty"`
 
-	// Whether the server answers, directly or through another, and when it was last heard if it does not; absent if that is not known.
+	// Answers reports whether the server responds, directly or through a peer. If it does not,
+	// SilentSince is when it was last heard from. Each is nil if unknown.
 	Answers     *bool      `json:"answers,omitempty"`
 	SilentSince *time.Time `json:"silent_since,omitempty"`
 }
 
-// state is the text for people.
+// state returns the text of the STATE column.
 func (r *row) state(now time.Time) string {
 	switch {
 	case r.Answers == nil:
@@ -42,7 +44,7 @@ func (r *row) state(now time.Time) string {
 	return fmt.Sprintf("does not answer since %s (%s)", r.SilentSince.UTC().Format(time.DateTime), health.Lasted(now.Sub(*r.SilentSince)))
 }
 
-// withHealth adds to rows who answers.
+// withHealth fills in each row's Answers and SilentSince from c.
 func withHealth(rows []row, c *health.Cluster) []row {
 	for i := range rows {
 		if at := slices.IndexFunc(c.Servers, func(s health.Server) bool { return s.ID == rows[i].ID }); at >= 0 {
@@ -58,7 +60,7 @@ func rows(status server.Status, levels []server.MemberLevel) []row {
 		for text, addr := range members {
 			id, err := strconv.ParseUint(text, 10, 64)
 			if err != nil || slices.ContainsFunc(all, func(r row) bool { return r.ID == id }) {
-				continue // a server may be listed as joining although it votes already
+				continue // a voter may still be listed as joining
 			}
 			r := row{ID: id, RaftAddr: addr, Role: role, This: id == status.Server}
 			if id == status.Leader && role == "voter" {

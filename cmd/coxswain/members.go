@@ -19,7 +19,7 @@ import (
 	"github.com/coxswain-io/coxswain/server"
 )
 
-// voteEvery is the time between two checks whether a new server votes.
+// voteEvery is the polling interval while waiting for a new server to become a voter or observer.
 const voteEvery = 200 * time.Millisecond
 
 func membersCommand(stderr *logQueue) *cli.Command {
@@ -104,7 +104,7 @@ func membersFlags() []cli.Flag {
 	)
 }
 
-// done prints what was done, or with --json the members.
+// done prints a success message or, with --json, the members.
 func (o *operator) done(status server.Status, format string, args ...any) error {
 	if o.json {
 		return printMembers(o.out, rows(status, nil), status.ClusterID, true)
@@ -121,10 +121,11 @@ func listMembers(_ *cli.Context, o *operator) error {
 	if status.Leader == 0 {
 		fmt.Fprintln(os.Stderr, "coxswain: this server has no leader; the list may be out of date")
 	}
-	levels, _ := o.levels() // a server of an older release does not know them, and the rest of the list is there without them
+	// Older releases do not report levels. The list is still useful without them.
+	levels, _ := o.levels()
 	all := rows(status, levels.Members)
 	var cluster health.Cluster
-	if err := o.request(http.MethodGet, "/cluster", nil, &cluster); err == nil { // the same
+	if err := o.request(http.MethodGet, "/cluster", nil, &cluster); err == nil { // also optional
 		all = withHealth(all, &cluster)
 	}
 	return printMembers(o.out, all, status.ClusterID, o.json)
@@ -168,7 +169,7 @@ func promoteObserver(c *cli.Context, o *operator) error {
 	return o.awaitVote(status, id)
 }
 
-// awaitVote waits until a member votes, and a majority knows that.
+// awaitVote waits until a member is a voter and a majority knows that.
 func (o *operator) awaitVote(status server.Status, id string) error {
 	again := time.NewTicker(voteEvery)
 	defer again.Stop()

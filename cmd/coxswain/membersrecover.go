@@ -105,12 +105,12 @@ func recoverOptions(c *cli.Context) (*options, error) {
 	return o, nil
 }
 
-// checkOwner refuses to work on the data directory of a stopped server as another user than its owner: files that root makes there keep the
-// server from starting.
+// checkOwner fails unless the current user owns the data directory. Files that another user, such
+// as root, creates there would keep the server from starting.
 func checkOwner(dir string) error {
 	stat, err := statOf(dir)
 	if err != nil || int(stat.Uid) == os.Geteuid() {
-		return nil // the command itself explains an error better
+		return nil // the caller reports a stat error with more context
 	}
 	name := "#" + strconv.Itoa(int(stat.Uid))
 	if owner, err := user.LookupId(name[1:]); err == nil {
@@ -119,7 +119,7 @@ func checkOwner(dir string) error {
 	return fmt.Errorf("data directory %s belongs to user %s, who runs the server: run this command as that user, with sudo -u '%s'", dir, name, name)
 }
 
-// describeSurvivor says what is there, and what would be lost.
+// describeSurvivor describes the surviving server's data and what a recovery would lose.
 func describeSurvivor(w io.Writer, dir string, s *server.Survivor) {
 	fmt.Fprintf(w, "%s has the data of server %d: %s at zxid %v.\n", dir, s.ID, nodesText(s.Nodes), s.Zxid)
 	fmt.Fprintf(w, "The log ends in term %d at entry %d", s.Term, s.Index)

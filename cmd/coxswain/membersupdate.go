@@ -18,7 +18,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
-// noServerError is why no server answers for a data directory.
+// A noServerError reports that no server is running on a data directory.
 type noServerError struct{ dir string }
 
 func (e noServerError) Error() string {
@@ -34,7 +34,8 @@ func idsAndAddresses(c *cli.Context) []string {
 	return all
 }
 
-// updateMembers gives servers their new addresses, through a running server or in the data directory of one that is stopped.
+// updateMembers changes servers' Raft addresses, through the running server or in the data
+// directory of a stopped one.
 func updateMembers(c *cli.Context, o *operator) error {
 	moved := map[uint64]string{}
 	for pair := range slices.Chunk(idsAndAddresses(c), 2) {
@@ -64,7 +65,7 @@ func updateMembers(c *cli.Context, o *operator) error {
 	return o.done(status, "the cluster expects %s: start it there", places(moved))
 }
 
-// updateStopped changes the data directory of a server that does not run.
+// updateStopped records the new addresses in a stopped server's data directory.
 func (o *operator) updateStopped(moved map[uint64]string) error {
 	if err := checkOwner(o.dir); err != nil {
 		return err
@@ -83,7 +84,7 @@ func (o *operator) updateStopped(moved map[uint64]string) error {
 		o.dir, places(moved))
 }
 
-// places writes "server 1 at a:7182, server 2 at b:7182".
+// places formats servers as "server 1 at a:7182, server 2 at b:7182".
 func places(servers map[uint64]string) string {
 	var list []string
 	for _, id := range slices.Sorted(maps.Keys(servers)) {

@@ -30,7 +30,7 @@ func limitHeap(limit uint64) {
 	debug.SetMemoryLimit(heap)
 }
 
-// memoryLimit parses how much memory the server may use; 0 is no limit.
+// memoryLimit parses --memory-limit. A result of 0 means no limit.
 func memoryLimit(text string) (uint64, error) {
 	switch text {
 	case "off":
@@ -40,7 +40,8 @@ func memoryLimit(text string) (uint64, error) {
 		if container == 0 {
 			return 0, nil
 		}
-		return max(container-container/10, overload.MemoryLimitMin), nil // the system needs some for files and sockets
+		// Leave a tenth for the page cache and sockets.
+		return max(container-container/10, overload.MemoryLimitMin), nil
 	}
 	limit, err := usertext.Size(text)
 	switch {
@@ -52,7 +53,8 @@ func memoryLimit(text string) (uint64, error) {
 	return limit, nil
 }
 
-// containerMemory returns how much memory the control groups of this process may have, 0 if that is not limited. root is the root directory.
+// containerMemory returns this process's cgroup memory limit, or 0 if there is none. root is the
+// file system's root directory.
 func containerMemory(root fs.FS) uint64 {
 	groups, err := fs.ReadFile(root, "proc/self/cgroup")
 	if err != nil {
@@ -60,7 +62,8 @@ func containerMemory(root fs.FS) uint64 {
 	}
 	const mounted = "sys/fs/cgroup"
 	limit := uint64(math.MaxUint64)
-	for line := range strings.Lines(string(groups)) { // ID:CONTROLLERS:PATH, in version 2 without controllers
+	// Each line is ID:CONTROLLERS:PATH. In cgroup v2, CONTROLLERS is empty.
+	for line := range strings.Lines(string(groups)) {
 		part := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(part) != 3 {
 			continue
@@ -73,7 +76,8 @@ func containerMemory(root fs.FS) uint64 {
 		default:
 			continue
 		}
-		// A group is bound by those around it. In a container the path may be that outside of it, and only the top is there.
+		// Ancestor cgroups limit the process too. In a container, the path may be the host's, in
+		// which case only the top-level directory exists.
 		for group := slashes.Join("/", part[2]); ; group = slashes.Dir(group) {
 			for _, file := range files {
 				text, err := fs.ReadFile(root, slashes.Join(top, group, file))
@@ -86,7 +90,7 @@ func containerMemory(root fs.FS) uint64 {
 			}
 		}
 	}
-	if limit >= 1<<62 { // how version 1 writes that there is none
+	if limit >= 1<<62 { // cgroup v1's value for no limit
 		return 0
 	}
 	return limit

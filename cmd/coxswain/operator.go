@@ -22,7 +22,7 @@ import (
 
 // operator is a client for the admin socket in a server's data directory.
 type operator struct {
-	ctx    context.Context // of the whole command
+	ctx    context.Context // context for the whole command
 	dir    string
 	socket string
 	http   http.Client

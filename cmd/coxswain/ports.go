@@ -56,7 +56,7 @@ func (o *options) adminUsesTLS() bool {
 // adminPorts holds the admin port and socket. Both respond while a first start waits for peers.
 type adminPorts struct {
 	dataDir      string
-	port, socket *admin.Listener // nil: none, or not yet
+	port, socket *admin.Listener // nil if disabled or not yet open
 	log          zerolog.Logger
 }
 
@@ -67,7 +67,7 @@ func (p *adminPorts) waiting(what string) {
 		p.port.Waiting(what)
 	}
 	if p.socket == nil {
-		_ = p.openSocket() // control tries again, and says why not
+		_ = p.openSocket() // control retries and reports the error
 	}
 	if p.socket != nil {
 		p.socket.Waiting(what)
@@ -116,12 +116,12 @@ func closeAdmin(l *admin.Listener, log zerolog.Logger) {
 
 // gateways holds the HTTP, DNS, etcd and console front ends.
 type gateways struct {
-	console  *gateway.Gateway   // for the pages of the admin port; nil: none
-	http     *gateway.Listener  // nil: none
-	dns      *nameserver.Server // nil: none
-	etcd     *port.Port         // nil: none
+	console  *gateway.Gateway   // backs the console on the admin port; nil if disabled
+	http     *gateway.Listener  // nil if disabled
+	dns      *nameserver.Server // nil if disabled
+	etcd     *port.Port         // nil if disabled
 	etcdAddr string
-	prober   *healthcheck.Prober // nil: none
+	prober   *healthcheck.Prober // nil without --check-networks
 	log      zerolog.Logger
 
 	consoleURL string // empty without a console
@@ -150,7 +150,8 @@ const httpConnectionsMax = 10_000
 // the port is disabled.
 func httpConnections(o *options) int {
 	var files unix.Rlimit
-	if o.httpAddr == "" || unix.Getrlimit(unix.RLIMIT_NOFILE, &files) != nil { // the server finds out what is wrong with that
+	// If Getrlimit fails, the server reports that when it starts.
+	if o.httpAddr == "" || unix.Getrlimit(unix.RLIMIT_NOFILE, &files) != nil {
 		return 0
 	}
 	return int(min(files.Cur/8, httpConnectionsMax))
@@ -184,7 +185,8 @@ func listenHTTP(o *options, address string) (*gateway.Listener, error) {
 	if o.ClientTLS.Cert == "" {
 		return gateway.Listen(address, httpConnections(o), nil)
 	}
-	credentials, err := tlsfiles.Load(o.ClientTLS, "HTTP port", zerolog.Nop()) // as for the admin port
+	// The client port logs reloads of these files.
+	credentials, err := tlsfiles.Load(o.ClientTLS, "HTTP port", zerolog.Nop())
 	if err != nil {
 		return nil, fmt.Errorf("HTTP port TLS files: %w", err)
 	}
@@ -218,7 +220,7 @@ func (g *gateways) writeMetrics(w io.Writer) {
 	}
 }
 
-// addTo adds the addresses of the ports to a line of the log.
+// addTo adds the ports' addresses to a log event.
 func (g *gateways) addTo(line *zerolog.Event) {
 	if g.http != nil {
 		line.Str("http", g.http.Addr())
@@ -234,7 +236,7 @@ func (g *gateways) addTo(line *zerolog.Event) {
 	}
 }
 
-// serveConsole serves the console at the admin port. On an address that other machines reach it needs TLS.
+// serveConsole serves the console on the admin port. A non-loopback address requires TLS.
 func (g *gateways) serveConsole(o *options, port *admin.Listener, s *server.Server) {
 	local := loopback(o.adminAddr)
 	if !local && !o.adminUsesTLS() {
@@ -272,7 +274,8 @@ func (g *gateways) close(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	var closing sync.WaitGroup // one port's slow client must not use up the time of the others
+	// Close in parallel, so that one slow client cannot delay other ports.
+	var closing sync.WaitGroup
 	defer closing.Wait()
 	if g.etcd != nil {
 		closing.Go(func() { g.etcd.Close(ctx) })

@@ -14,7 +14,7 @@ import (
 
 const (
 	progressEvery = 200 * time.Millisecond
-	// pieceMax is the most that a limited reader reads at once, so that the rate is even.
+	// pieceMax limits each read of a rate-limited reader, which keeps the rate even.
 	pieceMax = 32 << 10
 )
 
@@ -22,7 +22,7 @@ const (
 type meteredReader struct {
 	ctx      context.Context
 	r        io.Reader
-	rate     uint64 // bytes a second; 0: no limit
+	rate     uint64 // bytes per second; 0 means unlimited
 	progress *progress
 	begun    time.Time
 	read     int64
@@ -46,7 +46,7 @@ func (m *meteredReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// progress is a line on a terminal that is written anew. A nil progress shows nothing.
+// A progress is a status line that is redrawn in place on a terminal. A nil progress shows nothing.
 type progress struct {
 	terminal *os.File
 	expected int64
@@ -54,7 +54,7 @@ type progress struct {
 	shown    bool
 }
 
-// newProgress returns nil if f is no terminal.
+// newProgress returns a progress line on f, or nil if f is not a terminal.
 func newProgress(f *os.File) *progress {
 	if !isatty.IsTerminal(f.Fd()) {
 		return nil
@@ -62,7 +62,7 @@ func newProgress(f *os.File) *progress {
 	return &progress{terminal: f, next: time.Now().Add(progressEvery)}
 }
 
-// expect sets the size at which the work is about done.
+// expect sets the estimated total size.
 func (p *progress) expect(bytes int64) {
 	if p != nil {
 		p.expected = bytes
@@ -78,7 +78,7 @@ func (p *progress) show(bytes int64) {
 	})
 }
 
-// print shows a text, unless another was shown a moment ago.
+// print redraws the line, at most once per progressEvery.
 func (p *progress) print(text func() string) {
 	if p == nil || time.Now().Before(p.next) {
 		return

@@ -133,9 +133,10 @@ func restoreConfig(c *cli.Context, o *options) server.Config {
 	return config
 }
 
-// checkReplaced returns the zxid of the data that a restore replaces, or 0 with a warning if that is
-// unreadable. It refuses to put a cluster of one beside that data's running cluster. A larger one meets
-// its peers at the first start.
+// checkReplaced returns the zxid of the data that a restore replaces, or 0 with a warning if that
+// data is unreadable. It refuses to create a single-server cluster while the replaced data's
+// cluster is still running. A multi-server restore detects that later, when it first contacts its
+// peers.
 func checkReplaced(c *cli.Context, o *options, config server.Config) (znode.Zxid, error) {
 	dir := config.DataDir
 	old, err := server.OpenSurvivor(dir, zerolog.Nop())
@@ -159,8 +160,9 @@ func checkReplaced(c *cli.Context, o *options, config server.Config) (znode.Zxid
 	return old.Zxid, nil
 }
 
-// keepFences makes sure that the restored cluster continues above the one that it replaces. Several
-// servers must be restored to the same state, so they need the operator to choose one value.
+// keepFences ensures that the restored cluster's zxids, and so its fences, continue above those of
+// the replaced cluster. Several servers must be restored to the same state, so for them the
+// operator must choose the value.
 func keepFences(st *state.State, replaced znode.Zxid, config server.Config) error {
 	first := st.FirstZxid(time.Now().UnixMilli())
 	switch {

@@ -12,9 +12,10 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
 )
 
-// Only a first start reads members and join, so a configuration file keeps them long after the
-// membership has changed. A restore does not choose between the file and the replaced data: the file
-// may have been edited for it, and servers that lag or have lost their disk would choose differently.
+// The members and join settings are read only at the first start, so a configuration file may keep
+// them long after the membership has changed. A restore does not choose between the file and the
+// replaced data: the file may have been edited for the restore, and servers that lag or have lost
+// their disk would choose differently.
 
 var errRestoreJoins = errors.New("nothing was changed: this server's settings have join, so they do not list the cluster's members. " +
 	"Restore every server with the same --members 1=HOST:PORT,2=…")

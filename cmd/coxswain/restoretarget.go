@@ -15,17 +15,17 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
-// oldLogPrefix begins the names of the logs that members recover has replaced.
+// oldLogPrefix is the name prefix of the Raft logs that "members recover" has replaced.
 const oldLogPrefix = "raft.until-"
 
 // restoreTarget is the data directory of a restore.
 type restoreTarget struct {
 	path    string
-	hasData bool            // of a stopped server, even if damaged
-	owner   *syscall.Stat_t // of the directory; nil if it does not exist
+	hasData bool            // it holds a stopped server's data, possibly damaged
+	owner   *syscall.Stat_t // the directory's owner; nil if it does not exist
 
 	aside   string // where the previous data has been moved, if anywhere
-	renamed bool   // as a whole
+	renamed bool   // the whole directory was renamed
 }
 
 func inspectTarget(path string) (*restoreTarget, error) {
@@ -84,7 +84,8 @@ func mustStay(dir string) bool {
 	})
 }
 
-// moveDataBack undoes moveDataAside, if that has moved anything, and deletes what has taken its place.
+// moveDataBack deletes the restored files and undoes moveDataAside. It does nothing if nothing was
+// moved.
 func (t *restoreTarget) moveDataBack() error {
 	switch {
 	case t.aside == "":
@@ -106,7 +107,8 @@ func (t *restoreTarget) moveDataBack() error {
 	return os.Remove(t.aside)
 }
 
-// serverFiles excludes what else may be in a data directory, such as backups.
+// serverFiles returns the names of the server's own files in a data directory. It excludes other
+// files, such as backups.
 func serverFiles() []string {
 	return append(consensus.DataFiles(), kubernetes.RemovedName, peerTLSName)
 }
@@ -136,7 +138,7 @@ func (t *restoreTarget) giveToOwner() {
 }
 
 func (t *restoreTarget) chown(dir string) error {
-	root, err := os.OpenRoot(dir) // so that the owner's links cannot lead elsewhere
+	root, err := os.OpenRoot(dir) // keep symbolic links from escaping dir
 	if dir == "" || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

@@ -45,7 +45,7 @@ func sampleConfig() string {
 	return file.String()
 }
 
-// wrapped returns a text in lines of at most width bytes, if its words allow that.
+// wrapped splits text into lines of at most width bytes. It does not break longer words.
 func wrapped(text string, width int) (lines []string) {
 	line := ""
 	for _, word := range strings.Fields(text) {

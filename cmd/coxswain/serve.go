@@ -125,10 +125,12 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	defer signal.Stop(hangups)
 
 	config := o.Config
-	if err := consensus.CheckUnused(config.DataDir); err != nil { // or the first port that is in use would be the reason
+	// Check this first, or a second server would only report that a port is in use.
+	if err := consensus.CheckUnused(config.DataDir); err != nil {
 		return err
 	}
-	ports := adminPorts{dataDir: config.DataDir, log: log} // before the server, whose first start may wait long for the other members
+	// Open the admin ports before the server, whose first start may wait a long time for its peers.
+	ports := adminPorts{dataDir: config.DataDir, log: log}
 	defer ports.close()
 	var adminListens string
 	if o.adminAddr != "" {
@@ -202,7 +204,7 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	return serveUntil(s, ready, stop, hangups, current, adminListens, gateways)
 }
 
-// closeTraces sends the last traces, unless that takes long. A failure is logged.
+// closeTraces flushes the remaining spans, waiting up to a second. The exporter logs any failure.
 func closeTraces(traces *tracing.Exporter) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -309,7 +311,7 @@ func hurryOnSignal(log zerolog.Logger, signals <-chan os.Signal, stopped <-chan 
 	}
 }
 
-// notify sends notifications to systemd, if the server is its unit.
+// notify sends status lines to systemd, if the server runs as a systemd unit.
 func notify(log zerolog.Logger, lines ...string) {
 	if _, err := daemon.SdNotify(false, strings.Join(lines, "\n")+"\n"); err != nil {
 		log.Warn().Err(err).Msg("failed to notify systemd")

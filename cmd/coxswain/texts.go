@@ -19,7 +19,7 @@ func nodesText(n int64) string {
 	return fmt.Sprintf("%d nodes", n)
 }
 
-// sizeText is a number of bytes with the unit in which it is readable.
+// sizeText formats a byte count in decimal units, such as "1.5 MB".
 func sizeText(bytes int64) string {
 	if bytes < 1000 {
 		return fmt.Sprintf("%d bytes", bytes)
@@ -31,7 +31,7 @@ func sizeText(bytes int64) string {
 	return fmt.Sprintf("%.3g %s", value, [...]string{"kB", "MB", "GB", "TB"}[unit])
 }
 
-// evenMembers warns about a cluster whose number of servers is even.
+// evenMembers returns the warning for a cluster with an even number of members.
 func evenMembers(n int) string {
 	return fmt.Sprintf("the cluster has %d members and tolerates the loss of %d, the same as with %d; use an odd number of servers", n, (n-1)/2, n-1)
 }

@@ -9,22 +9,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timerSlack is how much later than requested the kernel may wake a sleeping thread of the server. The default is 50 µs. One thread of Go's
-// runtime sleeps for 20 µs, again and again, as long as system calls take longer than that, and every fsync does: with the default those
-// wake-ups are a sixth of the CPU time of a server that writes. The server's own times are milliseconds.
+// timerSlack is how much later than requested the kernel may wake a sleeping thread. The default is
+// 50 µs. The Go runtime's monitor thread sleeps for 20 µs in a loop while system calls take longer
+// than that, as every fsync does. With the default slack, those wake-ups cost a sixth of a writing
+// server's CPU time. The server's own timers need only millisecond precision.
 const timerSlack = 500 * time.Microsecond
 
-// raiseTimerSlack gives every thread of the process the timer slack. The runtime's own threads exist when main begins, and a thread may
-// not change that of another without privileges. But all inherit that of the thread which executes the program. So the program is
-// executed again, once, in the same process. If that fails, the server runs with the default.
+// raiseTimerSlack sets the timer slack of every thread in the process. The runtime's threads
+// already exist when main starts, and changing another thread's slack requires privileges. However,
+// all threads inherit the slack of the thread that calls exec, so raiseTimerSlack re-executes the
+// program once. If that fails, the server runs with the default.
 func raiseTimerSlack() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if slack() >= timerSlack {
-		return // executed again already, or started with it
+		return // already re-executed, or inherited from the parent
 	}
 	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0); err != nil || slack() != timerSlack {
-		return // a real-time thread has none
+		return // real-time threads have no timer slack
 	}
 	if path, err := os.Executable(); err == nil {
 		_ = syscall.Exec(path, os.Args, os.Environ()) //nolint:gosec // this program again; returns only if it fails

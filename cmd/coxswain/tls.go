@@ -16,13 +16,13 @@ import (
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 )
 
-// How long certificates are valid.
+// Certificate lifetimes.
 const (
 	authorityLifetime   = 10 * 365 * 24 * time.Hour
 	certificateLifetime = 365 * 24 * time.Hour
 )
 
-// clientsCA and raftCA are the names of the authorities' files, without .pem and .key.
+// clientsCA and raftCA are the base names of the CAs' .pem and .key files.
 const (
 	clientsCA = "ca"
 	raftCA    = "raft-ca"
@@ -69,7 +69,7 @@ type serverHosts struct {
 	hosts []string
 }
 
-// parseServerHosts parses the values of --server, which the library has split at their commas.
+// parseServerHosts parses the --server values, which package cli has already split at commas.
 func parseServerHosts(parts []string) ([]serverHosts, error) {
 	var all []serverHosts
 	known := map[uint64]bool{}

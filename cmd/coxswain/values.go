@@ -176,7 +176,8 @@ const dataDirDefault = "./coxswain-data"
 // dataDir parses a data directory path. Empty means the default, as in [server.Start].
 func dataDir(text string) (string, error) { return path(cmp.Or(text, dataDirDefault)) }
 
-// path rejects what a shell would have expanded, so that no directory named ~ is created.
+// path rejects a nonexistent path that starts with ~, $ or a quote, which a shell would have
+// expanded. Otherwise the server could create a directory named ~.
 func path(text string) (string, error) {
 	if !strings.HasPrefix(text, "~") && !strings.HasPrefix(text, `"`) && !strings.HasPrefix(text, "'") && !strings.HasPrefix(text, "$") {
 		return text, nil

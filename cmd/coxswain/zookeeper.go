@@ -182,7 +182,8 @@ func retireMember(c *cli.Context, o *takeover.Operator) error {
 
 func handBack(c *cli.Context, o *takeover.Operator) error {
 	options := takeover.HandBackOptions{DryRun: c.Bool("dry-run"), AllowUnprotected: c.Bool("allow-unprotected"), Yes: c.Bool("yes")}
-	// Reading from the terminal would suspend a background job, and nobody sees redirected output.
+	// Prompt only in the foreground and on a terminal. Reading would suspend a background job, and
+	// the user would not see a redirected prompt.
 	foreground, err := unix.IoctlGetInt(int(os.Stdin.Fd()), unix.TIOCGPGRP)
 	if err == nil && foreground == unix.Getpgrp() && isatty.IsTerminal(os.Stderr.Fd()) {
 		options.Confirm = func(question string) bool {

@@ -66,7 +66,8 @@ func printEquivalent(c *cli.Context) error {
 	return err
 }
 
-// tagOf has a text quoted only if it would otherwise be read as null.
+// tagOf returns the YAML tag for text: "!!str" if it would otherwise be read as null, and else
+// none.
 func tagOf(text string) string {
 	if text == "" || text == "~" || strings.EqualFold(text, "null") {
 		return "!!str"
@@ -136,7 +137,8 @@ func (e *equivalent) add(texts map[string]string, dir string) {
 	}
 }
 
-// detach copies ZooKeeper's credentials to dir. Without one, it notes what still depends on them.
+// detach copies ZooKeeper's credentials to dir. If dir is empty, it only notes what still depends
+// on them.
 func (e *equivalent) detach(dir string) (err error) {
 	if dir == "" {
 		if len(e.shared) > 0 {
