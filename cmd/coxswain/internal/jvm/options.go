@@ -48,7 +48,8 @@ func (p *Process) parse(args, environ []string) error {
 func (p *Process) launch(args []string) (options []string, _ error) {
 	for i, expandedTo := 0, 0; i < len(args); i++ {
 		switch arg := args[i]; {
-		case strings.HasPrefix(arg, "@") && !strings.HasPrefix(arg, "@@") && i >= expandedTo: // files do not nest
+		case strings.HasPrefix(arg, "@") && !strings.HasPrefix(arg, "@@") && i >= expandedTo:
+			// @files do not nest.
 			content, err := p.readOptions(arg[1:], true)
 			if err != nil {
 				return nil, err

@@ -16,7 +16,7 @@ type Process struct {
 	Properties map[string]string // the -D options from all sources
 	Main       string            // class, JAR file or module
 	Args       []string          // for Main
-	Files      []string          // the argument files, which may have changed since
+	Files      []string          // argument files, which may have changed since the start
 
 	proc    string // its directory in /proc
 	started time.Time
