@@ -36,7 +36,8 @@ func (p *Pod) DelayStop(ctx context.Context, s Server, signals <-chan os.Signal)
 }
 
 // apiPatience is how long a stopping server retries an unavailable API server before it assumes an
-// ordinary restart, and how long a surplus one retries a refusal before it assumes an uninstallation.
+// ordinary restart. It is also how long a surplus server retries after a 401 or 403 before it
+// assumes that the release was uninstalled.
 const apiPatience = 15 * time.Second
 
 func (p *Pod) awaitDeparture(ctx context.Context, s Server, signals <-chan os.Signal) {

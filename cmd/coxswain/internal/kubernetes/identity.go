@@ -80,7 +80,8 @@ func (p *Pod) moveRemovedData(dir string) (moved bool, _ error) {
 }
 
 // unusedID waits for a ready server and returns an ID that its cluster has never used. If
-// mayBootstrap is set and no other pod runs a server, it returns 0. With sole, none may even exist.
+// mayBootstrap is set and no other pod runs a server, it returns 0. If sole is also set, it returns
+// 0 only if no other pod exists.
 func (p *Pod) unusedID(ctx context.Context, mayBootstrap, sole bool) (uint64, error) {
 	progress := changeLog{log: p.set.log}
 	for {
@@ -92,7 +93,8 @@ func (p *Pod) unusedID(ctx context.Context, mayBootstrap, sole bool) (uint64, er
 			}
 			queries.Go(func() {
 				if err := p.set.admin(ctx, n, "/status", &statuses[n]); err != nil {
-					p.set.log.Debug().Err(err).Msg("no status from another pod") // most do not exist
+					// Most of these pods do not exist.
+					p.set.log.Debug().Err(err).Msg("no status from another pod")
 				}
 			})
 		}

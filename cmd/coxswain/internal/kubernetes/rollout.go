@@ -150,7 +150,7 @@ func nextReplacement(replicas int, revision string, pods map[int]podState, all m
 func brokenPod(outdated []int, revision string, pods map[int]podState, all members) int {
 	serving := slices.ContainsFunc(slices.Collect(maps.Values(pods)), func(p podState) bool { return p.ready })
 	for _, pod := range pods {
-		// The new revision may be the bad one, and the outdated pod about to recover.
+		// The new revision may be the bad one, and the outdated pod may be about to recover.
 		if pod.revision == revision && (!pod.running || serving && !pod.ready) {
 			return 0
 		}

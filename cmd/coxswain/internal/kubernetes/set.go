@@ -17,7 +17,7 @@ import (
 const (
 	// replicasMax is the highest ordinal for which the chart provides settings and permissions.
 	replicasMax = 7
-	// pollEvery is the pause between two looks at the StatefulSet or the cluster.
+	// pollEvery is the interval for polling the StatefulSet or the cluster.
 	pollEvery = 2 * time.Second
 )
 
