@@ -2,8 +2,8 @@ package preflight
 
 import "golang.org/x/sys/unix"
 
-// Clock checks that the clock of the machine is set by a time server. Sessions, locks and elections do not depend on it. Certificates and
-// the times in logs, nodes and backups do.
+// Clock checks that the system clock is synchronized. Sessions, locks and elections do not depend
+// on it, but certificates and the timestamps in logs, nodes and backups do.
 func Clock() Finding {
 	var state unix.Timex
 	result, err := unix.Adjtimex(&state)

@@ -11,16 +11,18 @@ import (
 )
 
 const (
-	// syncs and syncsFor bound the measurement of a disk.
+	// The disk measurement stops after syncs fsyncs or after syncsFor, whichever comes first.
 	syncs    = 100
 	syncsFor = time.Second
-	// syncSlow is a median above which clients notice the disk in each write. An SSD takes less than a millisecond, a hard disk 10.
+	// syncSlow is the median fsync time above which clients notice the disk in write latency. An
+	// SSD takes under 1 ms, and a hard disk about 10 ms.
 	syncSlow = 5 * time.Millisecond
-	// recordBytes is the size of what is synced, that of a small write in the log.
+	// recordBytes is the size of each synced write, which matches a small log write.
 	recordBytes = 4096
 )
 
-// Existing returns dir, or the directory above it that exists: before the first start there may be no data directory.
+// Existing returns dir or its nearest existing ancestor. The data directory may not exist before
+// the first start.
 func Existing(dir string) string {
 	for {
 		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
@@ -30,7 +32,7 @@ func Existing(dir string) string {
 	}
 }
 
-// Directory checks that data can be written to dir, or that it can be created, and how long the disk takes to sync it.
+// Directory checks that dir is writable or can be created, and measures its disk's fsync latency.
 func Directory(dir string) []Finding {
 	at := Existing(dir)
 	if info, err := os.Stat(at); err != nil {

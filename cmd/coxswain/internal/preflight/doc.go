@@ -1,3 +1,4 @@
-// Package preflight looks at what a server needs of its machine: disk, ports, other members, certificates, clock. Each function returns findings,
-// which say what to mend. Nothing is changed, but for a file that is written to measure the disk, and removed again.
+// Package preflight checks that a machine can run a server: its disk, ports, peers, certificates
+// and clock. Each check returns findings that say what to fix. The checks change nothing, except
+// for a temporary file used to measure the disk.
 package preflight

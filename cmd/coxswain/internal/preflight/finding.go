@@ -2,18 +2,18 @@ package preflight
 
 import "fmt"
 
-// Result is how bad a finding is.
+// Result is the severity of a finding.
 type Result string
 
-// A server with a problem does not start, not for long, or does not do all that its settings say. With a warning it runs, and something should
-// be mended.
+// With a Problem, the server does not start, soon fails, or lacks a configured feature. With a
+// Warning it runs, but something should be fixed.
 const (
 	OK      Result = "ok"
 	Warning Result = "warning"
 	Problem Result = "problem"
 )
 
-// Finding is what a check has found.
+// A Finding is the outcome of one check.
 type Finding struct {
 	Subject string `json:"subject"`
 	Result  Result `json:"result"`

@@ -16,7 +16,7 @@ import (
 // dialTimeout is how long another member may take to accept a connection.
 const dialTimeout = 2 * time.Second
 
-// Port checks that a server can listen on an address, which is that of a flag.
+// Port checks that a server can listen on addr, the value of the named flag.
 func Port(ctx context.Context, flag, addr string) Finding {
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
 	switch {
@@ -33,7 +33,8 @@ func Port(ctx context.Context, flag, addr string) Finding {
 	return New(flag, OK, "%s is free", addr)
 }
 
-// Members connects to the raft addresses of the other servers. Before the first start of a cluster they need not answer.
+// Members dials the other servers' Raft addresses. A failure is only a warning, because they may
+// not be running before the cluster's first start.
 func Members(ctx context.Context, members map[uint64]string, self uint64) []Finding {
 	ids := slices.Sorted(maps.Keys(members))
 	ids = slices.DeleteFunc(ids, func(id uint64) bool { return id == self })
