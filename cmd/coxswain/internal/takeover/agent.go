@@ -76,13 +76,14 @@ func (a *Agent) Listen(network, addr string) (net.Listener, error) {
 	return net.Listen(network, addr)
 }
 
-// Begin waits until s is ready and reserves its cluster for the take-over, unless that is done.
+// Begin waits until s is ready and reserves its cluster for the take-over, unless it is already
+// reserved.
 func (a *Agent) Begin(ctx context.Context, s *server.Server) error {
 	if err := s.Ready(ctx); err != nil {
 		return err
 	}
 	for {
-		used := s.Status().Zxid != 0 // before the phase, because a copy also raises the zxid
+		used := s.Status().Zxid != 0 // read before the phase, because a copy also raises the zxid
 		st := s.Migration()
 		switch {
 		case st.Phase == migration.None && used:
@@ -119,7 +120,8 @@ func checkConfig(local *zoocfg.Server, st *migration.State) error {
 	return nil
 }
 
-// state returns phase None while the server may still be replaying earlier phases.
+// state returns the migration state, or the zero state while the server may still be replaying
+// earlier phases.
 func (a *Agent) state(s *server.Server) migration.State {
 	if begun, st := a.begun.Load(), s.Migration(); begun || st.Phase.Final() {
 		return st
@@ -198,8 +200,8 @@ func (a *Agent) checkPortsTaken() error {
 	return nil
 }
 
-// checkLogin keeps a member from being verified, and so any from being retired, unless it and the
-// server agree on whether clients must log in.
+// checkLogin fails unless the member and the server agree on whether clients must log in. That
+// keeps the member from being verified, and so keeps any member from being retired.
 func (a *Agent) checkLogin(ctx context.Context) error {
 	marker, err := a.prober.mark(ctx)
 	if err != nil {
@@ -232,7 +234,7 @@ func (a *Agent) observe(ctx context.Context, st *migration.State, retired bool) 
 	a.probedAt = time.Now()
 	observed := conditionOf(a.prober.word(ctx, "srvr"))
 	if observed == migration.Idle && (a.local.ReadOnlyMode || a.config.ZooKeeper.ReadOnly) {
-		observed = migration.Unknown // it starts serving reads after a delay
+		observed = migration.Unknown // a read-only member starts serving reads after a delay
 	}
 	return &observed
 }

@@ -27,8 +27,8 @@ type Audit struct {
 	Ignored []string
 }
 
-// Unsettled returns what ZooKeeper's configuration leaves in doubt or makes coxswain lose, apart
-// from what the operator has accepted.
+// Unsettled returns the ZooKeeper options that cannot be verified or would be lost, except those
+// that the operator has accepted.
 func (a *Audit) Unsettled(running *zoocfg.Running) (problems []string) {
 	for _, doubt := range running.Doubts {
 		if !a.Trust {
@@ -65,8 +65,8 @@ func checkLogin(marker zookeeper.Marker, local *zoocfg.Server, required []string
 	return nil
 }
 
-// checkSchemes returns the nodes whose ACLs name identities that no client of the server can prove.
-// That is only a warning if ZooKeeper is known to be no different.
+// checkSchemes reports the nodes whose ACLs use a scheme that the server is not configured to
+// authenticate. That is only a warning if ZooKeeper is known to lack the same configuration.
 func checkSchemes(files *source, running *zoocfg.Running, settings *zoocfg.Settings) (problems, warnings []string) {
 	for _, need := range []struct{ scheme, setting string }{{access.SASL, "zookeeper-jaas-file"}, {access.X509, "zookeeper-tls-client-ca"}} {
 		if settings.Get(need.setting) != "" {

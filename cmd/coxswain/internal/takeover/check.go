@@ -29,11 +29,11 @@ const (
 	pausePerSession = time.Millisecond
 	reconnectDelay  = 2 * time.Second // the longest that Java's client sleeps between attempts
 
-	handBackBase    = 5 * time.Second // for starting the JVMs and an election
+	handBackBase    = 5 * time.Second // time to start the JVMs and elect a leader
 	handBackPerNode = 80 * time.Microsecond
 	handBackPerMiB  = 20 * time.Millisecond
 
-	nodeMemoryBytes = 250 // in a server, besides path and data
+	nodeMemoryBytes = 250 // memory per node in a server, besides its path and data
 )
 
 func handBackPause(nodes, dataBytes int64) time.Duration {

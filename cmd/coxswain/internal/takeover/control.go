@@ -25,7 +25,7 @@ type view struct {
 	Local      zoocfg.Server // with absolute paths
 	MyID       string        // the file's content, or why it is unreadable
 	HoldsPorts bool
-	Servers    int              // in the cluster
+	Servers    int              // number of servers in the cluster
 	Settings   *zoocfg.Settings // nil from earlier releases, which also lack the srvr request
 }
 

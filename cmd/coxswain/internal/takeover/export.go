@@ -28,8 +28,8 @@ func exported(st *state.State) iter.Seq[*znode.Node] {
 	}
 }
 
-// writeSnapshot includes the sessions that cannot be resumed, so that their locks are not released
-// before their clients stop relying on them.
+// writeSnapshot writes st as a ZooKeeper snapshot. It includes even the sessions that cannot be
+// resumed, so that their locks are not released before their clients stop relying on them.
 func writeSnapshot(w io.Writer, st *state.State) error {
 	timeouts := map[uint64]int32{}
 	st.Sessions().Each(0, func(s session.Info) bool {
@@ -46,7 +46,7 @@ func writeSnapshot(w io.Writer, st *state.State) error {
 	})
 }
 
-// convert reuses the memory of out.
+// convert stores r in out as a ZooKeeper node, reusing out's memory.
 func convert(r znode.Record, out *datadir.Node) {
 	*out = datadir.Node{
 		Path: r.Path, Data: r.Data, ACL: out.ACL[:0], Czxid: r.Czxid, Mzxid: r.Mzxid, Pzxid: r.Pzxid, CtimeMS: r.CtimeMS, MtimeMS: r.MtimeMS,
@@ -98,7 +98,7 @@ type losses struct {
 	pause                                     time.Duration
 	settings, unprotected, userACLs, standbys tally
 	overflowing, ttl, passwords, shortTimeout tally
-	sessions                                  []string // a line for each one that may not survive
+	sessions                                  []string // one line per session that may not survive
 	waiters                                   tally    // the lock requests of sessions that their clients may give up
 }
 
@@ -128,7 +128,7 @@ func lossesOf(st *state.State, local *zoocfg.Server) *losses {
 	return l
 }
 
-// addSessions records those that may not survive, and returns the ones that ZooKeeper will keep
+// addSessions records the sessions that may not survive. It returns those that ZooKeeper will keep
 // although their clients may have given up.
 func (l *losses) addSessions(st *state.State) (short map[session.ID]bool) {
 	short = map[session.ID]bool{}

@@ -97,7 +97,7 @@ func checkMyIDWritable(dataDir string) error {
 	return checkWritable(dataDir)
 }
 
-// hasSnapshot is false for a directory that cannot be read.
+// hasSnapshot reports whether dir is readable and contains a snapshot.
 func hasSnapshot(dir string) bool {
 	found, err := fs.Glob(os.DirFS(dir), "snapshot.*")
 	return err == nil && len(found) > 0

@@ -21,8 +21,8 @@ import (
 const (
 	// partBytesMax is the size at which a part of the copy is sent. The last node may exceed it.
 	partBytesMax = 1 << 20
-	// readTriesMax is the number of consecutive failures to read the files at which follow exits.
-	// Snapshots, purges and elections cause single ones.
+	// readTriesMax is the number of consecutive read failures after which follow exits. Snapshots,
+	// purges and elections cause isolated failures.
 	readTriesMax = 10
 )
 
@@ -33,9 +33,9 @@ type follower struct {
 
 	source   *source // nil until loaded, and after a read error
 	failures int     // consecutive read errors
-	id       uint64  // of its latest Follow command, or 0
+	id       uint64  // ID of this command's latest migration.Follow, or 0
 	synced   bool    // the cluster contains everything in source
-	verified bool    // and a comparison has confirmed it
+	verified bool    // a comparison has confirmed synced
 	sentAt   time.Time
 }
 
@@ -60,8 +60,8 @@ func (o *Operator) Follow(ctx context.Context, ignoreDigest bool) error {
 	return errors.Join(err, o.withView(ctx, func(v *view) error { return f.disarm(ctx, v) }))
 }
 
-// disarm tells the operator not to stop the source. Once it has stopped, disarming would only rule
-// out another attempt.
+// disarm disarms the take-over and tells the operator not to stop the source. It does nothing once
+// the source has stopped, when disarming would only rule out another attempt.
 func (f *follower) disarm(ctx context.Context, v *view) error {
 	if !v.Phase.BeforeSwitch() || v.Follower != f.id || v.Member(v.Source).Gone() {
 		return nil
@@ -78,7 +78,8 @@ func (f *follower) advance(ctx context.Context, v *view, op migration.Op) error 
 	return f.commit(ctx, v, migration.Command{Op: op, Follower: f.id})
 }
 
-// step makes every observation after v was read, as the protocol requires.
+// step advances the take-over. It observes ZooKeeper only after v was read, as the protocol
+// requires.
 func (f *follower) step(ctx context.Context, v *view) error {
 	if f.id != 0 && v.Follower != f.id {
 		return migration.ErrReplaced
@@ -103,7 +104,7 @@ func (f *follower) step(ctx context.Context, v *view) error {
 	return nil
 }
 
-// resync becomes the follower and sends whatever the cluster lacks.
+// resync registers this command as the follower and sends whatever the cluster lacks.
 func (f *follower) resync(ctx context.Context, v *view) error {
 	if err := f.checkConfig(v); err != nil {
 		return err
@@ -144,7 +145,7 @@ func (f *follower) resync(ctx context.Context, v *view) error {
 				return err
 			}
 		}
-		if srvr, _ := f.srvr(ctx); field(srvr, "Mode:") == "follower" { // only advice
+		if srvr, _ := f.srvr(ctx); field(srvr, "Mode:") == "follower" { // only used for advice
 			f.say("This member is not the leader, which can add %v to the pause. To avoid that, run follow beside the leader instead", f.Local.Tick/2)
 		}
 	}
@@ -183,7 +184,8 @@ func (f *follower) catchUp(ctx context.Context, v *view, stopped bool) ([]uint64
 	if err != nil {
 		return nil, f.readFailed(v, err)
 	}
-	if stopped || !v.Member(v.Source).Gone() { // a lenient read does not show that the final one will succeed
+	// A lenient read does not prove that the final one will succeed.
+	if stopped || !v.Member(v.Source).Gone() {
 		f.failures = 0
 	}
 	if f.source.Zxid() == v.Zxid && began.Sub(f.sentAt) < routineEvery {

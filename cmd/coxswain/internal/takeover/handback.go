@@ -32,7 +32,7 @@ type handBack struct {
 	previewed  bool
 	heartbeats map[uint64]heartbeat
 	beatAt     time.Time
-	freeze     uint64 // the State.Freezes that it takes part in; 0 until it has read the state
+	freeze     uint64 // the State.Freezes value of this hand-back; 0 until the state is read
 	frozenAt   time.Time
 }
 
@@ -96,7 +96,7 @@ func (h *handBack) blockers(v *view, st *state.State, l *losses) error {
 	return errors.Join(err, l.blockers(h.AllowUnprotected), files.check(st.Tree().Footprint()))
 }
 
-// preview reports what cannot go back, while the cluster still serves.
+// preview reports what the hand-back would lose, while the cluster is still serving.
 func (h *handBack) preview(ctx context.Context, v *view) error {
 	st, err := h.load(ctx)
 	if err != nil {
@@ -163,7 +163,8 @@ func (h *handBack) gather(ctx context.Context, v *view) error {
 	return h.commit(ctx, v, migration.Command{Op: migration.Ready, Member: h.Local.ID, Number: v.Member(h.Local.ID).Ready + 1})
 }
 
-// release stages the local snapshot, and commits to the hand-back once all members have.
+// release stages the local snapshot, and commits to the hand-back once all members have staged
+// theirs.
 func (h *handBack) release(ctx context.Context, v *view) error {
 	if h.frozenAt.IsZero() {
 		h.frozenAt = time.Now()
@@ -187,7 +188,8 @@ func (h *handBack) release(ctx context.Context, v *view) error {
 	return h.commit(ctx, v, migration.Command{Op: migration.Release})
 }
 
-// stage writes the snapshot. If that is impossible, it ends the pause.
+// stage writes the snapshot. If that fails, it aborts the hand-back, so that the cluster resumes
+// serving.
 func (h *handBack) stage(ctx context.Context, v *view) error {
 	h.say("The cluster is frozen. Writing the snapshot")
 	st, err := h.load(ctx)
@@ -218,7 +220,8 @@ func (h *handBack) install(ctx context.Context, v *view) error {
 		return err
 	case !begun && (myid.RetiredBy == 0 || !v.HoldsPorts):
 		return errors.New("this member is not retired and stopped, so its files were not replaced; start it only after the others have a quorum")
-	case !begun && (!v.Member(h.Local.ID).Staged || !hasSnapshot(files.dir())): // it was declared dead
+	case !begun && (!v.Member(h.Local.ID).Staged || !hasSnapshot(files.dir())):
+		// This member was declared dead.
 		if err := h.stage(ctx, v); err != nil {
 			return err
 		}

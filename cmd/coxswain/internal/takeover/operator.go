@@ -31,7 +31,7 @@ type Operator struct {
 	printed string
 }
 
-// unavailable is a failure to reach the cluster, which long-running commands outlast.
+// unavailable is a failure to reach the cluster. Long-running commands retry after it.
 type unavailable struct{ error }
 
 func transient(err error) bool {
@@ -88,7 +88,7 @@ func (o *Operator) view(ctx context.Context) (*view, error) {
 	return v, nil
 }
 
-// Settings returns those of the local server.
+// Settings returns the local server's settings.
 func (o *Operator) Settings(ctx context.Context) (*zoocfg.Settings, error) {
 	v, err := o.view(ctx)
 	if err != nil {
@@ -135,8 +135,8 @@ func (o *Operator) withView(ctx context.Context, f func(*view) error) error {
 	}
 }
 
-// repeat calls step with the current state until it is done. Once it has reached the server, it
-// outlasts restarts and elections.
+// repeat calls step with the current state until step reports done. After it has reached the server
+// once, it retries through restarts and elections.
 func (o *Operator) repeat(ctx context.Context, step func(*view) (done bool, err error)) error {
 	for reached := false; ; {
 		done, interval := false, routineEvery
@@ -158,7 +158,8 @@ func (o *Operator) repeat(ctx context.Context, step func(*view) (done bool, err 
 	}
 }
 
-// unreachable returns a test for members whose server does not respond, or has never reported.
+// unreachable returns a predicate that matches members whose server does not respond, or has never
+// reported.
 func (o *Operator) unreachable(ctx context.Context) (func(migration.Member) bool, error) {
 	var cluster health.Cluster
 	err := o.request(ctx, "/cluster", nil, into(&cluster))

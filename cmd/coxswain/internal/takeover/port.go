@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// port is a listener on an address that it takes turns with ZooKeeper to bind.
+// A port is a listener that can release its address to ZooKeeper and bind it again.
 type port struct {
 	addr *net.TCPAddr
 

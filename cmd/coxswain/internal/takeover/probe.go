@@ -50,7 +50,7 @@ func newProber(local *zoocfg.Server, keys tlsfiles.Files) (*prober, error) {
 	if p.tls, err = credentials.ClientConfig(p.addr); err != nil {
 		return nil, err
 	}
-	// A listen address is no host name, so pin the certificate instead.
+	// The listen address is not a name in the certificate, so pin the certificate instead.
 	p.tls.MinVersion, p.tls.InsecureSkipVerify = tls.VersionTLS12, true
 	p.tls.VerifyConnection = func(s tls.ConnectionState) error {
 		if !bytes.Equal(s.PeerCertificates[0].Raw, p.tls.Certificates[0].Certificate[0]) {
@@ -61,8 +61,9 @@ func newProber(local *zoocfg.Server, keys tlsfiles.Files) (*prober, error) {
 	return p, nil
 }
 
-// dial does not wait a second for TCP to retransmit: during the switch, reconnecting clients
-// overflow ZooKeeper's listen backlog. ctx must have a deadline.
+// dial connects to the member, redialing every redialEvery instead of waiting a second for TCP to
+// retransmit. During the switch, reconnecting clients overflow ZooKeeper's listen backlog. ctx must
+// have a deadline.
 func (p *prober) dial(ctx context.Context) (net.Conn, error) {
 	addr, err := net.ResolveTCPAddr("tcp", p.addr)
 	if err != nil {
@@ -107,7 +108,8 @@ func (p *prober) mark(ctx context.Context) (zookeeper.Marker, error) {
 	return zookeeper.Mark(socket)
 }
 
-// connectStringAdvice says who depends on the member that sent a response to srvr.
+// connectStringAdvice returns a warning about the clients connected to the member, given its
+// response to srvr.
 func connectStringAdvice(srvr string) string {
 	connections, _ := strconv.Atoi(field(srvr, "Connections:")) // including the probe
 	return fmt.Sprintf("clients connected to this member: %d; any whose connect string lists no other member loses its session if this one stops before the switch",

@@ -13,7 +13,7 @@ import (
 const (
 	// lagMax is the longest time between two complete copies that counts as keeping up.
 	lagMax = 2 * time.Second
-	// followerWait is how long retire waits for evidence of that.
+	// followerWait is how long retire waits for evidence that follow is keeping up.
 	followerWait = 30 * time.Second
 )
 
@@ -68,7 +68,7 @@ func (o *Operator) checkClients(ctx context.Context, v *view) error {
 	if err := o.audit(v, nil); err != nil || o.Local.ID == v.Source {
 		return err
 	}
-	srvr, _ := o.srvr(ctx) // only advice
+	srvr, _ := o.srvr(ctx) // only used for advice
 	if field(srvr, "Mode:") == "leader" {
 		o.say("Warning: this member is the leader, so stopping it causes an election")
 	}

@@ -30,8 +30,8 @@ type source struct {
 
 var errElection = errors.New("ZooKeeper held an election")
 
-// readEpoch combines two files: a member writes the first before a new leader can truncate its log,
-// and the second afterwards.
+// readEpoch returns a value that combines acceptedEpoch and currentEpoch. A member writes the first
+// before a new leader can truncate its log, and the second afterwards.
 func readEpoch(local *zoocfg.Server) (epoch uint64, _ error) {
 	if local.Standalone {
 		return 0, nil

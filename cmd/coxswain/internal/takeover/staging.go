@@ -46,7 +46,8 @@ func lockDataDir(local *zoocfg.Server) (io.Closer, error) {
 	return dir, nil
 }
 
-// check fails if installing would, since that comes after the point of no return.
+// check detects conditions that would make install fail, because install runs after the point of no
+// return.
 func (s staging) check(bytes int64) error {
 	for _, parent := range []string{s.local.DataDir, s.local.LogDir} {
 		var outer, inner syscall.Stat_t
@@ -76,7 +77,7 @@ func (s staging) checkNotBegun() error {
 	return nil
 }
 
-// write stages a snapshot of st, replacing that of an aborted hand-back.
+// write stages a snapshot of st, replacing any left by an aborted hand-back.
 func (s staging) write(st *state.State) error {
 	if err := os.RemoveAll(s.dir()); err != nil {
 		return err

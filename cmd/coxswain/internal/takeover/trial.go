@@ -29,8 +29,8 @@ func Try(ctx context.Context, local *zoocfg.Server, config *server.Config, offse
 	if err != nil {
 		return err
 	}
-	// No port is bound before the copy is complete. The native port, which ZooKeeper's login
-	// requirements do not cover, never is.
+	// No port is bound before the copy is complete. The native port is never bound, because
+	// ZooKeeper's login requirements do not cover it.
 	ports := map[string]*port{}
 	trial.Listen = func(_, addr string) (listener net.Listener, err error) {
 		ports[addr], err = newPort(addr)
@@ -94,7 +94,7 @@ func trialConfig(config *server.Config, offset int) (trial server.Config, _ erro
 	trial.ZooKeeper.TakeOver, trial.ZooKeeper.KeepWayBack = false, false
 	for _, addr := range []*string{&trial.ZooKeeperAddr, &trial.ZooKeeper.SecureAddr} {
 		if host, text, err := net.SplitHostPort(*addr); err == nil {
-			number, _ := strconv.Atoi(text) // zoocfg wrote it
+			number, _ := strconv.Atoi(text) // zoocfg has validated the port
 			*addr = net.JoinHostPort(host, strconv.Itoa(number+offset))
 		}
 	}
