@@ -1,3 +1,3 @@
-// Package tracing sends the server's part of traces to an OpenTelemetry collector. The environment says where to, by the standard variables
-// OTEL_….
+// Package tracing exports the server's spans to an OpenTelemetry collector, configured by the
+// standard OTEL_* environment variables.
 package tracing

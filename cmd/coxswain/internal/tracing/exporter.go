@@ -22,7 +22,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/measure"
 )
 
-// Exporter makes spans of requests and sends them in the background. While the collector does not answer, spans are dropped.
+// An Exporter turns requests into spans and sends them in the background. It drops spans while the
+// collector is unreachable.
 type Exporter struct {
 	provider *sdk.TracerProvider
 	tracer   trace.Tracer
@@ -59,7 +60,7 @@ func New(ctx context.Context, version string, server uint64, log zerolog.Logger)
 	return &Exporter{provider, provider.Tracer("github.com/coxswain-io/coxswain/server")}, nil
 }
 
-// Request makes the spans of a request, below the client's. It does not block.
+// Request records a request's spans as children of the client's span. It does not block.
 func (e *Exporter) Request(o measure.Operation) {
 	client := trace.NewSpanContext(trace.SpanContextConfig{
 		TraceID: o.Trace.ID, SpanID: o.Trace.Span, TraceFlags: trace.TraceFlags(o.Trace.Flags), Remote: true,
@@ -84,5 +85,5 @@ func (e *Exporter) Request(o measure.Operation) {
 	span.End(trace.WithTimestamp(o.Ended))
 }
 
-// Close sends the spans that are left, until ctx ends.
+// Close flushes the remaining spans, waiting until ctx is done.
 func (e *Exporter) Close(ctx context.Context) error { return e.provider.Shutdown(ctx) }
