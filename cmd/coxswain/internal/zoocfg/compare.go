@@ -21,16 +21,17 @@ type Settings struct {
 // Get returns a setting, or "".
 func (s *Settings) Get(name string) string { return cmp.Or(s.Explicit[name], s.Translated[name]) }
 
-// RequiredSchemes returns the schemes of which a client must use one, if any.
+// RequiredSchemes returns the authentication schemes, if any, of which a client must use at least
+// one.
 func (s *Settings) RequiredSchemes() []string { return list(s.Get("zookeeper-require-auth")) }
 
 // A match says when a server's setting preserves ZooKeeper's behavior.
 type match int
 
 const (
-	replaceable match = iota // an explicit value, or else ZooKeeper's
-	identical                // ZooKeeper's, and unset if ZooKeeper has none
-	kept                     // ZooKeeper's, if it has one
+	replaceable match = iota // any explicit value, or else ZooKeeper's value
+	identical                // ZooKeeper's value, or unset if ZooKeeper has none
+	kept                     // ZooKeeper's value, if it has one
 	superset                 // at least ZooKeeper's entries
 )
 
@@ -90,7 +91,7 @@ func (r *Running) Differences(server *Settings) (differences []string) {
 		case match != superset:
 			differences = append(differences, fmt.Sprintf("the running ZooKeeper implies --%s=%q, but coxswain has %q",
 				name, cmp.Or(want, compared[name].unset), cmp.Or(got, compared[name].unset)))
-		case !containsAll(got, want): // they may contain password hashes
+		case !containsAll(got, want): // omit the values, which may contain password hashes
 			differences = append(differences, "the running ZooKeeper has a super user that is missing from --"+name)
 		}
 	}
@@ -101,7 +102,7 @@ func (r *Running) Differences(server *Settings) (differences []string) {
 	return differences
 }
 
-// containsAll reports whether a list that is separated by semicolons includes another.
+// containsAll reports whether the semicolon-separated list got includes every entry of want.
 func containsAll(got, want string) bool {
 	entries := func(text string) []string { return strings.Split(strings.ReplaceAll(text, "; ", ";"), ";") }
 	return !slices.ContainsFunc(entries(want), func(entry string) bool { return !slices.Contains(entries(got), entry) })

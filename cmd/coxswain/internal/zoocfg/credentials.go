@@ -29,7 +29,7 @@ func (s *Settings) jaas() sasl.Section {
 }
 
 // CompareCredentials records a loss for each credential file whose content differs between
-// ZooKeeper and the server, as that of an outdated copy does.
+// ZooKeeper and the server, for example because a copy is outdated.
 func (r *Running) CompareCredentials(server *Settings) {
 	const jaas, ca, cert = "zookeeper-jaas-file", "zookeeper-tls-client-ca", "zookeeper-tls-cert"
 	zooKeeper := &Settings{Translated: r.implied, Dir: r.Dir}
@@ -65,7 +65,7 @@ func (r *Running) CompareCredentials(server *Settings) {
 	}
 }
 
-// checkTrusted fails unless all includes each of some.
+// checkTrusted fails unless every certificate in some is also in all.
 func checkTrusted(some, all []*x509.Certificate) error {
 	for _, c := range some {
 		if !slices.ContainsFunc(all, c.Equal) {

@@ -36,7 +36,7 @@ func outside(dataDir string) string {
 	return filepath.Join(parent, "coxswain-"+strings.ReplaceAll(name, "/", "-"))
 }
 
-// absent is false for a path that cannot be examined.
+// absent reports whether path is known not to exist. It returns false for any other error.
 func absent(path string) bool {
 	_, err := os.Lstat(path)
 	return errors.Is(err, fs.ErrNotExist)
@@ -68,7 +68,8 @@ func (t *translator) checkNewDataDir(dataDir string) {
 // Owns reports whether uninstalling ZooKeeper, or removing its data, may delete path.
 func (s *Server) Owns(path string) bool {
 	dirs := []string{s.DataDir, s.LogDir}
-	if config := installation(filepath.Dir(s.file)); namedAfterZooKeeper(config) { // rather than /etc or a home directory
+	// The configuration directory counts only if it is ZooKeeper's own, unlike /etc.
+	if config := installation(filepath.Dir(s.file)); namedAfterZooKeeper(config) {
 		dirs = append(dirs, config)
 	}
 	for _, dir := range dirs {

@@ -29,7 +29,7 @@ var (
 	errMemberSyntax = errors.New("want HOST:PORT:PORT[:ROLE][;[HOST:]PORT]")
 )
 
-// parseMember uses the first of several peer addresses.
+// parseMember parses a server.N entry. If it lists several peer addresses, the first is used.
 func parseMember(text string) (m member, err error) {
 	peers, clients, _ := strings.Cut(text, ";")
 	for _, peer := range slices.Backward(strings.Split(peers, "|")) {

@@ -95,7 +95,8 @@ func protects(key, value string) bool {
 }
 
 // leftovers reports the untranslated keys. It omits their values, which may be passwords. Only a
-// security key keeps a server from starting; other losses block a take-over before it is too late.
+// security key keeps a server from starting. Other losses block a take-over, while it can still be
+// aborted.
 func (t *translator) leftovers() {
 	for _, key := range t.keys("") {
 		note, loss := effect(key, t.values[key])

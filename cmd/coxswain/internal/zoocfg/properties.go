@@ -150,7 +150,8 @@ func (t *translator) assumeScripts(dir string) {
 	t.scanScripts(dir, func(_, key, value string) { t.values[key] = value })
 }
 
-// scanScripts visits the properties that appear only in the scripts that ZooKeeper's start sources.
+// scanScripts visits the properties that are set only in the scripts that ZooKeeper's start script
+// sources.
 func (t *translator) scanScripts(dir string, visit func(script, key, value string)) {
 	scripts := []string{filepath.Join(dir, "java.env"), filepath.Join(dir, "zookeeper-env.sh"), filepath.Join(dir, "environment")}
 	if dir, _ := filepath.Abs(dir); strings.HasPrefix(dir+"/", debianConfig+"/") {

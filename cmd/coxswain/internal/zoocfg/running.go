@@ -16,10 +16,10 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/jvm"
 )
 
-// Running is the configuration of a running ZooKeeper, with the options that its JVM really has.
+// Running is the configuration of a running ZooKeeper, including its JVM's actual options.
 type Running struct {
 	Config
-	Dir      string            // against which ZooKeeper resolves relative paths; empty if unknown
+	Dir      string            // ZooKeeper's working directory; empty if unknown
 	Doubts   []string          // why this may not be the configuration in effect
 	Blockers []string          // settings that rule out a take-over
 	Losses   map[string]string // the effect of each key that a take-over would drop
@@ -28,7 +28,8 @@ type Running struct {
 	servesTLS bool
 }
 
-// mainClasses read only zoo.cfg and system properties. A program that embeds ZooKeeper may not.
+// mainClasses lists ZooKeeper's own main classes, which read only zoo.cfg and system properties. A
+// program that embeds ZooKeeper may configure it in other ways.
 var mainClasses = []string{"org.apache.zookeeper.server.quorum.QuorumPeerMain", "org.apache.zookeeper.server.ZooKeeperServerMain"}
 
 // fileOnlyKeys are limits for which ZooKeeper ignores a system property.
@@ -113,7 +114,7 @@ func (r *Running) checkProcess(p *jvm.Process, file string, values map[string]st
 		r.Doubts = append(r.Doubts, fmt.Sprintf("ZooKeeper was started with %q, which is unreadable or differs from %s", p.Args[0], file))
 	}
 	readOnce := slices.Clone(p.Files)
-	if values["dynamicConfigFile"] == "" { // otherwise ZooKeeper rewrites it
+	if values["dynamicConfigFile"] == "" { // with a dynamic file, ZooKeeper rewrites zoo.cfg
 		readOnce = append(readOnce, p.Args[0])
 	}
 	if jaas := jaasFile(p.Properties[jaasKey]); jaas != "" {

@@ -172,7 +172,7 @@ func (t *translator) quorumSecurity() {
 				t.fail(key, "requires TLS between servers")
 			}
 		}
-		if t.Settings["raft-addr"] == "" || t.takeOver { // an address that ZooKeeper never exposed
+		if t.Settings["raft-addr"] == "" || t.takeOver { // ZooKeeper never exposed this address
 			return
 		}
 		t.set("insecure-raft", "true")

@@ -22,12 +22,12 @@ const takeOverRaftPort = "7182"
 // Server describes the ZooKeeper server that a configuration belongs to.
 type Server struct {
 	ID               uint64             // 1 if it is standalone
-	Ensemble         []migration.Member // by ID
+	Ensemble         []migration.Member // sorted by ID
 	Standalone       bool
 	DataDir, LogDir  string
 	Addr, SecureAddr string // either may be empty
 	Tick             time.Duration
-	Netty            bool // instead of the default NIO server
+	Netty            bool // uses Netty instead of the default NIO server
 	ReadOnlyMode     bool
 	ExtendedTypes    bool     // TTL nodes are enabled
 	Blockers         []string // settings that rule out a take-over
@@ -41,7 +41,7 @@ func ReadServer(file string, getenv func(string) string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.takeOver = true // even before myid says so
+	t.takeOver = true // even if myid is not retired yet
 	t.assumeScripts(filepath.Dir(file))
 	s := &Server{file: file, DataDir: t.dataDir(), Tick: time.Duration(t.number("tickTime", defaultTickMS, math.MaxInt32)) * time.Millisecond}
 	s.LogDir = cmp.Or(t.take("dataLogDir"), s.DataDir)

@@ -121,7 +121,8 @@ func (t *translator) keys(prefix string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.values)), func(key string) bool { return !strings.HasPrefix(key, prefix) })
 }
 
-// number returns fallback if key is unset or -1.
+// number takes key's value as an integer of at most limit. It returns fallback if key is unset or
+// -1.
 func (t *translator) number(key string, fallback, limit int) int {
 	text := cmp.Or(t.take(key), "-1")
 	n, err := strconv.Atoi(text)
@@ -133,7 +134,8 @@ func (t *translator) number(key string, fallback, limit int) int {
 	return fallback
 }
 
-// boolean is stricter than Java, which reads every misspelling as false.
+// boolean takes key's value as a boolean. It is stricter than Java, which reads every misspelling
+// as false.
 func (t *translator) boolean(key string, fallback bool) bool {
 	text := strings.ToLower(cmp.Or(t.take(key), strconv.FormatBool(fallback)))
 	if text != "true" && text != "false" {
@@ -172,7 +174,8 @@ func (t *translator) placeData(dir string) {
 	}
 }
 
-// address returns "" if the port is unset or 0.
+// address takes a host and a port key and joins their values. It returns "" if the port is unset or
+// 0.
 func (t *translator) address(hostKey, portKey string, defaultPort int) string {
 	host, port := t.take(hostKey), t.number(portKey, defaultPort, math.MaxUint16)
 	if port != 0 {
@@ -266,7 +269,7 @@ func (t *translator) limits() {
 func (t *translator) words() {
 	words := []string{"srvr"} // ZooKeeper always enables it, for zkServer.sh status
 	if readOnly, _ := usertext.Bool(t.setting("zookeeper-read-only")); readOnly {
-		words = append(words, "isro") // by which read-only clients find a writable server
+		words = append(words, "isro") // read-only clients use it to find a writable server
 	}
 	for _, word := range list(t.take("4lw.commands.whitelist")) {
 		if word == "*" || slices.Contains(zookeeper.Words, word) {
