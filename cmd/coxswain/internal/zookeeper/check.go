@@ -7,8 +7,9 @@ import (
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
-// Check reads all nodes again, and returns the first nodes, at most most, that are not as in the copy any more, how many there are, and how
-// many nodes were deleted. The copy may be read meanwhile. Watches do not tell when an access control list changes, so only this finds it.
+// Check rereads all nodes and compares them with c. It returns up to most of the nodes that differ,
+// their total count, and the number of deleted nodes. Other goroutines may read c meanwhile.
+// Watches do not report ACL changes, so only Check detects those.
 func (r *Reader) Check(c *Copy, most int) (first []Problem, count, deleted int, err error) {
 	if err := r.sync(); err != nil {
 		return nil, 0, 0, err
@@ -16,7 +17,8 @@ func (r *Reader) Check(c *Copy, most int) (first []Problem, count, deleted int, 
 	found, seen := list{most: most}, 0
 	r.read("/")
 	err = r.run(func(op jute.Op, path string, code jute.Code, answer *jute.Response) error {
-		if code == jute.CodeNoNode || code == jute.CodeNoAuth { // deleted; not in the copy
+		// Skip nodes that were deleted, and unreadable ones, which are not in the copy.
+		if code == jute.CodeNoNode || code == jute.CodeNoAuth {
 			return nil
 		}
 		if code != jute.CodeOK {

@@ -16,44 +16,48 @@ import (
 )
 
 const (
-	// sessionTimeout is the timeout of the session that a connection asks for. The server may shorten it to 40 s by default.
+	// sessionTimeout is the session timeout that a connection requests. By default, servers cap it
+	// at 40 s.
 	sessionTimeout = 30 * time.Second
-	// answerMax is how long the server may take for an answer.
+	// answerMax is how long to wait for a response.
 	answerMax = 30 * time.Second
-	// connections is the number of connections of a reader.
+	// connections is the number of connections that a Reader opens.
 	connections = 4
-	// inFlightMax is the number of requests of a connection that wait for their answers. With 1000 of all clients together a server makes
-	// them wait.
+	// inFlightMax limits the outstanding requests per connection. A server throttles its clients
+	// once they have 1000 outstanding in total.
 	inFlightMax = 64
-	// batchMax is the number of nodes that one request reads, from servers that can: the answer may have a megabyte for each.
+	// batchMax limits the nodes in one multiRead, because the response may contain a megabyte for
+	// each.
 	batchMax = 32
 )
 
-// call is a request that waits for its answer.
+// A call is a queued or outstanding request.
 type call struct {
 	op   jute.Op
 	path string
-	more []call // OpMultiRead: its parts
+	more []call // the parts of an OpMultiRead
 	xid  int32
 }
 
-// connection is a session with a ZooKeeper server. Answers come in the order of the requests, so one goroutine is enough.
+// A connection is a session with a ZooKeeper server. Responses arrive in request order, so one
+// goroutine suffices.
 type connection struct {
 	socket   net.Conn
 	frames   *wire.FrameReader
 	out      []byte // requests that are not sent yet
-	inFlight []call // the oldest first
-	xid      int32  // of the newest request
+	inFlight []call // oldest first
+	xid      int32  // xid of the latest request
 	deadline time.Time
 	session  uint64
 	password []byte
-	zxid     znode.Zxid // the newest that was seen
+	zxid     znode.Zxid // the highest zxid seen
 
-	// notified is called with each change of a node that is watched.
+	// notified is called for each watch notification.
 	notified func(jute.Notification)
 }
 
-// connect opens a session. It ends with ctx. credentials, "user:password", may be empty.
+// connect opens a session, whose socket is closed when ctx is done. credentials is "user:password"
+// or empty.
 func connect(ctx context.Context, addr, credentials string) (*connection, error) {
 	dialer := reach.New(new(net.Dialer).DialContext)
 	dialer.Timeout = answerMax
@@ -109,10 +113,10 @@ func (c *connection) close() {
 	c.socket.Close()
 }
 
-// send sends a request with the next flush.
+// send queues a request for the next flush.
 func (c *connection) send(r *jute.Request) { c.enqueue(r, nil) }
 
-// sendAll sends reads as one request.
+// sendAll queues reads as one multiRead.
 func (c *connection) sendAll(reads []call) {
 	r := jute.Request{Op: jute.OpMultiRead}
 	for _, read := range reads {
@@ -151,7 +155,8 @@ func (c *connection) frame() ([]byte, error) {
 	return body, err
 }
 
-// receive waits for the answer to the oldest request. rest is its body, valid until the next call.
+// receive waits for the response to the oldest request. rest is its body, valid until the next
+// call.
 func (c *connection) receive() (of call, code jute.Code, rest []byte, err error) {
 	if err := c.flush(); err != nil {
 		return of, 0, nil, err
@@ -181,7 +186,8 @@ func (c *connection) receive() (of call, code jute.Code, rest []byte, err error)
 	}
 }
 
-// expect waits for the answer to the only request, and decodes it into r if that is not nil. A code is an error.
+// expect waits for the response to the only outstanding request, and decodes it into r unless r is
+// nil. It returns a non-OK code as an error.
 func (c *connection) expect(r *jute.Response) error {
 	of, code, rest, err := c.receive()
 	switch {

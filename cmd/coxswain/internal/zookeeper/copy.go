@@ -18,23 +18,24 @@ import (
 
 // Copy is a copy of the nodes of a ZooKeeper service.
 type Copy struct {
-	Zxid       znode.Zxid // the newest of the service
-	Ephemerals int        // nodes that were left out because they belong to a session
-	Sessions   int        // that own them
+	Zxid       znode.Zxid // the service's latest zxid
+	Ephemerals int        // count of ephemeral nodes, which are not copied
+	Sessions   int        // count of the sessions that own those nodes
 
-	skipped    []string                // paths that are left out with all below them
-	unreadable map[string]string       // why the server did not show some nodes, by path
-	all        iter.Seq[*znode.Record] // in the order of [nodepath.Compare]; a record is valid until the next
+	skipped    []string                // roots of the skipped subtrees
+	unreadable map[string]string       // why each unreadable node could not be read, by path
+	all        iter.Seq[*znode.Record] // in [nodepath.Compare] order; records may be reused
 }
 
-// Skip leaves a node out, with all nodes below it.
+// Skip excludes the subtree at path from the copy.
 func (c *Copy) Skip(path string) { c.skipped = append(c.skipped, path) }
 
 func (c *Copy) skips(path string) bool {
 	return slices.ContainsFunc(c.skipped, func(root string) bool { return nodepath.Within(path, root) })
 }
 
-// Nodes returns the nodes that are not left out, as a walk of the tree visits them. A record is valid until the next.
+// Nodes iterates over the nodes that are not skipped, in depth-first order. Each record is valid
+// only until the next iteration.
 func (c *Copy) Nodes() iter.Seq[*znode.Record] {
 	return func(yield func(*znode.Record) bool) {
 		for r := range c.all {
@@ -54,7 +55,7 @@ func (c *Copy) Len() int {
 	return n
 }
 
-// Protected returns the number of nodes that not everybody may read.
+// Protected returns the number of nodes that are not world-readable.
 func (c *Copy) Protected() (n int) {
 	open := func(e access.Entry) bool { return e.ID == access.Anyone && e.Perms&access.Read != 0 }
 	for r := range c.Nodes() {
@@ -65,13 +66,13 @@ func (c *Copy) Protected() (n int) {
 	return n
 }
 
-// Problem is a node that the cluster cannot take.
+// A Problem describes a node that cannot be imported, or that differs between the two sides.
 type Problem struct {
 	Path   string
 	Reason string
 }
 
-// Problems returns the first nodes, at most most, that the cluster cannot take, and how many there are.
+// Problems returns up to most of the nodes that cannot be imported, and their total count.
 func (c *Copy) Problems(most int) (first []Problem, count int) {
 	found := list{most: most}
 	for _, path := range slices.SortedFunc(maps.Keys(c.unreadable), nodepath.Compare) {
@@ -101,7 +102,7 @@ func Unsupported(r *znode.Record) string {
 	return ""
 }
 
-// list keeps the first problems.
+// A list counts problems and keeps the first few.
 type list struct {
 	most  int
 	first []Problem
@@ -114,7 +115,7 @@ func (l *list) add(path, reason string) {
 	}
 }
 
-// listOf returns an access control list as the cluster has it: none, if everybody may do everything.
+// listOf converts a ZooKeeper ACL. It returns nil for the open ACL.
 func listOf(acl []jute.ACL) access.List {
 	if len(acl) == 1 && acl[0] == jute.OpenACL {
 		return nil
@@ -126,7 +127,7 @@ func listOf(acl []jute.ACL) access.List {
 	return list
 }
 
-// counter returns a counter of 32 bits that has perhaps gone beyond the largest positive number.
+// counter widens a 32-bit counter that may have wrapped to a negative value.
 func counter(n int32) int64 { return int64(uint32(n)) }
 
 // String returns the path and the reason.

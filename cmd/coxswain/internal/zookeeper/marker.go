@@ -12,7 +12,7 @@ import (
 type Marker struct {
 	Session       uint64
 	Resumable     bool // its password was [session.ZooKeeperPassword]
-	LoginRequired bool // the server rejected its request, because it had not logged in
+	LoginRequired bool // the server rejected its request for lack of a login
 }
 
 // Mark opens and closes a session over socket, which leaves its ID in the server's log without

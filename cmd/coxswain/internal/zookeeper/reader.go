@@ -14,7 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// SystemRoot holds ZooKeeper's own nodes. Clients can write there too, but not in a cluster.
+// SystemRoot holds ZooKeeper's own nodes. ZooKeeper lets clients write there too, but coxswain does
+// not.
 const SystemRoot = "/zookeeper"
 
 // ownNode reports whether ZooKeeper itself maintains path.
@@ -22,24 +23,27 @@ func ownNode(path string) bool {
 	return path == SystemRoot+"/config" || nodepath.Within(path, SystemRoot+"/quota")
 }
 
-// Reader copies the nodes of a running server, and follows their changes. It belongs to one goroutine.
+// A Reader copies the nodes of a running server and follows their changes. It is not safe for
+// concurrent use.
 type Reader struct {
-	conns      []*connection // a server reads one request of a connection at a time; the first has the watch
-	modern     bool          // the server is 3.6 or later: it has recursive watches, and takes several reads as one request
+	// conns has several connections, because a server handles one read at a time on each. The first
+	// carries the watch.
+	conns      []*connection
+	modern     bool // ZooKeeper 3.6 or later, with recursive watches and multiRead
 	nodes      map[string]*znode.Record
 	ephemerals map[string]uint64      // owners by path
 	unreadable map[string]string      // reasons by path
-	lists      map[string]access.List // by their encoding
-	encoded    []byte                 // of a list
+	lists      map[string]access.List // interned ACLs, keyed by encoding
+	encoded    []byte                 // scratch buffer for keys of lists
 	changed    map[string]bool        // nodes that must be read again
 
-	todo     []call // what to ask for; the newest first, which keeps it short
-	descend  bool   // ask for the children of a node too
+	todo     []call // requests to send; used as a stack, which keeps it short
+	descend  bool   // also read each node's children
 	progress func(nodes int)
 }
 
-// Dial connects to a server. credentials, "user:password", prove an identity of the scheme digest and may be empty. progress is called
-// with the number of nodes that were read. The session ends with ctx.
+// Dial connects to a server. credentials is a digest login, "user:password", or empty. progress is
+// called with the number of nodes read so far. The connections are closed when ctx is done.
 func Dial(ctx context.Context, addr, credentials string, progress func(nodes int)) (*Reader, error) {
 	r := &Reader{progress: progress, changed: map[string]bool{}}
 	c, err := connect(ctx, addr, credentials)
@@ -72,7 +76,7 @@ func (r *Reader) Close() {
 	}
 }
 
-// each sends a request on each connection, and waits for the answers.
+// each sends request on every connection and waits for the responses.
 func (r *Reader) each(request *jute.Request) error {
 	for _, c := range r.conns {
 		c.send(request)
@@ -83,7 +87,7 @@ func (r *Reader) each(request *jute.Request) error {
 	return nil
 }
 
-// sync makes each connection see what was written before, on whatever servers.
+// sync makes every connection see all earlier writes, including those made through other servers.
 func (r *Reader) sync() error { return r.each(&jute.Request{Op: jute.OpSync, Path: "/"}) }
 
 // note remembers that a node was changed. A create or delete also changes the parent.
@@ -111,8 +115,9 @@ func (r *Reader) Read() error {
 	return r.run(r.take)
 }
 
-// Refresh reads what has changed since the last call, and returns how many nodes that were. 0 means that the copy is complete. Servers
-// before 3.6 have no recursive watches: everything is read again.
+// Refresh rereads the nodes that have changed since the last call and returns their number. Zero
+// means that the copy is up to date. Servers before 3.6 have no recursive watches, so for them it
+// rereads everything and returns 0.
 func (r *Reader) Refresh() (int, error) {
 	if !r.modern {
 		return 0, r.Read()
@@ -125,11 +130,12 @@ func (r *Reader) Refresh() (int, error) {
 		r.read(path)
 	}
 	clear(r.changed)
-	r.descend = false // each new child has been noted too
+	r.descend = false // the watch has reported every new child too
 	return n, r.run(r.take)
 }
 
-// KeepUp keeps the session alive. With a recursive watch it is Refresh, without it reads nothing and returns 0.
+// KeepUp keeps the sessions alive. With a recursive watch it is like Refresh. Otherwise it reads
+// nothing and returns 0.
 func (r *Reader) KeepUp() (int, error) {
 	if r.modern {
 		return r.Refresh()
@@ -137,10 +143,10 @@ func (r *Reader) KeepUp() (int, error) {
 	return 0, r.each(&jute.Request{Op: jute.OpExists, Path: "/"})
 }
 
-// read asks for a node.
+// read queues a request for a node.
 func (r *Reader) read(path string) { r.ask(jute.OpGetData, path) }
 
-// readAll asks for the children of a node.
+// readAll queues requests for the named children of path, except ZooKeeper's own nodes.
 func (r *Reader) readAll(path string, names []string) {
 	for _, name := range names {
 		if child := nodepath.Join(path, name); !ownNode(child) {
@@ -151,10 +157,11 @@ func (r *Reader) readAll(path string, names []string) {
 
 func (r *Reader) ask(op jute.Op, path string) { r.todo = append(r.todo, call{op: op, path: path}) }
 
-// taker takes the answer to a request. It is valid until the taker returns, and empty if the code is not OK.
+// A taker handles the response to a request. answer is valid only during the call, and is empty if
+// code is not OK.
 type taker func(op jute.Op, path string, code jute.Code, answer *jute.Response) error
 
-// run sends all that is to do, with many requests in flight, and calls take with each answer.
+// run pipelines the queued requests and calls take with each response, until none remain.
 func (r *Reader) run(take taker) error {
 	waiting := func(c *connection) bool { return len(c.inFlight) > 0 }
 	for len(r.todo) > 0 || slices.ContainsFunc(r.conns, waiting) {
@@ -166,7 +173,7 @@ func (r *Reader) run(take taker) error {
 				return err
 			}
 		}
-		// Half of them are awaited at once, so that the requests are sent in batches.
+		// Wait until half of the window is free, so that requests are sent in batches.
 		least := min(len(r.todo), inFlightMax/2)
 		for _, c := range r.conns {
 			for len(c.inFlight) > least {
@@ -179,7 +186,7 @@ func (r *Reader) run(take taker) error {
 	return nil
 }
 
-// receiveOne calls take with the answer to the oldest request of c.
+// receiveOne calls take with the response to c's oldest request.
 func receiveOne(c *connection, take taker) error {
 	of, code, rest, err := c.receive()
 	if err != nil {
@@ -200,7 +207,8 @@ func receiveOne(c *connection, take taker) error {
 	return nil
 }
 
-// sendNext sends the newest request that is to do, with those before it that can be parts of the same.
+// sendNext sends the last queued request. If the server supports multiRead, it batches consecutive
+// getData requests.
 func (r *Reader) sendNext(c *connection) {
 	first := len(r.todo)
 	for r.modern && first > 0 && len(r.todo)-first < batchMax && r.todo[first-1].op == jute.OpGetData {
@@ -230,7 +238,7 @@ func takeParts(of []call, code jute.Code, answer *jute.Response, take taker) err
 	return nil
 }
 
-// take puts an answer into the copy.
+// take applies a response to the copy.
 func (r *Reader) take(op jute.Op, path string, code jute.Code, answer *jute.Response) error {
 	switch {
 	case code == jute.CodeNoNode:
@@ -280,14 +288,14 @@ func created(s *jute.Stat) int64 { return int64(uint32(s.Cversion+s.NumChildren)
 
 func (r *Reader) takeACL(path string, acl []jute.ACL) {
 	n := r.nodes[path]
-	if n == nil { // deleted since, and created as an ephemeral node
+	if n == nil { // since deleted, or recreated as an ephemeral node
 		return
 	}
 	r.encoded = jute.AppendACLs(r.encoded[:0], acl)
 	known, ok := r.lists[string(r.encoded)]
 	if !ok {
 		known = listOf(acl)
-		for i := range known { // it outlives the answer
+		for i := range known { // the strings alias the response buffer
 			id := &known[i].ID
 			id.Scheme, id.Name = strings.Clone(id.Scheme), strings.Clone(id.Name)
 		}
@@ -299,7 +307,7 @@ func (r *Reader) takeACL(path string, acl []jute.ACL) {
 	}
 }
 
-// Copy returns what was read. It changes with the next Refresh.
+// Copy returns the nodes read so far. The next Refresh may modify the result.
 func (r *Reader) Copy() (*Copy, error) {
 	if r.nodes["/"] == nil {
 		return nil, errors.New("the root of the ZooKeeper server cannot be read")

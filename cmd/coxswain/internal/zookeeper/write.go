@@ -19,12 +19,13 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Ready returns why a cluster cannot import: it has nodes ([client.ErrNotEmpty]), perhaps of an import that was interrupted, its feature level
-// is too low, or the user is no administrator. It writes nothing.
+// Ready returns an error if the cluster cannot accept an import: it already has nodes
+// ([client.ErrNotEmpty]), perhaps from an interrupted import, its feature level is too low, or the
+// user is not an administrator. It writes nothing.
 func Ready(ctx context.Context, cl *client.Client) error { return admin.NewImport(cl, 0).Finish(ctx) }
 
-// Write writes all nodes into a cluster without nodes. progress is called with the number of nodes that were written. If the same copy was
-// written before, Write goes on where that has ended.
+// Write imports all nodes into an empty cluster. progress is called with the number of nodes
+// written so far. If an earlier Write of the same copy was interrupted, it resumes.
 func (c *Copy) Write(ctx context.Context, cl *client.Client, progress func(nodes int)) error {
 	i := admin.NewImport(cl, c.Zxid)
 	i.Resume(c.digest())
@@ -39,7 +40,8 @@ func (c *Copy) Write(ctx context.Context, cl *client.Client, progress func(nodes
 	return i.Finish(ctx)
 }
 
-// digest identifies the content, without pzxid: that of a parent still changes when the sessions of stopped programs expire.
+// digest returns a hash of the copy's content. It excludes pzxid, which still changes when the
+// sessions of stopped clients expire.
 func (c *Copy) digest() uint64 {
 	sum, encoded := sha256.New(), []byte(nil)
 	for r := range c.Nodes() {
@@ -51,14 +53,15 @@ func (c *Copy) digest() uint64 {
 	return binary.BigEndian.Uint64(sum.Sum(nil))
 }
 
-// Compare returns the first paths, at most most, at which the cluster differs from the copy, with what differs, and how many there are.
+// Compare returns up to most of the differences between the cluster and the copy, and their total
+// count.
 func (c *Copy) Compare(ctx context.Context, cl *client.Client, most int) (first []Problem, count int, err error) {
 	found := list{most: most}
 	next, stop := iter.Pull(c.Nodes())
 	defer stop()
 	want, more := next()
 	missing := func() {
-		if !want.Kind.Expires() { // its lifetime may be over
+		if !want.Kind.Expires() { // a container or TTL node may have expired
 			found.add(want.Path, "is missing in the cluster")
 		}
 		want, more = next()
@@ -88,11 +91,11 @@ func (c *Copy) Compare(ctx context.Context, cl *client.Client, most int) (first 
 	return found.first, found.count, nil
 }
 
-// difference returns what of a node in the cluster is not as in the copy. The number of its children and pzxid may differ, because ephemeral
-// nodes are left out.
+// difference describes how a node in the cluster differs from the copy, or returns "". It ignores
+// the child count and pzxid, because ephemeral nodes are not copied.
 func difference(want *znode.Record, e *client.Entry) string {
 	s := &e.Stat
-	root := e.Path == "/" // the cluster's own has had children before
+	root := e.Path == "/" // the cluster's root may have had children before
 	created := layout.NextSequence(s.Cversion, s.NumChildren)
 	var other []string
 	for _, field := range []struct {
