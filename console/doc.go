@@ -1,7 +1,7 @@
 // Package console serves the web UI for browsing and editing a cluster.
 //
-//	browser ──▶ /console/        the page: files of the directory site, embedded
-//	        ──▶ /console/login   a user and a password for a sealed cookie
+//	browser ──▶ /console/        the page, embedded from the site directory
+//	        ──▶ /console/login   exchanges a user and password for an encrypted cookie
 //	        ──▶ /v1/…            the gateway, on behalf of the user in the cookie
 //
 // The page has no framework and no build step: browsers load the modules unchanged. It displays the
