@@ -68,7 +68,7 @@ func (r *request) readableRoots() ([]string, error) {
 type permissionsJSON struct {
 	Path    string `json:"path"`
 	Allowed string `json:"allowed"`
-	// Reason for each denial, keyed by permission name.
+	// Why gives the reason for each denial, keyed by permission name.
 	Why map[string]string `json:"why,omitempty"`
 }
 

@@ -19,7 +19,7 @@ var changeRoutes = []route{{
 
 const (
 	changePathsMax = 500
-	// Minimum interval between events; a web page cannot show more.
+	// changesEvery is the minimum interval between events. A web page cannot show more.
 	changesEvery = 200 * time.Millisecond
 )
 

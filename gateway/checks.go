@@ -51,7 +51,8 @@ type runningCheck struct {
 	began   time.Time
 	stop    context.CancelFunc
 	written *assessment // last health written; nil if none, or if the instance has reported since
-	// Written was stored after handoverMax, so the previous server cannot overwrite it.
+	// settled means that written was stored more than handoverMax after the check began, so a late
+	// write from the previous server cannot overwrite it.
 	settled bool
 }
 

@@ -38,14 +38,12 @@ type caller struct {
 	certificate  *x509.Certificate
 	from         net.Addr
 
-	// The session that the request names; zero to use the caller's pooled session.
-	session client.Handover
-	token   string // text form of session
-	strict  bool   // the session was opened with renew=requests
-	pooled  bool   // the session is the gateway's; set by [clients.join]
-	// The request has a large body, which must not delay the caller's other requests.
-	uploads bool
-	stale   bool // the request reads without a session, and so needs no quorum
+	session client.Handover // from the request's header; zero to use the pooled session
+	token   string          // text form of session
+	strict  bool            // the session was opened with renew=requests
+	pooled  bool            // the session is the gateway's; set by [clients.join]
+	uploads bool            // the request has a large body; see [clients.share]
+	stale   bool            // the request reads without a session, and so needs no quorum
 
 	priority budget.Priority // the request's priority; a connection has at least [budget.Connect]
 	gateway  bool            // the gateway itself, with every permission
@@ -149,7 +147,7 @@ type shared struct {
 	idle  *time.Timer // closes the client; set only while users is 0
 	since time.Time   // when it became idle
 	lost  bool        // another server has taken the session while it was in use
-	// Until then, this client also stands in for the caller's other one; see [clients.share].
+	// Until alone, this client serves both uploads and other requests; see [clients.share].
 	alone time.Time
 }
 

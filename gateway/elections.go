@@ -43,11 +43,10 @@ var electionRoutes = []route{
 // termJSON describes an election's current leader.
 type termJSON struct {
 	Election string `json:"election"`
-	// Greater than all earlier terms; absent if there is no leader.
-	Term    uint64 `json:"term,omitempty"`
-	Session string `json:"session,omitempty"`
-	Hold    string `json:"hold,omitempty"`   // value for the Coxswain-Hold header
-	Ticket  string `json:"ticket,omitempty"` // set if the campaign used a ticket
+	Term     uint64 `json:"term,omitempty"` // increases with each leader; absent if none
+	Session  string `json:"session,omitempty"`
+	Hold     string `json:"hold,omitempty"`   // value for the Coxswain-Hold header
+	Ticket   string `json:"ticket,omitempty"` // set if the campaign used a ticket
 	valueJSON
 	At     string `json:"at,omitempty"`     // zxid as of which this state is reported
 	Missed bool   `json:"missed,omitempty"` // there may have been other leaders since the last event

@@ -131,7 +131,7 @@ func unreadBytes(r *http.Request) int {
 		io.Reader
 		io.Closer
 	}{ahead, r.Body}
-	// The handler's next read returns the error again.
+	// If Peek fails, the handler's read returns the error again.
 	if head, err := ahead.Peek(smallBodyBytes + 1); err != nil {
 		return len(head)
 	}

@@ -57,8 +57,8 @@ func getNode(r *request) error {
 		return err
 	}
 	node, err := r.client.Get(r.ctx, r.node(), options...)
-	// The client can start a watch at this zxid.
 	if errors.Is(err, client.ErrNoNode) && r.zxid != 0 {
+		// The client can start a watch at this zxid.
 		r.w.Header().Set("Coxswain-Zxid", r.zxid.String())
 	}
 	if err != nil {

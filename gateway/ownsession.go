@@ -55,8 +55,7 @@ const (
 
 // ownSessionJSON describes an HTTP client's session.
 type ownSessionJSON struct {
-	// Set only in the response that opens the session.
-	Secret     string   `json:"session,omitempty"`
+	Secret     string   `json:"session,omitempty"` // set only when the session is opened
 	ID         string   `json:"id"`
 	TTLMS      int64    `json:"ttl_ms"`
 	Ephemerals []string `json:"ephemerals,omitzero"`

@@ -25,9 +25,9 @@ type problem struct {
 	Code   string `json:"code"`             // a service or gateway error code
 	Path   string `json:"path,omitempty"`   // the node that caused the error
 	Branch string `json:"branch,omitempty"` // the failed transaction branch: if, then or else
-	// Zero-based index of the failed operation in Branch.
+	// Operation is the zero-based index of the failed operation in Branch.
 	Operation *int `json:"operation,omitempty"`
-	// "unknown" if the change may have been applied, or may still be.
+	// Outcome is "unknown" if the change may have been applied, or may still be.
 	Outcome string `json:"outcome,omitempty"`
 
 	allow      string // value of the Allow header

@@ -147,11 +147,10 @@ func (r *request) summarizeQueue(path string, countable int64) (s queueSummaryJS
 }
 
 type itemsJSON struct {
-	Queue  string           `json:"queue"`
-	Counts itemCountsJSON   `json:"counts"`
-	Items  []listedItemJSON `json:"items"`
-	// Cursor for each state that has more items.
-	Next    map[string]string `json:"next"`
+	Queue   string            `json:"queue"`
+	Counts  itemCountsJSON    `json:"counts"`
+	Items   []listedItemJSON  `json:"items"`
+	Next    map[string]string `json:"next"`              // cursor for each state with more items
 	Partial bool              `json:"partial,omitempty"` // other items are unreadable
 }
 

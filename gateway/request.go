@@ -22,7 +22,8 @@ type request struct {
 	w       http.ResponseWriter
 	gateway *Gateway
 	route   route
-	// Start of the first attempt, plus time spent reading the body or waiting for memory.
+	// began is the start of the first attempt, plus the time spent reading the body or waiting for
+	// memory.
 	began  time.Time
 	query  url.Values
 	body   *body
@@ -33,12 +34,11 @@ type request struct {
 	lifetime context.Context // canceled when the client disconnects or the gateway closes
 	ctx      context.Context // for calls to the cluster; expires at the deadline, except in a stream
 	caller   caller          // zero if the route is public
-	// The caller's or the named session's client; nil if the route is public.
-	client   *client.Client
-	shared   *shared     // the pool entry that owns client
-	zxid     client.Zxid // the response's zxid; set through client.WithZxid(&r.zxid)
-	upToDate time.Time   // a stale read reflects all changes up to this time; zero if unknown
-	creates  string      // path of the node that the request creates
+	client   *client.Client  // the caller's or session's client; nil on a public route
+	shared   *shared         // the pool entry that owns client
+	zxid     client.Zxid     // the response's zxid; set through client.WithZxid(&r.zxid)
+	upToDate time.Time       // a stale read reflects all changes up to this time; zero if unknown
+	creates  string          // path of the node that the request creates
 
 	scope namespace.Scope
 
@@ -46,9 +46,9 @@ type request struct {
 	expecting bool           // see [request.expect]
 	events    *stream        // nil until the response has begun as an event stream
 
-	// The request is an explicit transaction, so errors name the failed operation.
+	// parted is set for an explicit transaction, whose errors name the failed operation.
 	parted bool
-	// The service error that means a conditional header failed; nil if there is none.
+	// precondition is the service error that means a conditional header failed, or nil.
 	precondition error
 }
 

@@ -62,7 +62,7 @@ type instanceJSON struct {
 	Metadata map[string]string `json:"metadata,omitempty"`
 	Health   recipes.Health    `json:"health"`
 	Note     string            `json:"note,omitempty"` // why it is critical
-	// Time of registration or of the last health change.
+	// SinceMS is the time of the registration or of the last health change.
 	SinceMS int64  `json:"since_ms"`
 	Session string `json:"session,omitempty"` // ID of the owning session
 }

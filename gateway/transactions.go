@@ -38,7 +38,7 @@ type operationJSON struct {
 	Get     *pathJSON    `json:"get"`
 	Incr    *incrJSON    `json:"incr"`
 	Enqueue *enqueueJSON `json:"enqueue"`
-	// Always rejected, with an error that suggests an equivalent.
+	// Put is always rejected, with an error that suggests an equivalent.
 	Put *setJSON `json:"put" api:"rejected"`
 }
 
