@@ -40,7 +40,7 @@ func (n *Networks) allow(to netip.AddrPort, serverPorts []uint16) bool {
 	if slices.Contains(n.named, netip.AddrPortFrom(addr, to.Port())) {
 		return true
 	}
-	// The unspecified address reaches this machine.
+	// Dialing the unspecified address would reach this machine.
 	if addr.IsUnspecified() || slices.Contains(serverPorts, to.Port()) {
 		return false
 	}

@@ -13,10 +13,9 @@ import (
 
 // Spec is a check as a user writes it. One of HTTP, TCP and TTL is set.
 type Spec struct {
-	HTTP string `json:"http,omitempty"` // URL that must return a 2xx status
-	TCP  string `json:"tcp,omitempty"`  // HOST:PORT that must accept a connection
-	// The service must report its own health at least this often.
-	TTL      string `json:"ttl,omitempty"`
+	HTTP     string `json:"http,omitempty"`     // URL that must return a 2xx status
+	TCP      string `json:"tcp,omitempty"`      // HOST:PORT that must accept a connection
+	TTL      string `json:"ttl,omitempty"`      // maximum time between the service's own reports
 	Interval string `json:"interval,omitempty"` // time between probes; default 10s
 	Timeout  string `json:"timeout,omitempty"`  // probe timeout; default 2s
 }
