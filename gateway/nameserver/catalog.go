@@ -37,10 +37,9 @@ type catalog struct {
 	namespaces atomic.Pointer[map[string]*catalog]    // only in the top-level catalog
 	moves      atomic.Pointer[inprocess.MoveReporter] // likewise
 
-	mu    sync.RWMutex
-	cache *recipes.Cache // mirrors layout.ServicesRoot; nil until the first load
-	// Service names by label; reset to nil when a service is created or deleted.
-	names    map[string][]string
+	mu       sync.RWMutex
+	cache    *recipes.Cache      // mirrors layout.ServicesRoot; nil until the first load
+	names    map[string][]string // service names by label; nil if it must be rebuilt
 	services map[string]*service // by label; filled on demand and invalidated by changes
 }
 

@@ -62,12 +62,11 @@ type Server struct {
 	tcp       net.Listener
 	listeners []*dns.Server
 	counts    counts
-	// The client that follows the services; nil until connected.
-	client  atomic.Pointer[client.Client]
-	closing context.Context
-	end     context.CancelFunc // cancels closing
-	close   func() error       // calls shutdown once
-	running sync.WaitGroup
+	client    atomic.Pointer[client.Client] // follows the services; nil until connected
+	closing   context.Context
+	end       context.CancelFunc // cancels closing
+	close     func() error       // calls shutdown once
+	running   sync.WaitGroup
 }
 
 // ParseDomain validates a domain and returns it in lowercase with a trailing dot.

@@ -18,8 +18,8 @@ const namespaceLabel = "ns"
 // followNamespaces maintains a catalog for each published namespace until ctx is done or c fails.
 func (s *Server) followNamespaces(ctx context.Context, c *client.Client) error {
 	records, err := recipes.NewCache(ctx, c, access.NamespaceRoot)
-	// The connection from Follow's connect cannot read namespaces.
 	if errors.Is(err, client.ErrNoAuth) {
+		// The connection that was given to Follow may not read namespaces.
 		s.catalog.namespaces.Store(new(map[string]*catalog))
 		return nil
 	} else if err != nil {
