@@ -18,7 +18,8 @@ type Cluster struct {
 	Asked uint64 `json:"asked"`      // ID of the server that queried the others
 	ID    string `json:"cluster_id"` // empty at the first feature level
 	Level uint64 `json:"level"`
-	// The leader that a majority follows, or else the Asked server's leader; 0 if none.
+	// Leader is the leader that a majority follows, or else the one that server Asked knows. It is
+	// 0 if there is none.
 	Leader   uint64    `json:"leader"`
 	Problems []Problem `json:"problems"` // all servers' problems, in the order of [Codes]
 	Servers  []Server  `json:"servers"`  // sorted by ID
@@ -34,17 +35,17 @@ type Server struct {
 	RaftAddr string `json:"raft_addr"`
 	Role     string `json:"role"` // leader, voter, joining or observer
 	Answers  bool   `json:"answers"`
-	// Responding, but still loading its data; Report is nil.
+	// Starting is set if the server responds but is still loading its data. Report is then nil.
 	Starting bool `json:"starting,omitempty"`
-	// When an unresponsive member was last heard from, if known.
+	// SilentSince is when an unresponsive member was last heard from, if that is known.
 	SilentSince *time.Time `json:"silent_since,omitempty"`
 	// Error says why the query failed. If Answers is also set, the member responds only on existing
 	// connections.
 	Error   string `json:"error,omitempty"`
 	Release string `json:"release,omitempty"`
-	// Log entries behind the most up-to-date server.
+	// Behind is the number of log entries by which the server trails the most up-to-date one.
 	Behind uint64 `json:"behind"`
-	// Nil if the server sent none, as older releases do.
+	// Report is nil if the server sent none. Older releases never do.
 	Report *Report `json:"report,omitempty"`
 }
 

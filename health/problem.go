@@ -14,27 +14,22 @@ type Code string
 
 // Problem codes.
 const (
-	NoQuorum Code = "no-quorum" // the server knows no leader, and refuses reads and writes
-	DiskFull Code = "disk-full" // the server has less free disk than --disk-watermark
-	// The server's data exceeds two thirds of --memory-limit.
-	MemoryFull Code = "memory-full"
-	// Writes that add data are rejected because another server is full.
-	WritesRefused Code = "writes-refused"
-	DiskSlow      Code = "disk-slow"     // log syncs are slow
-	MemberSilent  Code = "member-silent" // a member does not respond
-	// A member responds, but has lagged behind the leader for long.
-	MemberBehind Code = "member-behind"
-	// A server certificate expires soon, or has expired.
-	CertificateExpires Code = "certificate-expires"
-	// A token that clients use expires soon, or has expired.
-	TokenExpires    Code = "token-expires"
-	AuditLogFailing Code = "audit-log-failing" // the audit log cannot be written
-	BackupFailing   Code = "backup-failing"    // the newest periodic backup has failed or hangs
-	ConnectionsFull Code = "connections-full"  // the server is close to its connection limit
-	HTTPFull        Code = "http-full"         // the HTTP port rejects requests at one of its limits
-	LimitReached    Code = "limit-reached"     // the server rejects clients or requests at one of its limits
-	QuotaReached    Code = "quota-reached"     // the server rejects requests at a quota or a namespace limit
-	UnsafeLockMix   Code = "unsafe-lock-mix"   // a ZooKeeper library ignores the native holders of a shared lock
+	NoQuorum           Code = "no-quorum"           // the server knows no leader, and refuses reads and writes
+	DiskFull           Code = "disk-full"           // the server has less free disk than --disk-watermark
+	MemoryFull         Code = "memory-full"         // data exceeds two thirds of --memory-limit
+	WritesRefused      Code = "writes-refused"      // writes that add data fail because another server is full
+	DiskSlow           Code = "disk-slow"           // log syncs are slow
+	MemberSilent       Code = "member-silent"       // a member does not respond
+	MemberBehind       Code = "member-behind"       // a member responds, but persistently lags the leader
+	CertificateExpires Code = "certificate-expires" // a server certificate expires soon, or has expired
+	TokenExpires       Code = "token-expires"       // a token in use expires soon, or has expired
+	AuditLogFailing    Code = "audit-log-failing"   // the audit log cannot be written
+	BackupFailing      Code = "backup-failing"      // the newest periodic backup has failed or hangs
+	ConnectionsFull    Code = "connections-full"    // the server is close to its connection limit
+	HTTPFull           Code = "http-full"           // the HTTP port rejects requests at one of its limits
+	LimitReached       Code = "limit-reached"       // the server rejects clients or requests at one of its limits
+	QuotaReached       Code = "quota-reached"       // the server rejects requests at a quota or a namespace limit
+	UnsafeLockMix      Code = "unsafe-lock-mix"     // a ZooKeeper library ignores the native holders of a shared lock
 
 	NotReady             Code = "not-ready"              // the server responds but does not serve clients
 	DataDamaged          Code = "data-damaged"           // a stored snapshot or the log failed its checksum
@@ -42,12 +37,10 @@ const (
 	CommitsStalled       Code = "commits-stalled"        // the server knows a leader, but its requests do not complete
 	LeaderUnstable       Code = "leader-unstable"        // elections are frequent
 	RemovedMemberRunning Code = "removed-member-running" // a server that was left out of a recovery still runs
-	// A single-server cluster is also a member of another cluster.
-	ClusterSplit Code = "cluster-split"
-	// A client saw ZooKeeper writes that were not migrated.
-	MigrationLostWrites Code = "migration-lost-writes"
-	MigrationSplit      Code = "migration-split"  // ZooKeeper serves clients after the take-over
-	MigrationPaused     Code = "migration-paused" // neither ZooKeeper nor this cluster serves clients
+	ClusterSplit         Code = "cluster-split"          // a single-server cluster also belongs to another cluster
+	MigrationLostWrites  Code = "migration-lost-writes"  // a client saw ZooKeeper writes that were not migrated
+	MigrationSplit       Code = "migration-split"        // ZooKeeper serves clients after the take-over
+	MigrationPaused      Code = "migration-paused"       // neither ZooKeeper nor this cluster serves clients
 
 	ClientCertificateExpires Code = "client-certificate-expires" // a certificate that clients use expires soon, or has expired
 
@@ -59,15 +52,13 @@ const (
 	ShareLow       Code = "share-low"        // a namespace has nearly used its share of the server's memory
 	FailoverAtRisk Code = "failover-at-risk" // the other servers lack the memory for this one's clients
 
-	MirrorStalled Code = "mirror-stalled" // a standby lags, or its mirror has failed or stopped
-	// A standby's data is not a consistent copy of its source.
-	MirrorIncomplete    Code = "mirror-incomplete"
+	MirrorStalled       Code = "mirror-stalled"       // a standby lags, or its mirror has failed or stopped
+	MirrorIncomplete    Code = "mirror-incomplete"    // a standby is not a consistent copy of its source
 	PromotionUnfinished Code = "promotion-unfinished" // a standby accepts neither batches nor writes
 	SwitchUnfinished    Code = "switch-unfinished"    // a source is read-only until its switch-over is finished or undone
 	SourceSuperseded    Code = "source-superseded"    // a source is read-only, and not yet a standby of its successor
 	MirrorSplit         Code = "mirror-split"         // a promoted standby and its source both accept writes
-	// A permission was revoked in a standby, but not in its source.
-	RevocationPending Code = "revocation-pending"
+	RevocationPending   Code = "revocation-pending"   // access was revoked in a standby, but not in its source
 )
 
 // Codes lists the problem codes, with causes before their effects and otherwise the most severe
