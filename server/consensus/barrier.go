@@ -103,7 +103,8 @@ func (b *barrier) run() {
 			continue
 		}
 		var rtt time.Duration
-		if r.answers, rtt = b.query(); r.answers != nil {
+		r.answers, rtt = b.query()
+		if r.answers != nil {
 			// Take this replica's own response now. On a leader, a later one would include later
 			// offers, which take another round trip to commit.
 			r.own = b.answerRead()

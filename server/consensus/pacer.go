@@ -54,7 +54,8 @@ func (p *pacer) commitTimeout(entryBytes, retries int) time.Duration {
 func (p *pacer) leaderChanged(now time.Time, leader, term uint64) (election bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch election = term > p.term && p.term > 0; {
+	election = term > p.term && p.term > 0
+	switch {
 	case election:
 		if p.undecided {
 			p.election.Misfire(now)

@@ -104,10 +104,12 @@ func (s *submission) Send() {
 	}
 	s.loaded = s.submissions.nextLoad()
 	s.sentIn, s.request = s.leadership.view(), nil
-	if s.handedOver = first && s.handOver(s.via, s.sentIn, s.entry, s.pipelined); s.sentIn.leader == 0 {
+	s.handedOver = first && s.handOver(s.via, s.sentIn, s.entry, s.pipelined)
+	if s.sentIn.leader == 0 {
 		return
 	}
-	if s.stats.proposals.Inc(); !s.handedOver {
+	s.stats.proposals.Inc()
+	if !s.handedOver {
 		s.request = s.propose(s.entry, requestLifetime)
 	}
 }

@@ -75,7 +75,8 @@ func (g *rollbackGuard) compare(a peerquery.Answer) error {
 		known.Promise = peerquery.Promise{}
 	}
 	if g.refusal == nil {
-		if g.refusal = checkPast(known, fmt.Sprintf("server %d knows", a.Replica), g.cfg, g.dir.starts.Newest, g.held); g.refusal != nil {
+		g.refusal = checkPast(known, fmt.Sprintf("server %d knows", a.Replica), g.cfg, g.dir.starts.Newest, g.held)
+		if g.refusal != nil {
 			g.stop(g.refusal)
 		}
 	}

@@ -175,7 +175,8 @@ func (s *submitter) take(from uint64, entry []byte, pipelined bool) bool {
 
 // startPack proposes a pack once, without waiting. If it is lost, its senders retry.
 func (s *submitter) startPack(entry []byte) {
-	if s.succession.AwaitTransfer(); s.leads() {
+	s.succession.AwaitTransfer()
+	if s.leads() {
 		s.propose(entry, s.pacer.commitTimeout(len(entry), 0))
 	}
 }
@@ -213,7 +214,8 @@ func (s *submitter) awaitApplied(ctx context.Context, applied, loaded <-chan str
 			if result.Completed() {
 				return true, nil
 			}
-			if outcome = nil; result.Timeout() {
+			outcome = nil
+			if result.Timeout() {
 				proposal.Lost()
 			} else {
 				proposal.Dropped()

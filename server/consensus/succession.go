@@ -42,7 +42,8 @@ func (s *succession) OwnRemoval() uint64 { return s.durable.OwnRemoval() }
 // of them to campaign would split the vote, and any one may be down.
 func (s *succession) Heir() uint64 {
 	others := s.raft.voters()
-	if delete(others, s.cfg.ReplicaID); len(others) == 0 {
+	delete(others, s.cfg.ReplicaID)
+	if len(others) == 0 {
 		return 0
 	}
 	turn := time.Now().UnixNano() / int64(s.pacer.electionTimeout()/2)

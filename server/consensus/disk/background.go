@@ -81,7 +81,8 @@ func (l *backgroundLogDB) enqueue(updates []raftpb.Update, worker uint64) bool {
 	}
 	l.queue.ShardID, l.queue.ReplicaID = u.ShardID, u.ReplicaID
 	l.queue.EntriesToSave = append(l.queue.EntriesToSave, u.EntriesToSave...)
-	if l.queued++; idle {
+	l.queued++
+	if idle {
 		go l.drain(worker)
 	}
 	return true
@@ -90,7 +91,8 @@ func (l *backgroundLogDB) enqueue(updates []raftpb.Update, worker uint64) bool {
 // track records u, and reports whether it only appends commands in the same term or moves the
 // commit index.
 func (l *backgroundLogDB) track(u *raftpb.Update) (plain bool) {
-	if plain = raftpb.IsEmptySnapshot(u.Snapshot); !plain {
+	plain = raftpb.IsEmptySnapshot(u.Snapshot)
+	if !plain {
 		l.last = 0
 	}
 	if !raftpb.IsEmptyState(u.State) {
@@ -123,7 +125,8 @@ func (l *backgroundLogDB) drain(worker uint64) {
 		l.mu.Unlock()
 		err := l.ILogDB.SaveRaftState([]raftpb.Update{u}, worker)
 		l.mu.Lock()
-		if l.err = err; err == nil {
+		l.err = err
+		if err == nil {
 			l.saved, l.unsaved = count, firstIndex(&l.queue)
 		}
 		l.changed.Broadcast()

@@ -43,7 +43,8 @@ func (l *backlogLogDB) track(u *raftpb.Update) {
 	for len(l.unapplied) > 0 && l.unapplied[0].last <= u.LastApplied {
 		l.unapplied, l.bytes = l.unapplied[1:], l.bytes-l.unapplied[0].bytes
 	}
-	if l.commit = max(l.commit, u.Commit); l.commit <= u.LastApplied {
+	l.commit = max(l.commit, u.Commit)
+	if l.commit <= u.LastApplied {
 		l.timed, l.took = 0, 0
 		l.durable.backlog.Store(0)
 		l.durable.applyLag.Store(0)

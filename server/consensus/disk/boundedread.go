@@ -25,7 +25,8 @@ func (l boundedReadLogDB) IterateEntries(entries []raftpb.Entry, bytes, shard, r
 		var err error
 		entries, bytes, err = l.ILogDB.IterateEntries(entries, bytes, shard, replica, low, low+step, replayBytesMax)
 		read := uint64(len(entries) - had)
-		switch low += read; {
+		low += read
+		switch {
 		case err != nil || low == high || read < step && bytes <= replayBytesMax:
 			return entries, bytes, err
 		case bytes > replayBytesMax || time.Since(began) >= replayTimeMax:

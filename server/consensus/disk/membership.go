@@ -108,7 +108,8 @@ func (l *membershipLogDB) truncate(index uint64) {
 func (l *membershipLogDB) setPending(pending []change) {
 	var first, removal uint64
 	for _, c := range slices.Backward(pending) {
-		if first = c.index; c.removesSelf {
+		first = c.index
+		if c.removesSelf {
 			removal = c.index
 		}
 	}

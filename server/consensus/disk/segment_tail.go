@@ -159,7 +159,8 @@ func lastRecord(r io.Reader) (start, end int64, _ error) {
 			case inside == (kind == chunkFull || kind == chunkFirst):
 				broken = true
 			default:
-				if inside = kind == chunkFirst || kind == chunkMiddle; !inside {
+				inside = kind == chunkFirst || kind == chunkMiddle
+				if !inside {
 					start, end = end, base+int64(next)
 				}
 			}

@@ -171,7 +171,8 @@ func (l *packageLogger) write(level zerolog.Level, format string, args []any) {
 	suppressed := 0
 	if l.limited && level == zerolog.WarnLevel {
 		var ok bool
-		if ok, suppressed = l.receiver.limiter(l.pkg + format).Allow(time.Now()); !ok {
+		ok, suppressed = l.receiver.limiter(l.pkg + format).Allow(time.Now())
+		if !ok {
 			return
 		}
 	}

@@ -89,7 +89,8 @@ func (d *dataLane) setConn(conn net.Conn, _ error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.forwards = false
-	if d.conn = conn; conn == nil {
+	d.conn = conn
+	if conn == nil {
 		d.window = window{}
 	} else {
 		d.reset = false
@@ -155,12 +156,14 @@ func (d *dataLane) run() {
 		batch, reset := d.queue, d.reset
 		d.queue.Requests, d.proposed = spare[:0], 0
 		d.mu.Unlock()
-		if spare = batch.Requests; reset {
+		spare = batch.Requests
+		if reset {
 			d.lane.pause = 0 // reconnect at once: this side closed the connection
 		} else if len(spare) == 0 && time.Since(wrote) < probeEvery/2 {
 			continue
 		}
-		if wrote = time.Now(); !d.write(batch) {
+		wrote = time.Now()
+		if !d.write(batch) {
 			d.setConn(nil, ErrDisconnected)
 		}
 		clear(spare)
@@ -178,7 +181,8 @@ func (d *dataLane) write(batch raftpb.MessageBatch) bool {
 		for size := 0; n < len(rest) && size < dataFrameBytes; n++ {
 			size += rest[n].SizeUpperLimit()
 		}
-		if batch.Requests, rest = rest[:n], rest[n:]; !d.lane.send(batch) {
+		batch.Requests, rest = rest[:n], rest[n:]
+		if !d.lane.send(batch) {
 			return false
 		}
 	}

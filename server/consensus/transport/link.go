@@ -136,7 +136,8 @@ type snapshotLink struct {
 func (l *snapshotLink) SendChunk(chunk raftpb.Chunk) error {
 	if l.finish == nil && !l.skipped {
 		var earlier <-chan struct{}
-		if l.finish, earlier = l.contacts.of(chunk.ReplicaID).beginSnapshot(chunk.Index); earlier != nil {
+		l.finish, earlier = l.contacts.of(chunk.ReplicaID).beginSnapshot(chunk.Index)
+		if earlier != nil {
 			l.skipped = true
 			<-earlier // returning earlier would make Raft retry every second
 		}
@@ -166,7 +167,8 @@ func (l *snapshotLink) SendChunk(chunk raftpb.Chunk) error {
 
 // Close implements ISnapshotConnection.
 func (l *snapshotLink) Close() {
-	if l.once.Do(l.close); l.finish != nil {
+	l.once.Do(l.close)
+	if l.finish != nil {
 		l.finish()
 	}
 }

@@ -83,7 +83,8 @@ func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
 	if queued {
 		signal(l.data.wake)
 	}
-	if batch.Requests = control; len(control) > 0 {
+	batch.Requests = control
+	if len(control) > 0 {
 		l.t.noteReadHeartbeat(batch, now)
 		l.control.send(batch, now)
 	}

@@ -55,7 +55,8 @@ func newPeer(t *Transport, name string) *peer {
 func (p *peer) release() {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
-	if p.users--; p.users > 0 {
+	p.users--
+	if p.users > 0 {
 		return
 	}
 	p.cancel()

@@ -46,7 +46,8 @@ func (a *ReadAsker) Start(ids []uint64, limit time.Duration) (wait func() map[ui
 		for i, l := range links {
 			l.conn.SetReadDeadline(deadline)
 			answer, err := l.answerTo(number)
-			if a.record(ids[i], l, err); err != nil {
+			a.record(ids[i], l, err)
+			if err != nil {
 				return nil
 			}
 			answers[ids[i]] = answer

@@ -45,7 +45,8 @@ func (s *sideLinks) Ready(id uint64, name string) bool {
 	}
 	select {
 	case p.link = <-p.connecting:
-		if p.connecting = nil; p.link == nil {
+		p.connecting = nil
+		if p.link == nil {
 			p.fail()
 		}
 	default:

@@ -45,7 +45,8 @@ func (b *backoff) allow(now time.Time, least, most time.Duration) bool {
 	if now.Sub(b.last) > 2*most {
 		b.pause = 0
 	}
-	if b.retry = min(b.retry, most); !b.failed {
+	b.retry = min(b.retry, most)
+	if !b.failed {
 		b.retry = 0
 	}
 	b.last, b.before, b.pause, b.failed = now, b.pause, min(max(2*b.pause, least), most), false
