@@ -34,7 +34,8 @@ func (s *State) Begin(entry []byte) (Header, int) {
 // command requires a new [Level].
 func (s *State) Step() []Effect {
 	s.effects, s.replacedACLs = s.effects[:0], nil
-	if clear(s.changes); cap(s.changes) > changesKeepMax { // release nodes, even after a failure
+	clear(s.changes) // release nodes, even after a failure
+	if cap(s.changes) > changesKeepMax {
 		s.changes = nil
 	}
 	s.changes = s.changes[:0]
@@ -374,11 +375,13 @@ func (s *State) reap(e znode.Expiry, timed bool) {
 		return
 	}
 	txn := s.txn(0)
-	if txn.ClockMS = int64(s.sessions.Clock()); timed {
+	txn.ClockMS = int64(s.sessions.Clock())
+	if timed {
 		txn.ClockMS += TimedReapAheadMS
 	}
 	var ok bool
-	if s.changes, ok = s.tree.Reap(txn, e, s.changes); ok {
+	s.changes, ok = s.tree.Reap(txn, e, s.changes)
+	if ok {
 		s.recordReaped(n)
 		s.commit(txn, s.changes)
 	}

@@ -154,7 +154,8 @@ func (s *State) writeEtcd(number uint64, client session.ID, who access.Identity,
 		e.Etcd, e.Failed = s.transactEtcd(&editor, who, root, &op)
 		e.Number = uint64(editor.attempted)
 	}
-	if e.Zxid = s.zxid; e.Failed != nil {
+	e.Zxid = s.zxid
+	if e.Failed != nil {
 		e.Code = wire.Code(e.Failed.Code)
 	}
 	s.effects = append(s.effects, e)

@@ -137,7 +137,8 @@ func (s *State) advanceHeads(changes []znode.Change) {
 	for i := range changes {
 		c := &changes[i]
 		if root == "" || !nodepath.Within(c.Path, root) {
-			if root = rootAround(c.Path); root == "" {
+			root = rootAround(c.Path)
+			if root == "" {
 				continue
 			}
 			space = keyspace.At(root)

@@ -46,7 +46,8 @@ func (s *State) charge(user string, h holding, bytes int64) {
 
 func add(accounts map[string]usage, name string, h holding, bytes int64) {
 	u := accounts[name]
-	if u[h] += bytes; u == (usage{}) {
+	u[h] += bytes
+	if u == (usage{}) {
 		delete(accounts, name)
 	} else {
 		accounts[name] = u
@@ -155,7 +156,8 @@ func (s *State) accountOf(home access.Namespace, h holding) account {
 	if home.Name == "" {
 		return a
 	}
-	switch a.limit = s.Allowance(home.Name); h {
+	a.limit = s.Allowance(home.Name)
+	switch h {
 	case heldSessions: // a quarter, because each session can also hold replies that are not charged
 		a.limit = max(a.limit/4, min(home.Sessions, session.SessionsMax)*grantedSessionBytes)
 	case heldKeys: // doubled, because one user may take only half

@@ -226,7 +226,8 @@ func (s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCom
 	if b.From.Complete() && (b.Listed != "" || !b.To.Complete()) {
 		m.Resyncs++
 	}
-	if m.Checkpoint = b.To; b.To.Complete() && !b.From.Complete() {
+	m.Checkpoint = b.To
+	if b.To.Complete() && !b.From.Complete() {
 		m.Settled = s.zxid
 	}
 	if b.To.Complete() && b.Current {

@@ -90,7 +90,8 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 	done := s.tree.ReleaseStamped(txn, m.Path, m.Unreleased, m.SequenceGap, stampsOf(m, c))
 	s.commit(txn, nil)
 	s.recordMetadata(done.Before)
-	if m.Unreleased = done.Unfinished; m.Unreleased == "" {
+	m.Unreleased = done.Unfinished
+	if m.Unreleased == "" {
 		m.Phase, m.Revoked = wire.MirrorPromoted, nil
 		s.breakHistory(Promoted, m.Path, s.zxid)
 	}

@@ -425,7 +425,8 @@ func (l *restorer) value(d *wire.Decoder) error {
 		want = observersFields
 		l.state.observers = decodeObservers(d)
 	case section == sectionKey && l.state.level >= LevelIdempotency:
-		if want = keyFields; fields > want && l.state.level >= LevelAccounts {
+		want = keyFields
+		if fields > want && l.state.level >= LevelAccounts {
 			want++
 		}
 		if fields > want && l.state.level >= LevelBreaks {
@@ -468,7 +469,8 @@ func (l *restorer) value(d *wire.Decoder) error {
 	case section == sectionItemTick && l.state.level >= LevelRecipes:
 		want, l.itemTick = 2, d.Int()
 	case section == sectionTombstone:
-		if want = tombstoneFields; fields > want && l.state.level >= LevelAccounts {
+		want = tombstoneFields
+		if fields > want && l.state.level >= LevelAccounts {
 			want++
 		}
 		l.tombstones = append(l.tombstones, decodeTombstone(d, want))

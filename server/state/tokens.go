@@ -39,7 +39,8 @@ func (s *State) rotateToken(id session.ID, r *wire.Rotation) *znode.Error {
 		return &znode.Error{Code: znode.CodeNoAuth, Detail: "the token has expired; an administrator can issue a new one"}
 	}
 	user.Tokens = slices.DeleteFunc(slices.Clone(user.Tokens), func(t access.Token) bool { return t.Name == old.Name })
-	if old.EndMS = min(old.EndMS, s.header.TimeMS+r.GraceMS); old.EndMS > s.header.TimeMS {
+	old.EndMS = min(old.EndMS, s.header.TimeMS+r.GraceMS)
+	if old.EndMS > s.header.TimeMS {
 		user.Tokens = append(user.Tokens, old)
 	}
 	user.Tokens = append(user.Tokens, access.Token{Name: old.Name, Hash: r.Hash, EndMS: end})
