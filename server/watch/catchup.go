@@ -120,7 +120,8 @@ func (t *Table[W]) resync(root string, since, zxid znode.Zxid, before, now Looku
 		return cmp.Or(strings.Compare(a.watch.spec.Path, b.watch.spec.Path), cmp.Compare(a.watch.spec.ID, b.watch.spec.ID))
 	})
 	for _, d := range gaps {
-		if d.from = max(since, d.watch.spec.Since); d.from < zxid {
+		d.from = max(since, d.watch.spec.Since)
+		if d.from < zxid {
 			t.change++
 			deliver(d.watch.w, d.notification(zxid, nil, t.change))
 		}

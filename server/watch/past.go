@@ -48,7 +48,8 @@ func (r *Ring) Past(tree *znode.Tree, root string, asOf, now znode.Zxid) (*Past,
 		if l == nil {
 			l = &listing{}
 			var known bool
-			if l.later, known = was[above]; !known {
+			l.later, known = was[above]
+			if !known {
 				l.later = tree.Get(above)
 			}
 			listed[above] = l
@@ -92,7 +93,8 @@ func (p *Past) Walk(tree *znode.Tree, root, after string, visit func(path string
 	i, _ := p.find(root)
 	if after != "" {
 		var found bool
-		if i, found = p.find(after); found {
+		i, found = p.find(after)
+		if found {
 			i++
 		}
 	}

@@ -99,7 +99,8 @@ func (t *Table[W]) Step(r *Replay[W], ring *Ring, now znode.Zxid, room int, deli
 		t.restart(r, ring, now)
 	}
 	for looked := 0; r.left > 0; looked++ {
-		if room = r.deliver(room, deliver); r.delivered < len(r.deliveries) {
+		room = r.deliver(room, deliver)
+		if r.delivered < len(r.deliveries) {
 			return false
 		}
 		// Restart only between transactions, or watches that the break does not affect would get
