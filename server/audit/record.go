@@ -116,10 +116,13 @@ func (w *Write) appendTo(b *bytes.Buffer, l line, outcome []byte, first int) (ne
 	reply, err := wire.DecodeServerFrame(append(wire.AppendUint(wire.AppendUint(wire.AppendArray(nil, 5), uint64(wire.Reply)), 0), outcome...))
 	if err != nil { // cannot happen: this server encoded the outcome
 		l.Result = err.Error()
-	} else if l.Result = reply.Code.Name(); reply.Code == wire.CodeOK {
-		l.Zxid = uint64(reply.Zxid)
-		if l.Zxid != 0 {
-			l.ZxidHex = reply.Zxid.String()
+	} else {
+		l.Result = reply.Code.Name()
+		if reply.Code == wire.CodeOK {
+			l.Zxid = uint64(reply.Zxid)
+			if l.Zxid != 0 {
+				l.ZxidHex = reply.Zxid.String()
+			}
 		}
 	}
 	ops, paths := w.carriedOut(reply)
@@ -177,7 +180,8 @@ func (w *Write) carriedOut(reply wire.ServerFrame) (ops []operation, paths []str
 		err = wire.DecodeMulti(reply.Result, add)
 	case w.kind == wire.Txn:
 		var held bool
-		if held, _, err = wire.DecodeTxn(reply.Result, add); !held {
+		held, _, err = wire.DecodeTxn(reply.Result, add)
+		if !held {
 			ops = w.otherwise
 		}
 	}
