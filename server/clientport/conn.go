@@ -75,7 +75,8 @@ func (c *Conn) Close() error {
 
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
-	if c.begin.Do(c.open); c.err != nil {
+	c.begin.Do(c.open)
+	if c.err != nil {
 		return 0, c.err
 	}
 	return c.stream.Read(p)
@@ -83,7 +84,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *Conn) Write(p []byte) (int, error) {
-	if c.begin.Do(c.open); c.err != nil {
+	c.begin.Do(c.open)
+	if c.err != nil {
 		return 0, c.err
 	}
 	return c.stream.Write(p)
