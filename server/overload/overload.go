@@ -83,7 +83,8 @@ func (t *Tally[K]) Add(k K, most int) (n int, ok bool) {
 	if k == nobody {
 		return 0, true
 	}
-	if n = t.by[k]; most > 0 && n >= most {
+	n = t.by[k]
+	if most > 0 && n >= most {
 		return n, false
 	}
 	if t.by == nil {
