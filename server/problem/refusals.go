@@ -60,7 +60,8 @@ func (rs *Refusals) Add(now time.Time, r Refusal, reason string) {
 		t = new(refusalTimes)
 		rs.recent[r] = t
 	}
-	if t.latest, t.unlogged = now, t.unlogged+1; now.Sub(t.logged) < RefusalsFor {
+	t.latest, t.unlogged = now, t.unlogged+1
+	if now.Sub(t.logged) < RefusalsFor {
 		return
 	}
 	event := rs.list.log.Warn().Str("problem", string(r.Code)).Str("limit", r.Limit).Int("rejected", t.unlogged)
