@@ -111,7 +111,8 @@ func (v *View) answerRead(out []byte, req *wire.Request, op jute.Op) ([]byte, Ne
 		}
 		out = appendList(out, list)
 	case jute.OpGetChildren, jute.OpGetChildren2:
-		if out = appendChildren(out, tree, req.Path, &stat); len(out)-start > answerBytesMax {
+		out = appendChildren(out, tree, req.Path, &stat)
+		if len(out)-start > answerBytesMax {
 			return out, Close
 		}
 	case jute.OpGetAllChildrenNumber:

@@ -187,7 +187,8 @@ func operation(r *jute.Request) (op znode.Op, refused wire.Code) {
 	case op.Path == builtinRoot && op.Mode.Sequential():
 		// This creates a sibling of /zookeeper, not a node in it.
 	case builtin(op.Path):
-		if refused = builtinWrite(&op); refused == wire.CodeOK {
+		refused = builtinWrite(&op)
+		if refused == wire.CodeOK {
 			op = alwaysOK
 		}
 	case refused == wire.CodeOK && looksUpInvalidPath(&op):
@@ -290,7 +291,8 @@ func takeMultiRead(a Action, r *jute.Request, req *wire.Request) Action {
 	quotaReads := 0
 	for _, part := range r.Parts() {
 		if strings.HasPrefix(part.Path, builtinQuota) {
-			if quotaReads++; quotaReads > quotaReadsMax {
+			quotaReads++
+			if quotaReads > quotaReadsMax {
 				return a.refuse(wire.CodeTooLarge)
 			}
 		}
