@@ -63,7 +63,10 @@ func (c *inboundConn) divert(messages []raftpb.Message) []raftpb.Message {
 		case raftpb.Propose:
 			if leadership.OwnRemoval() != 0 {
 				m.Type, m.Entries = raftpb.NoOP, nil // see withholdOwnRemoval; the sender retries
-			} else if !c.control { // on older releases' only connection, waiting would block acks
+			} else if !c.control {
+				// Wait only on a connection that carries nothing but entries. Older releases use
+				// one connection, so the acknowledgement that ends a transfer would be stuck behind
+				// this proposal.
 				leadership.AwaitTransfer()
 			}
 		case raftpb.ReplicateResp:
