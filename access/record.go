@@ -128,7 +128,8 @@ func eachLine(data string, read func(first string, words []string) error) error 
 	}
 	number := 0
 	for line := range strings.Lines(data) {
-		if number++; number > linesMax {
+		number++
+		if number > linesMax {
 			return fmt.Errorf("it has more than %d lines", linesMax)
 		}
 		words := strings.Fields(line)
