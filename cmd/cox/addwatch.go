@@ -54,7 +54,8 @@ func (*addedWatchRecord) PrintText(*render.Output) {} // zkCli prints nothing
 func runAddWatch(c *call) error {
 	path, mode, kind := c.Args[0], watchModes[1], recursiveWatch
 	if c.Has("mode") {
-		if mode = strings.ToUpper(c.Values["mode"]); !slices.Contains(watchModes, mode) {
+		mode = strings.ToUpper(c.Values["mode"])
+		if !slices.Contains(watchModes, mode) {
 			return c.Misuse("-m must be PERSISTENT or PERSISTENT_RECURSIVE, not %q", c.Values["mode"])
 		}
 		if mode == watchModes[0] {

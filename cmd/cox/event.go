@@ -39,7 +39,8 @@ func newEventRecord(e client.Event, values bool) *eventRecord {
 	if e.Type == client.EventGap {
 		r.Event.From = e.From.String()
 	}
-	if r.values = values && (e.Type == client.EventCreated || e.Type == client.EventDataChanged); r.values {
+	r.values = values && (e.Type == client.EventCreated || e.Type == client.EventDataChanged)
+	if r.values {
 		data := render.NewDataJSON(e.Data)
 		r.Event.DataJSON, r.Event.Stat = &data, render.NewStatJSON(e.Stat)
 	}

@@ -110,7 +110,8 @@ func searchNode(pattern *regexp.Regexp, e client.Entry) *matchRecord {
 	number := 0
 	for line := range bytes.Lines(e.Data) {
 		number++
-		if line = bytes.TrimRight(line, "\r\n"); pattern.Match(line) {
+		line = bytes.TrimRight(line, "\r\n")
+		if pattern.Match(line) {
 			r.Lines = append(r.Lines, lineMatch{number, string(line)})
 		}
 	}

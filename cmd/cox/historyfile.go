@@ -46,7 +46,8 @@ func readHistory(path string) []string {
 	}
 	var lines []string
 	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSuffix(line, "\n"); keepable(line) {
+		line = strings.TrimSuffix(line, "\n")
+		if keepable(line) {
 			lines = append(lines, line)
 		}
 	}

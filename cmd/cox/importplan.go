@@ -119,7 +119,8 @@ func (p *importPlan) make() error {
 func (p *importPlan) change(pair export.Pair) change {
 	before, after := pair.Old, pair.New
 	if after != nil && after.Unreadable {
-		if p.unknown = p.file.Path(after); before != nil || !after.Implied {
+		p.unknown = p.file.Path(after)
+		if before != nil || !after.Implied {
 			return unchanged
 		}
 	}
@@ -139,7 +140,8 @@ func (p *importPlan) change(pair export.Pair) change {
 	case before.Kind == client.KindEphemeral:
 		return p.refuse(before, "is an ephemeral node")
 	case after != nil && (after.Implied || before.SameData(after) && !p.otherACL(pair)):
-		if p.unchanged++; !after.Implied && (before.Kind != after.Kind || before.TTLMS != after.TTLMS) {
+		p.unchanged++
+		if !after.Implied && (before.Kind != after.Kind || before.TTLMS != after.TTLMS) {
 			p.otherKind++
 		}
 		return unchanged
@@ -169,7 +171,8 @@ func (p *importPlan) otherACL(pair export.Pair) bool {
 
 // refuse records a conflict: n differs from the file but must not be changed.
 func (p *importPlan) refuse(n *export.Node, why string) change {
-	if p.conflict++; p.conflict <= importConflictsShown {
+	p.conflict++
+	if p.conflict <= importConflictsShown {
 		p.conflicts = append(p.conflicts, p.file.Path(n)+" "+why)
 	}
 	return unchanged

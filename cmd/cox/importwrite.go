@@ -27,7 +27,8 @@ func (p *importPlan) carryOut() error {
 			}
 			return err
 		}
-		if done += n; n < len(p.steps) {
+		done += n
+		if n < len(p.steps) {
 			p.call.out.ShowProgress(fmt.Sprintf("%d of %d changes", done, len(p.steps)))
 		}
 	}
@@ -45,7 +46,8 @@ func (p *importPlan) nextPart(first, opsMax int) int {
 	n, ops, bytes := 0, 0, 0
 	for _, step := range p.steps[first:] {
 		ops += step.ops()
-		if bytes += step.bytes; ops > opsMax || n > 0 && bytes > importBytesMax {
+		bytes += step.bytes
+		if ops > opsMax || n > 0 && bytes > importBytesMax {
 			break
 		}
 		n++

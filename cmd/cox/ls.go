@@ -110,7 +110,8 @@ func (l *listing) run(cl *client.Client, options []client.ReadOption) error {
 		if !page.More || l.limit > 0 {
 			return l.end(&page)
 		}
-		if after = page.Children[len(page.Children)-1].Name; first && l.call.Has(parse.Watch.Long) {
+		after = page.Children[len(page.Children)-1].Name
+		if first && l.call.Has(parse.Watch.Long) {
 			options = options[:len(options)-1] // drop -w: the first page has set the watch
 		}
 	}
@@ -211,7 +212,8 @@ func (l *listing) end(page *client.Page) error {
 		if l.long {
 			next += " -l"
 		}
-		if next += " " + parse.Quote(l.path); out.Terminal || l.long {
+		next += " " + parse.Quote(l.path)
+		if out.Terminal || l.long {
 			out.Printf("there are more: %s\n", next)
 		} else {
 			out.Note("there are more: %s", next) // stdout must contain only names

@@ -214,7 +214,8 @@ func (c *call) mirrorSource() (_ *shell, err error) {
 	if err == nil {
 		s.login, err = newLogin("--from-", from("user"), from("password-file"), from("token-file"))
 	}
-	if s.login.insecure = c.Has("from-insecure-login"); err == nil {
+	s.login.insecure = c.Has("from-insecure-login")
+	if err == nil {
 		err = s.askPassword()
 	}
 	if err != nil {

@@ -143,11 +143,13 @@ func newOpRecords(operations []parse.Operation, results []client.Result) []opRec
 		}
 		switch o.Op {
 		case "create":
-			if o.Path = r.Path; operations[i].IfAbsent {
+			o.Path = r.Path
+			if operations[i].IfAbsent {
 				o.Existed = &r.Existed
 			}
 		case "get":
-			if o.Existed = &r.Existed; r.Existed {
+			o.Existed = &r.Existed
+			if r.Existed {
 				data := render.NewDataJSON(r.Data)
 				o.DataJSON, o.Stat = &data, render.NewStatJSON(r.Stat)
 			}

@@ -142,7 +142,8 @@ func (c *call) applyLimits(s *admin.NamespaceSpec) error {
 		}
 	}
 	if text, given := c.Values["dns"]; given {
-		if s.NoDNS = text == "off"; text != "on" && !s.NoDNS {
+		s.NoDNS = text == "off"
+		if text != "on" && !s.NoDNS {
 			return fmt.Errorf("--dns takes on or off, not %q", text)
 		}
 	}

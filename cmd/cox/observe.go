@@ -118,7 +118,8 @@ func (c *call) printStaleTerm(path string) (term recipes.Term, printed bool, err
 		defer cancel()
 		term, _, err = recipes.NewElection(cl, path).Leader(ctx)
 	}
-	if printed = err == nil && (term.Zxid != 0 || !c.Has("leader")); printed {
+	printed = err == nil && (term.Zxid != 0 || !c.Has("leader"))
+	if printed {
 		err = c.print(newTermRecord(term))
 	}
 	return term, printed, read.finish(err)

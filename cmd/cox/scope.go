@@ -38,7 +38,8 @@ func (s *shell) view(ctx context.Context, c *client.Client) (*client.Client, err
 		s.out.Note("%s", s.namespaceWarning)
 		s.namespaceWarning = ""
 	}
-	if s.scope = namespace.At(s.root); s.scope != "" {
+	s.scope = namespace.At(s.root)
+	if s.scope != "" {
 		view, err := s.scope.Enter(ctx, c)
 		_, unknown := errors.AsType[*namespace.UnknownError](err)
 		switch selected := s.scope == s.namespace; {

@@ -252,7 +252,8 @@ func (c *call) registerService() error {
 // splitTags reads the value of --tags.
 func splitTags(text string) (tags []string) {
 	for tag := range strings.SplitSeq(text, ",") {
-		if tag = strings.TrimSpace(tag); tag != "" {
+		tag = strings.TrimSpace(tag)
+		if tag != "" {
 			tags = append(tags, tag)
 		}
 	}

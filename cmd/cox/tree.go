@@ -58,7 +58,8 @@ func runTree(c *call) error {
 				mark = " (" + unreadable + ")"
 			}
 			c.out.Printf("%s%s%s\n", render.TreeBranch(lasts), v.name+etcdNote(c.out, v.path), mark)
-			if lines++; lines%pageLength == 0 {
+			lines++
+			if lines%pageLength == 0 {
 				return c.out.Flush()
 			}
 			return nil

@@ -292,7 +292,8 @@ func (d *earlierData) before(e client.Event) (data []byte, ok bool) {
 		d.zxid, d.data = e.Zxid, map[string][]byte{}
 	}
 	if e.Type == client.EventDataChanged || e.Type == client.EventDeleted {
-		if data, ok = d.data[e.Path]; !ok {
+		data, ok = d.data[e.Path]
+		if !ok {
 			data, ok = d.read(e.Path, e.Zxid-1)
 		}
 	}

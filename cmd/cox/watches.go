@@ -114,7 +114,8 @@ func (s *shell) readBurst(w watch, p *client.PersistentWatch, read *[]watchEvent
 	for newest := s.newestZxid(); p.Zxid() < newest; {
 		select {
 		case e, ok := <-w.C():
-			if *read = append(*read, watchEvent{w, e, !ok}); !ok {
+			*read = append(*read, watchEvent{w, e, !ok})
+			if !ok {
 				return true
 			}
 		case <-poll.C:
