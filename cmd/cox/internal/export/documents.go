@@ -85,7 +85,8 @@ func (d *documents) readKeys(page *etcdPage) error {
 		if err := d.decode(&value); err != nil {
 			return err
 		}
-		if page.keys++; page.keys == 1 {
+		page.keys++
+		if page.keys == 1 {
 			page.first = value
 		}
 		page.last = value

@@ -35,7 +35,8 @@ func fieldNames(object []byte) ([]string, error) {
 			if slices.Contains(names, name) {
 				return nil, fmt.Errorf("duplicate field %q", name)
 			}
-			if names = append(names, name); len(names) > fieldsMax {
+			names = append(names, name)
+			if len(names) > fieldsMax {
 				return nil, fmt.Errorf("more than %d fields", fieldsMax)
 			}
 		}

@@ -60,7 +60,8 @@ func (f *File) decodeEtcd(value []byte) (Node, error) {
 	if err := json.Unmarshal(value, &kv); err != nil {
 		return Node{}, explainType(err)
 	}
-	switch f.sawRevision(kv.Revision); {
+	f.sawRevision(kv.Revision)
+	switch {
 	case kv.Lease != "" && kv.Lease != "0":
 		return Node{}, errLeased
 	case f.options.Etcd && len(kv.Key) > 0:

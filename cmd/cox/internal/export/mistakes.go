@@ -20,7 +20,8 @@ func (m *Mistakes) Error() string {
 
 // add records a mistake at offset at in s.
 func (m *Mistakes) add(s *source, at int64, err error) {
-	if m.Count++; m.Count <= mistakesMax {
+	m.Count++
+	if m.Count <= mistakesMax {
 		m.List = append(m.List, s.position(at)+": "+abbreviate(err.Error()))
 	}
 }

@@ -37,7 +37,8 @@ func (s *source) peek(at int64, n int) ([]byte, error) {
 	}
 	s.window = slices.Grow(s.window[:0], size)[:size]
 	read, err := s.ReadAt(s.window, at)
-	if s.window, s.windowAt = s.window[:read], at; read < n {
+	s.window, s.windowAt = s.window[:read], at
+	if read < n {
 		return nil, err
 	}
 	return s.window[:n], nil
