@@ -81,7 +81,8 @@ func (s *Syntax) Parse(words []Word) (Command, error) {
 	for i := 0; i < len(words); i++ {
 		w := words[i]
 		if w.Bare && w.Text == "--" && s.Program {
-			if c.Program = Texts(words[i+1:]); len(c.Program) == 0 {
+			c.Program = Texts(words[i+1:])
+			if len(c.Program) == 0 {
 				return c, s.Misuse("a program to run is missing after --")
 			}
 			break
@@ -112,7 +113,8 @@ func (s *Syntax) Parse(words []Word) (Command, error) {
 			case o.Value != "" && len(options) > 1:
 				return c, s.Misuse("option -%s takes a value and must stand alone", o.Short)
 			case o.Value != "" && !hasValue:
-				if i++; i == len(words) {
+				i++
+				if i == len(words) {
 					return c, s.Misuse("option %s takes a value: %s", names, o.Value)
 				}
 				value = words[i].Text
