@@ -74,7 +74,8 @@ func (j *Object) BeginArray(name string) {
 
 // Element prints the next element of the array.
 func (j *Object) Element(value any) {
-	if j.length++; j.length > 1 {
+	j.length++
+	if j.length > 1 {
 		j.print(",")
 	}
 	j.value(value)
@@ -90,7 +91,8 @@ func (j *Object) End() error {
 }
 
 func (j *Object) name(name string) {
-	if j.fields++; j.fields == 1 {
+	j.fields++
+	if j.fields == 1 {
 		j.print("{")
 	} else {
 		j.print(",")
