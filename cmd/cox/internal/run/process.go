@@ -27,7 +27,8 @@ func (p *Program) start(variables []string) (*process, error) {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = p.Stdin, p.Out.Stdout, p.Out.Stderr
 	cmd.WaitDelay = programEndMax
 	r := &process{program: p, cmd: cmd, done: make(chan error, 1), stopped: make(chan os.Signal, 1)}
-	if r.terminal, r.hasTerminal = openTerminal(p.Stdin); r.hasTerminal {
+	r.terminal, r.hasTerminal = openTerminal(p.Stdin)
+	if r.hasTerminal {
 		setGroup(cmd, r.terminal)
 	} else {
 		setGroup(cmd, nil)
