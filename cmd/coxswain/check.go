@@ -194,7 +194,8 @@ func certificatesOf(config server.Config) (findings []preflight.Finding) {
 	}
 	if files := config.ZooKeeper.TLS; files.Cert != "" {
 		credentials, err := tlsfiles.LoadZooKeeper(files, zerolog.Nop())
-		if check("ZooKeeper certificate", files, credentials, err); err == nil {
+		check("ZooKeeper certificate", files, credentials, err)
+		if err == nil {
 			for _, warning := range credentials.LegacyWarnings() {
 				findings = append(findings, preflight.New("ZooKeeper certificate", preflight.Warning, "%s", warning))
 			}

@@ -205,7 +205,8 @@ func (g *gateways) started(s *server.Server) {
 	if g.dns != nil {
 		g.dns.Follow(s.ConnectReader)
 	}
-	if g.etcdAddr = s.EtcdAddr(); g.etcdAddr != "" {
+	g.etcdAddr = s.EtcdAddr()
+	if g.etcdAddr != "" {
 		g.etcd = port.Serve(s.Etcd(), g.log)
 	}
 }

@@ -31,7 +31,8 @@ func signedSize(text string) (int64, error) {
 
 // addrOrOff maps "off" to the empty address. The listener validates any other value.
 func addrOrOff(text string) (string, error) {
-	if text = strings.TrimSpace(text); strings.EqualFold(text, "off") {
+	text = strings.TrimSpace(text)
+	if strings.EqualFold(text, "off") {
 		return "", nil
 	}
 	return text, nil

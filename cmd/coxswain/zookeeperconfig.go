@@ -105,7 +105,8 @@ func equivalentOf(c *cli.Context, local *zoocfg.Server) (*equivalent, error) {
 		return nil, err
 	}
 	translated := running.Settings
-	if e.base = cmp.Or(server.Dir, running.Dir, here); server.Dir != "" {
+	e.base = cmp.Or(server.Dir, running.Dir, here)
+	if server.Dir != "" {
 		translated = server.Translated
 	} else if problems := append(running.Blockers, audit.Unsettled(running)...); len(problems) > 0 {
 		return nil, errors.New(strings.Join(problems, "\n"))
