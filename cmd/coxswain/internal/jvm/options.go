@@ -96,7 +96,8 @@ func split(text string, argumentFile bool) (options []string) {
 		case quote != 0 && c == quote:
 			quote = 0
 		case quote != 0 && argumentFile && c == '\\' && i+1 < len(text):
-			if i++; text[i] == '\n' || text[i] == '\r' {
+			i++
+			if text[i] == '\n' || text[i] == '\r' {
 				i = len(text) - len(strings.TrimLeft(text[i:], space)) - 1
 			} else if escaped, ok := escapes[text[i]]; ok {
 				option = append(option, escaped)
