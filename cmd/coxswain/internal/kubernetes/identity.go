@@ -134,7 +134,8 @@ func (p *Pod) unusedID(ctx context.Context, mayBootstrap, sole bool) (uint64, er
 // the initial members, and a new pod's first requests to them can fail.
 func (p *Pod) checkAlone(ctx context.Context) error {
 	pods, err := p.set.pods(ctx)
-	if delete(pods, p.ordinal); len(pods) > 0 {
+	delete(pods, p.ordinal)
+	if len(pods) > 0 {
 		return errors.New("other pods exist, but none reports a ready server; to start an empty cluster, scale to one replica")
 	}
 	return err
