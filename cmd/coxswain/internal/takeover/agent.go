@@ -144,7 +144,8 @@ func (a *Agent) Run(ctx context.Context, s *server.Server) {
 			a.warning = err.Error()
 			a.log.Warn().Err(err).Msg("cannot watch the ZooKeeper member")
 		}
-		if interval = pollInterval(&st); st.Phase == migration.Serving && a.holdsPorts.Load() || st.Phase.Final() && !a.holdsPorts.Load() {
+		interval = pollInterval(&st)
+		if st.Phase == migration.Serving && a.holdsPorts.Load() || st.Phase.Final() && !a.holdsPorts.Load() {
 			interval = routineEvery
 		}
 	}

@@ -124,7 +124,8 @@ func (c *checker) member(ctx context.Context) string {
 		return ""
 	}
 	c.add("ZooKeeper", preflight.OK, "serving on %s in mode %.20q", agent.prober.addr, mode)
-	if c.prober = agent.prober; !c.failed("logins", agent.checkLogin(ctx)) {
+	c.prober = agent.prober
+	if !c.failed("logins", agent.checkLogin(ctx)) {
 		c.add("logins", preflight.OK, "both sides agree on whether clients must log in; test real clients with coxswain zookeeper try")
 	}
 	if !c.local.Standalone {
@@ -155,7 +156,8 @@ func (c *checker) options(audit Audit) {
 	problems := slices.DeleteFunc(append(conflicts(running, c.settings), audit.Unsettled(running)...), func(text string) bool {
 		return slices.Contains(c.local.Blockers, text) // already reported
 	})
-	switch c.addAll("options", preflight.Problem, problems); {
+	c.addAll("options", preflight.Problem, problems)
+	switch {
 	case len(running.Doubts) > 0 && audit.Trust:
 		c.add("options", preflight.Warning, "not verified: %s", strings.Join(running.Doubts, "; "))
 	case len(problems) == 0:

@@ -39,7 +39,8 @@ func writeSnapshot(w io.Writer, st *state.State) error {
 	return datadir.WriteSnapshot(w, timeouts, func(yield func(*datadir.Node) bool) {
 		var out datadir.Node
 		for n := range exported(st) {
-			if convert(n.Record(), &out); !yield(&out) {
+			convert(n.Record(), &out)
+			if !yield(&out) {
 				return
 			}
 		}
@@ -76,7 +77,8 @@ func (t *tally) addIf(matches bool, name string) {
 	if !matches {
 		return
 	}
-	if t.n++; t.n <= examplesMax {
+	t.n++
+	if t.n <= examplesMax {
 		t.examples = append(t.examples, nodepath.Printable(name))
 	}
 }

@@ -160,7 +160,8 @@ func (f *follower) resync(ctx context.Context, v *view) error {
 
 func (f *follower) readFailed(v *view, err error) error {
 	f.source, f.synced = nil, false
-	switch f.failures++; {
+	f.failures++
+	switch {
 	case f.failures < readTriesMax && !errors.Is(err, datadir.ErrReconfigured):
 		return unavailable{err}
 	case v.Member(v.Source).Gone():

@@ -69,7 +69,8 @@ func (h *handBack) step(ctx context.Context, v *view) (done bool, err error) {
 	case h.freeze != 0 && h.freeze != freeze:
 		return false, errors.New("the hand-back was aborted; do not start ZooKeeper")
 	}
-	switch h.freeze = freeze; v.Phase {
+	h.freeze = freeze
+	switch v.Phase {
 	case migration.Serving:
 		return false, h.gather(ctx, v)
 	case migration.Frozen:

@@ -99,7 +99,8 @@ func (o *Operator) checkParticipants(ctx context.Context, v *view) error {
 	previous, deadline := v.CaughtUpMS, time.Now().Add(followerWait)
 	return o.repeat(ctx, func(now *view) (bool, error) {
 		interval := now.CaughtUpMS - previous
-		if previous = now.CaughtUpMS; time.Now().After(deadline) {
+		previous = now.CaughtUpMS
+		if time.Now().After(deadline) {
 			return false, fmt.Errorf("coxswain zookeeper follow on member %d is not running or not keeping up; do not stop this member yet", v.Source)
 		}
 		return interval > 0 && interval <= lagMax.Milliseconds(), nil
