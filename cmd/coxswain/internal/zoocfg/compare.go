@@ -75,7 +75,8 @@ func canonical(name, text string) string {
 	case "zookeeper-tls-min-version":
 		text = strings.TrimPrefix(text, "TLSv")
 	}
-	if text = strings.TrimSpace(text); text == unset {
+	text = strings.TrimSpace(text)
+	if text == unset {
 		return ""
 	}
 	return text

@@ -47,7 +47,8 @@ func ReadServer(file string, getenv func(string) string) (*Server, error) {
 	s.LogDir = cmp.Or(t.take("dataLogDir"), s.DataDir)
 	members := t.members()
 	var self member
-	if s.ID, self, s.Standalone = t.self(members, s.DataDir); s.Standalone {
+	s.ID, self, s.Standalone = t.self(members, s.DataDir)
+	if s.Standalone {
 		s.ID, members = 1, map[uint64]member{1: {}}
 	}
 	for _, id := range slices.Sorted(maps.Keys(members)) {
