@@ -178,7 +178,8 @@ func (c *connection) receive() (of call, code jute.Code, rest []byte, err error)
 			c.notified(n)
 			continue
 		}
-		if of, c.inFlight = c.inFlight[0], c.inFlight[1:]; of.xid != header.Xid {
+		of, c.inFlight = c.inFlight[0], c.inFlight[1:]
+		if of.xid != header.Xid {
 			return of, 0, nil, fmt.Errorf("the ZooKeeper server responded to request %d, expected %d", header.Xid, of.xid)
 		}
 		c.zxid = max(c.zxid, header.Zxid)

@@ -110,7 +110,8 @@ type list struct {
 }
 
 func (l *list) add(path, reason string) {
-	if l.count++; l.count <= l.most {
+	l.count++
+	if l.count <= l.most {
 		l.first = append(l.first, Problem{path, reason})
 	}
 }
