@@ -27,7 +27,8 @@ type body struct {
 
 // release drops the data and returns its memory.
 func (b *body) release() {
-	if b.data = nil; b.holder != nil {
+	b.data = nil
+	if b.holder != nil {
 		b.holder.Close()
 	}
 }
@@ -91,7 +92,8 @@ func (b *body) read(r *request, source io.Reader, size, limit int64) (err error)
 	if size >= 0 {
 		buffer.Grow(int(reserve))
 	}
-	if _, err = buffer.ReadFrom(b.holder.Reader(source)); b.holder.Evicted() {
+	_, err = buffer.ReadFrom(b.holder.Reader(source))
+	if b.holder.Evicted() {
 		return r.gateway.limits.rejectBodies("request bodies")
 	}
 	b.data = buffer.Bytes()

@@ -68,7 +68,8 @@ func (c caller) withoutSession() caller {
 // callerOf returns the caller of r, without verifying its credentials.
 func callerOf(r *http.Request) (caller, error) {
 	c := caller{priority: priorityOf(r)}
-	if c.token = r.Header.Get(sessionHeader); c.token != "" {
+	c.token = r.Header.Get(sessionHeader)
+	if c.token != "" {
 		var err error
 		c.token, c.strict = strings.CutSuffix(c.token, strictSuffix)
 		if c.session, err = client.ParseHandover(c.token); err != nil {
@@ -271,7 +272,8 @@ func (c *clients) join(k key, who caller) (*shared, error) {
 		c.open[k] = s
 		who.pooled = !s.lasting
 		c.work.Go(func() {
-			if s.dial(c.closing, c.recordPeer(s, c.configOf(who)), pause); s.lasting && s.err == nil {
+			s.dial(c.closing, c.recordPeer(s, c.configOf(who)), pause)
+			if s.lasting && s.err == nil {
 				c.resume(s, who)
 			}
 		})
@@ -318,7 +320,8 @@ func (c *clients) attend(s *shared, f func()) bool {
 func (c *clients) leave(k key, s *shared) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.users--; s.users > 0 || c.open[k] != s {
+	s.users--
+	if s.users > 0 || c.open[k] != s {
 		return
 	}
 	if s.reader {

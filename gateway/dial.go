@@ -19,7 +19,8 @@ func dial(ctx context.Context, config client.Config) (*client.Client, error) {
 	c, err := client.Dial(reach.WithTrace(ctx, reach.Trace{Failed: func(err error) {
 		for _, code := range []client.Code{wire.CodeTooMany, wire.CodeBusy} {
 			if errors.Is(err, code) {
-				if rejections++; rejections > 1 {
+				rejections++
+				if rejections > 1 {
 					cancel(limitProblem(code, err.Error()))
 				}
 			}

@@ -109,7 +109,8 @@ func subscribe[S source](r *request, sub subscription[S]) error {
 	if who.isReader() {
 		if reader, release, err := r.gateway.clients.share(r.ctx, who); err == nil {
 			err = sub.run(&seat{r: r, path: path, borrowed: true, delegated: who.gateway}, reader)
-			if release(); !errors.Is(err, client.ErrNoAuth) {
+			release()
+			if !errors.Is(err, client.ErrNoAuth) {
 				return err
 			}
 		}
@@ -127,7 +128,8 @@ func (sub subscription[S]) run(s *seat, reader *shared) error {
 	open := func() (*feed, error) {
 		holder := s.r.shared.peer().NewHolder(nil)
 		from, err := sub.open(s.r.rooted(reader), holder)
-		if s.r.endExpecting(); err != nil {
+		s.r.endExpecting()
+		if err != nil {
 			holder.Close()
 			return nil, s.r.gateway.limits.rejectIfFull(err)
 		}
@@ -139,7 +141,8 @@ func (sub subscription[S]) run(s *seat, reader *shared) error {
 			return err
 		}
 		err = sub.serve(f.source.(S), s)
-		if all.unfollow(s.topic, f); err != errRejoin {
+		all.unfollow(s.topic, f)
+		if err != errRejoin {
 			return s.r.gateway.limits.rejectIfFull(err)
 		}
 	}
@@ -160,7 +163,8 @@ func (fs *feeds) enter(key topicKey) *topic {
 func (fs *feeds) exit(key topicKey) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	if fs.topics[key].refs--; fs.topics[key].refs == 0 {
+	fs.topics[key].refs--
+	if fs.topics[key].refs == 0 {
 		delete(fs.topics, key)
 	}
 }
@@ -202,7 +206,8 @@ func (fs *feeds) tryEach(t *topic, tried map[*feed]bool, join func(source) bool)
 		f := t.feeds[i]
 		f.followers++
 		fs.mu.Unlock()
-		if tried[f] = true; join(f.source) {
+		tried[f] = true
+		if join(f.source) {
 			return f
 		}
 		fs.unfollow(t, f)

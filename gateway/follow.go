@@ -117,7 +117,8 @@ func (r *request) streamLatest(from *snapshots, seat *seat, filter instanceFilte
 			s.addEncoded("", 0, e.data)
 			done()
 		}
-		if r.endExpecting(); !s.flush() {
+		r.endExpecting()
+		if !s.flush() {
 			return nil
 		}
 		select {

@@ -38,7 +38,8 @@ func (r *request) withSequence(ctx context.Context) (context.Context, error) {
 // result of each under its own key, failures included, so every retry takes the same path.
 func (r *request) nextKey() string {
 	key := r.Header.Get(keyHeader)
-	if r.writes++; key == "" || r.writes == 1 {
+	r.writes++
+	if key == "" || r.writes == 1 {
 		return key
 	}
 	// A header cannot contain a newline, so this cannot collide with another request's key.

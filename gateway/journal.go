@@ -83,7 +83,8 @@ func (j *journal) close() {
 func (j *journal) add(e *entry, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.err = err; err == nil {
+	j.err = err
+	if err == nil {
 		if len(e.data) > 0 {
 			j.holder.Pin(e.data)
 		}
@@ -155,14 +156,16 @@ func (j *journal) take(c *cursor) (_ *entry, missed bool, grown <-chan struct{},
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if c.next < j.first {
-		if c.next = j.first; j.floor > c.zxid {
+		c.next = j.first
+		if j.floor > c.zxid {
 			return &entry{zxid: j.floor}, true, nil, nil
 		}
 	}
 	defer j.trim()
 	for _, e := range j.entries[c.next-j.first:] {
 		c.next++
-		if e.unread--; e.zxid > c.zxid {
+		e.unread--
+		if e.zxid > c.zxid {
 			return e, false, nil, nil
 		}
 	}
@@ -238,7 +241,8 @@ func (from *journalReader) send(s *stream, seat *seat, e *entry, missed bool) er
 		}
 		defer s.share(e.data)()
 		for line := range bytes.Lines(e.data) {
-			if i++; visible != nil && !visible[i] {
+			i++
+			if visible != nil && !visible[i] {
 				continue
 			}
 			name, id := "", client.Zxid(0)

@@ -114,7 +114,8 @@ func checkValue(d *json.Decoder, field jsonField) error {
 			if err != nil {
 				return invalidJSON(err)
 			}
-			if element = memberOf(t, name.(string)); seen[element.name] {
+			element = memberOf(t, name.(string))
+			if seen[element.name] {
 				return badRequest("the body has %q twice in one object", element.name)
 			}
 			seen[element.name] = true

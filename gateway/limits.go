@@ -114,10 +114,12 @@ func (l *streamCount) add(owner string, n int) (limit int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	own := l.byOwner[owner]
-	if limit = l.max - (l.streams - own); owner != "" {
+	limit = l.max - (l.streams - own)
+	if owner != "" {
 		limit -= limit / 8
 	}
-	if ok = own+n <= limit; ok {
+	ok = own+n <= limit
+	if ok {
 		l.streams, l.byOwner[owner] = l.streams+n, own+n
 	}
 	return limit, ok

@@ -79,7 +79,8 @@ func (r *request) awaitOutput(bytes int) error {
 	defer r.excludeFromDeadline(time.Now())
 	ctx, cancel := context.WithTimeout(r.lifetime, responseWaitMax)
 	defer cancel()
-	if r.expecting = r.memory().Await(ctx.Done(), budget.Output, bytes); !r.expecting {
+	r.expecting = r.memory().Await(ctx.Done(), budget.Output, bytes)
+	if !r.expecting {
 		return r.gateway.limits.rejectBodies("responses")
 	}
 	return nil

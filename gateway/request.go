@@ -111,7 +111,8 @@ func (r *request) acquireClient() (release func(), err error) {
 	if r.route.session && r.caller.session.IsZero() {
 		return nil, needsSession()
 	}
-	if r.caller.stale = r.query.Get("level") == "stale"; r.caller.stale && !r.caller.session.IsZero() {
+	r.caller.stale = r.query.Get("level") == "stale"
+	if r.caller.stale && !r.caller.session.IsZero() {
 		return nil, badRequest("level=stale cannot use a session; omit the header %s", sessionHeader)
 	}
 	if r.shared, release, err = r.gateway.clients.acquire(r.ctx, r.caller); err != nil {

@@ -62,7 +62,8 @@ type schemas map[string]object
 
 // of returns the schema of t. In a request, fields are optional unless tagged as required.
 func (s schemas) of(t reflect.Type, request bool) object {
-	switch t = indirect(t); {
+	t = indirect(t)
+	switch {
 	case t == rawJSONType:
 		return object{"description": "any JSON value"}
 	case t == reflect.TypeFor[time.Time]():
@@ -99,7 +100,8 @@ func (s schemas) ofStruct(t reflect.Type, request bool) object {
 		if always && f.typ.Kind() == reflect.Pointer {
 			schema = object{"oneOf": []object{schema, {"type": "null"}}}
 		}
-		if properties[f.name] = schema; always || f.rule == "required" {
+		properties[f.name] = schema
+		if always || f.rule == "required" {
 			required = append(required, f.name)
 		}
 	}

@@ -138,7 +138,8 @@ func (r *request) readableInstances() ([]serviceJSON, error) {
 	for i := range services {
 		s := &services[i]
 		instances, err := registry(r.client).Lookup(r.ctx, s.Name)
-		if s.Unreadable = errors.Is(err, client.ErrNoAuth); err != nil && !s.Unreadable {
+		s.Unreadable = errors.Is(err, client.ErrNoAuth)
+		if err != nil && !s.Unreadable {
 			return nil, err
 		}
 		s.Instances = []instanceJSON{}

@@ -54,7 +54,8 @@ func getSessions(r *request) error {
 	user := r.caller.user
 	if r.scope != "" && user == "" { // a certificate may name the user
 		who, err := r.client.WhoAmI(r.ctx)
-		if user = who.User; err != nil {
+		user = who.User
+		if err != nil {
 			return err
 		}
 	}

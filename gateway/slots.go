@@ -44,7 +44,8 @@ func (s *slots) get(key sessionPath) (_ *slot, done func()) {
 	return found, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if found.refs--; found.refs == 0 {
+		found.refs--
+		if found.refs == 0 {
 			delete(s.active, key)
 		}
 	}

@@ -57,7 +57,8 @@ func (s *snapshots) use(filter instanceFilter) (done func()) {
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.followers[filter]--; s.followers[filter] > 0 {
+		s.followers[filter]--
+		if s.followers[filter] > 0 {
 			return
 		}
 		if e := s.encoded[filter]; e != nil {

@@ -100,7 +100,8 @@ func (s *stream) addNothing() { s.buffer.WriteString(":\n\n") }
 
 // flush sends the buffered events and reports whether the stream is still usable.
 func (s *stream) flush() bool {
-	if s.write(s.buffer.Next(s.buffer.Len())); s.err == nil {
+	s.write(s.buffer.Next(s.buffer.Len()))
+	if s.err == nil {
 		s.err = http.NewResponseController(s.r.w).Flush()
 	}
 	return s.err == nil

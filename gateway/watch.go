@@ -99,7 +99,8 @@ func visibleChanges(seat *seat, e *entry) (visible []bool, known bool, _ error) 
 		return nil, true, nil
 	}
 	r := seat.r
-	if visible, known = r.shared.peer().Visible(e.zxid, e.events); !known {
+	visible, known = r.shared.peer().Visible(e.zxid, e.events)
+	if !known {
 		// The follower's client may be reconnecting, or have lost its login.
 		if err := r.probe(r.ctx, []string{r.node()}); err != nil {
 			return nil, false, err

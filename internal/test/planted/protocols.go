@@ -38,7 +38,7 @@ var protocolBugs = []Bug{
 		Name:   "http-retry-applied-twice",
 		Breaks: "a retried HTTP write applies once: Idempotency-Key is ignored",
 		Edits: []overlay.Replacement{edit("gateway/idempotency.go",
-			"key := r.Header.Get(keyHeader)\n	if r.writes++", "key := \"\"\n	if r.writes++")},
+			"key := r.Header.Get(keyHeader)\n	r.writes++", "key := \"\"\n	r.writes++")},
 		Suite: contract("TestWriteWithLostResponse", `write applied 2 times`),
 	},
 	{
