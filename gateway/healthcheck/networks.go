@@ -16,7 +16,8 @@ type Networks struct {
 // ParseNetworks parses a list such as "10.0.0.0/8,10.0.0.7:7181": networks, and single addresses with a port.
 func ParseNetworks(text string) (n Networks, err error) {
 	for part := range strings.SplitSeq(text, ",") {
-		if part = strings.TrimSpace(part); part == "" {
+		part = strings.TrimSpace(part)
+		if part == "" {
 			continue
 		}
 		if prefix, err := netip.ParsePrefix(part); err == nil {
