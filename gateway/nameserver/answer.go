@@ -170,7 +170,8 @@ func (q *query) addBelow(labels []string) bool {
 func (c *catalog) findBelow(first, second string) *group {
 	name, byProtocol := strings.CutPrefix(first, "_")
 	if byProtocol {
-		if first, byProtocol = strings.CutPrefix(second, "_"); !byProtocol {
+		first, byProtocol = strings.CutPrefix(second, "_")
+		if !byProtocol {
 			return nil
 		}
 		second = name

@@ -246,7 +246,8 @@ func newInstance(s *recipes.ServiceInstance, domain string) *instance {
 		return i
 	}
 	var ok bool
-	if i.target, ok = hostName(host); !ok {
+	i.target, ok = hostName(host)
+	if !ok {
 		return nil
 	}
 	return i

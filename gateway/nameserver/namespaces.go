@@ -65,7 +65,8 @@ func (c *catalog) publish(records recipes.View) map[string]*catalog {
 		if err != nil || n.NoDNS {
 			continue
 		}
-		if published[n.Name], _ = c.namespace(n.Name); published[n.Name] == nil {
+		published[n.Name], _ = c.namespace(n.Name)
+		if published[n.Name] == nil {
 			published[n.Name] = &catalog{domain: n.Name + "." + namespaceLabel + "." + c.domain}
 		}
 	}
