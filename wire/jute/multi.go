@@ -88,7 +88,8 @@ func (r *Request) Parts() iter.Seq2[int, *Request] {
 		for i := range r.parts.n {
 			part.reset()
 			part.Op, _, _ = partHeader(&d)
-			if part.decodeFields(&d); !yield(i, &part) {
+			part.decodeFields(&d)
+			if !yield(i, &part) {
 				return
 			}
 		}
@@ -132,7 +133,8 @@ func (r *Response) Parts() iter.Seq2[int, *Response] {
 		for i := range r.parts.n {
 			part.reset()
 			part.Op, part.Code, _ = partHeader(&d)
-			if part.decodePart(&d); !yield(i, &part) {
+			part.decodePart(&d)
+			if !yield(i, &part) {
 				return
 			}
 		}
