@@ -69,8 +69,11 @@ func (f *Follower) read(stopped bool) error {
 	}
 	if b.lastLog.name == "" {
 		logs = logsBehind(logs, b.zxid)
-	} else if logs = logsBehind(logs, b.lastLog.zxid); len(logs) == 0 || logs[0].name != b.lastLog.name {
-		return fmt.Errorf("%s was removed while it was being read", b.lastLog.name)
+	} else {
+		logs = logsBehind(logs, b.lastLog.zxid)
+		if len(logs) == 0 || logs[0].name != b.lastLog.name {
+			return fmt.Errorf("%s was removed while it was being read", b.lastLog.name)
+		}
 	}
 	for i, l := range logs {
 		if l.name != b.lastLog.name {
@@ -145,7 +148,8 @@ func (b *builder) touch(path string) {
 
 // setSession opens a session or, if timeoutMS is 0, closes it.
 func (b *builder) setSession(id uint64, timeoutMS int32) {
-	if b.sessions[id] = timeoutMS; timeoutMS == 0 {
+	b.sessions[id] = timeoutMS
+	if timeoutMS == 0 {
 		delete(b.sessions, id)
 	}
 	if b.changedSessions != nil {

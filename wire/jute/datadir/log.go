@@ -40,7 +40,8 @@ func (b *builder) applyLog(in io.Reader) error {
 // resumeLog continues applyLog at b.offset. A growing log may end in a partly written record.
 func (b *builder) resumeLog(in io.Reader, growing bool) error {
 	s := newStream(in, nil)
-	if s.off = b.offset; s.off == 0 {
+	s.off = b.offset
+	if s.off == 0 {
 		if s.int() != logMagic || s.int() != formatVersion {
 			s.fail("not a ZooKeeper transaction log")
 		}
@@ -59,7 +60,8 @@ func (b *builder) resumeLog(in io.Reader, growing bool) error {
 			break
 		}
 		if end[0] != recordEnd || len(record) == 0 {
-			if b.padded = growing || s.zerosOnly(); b.padded {
+			b.padded = growing || s.zerosOnly()
+			if b.padded {
 				return nil // end of log, or a torn write that was never acknowledged
 			}
 			return fmt.Errorf("the transaction at byte %d has no end marker", at)
@@ -191,7 +193,8 @@ func (b *builder) applyCreate(t transaction, op jute.Op, d *jute.Decoder) error 
 		b.own[strings.Clone(n.Path)] = true
 		return nil
 	case parentOf(n.Path) != systemPath:
-		if parent = b.get(parentOf(n.Path)); parent == nil {
+		parent = b.get(parentOf(n.Path))
+		if parent == nil {
 			return nil // the snapshot was taken after the parent was deleted
 		}
 		b.touch(parent.Path)

@@ -55,7 +55,8 @@ func readLists(s *stream, b *builder) map[int64][]jute.ACL {
 		number := s.long()
 		var acl []jute.ACL
 		for range s.count() {
-			if acl = append(acl, jute.ACL{Perms: s.int(), Scheme: string(s.value(nil)), ID: string(s.value(nil))}); s.err != nil {
+			acl = append(acl, jute.ACL{Perms: s.int(), Scheme: string(s.value(nil)), ID: string(s.value(nil))})
+			if s.err != nil {
 				return nil
 			}
 		}
@@ -104,14 +105,16 @@ func (b *builder) readNode(s *stream, path string, lists map[int64][]jute.ACL) {
 	}
 	var parent *Node
 	if n.Path != "/" && parentOf(path) != systemPath {
-		if parent = b.nodes[parentOf(path)]; parent == nil {
+		parent = b.nodes[parentOf(path)]
+		if parent == nil {
 			s.fail("the node %s comes before its parent", path)
 			return
 		}
 	}
 	b.add(n, parent)
 	var listed bool
-	if n.ACL, listed = lists[list]; !listed {
+	n.ACL, listed = lists[list]
+	if !listed {
 		b.unlisted[n] = list // the ACL was added during the snapshot and is in the log
 	}
 }

@@ -103,7 +103,8 @@ func within(path, root string) bool {
 // setSystemData lists /zookeeper as a node for as long as it holds a client's data.
 func (b *builder) setSystemData(data []byte) {
 	b.touch(systemPath)
-	if delete(b.nodes, systemPath); len(data) > 0 {
+	delete(b.nodes, systemPath)
+	if len(data) > 0 {
 		b.nodes[systemPath] = &Node{Path: systemPath, Data: slices.Clone(data), ACL: everybody}
 	}
 }
@@ -167,7 +168,8 @@ func (b *builder) remove(path string, zxid znode.Zxid) {
 	}
 	if n != nil {
 		b.touch(n.Path)
-		if b.forget(n); n.parent != nil {
+		b.forget(n)
+		if n.parent != nil {
 			n.parent.NumChildren--
 		}
 	}
