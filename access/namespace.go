@@ -31,7 +31,7 @@ const (
 type Namespace struct {
 	Name string
 
-	// The limits apply to the users whose [Table.Home] this is. Zero means unlimited.
+	// These limits apply to users whose [Table.Home] is this namespace. Zero means unlimited.
 	WriteRate int64 // operations per second, per server
 	Watches   int64 // per server
 	Sessions  int64 // in the cluster
