@@ -195,8 +195,9 @@ func (w *wait) end() {
 	}
 }
 
-// interrupted returns instead if err only means that the wait is over. It also prevents an expired
-// pooled session from being reported as the expiry of the request's own session.
+// interrupted replaces err with the given substitute if err only means that the wait is over. It
+// also prevents an expired pooled session from being reported as the expiry of the request's own
+// session.
 func (w *wait) interrupted(err, instead error) error {
 	switch state, _ := w.owner.State(); {
 	case w.waits && w.ctx.Err() != nil && errors.Is(err, w.ctx.Err()) && outcome(err) == "":
