@@ -35,12 +35,12 @@ type catalog struct {
 	udpSize int    // see Config.UDPSize
 
 	namespaces atomic.Pointer[map[string]*catalog]    // only in the top-level catalog
-	moves      atomic.Pointer[inprocess.MoveReporter] // likewise
+	moves      atomic.Pointer[inprocess.MoveReporter] // only in the top-level catalog
 
 	mu       sync.RWMutex
 	cache    *recipes.Cache      // mirrors layout.ServicesRoot; nil until the first load
 	names    map[string][]string // service names by label; nil if it must be rebuilt
-	services map[string]*service // by label; filled on demand and invalidated by changes
+	services map[string]*service // keyed by label; built on demand
 }
 
 // service is what is registered under one label: one service, or several whose names differ in case.
