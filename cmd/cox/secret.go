@@ -26,7 +26,7 @@ type login struct {
 	doubt                   string   // a likely mistake in passwordFile
 	prefix                  string   // prefix of the options that set it: "--" or "--from-"
 	insecure                bool     // a password may be sent in plaintext to another machine
-	variables               []string // for programs that cox runs
+	variables               []string // environment variables for programs that cox runs
 }
 
 // newLogin returns a login with the secret from passwordFile or tokenFile, either of which may be

@@ -39,7 +39,7 @@ type shell struct {
 	root         string          // chroot that all paths are relative to; empty if none
 	tls          *tls.Config     // nil for plaintext
 	caFile       string
-	tlsVariables []string // for programs that cox runs
+	tlsVariables []string // environment variables for programs that cox runs
 	login        login    // the login command may change it
 	timeout      time.Duration
 	timeoutText  string          // the timeout as the user wrote it; empty for the default
