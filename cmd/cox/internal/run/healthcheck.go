@@ -15,7 +15,7 @@ import (
 // HealthCheck runs a command at an interval. Its exit status says whether an instance of a service is healthy. The instance is registered
 // when the command has succeeded for the first time.
 type HealthCheck struct {
-	Command  string // for sh -c
+	Command  string // shell command, run with sh -c
 	Interval time.Duration
 	Register func(ctx context.Context, note func(string)) (*recipes.Instance, error)
 
