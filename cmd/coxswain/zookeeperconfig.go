@@ -24,8 +24,8 @@ var migrationSettings = []string{"config", "zookeeper-config", "take-over", "kee
 type equivalent struct {
 	settings  map[string]string
 	shared    []string          // the settings that name ZooKeeper's credentials
-	passwords map[string]string // by setting
-	base      string            // for relative paths in a JAAS file
+	passwords map[string]string // keyed by setting name
+	base      string            // directory for relative paths in a JAAS file
 	notes     []string
 }
 
