@@ -113,7 +113,8 @@ func (c *Conn) Transmit(take func(spare []byte) []byte) error {
 			}
 		}
 		c.writing.Store(false)
-		if spare = full; cap(spare) > BufferKeepMax {
+		spare = full
+		if cap(spare) > BufferKeepMax {
 			spare = nil
 		}
 	}

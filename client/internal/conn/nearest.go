@@ -104,7 +104,8 @@ func (d *Dialer) survey(ctx context.Context, c *Conn) (candidate, bool) {
 				better = append(better, candidate{other.server, min(other.rtt, rtt), can})
 			}
 		}
-		if candidates = better; len(candidates) == 0 {
+		candidates = better
+		if len(candidates) == 0 {
 			return candidate{}, false
 		}
 	}
