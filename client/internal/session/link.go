@@ -154,7 +154,8 @@ func (s *Session) checkServer() (time.Duration, error) {
 	case outstanding && s.renewalOverdue(every):
 		s.ping()
 	}
-	if l.idle = !outstanding && idle >= quiet && idle < every; l.idle {
+	l.idle = !outstanding && idle >= quiet && idle < every
+	if l.idle {
 		return every - idle, nil
 	}
 	return quiet / 2, nil

@@ -171,7 +171,8 @@ func (s *Session) answered(firstXid wire.Xid, zxid znode.Zxid) {
 // earlier write was lost or the service is holding too many recorded replies.
 func (s *Session) sendAgain(cl *Call, f *wire.ServerFrame) error {
 	failure, err := wire.DecodeFailure(f.Result)
-	switch s.link.resends++; {
+	s.link.resends++
+	switch {
 	case err != nil:
 		return err
 	case cl.seq == 0:

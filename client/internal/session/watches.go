@@ -169,7 +169,8 @@ func (s *Session) restoreWatches() {
 	t := &s.watches
 	keys := make([]WatchKey, 0, len(t.table))
 	for key, e := range t.table {
-		if e.atServer = len(e.watches) > 0; e.atServer {
+		e.atServer = len(e.watches) > 0
+		if e.atServer {
 			keys = append(keys, key)
 		}
 	}
