@@ -120,7 +120,8 @@ func (e *evaluation) execute(op *Op, r *Result) (err *znode.Error) {
 	default:
 		err = &znode.Error{Code: znode.CodeUnimplemented, Detail: "unknown operation " + strconv.Itoa(int(op.Kind))}
 	}
-	if r.Revision = e.Header(); e.advances {
+	r.Revision = e.Header()
+	if e.advances {
 		r.Revision = e.Revision + 1
 	}
 	return err

@@ -31,7 +31,8 @@ func (r *Result) Finish(op *Op) (bytes int) {
 		r.Nodes = nil
 	}
 	for _, n := range r.Nodes {
-		if bytes += nodeBytes(n); op.Brief {
+		bytes += nodeBytes(n)
+		if op.Brief {
 			bytes -= len(n.Data())
 		}
 	}
@@ -50,7 +51,8 @@ func (r *Result) selectKeys(q *Query) {
 			return q.Sort.compare(a, b)
 		})
 	}
-	if r.More = q.Limit > 0 && int64(len(r.Nodes)) > q.Limit; r.More {
+	r.More = q.Limit > 0 && int64(len(r.Nodes)) > q.Limit
+	if r.More {
 		r.Nodes = r.Nodes[:q.Limit]
 	}
 }

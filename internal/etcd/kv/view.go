@@ -186,7 +186,8 @@ func (v *View) changedSince(in interval, revision znode.Zxid, budget *int) (past
 	was := past{}
 	for _, changes := range v.History.KeysSince(in.dir, revision) {
 		for c := range changes {
-			if *budget--; *budget < 0 {
+			*budget--
+			if *budget < 0 {
 				return nil, false
 			}
 			if !in.contains(c.Path) {
@@ -256,7 +257,8 @@ func (v *View) scan(in interval, was past, needed int, budget *int) (nodes []*zn
 	complete := true
 	v.each(in, func(n *znode.Node) bool {
 		if _, changed := was[n.Path()]; !changed {
-			if complete = len(nodes) < needed; complete {
+			complete = len(nodes) < needed
+			if complete {
 				nodes, *budget = append(nodes, n), *budget-1
 			}
 		}
@@ -265,7 +267,8 @@ func (v *View) scan(in interval, was past, needed int, budget *int) (nodes []*zn
 	if *budget < 0 {
 		return nil, 0, in.tooWide()
 	}
-	if count = int64(len(nodes)); !complete {
+	count = int64(len(nodes))
+	if !complete {
 		count = v.count(in)
 	}
 	for path, n := range was {

@@ -99,11 +99,13 @@ func (x *Index) Add(v *View, s *Stream, span Span, start znode.Zxid) (*Watch, *z
 		x.buckets, x.lengths = map[string][]*Watch{}, map[int]int{}
 	}
 	prefix := w.interval.prefix()
-	if w.slot = len(x.buckets[prefix]); w.slot == 0 {
+	w.slot = len(x.buckets[prefix])
+	if w.slot == 0 {
 		x.lengths[len(prefix)]++
 	}
 	x.buckets[prefix] = append(x.buckets[prefix], w)
-	if w.resumed = w.next <= v.Revision; w.resumed {
+	w.resumed = w.next <= v.Revision
+	if w.resumed {
 		w.last = unknownLast
 		w.fallBehind(w.next)
 	}
@@ -117,11 +119,13 @@ func (x *Index) Remove(w *Watch) {
 	last := len(bucket) - 1
 	bucket[w.slot], bucket[last].slot = bucket[last], w.slot
 	bucket[last], w.removed = nil, true
-	if x.buckets[prefix] = bucket[:last]; last > 0 {
+	x.buckets[prefix] = bucket[:last]
+	if last > 0 {
 		return
 	}
 	delete(x.buckets, prefix)
-	if x.lengths[len(prefix)]--; x.lengths[len(prefix)] == 0 {
+	x.lengths[len(prefix)]--
+	if x.lengths[len(prefix)] == 0 {
 		delete(x.lengths, len(prefix))
 	}
 }
@@ -263,7 +267,8 @@ func (s *Stream) Poll(v *View) (batches []Batch) {
 			continue
 		}
 		b := w.poll(v, &changes)
-		if bytes += b.Bytes(); b.Err != nil || len(b.Events) > 0 {
+		bytes += b.Bytes()
+		if b.Err != nil || len(b.Events) > 0 {
 			batches = append(batches, b)
 		}
 		if w.behind && b.Err == nil {
@@ -308,7 +313,8 @@ func (w *Watch) poll(v *View, scanned *int) Batch {
 			return b
 		}
 		for c := range changes {
-			if *scanned++; c.Old == c.New || !w.interval.contains(c.Path) {
+			*scanned++
+			if c.Old == c.New || !w.interval.contains(c.Path) {
 				continue
 			}
 			if err := cmp.Or(v.permitNode(c.Old), v.permitNode(c.New)); err != nil {
