@@ -90,7 +90,8 @@ func (p *Port) contend(ctx context.Context, r *campaignRequest) (*campaignRespon
 	ahead := kv.Op{Kind: kv.Range, Span: contenders(r.Name), Query: kv.Query{Sort: kv.FieldCreate, Descend: true, MaxCreate: created - 1, Limit: 1}}
 	for err == nil {
 		var queue *kv.Result
-		switch queue, err = do(ctx, &kv.Op{Kind: kv.Txn, If: keyIs(key, kv.FieldCreate, created), Then: []kv.Op{ahead}}, false); {
+		queue, err = do(ctx, &kv.Op{Kind: kv.Txn, If: keyIs(key, kv.FieldCreate, created), Then: []kv.Op{ahead}}, false)
+		switch {
 		case err != nil:
 		case !queue.Succeeded:
 			return nil, errExpired
@@ -236,7 +237,8 @@ func (p *Port) observe(r *campaignRequest, stream grpc.ServerStream) error {
 			if !vacant && cmp.Or(e.New, e.Old).Path() != leader.Path() {
 				return false, nil
 			}
-			if vacant = false; e.New == nil {
+			vacant = false
+			if e.New == nil {
 				return true, nil
 			}
 			return false, send(e.New, e.Revision)

@@ -147,7 +147,8 @@ func (in *input) next(ctx context.Context) ([]byte, error) {
 			return nil, cmp.Or(err, errCardinality)
 		}
 	}
-	if in.received(); compressed {
+	in.received()
+	if compressed {
 		return in.decompress(ctx, data)
 	}
 	return data, nil

@@ -88,7 +88,8 @@ func compareOf(r *pb.Compare) (kv.Compare, error) {
 
 // txnOp converts a transaction that may have opsMax conditions, and as many operations per branch.
 func txnOp(r *pb.TxnRequest, opsMax, depth int) (op kv.Op, err error) {
-	if opsMax -= max(len(r.GetCompare()), len(r.GetSuccess()), len(r.GetFailure())); opsMax < 0 {
+	opsMax -= max(len(r.GetCompare()), len(r.GetSuccess()), len(r.GetFailure()))
+	if opsMax < 0 {
 		return op, rpctypes.ErrGRPCTooManyOps
 	}
 	op = kv.Op{Kind: kv.Txn, If: make([]kv.Compare, len(r.GetCompare()))}

@@ -300,7 +300,8 @@ func fragmentLength(events []*mvccpb.Event) int {
 	bytes := 0
 	for i, e := range events {
 		const framingBytes = 8
-		if bytes += framingBytes + proto.Size(e); bytes >= requestBytesMax && i > 0 {
+		bytes += framingBytes + proto.Size(e)
+		if bytes >= requestBytesMax && i > 0 {
 			return i
 		}
 	}
@@ -341,7 +342,8 @@ func (w *watcher) eventsOf(b *kv.Batch, limit encoders) (events []*mvccpb.Event)
 func (w *watchStream) reportProgress() error {
 	current := 0
 	now := w.watches.Progress(func(*kv.Watch) { current++ })
-	if w.progressWanted = current < len(w.byID); w.progressWanted || current == 0 {
+	w.progressWanted = current < len(w.byID)
+	if w.progressWanted || current == 0 {
 		return nil
 	}
 	return w.out.Send(&pb.WatchResponse{Header: w.header(now), WatchId: noWatch})
