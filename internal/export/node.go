@@ -124,7 +124,8 @@ func (l *Line) Node() (Node, error) {
 		n.Path = ""
 	}
 	if l.Data != "" {
-		if n.Data = []byte(l.Data); len(l.Base64) > 0 {
+		n.Data = []byte(l.Data)
+		if len(l.Base64) > 0 {
 			return n, errors.New(`"data" and "base64" exclude each other`)
 		}
 	}
