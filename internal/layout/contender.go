@@ -68,7 +68,8 @@ func NextSequence(cversion, numChildren int64) int64 { return (cversion + numChi
 
 // ParseContender parses the name of a native or foreign contender. It rejects aliases.
 func ParseContender(name string) (c Contender, ok bool) {
-	if c.Prefix, c.Sequence = SplitSequence(name); c.Sequence == "" {
+	c.Prefix, c.Sequence = SplitSequence(name)
+	if c.Sequence == "" {
 		return Contender{}, false
 	}
 	switch c.Prefix {
