@@ -79,7 +79,8 @@ func (s *stream) transmit() {
 		wait := max(0, time.Until(r.busyUntil)) + time.Duration(len(c.data))*time.Second/time.Duration(r.bandwidth)
 		r.busyUntil, s.transmitting = time.Now().Add(wait), true
 		s.net.after(wait, func() {
-			if s.transmitting = false; !s.broken {
+			s.transmitting = false
+			if !s.broken {
 				s.launch(c)
 				s.transmit()
 			}
@@ -126,7 +127,8 @@ func (s *stream) take(p []byte) (n int) {
 	for n < len(p) && len(s.arrived) > 0 {
 		copied := copy(p[n:], s.arrived[0])
 		n += copied
-		if s.arrived[0] = s.arrived[0][copied:]; len(s.arrived[0]) == 0 {
+		s.arrived[0] = s.arrived[0][copied:]
+		if len(s.arrived[0]) == 0 {
 			s.arrived = s.arrived[1:]
 		}
 	}
