@@ -167,7 +167,8 @@ func (s State) Next(c *Command, nowMS int64) State {
 		s.Source, s.Epoch, s.Follower, s.Parts, s.Complete = c.Member, c.Epoch, c.ID, 0, false
 	case Copy:
 		s.Parts++
-		if s.Complete = c.CaughtUpMS != 0; s.Complete {
+		s.Complete = c.CaughtUpMS != 0
+		if s.Complete {
 			s.Zxid, s.CaughtUpMS = c.Zxid, c.CaughtUpMS
 			if s.Phase == Copying {
 				s.Phase = Following
@@ -213,7 +214,8 @@ func (s *State) report(m *Member, observed Condition, nowMS int64) {
 			}
 		}
 	}
-	if m.Condition = observed; m.RevivedBy(observed) {
+	m.Condition = observed
+	if m.RevivedBy(observed) {
 		m.Verified, m.Dead = true, false
 	}
 	if s.Phase == Armed && !s.needsSource() {
