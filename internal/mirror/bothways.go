@@ -22,7 +22,8 @@ func (m *Mirror) RunBothWays(ctx context.Context) error {
 	err := m.untilPromoted(ctx)
 	for errors.Is(err, ErrPromoted) {
 		m.announce(Event{string(standby.Promoted), "waiting for either cluster to be a standby"})
-		if m = m.awaitStandby(ctx); m == nil {
+		m = m.awaitStandby(ctx)
+		if m == nil {
 			return nil
 		}
 		m.announce(Event{"direction", "mirroring from " + m.Source.Address + " to " + m.Target.Address})
@@ -37,7 +38,8 @@ func (m *Mirror) awaitStandby(ctx context.Context) (next *Mirror) {
 		err := m.connected(ctx, func(l *link, ctx context.Context) error {
 			s, err := newSwitchOver(ctx, l, Patience{})
 			for err == nil {
-				if next, err = s.findStandby(ctx); next != nil {
+				next, err = s.findStandby(ctx)
+				if next != nil {
 					return nil
 				} else if err == nil {
 					err = sleep.For(ctx, retryPause)

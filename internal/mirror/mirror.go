@@ -134,7 +134,8 @@ func (m *Mirror) connected(ctx context.Context, f func(*link, context.Context) e
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeMax)
 		defer cancel()
-		if _ = l.target.Close(ctx); l.source != nil {
+		_ = l.target.Close(ctx)
+		if l.source != nil {
 			_ = l.source.Close(ctx)
 		}
 	}()
@@ -149,7 +150,8 @@ func (l *link) run(ctx context.Context) error {
 		if errors.Is(failed, client.ErrMismatch) {
 			return ErrPromoted // the standby was promoted and its record forgotten
 		}
-		if state, err = l.standby(ctx); failed != nil && err != nil {
+		state, err = l.standby(ctx)
+		if failed != nil && err != nil {
 			// Both failed, so no other mirror has started the standby first. The report is
 			// rejected, but the servers note the problem.
 			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: failed.Error()})
@@ -161,7 +163,8 @@ func (l *link) run(ctx context.Context) error {
 			l.Notify(Event{"access", "this standby's users are a read-only copy, which only a mirror with --access updates"})
 		}
 		l.started = true
-		if err = l.follow(ctx, state); !errors.Is(err, client.ErrMismatch) {
+		err = l.follow(ctx, state)
+		if !errors.Is(err, client.ErrMismatch) {
 			// Ignore a failure to record the problem, because Run also reports it.
 			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: err.Error()})
 			if crowded, ok := errors.AsType[*crowdedError](err); ok {
