@@ -92,7 +92,8 @@ const begin, end = "-----BEGIN ", "-----END "
 func decode(data []byte) ([]*pem.Block, error) {
 	text, err := usertext.Decode(data)
 	if err != nil {
-		switch text = string(data); {
+		text = string(data)
+		switch {
 		case strings.HasPrefix(text, "\x30\x81"), strings.HasPrefix(text, "\x30\x82"):
 			return nil, errors.New("the file is DER or PKCS #12; convert it to PEM with openssl")
 		case strings.Contains(strings.TrimRight(text, "\x00"), "\x00"):
