@@ -95,7 +95,8 @@ func (d *Dialer) Run(ctx context.Context, r Race) (net.Conn, Target, time.Durati
 	for queue := slices.Clone(r.Targets); len(queue)+len(pending) > 0 && ctx.Err() == nil; {
 		if due && len(queue) > 0 {
 			t := queue[0]
-			if queue = queue[1:]; slices.Contains(started, t) {
+			queue = queue[1:]
+			if slices.Contains(started, t) {
 				continue
 			}
 			started, pending = append(started, t), append(pending, t)
@@ -161,7 +162,8 @@ func (d *Dialer) attempt(ctx context.Context, t Target, greet func(net.Conn, Tar
 	}
 	if greet != nil {
 		stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-		if err = greet(conn, t); !stop() {
+		err = greet(conn, t)
+		if !stop() {
 			err = ctx.Err()
 		}
 		if err != nil {

@@ -78,7 +78,8 @@ func (d *Dialer) refresh(host string) *name {
 		d.names = map[string]*name{}
 	}
 	n := cmp.Or(d.names[host], new(name))
-	if d.names[host] = n; n.lookup != nil {
+	d.names[host] = n
+	if n.lookup != nil {
 		return n
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
