@@ -23,7 +23,8 @@ func WithSequence(ctx context.Context, n uint64) context.Context {
 
 // Of returns the key of ctx, and whether it has one.
 func Of(ctx context.Context) (id wire.Idempotency, ok bool) {
-	if id, ok = ctx.Value(idKey{}).(wire.Idempotency); ok {
+	id, ok = ctx.Value(idKey{}).(wire.Idempotency)
+	if ok {
 		id.Sequence, _ = ctx.Value(sequenceKey{}).(uint64)
 	}
 	return id, ok
