@@ -155,7 +155,8 @@ func (b *batcher) fill() *znode.Error {
 			return nil // the batch is full
 		}
 	}
-	if b.Current = b.To.Zxid == b.State.Zxid(); !b.Current || b.To.Complete() {
+	b.Current = b.To.Zxid == b.State.Zxid()
+	if !b.Current || b.To.Complete() {
 		return nil
 	}
 	return b.addListing()
@@ -301,7 +302,8 @@ func (b *batcher) addListing() (err *znode.Error) {
 	visited := 0
 	b.tree.WalkFrom(b.Path, nodepath.Rebase(b.Listed, "/", b.Path), func(n *znode.Node) bool {
 		limit, fits := batchBytes, visited < batchBytes/deltaBytes
-		if visited++; visited == 1 {
+		visited++
+		if visited == 1 {
 			limit = wire.MirrorBatchBytesMax
 		}
 		if durable(n) == nil {

@@ -140,7 +140,8 @@ func (r *Responder) snapshot(tree *znode.Tree, req *wire.Request) (past *watch.P
 		return nil, 0, false
 	}
 	history := r.view.History
-	if past, ok = history.Past(tree, req.Path, req.AsOf, r.zxid); !ok {
+	past, ok = history.Past(tree, req.Path, req.AsOf, r.zxid)
+	if !ok {
 		r.fail(wire.CodeCompacted, &znode.Error{Path: req.Path, Detail: fmt.Sprintf(
 			"the listing started at zxid %v, but this server's history begins at %v; restart the listing", req.AsOf, max(history.Floor(), history.Start(req.Path)))})
 	}

@@ -67,7 +67,8 @@ func (r *Responder) outcomes(req *wire.Request) {
 	var replies []recorded
 	bytes, more := 0, false
 	tomb, ok := r.view.State.Sessions().Outcomes(req.Target, SecretOf(req.Password), req.FromSeq, func(seq session.Seq, reply []byte) bool {
-		if more = bytes >= wire.PageBytesMax; !more {
+		more = bytes >= wire.PageBytesMax
+		if !more {
 			replies = append(replies, recorded{seq, reply})
 			bytes += len(reply)
 		}
