@@ -77,7 +77,8 @@ func (p *relogin) giveNotice(info session.Info, elapsed session.Mono) (expire bo
 	if p.aware {
 		required /= 2
 	}
-	if p.noticeMS += elapsed; p.noticeMS < required || p.expired == info.Attempt {
+	p.noticeMS += elapsed
+	if p.noticeMS < required || p.expired == info.Attempt {
 		return false
 	}
 	p.expired = info.Attempt
