@@ -104,7 +104,8 @@ func (p *Proposer[W]) Add(fill func(*Batch[W])) {
 // blocks, so clients can connect under write load and learn promptly of a lost quorum.
 func (p *Proposer[W]) AddHandshake(fill func(*Batch[W])) (added bool) {
 	p.Add(func(b *Batch[W]) {
-		if added = b.handshakeBytes < handshakeBytesMax; added {
+		added = b.handshakeBytes < handshakeBytesMax
+		if added {
 			before := b.Commands.Bytes()
 			fill(b)
 			b.handshakeBytes += b.Commands.Bytes() - before

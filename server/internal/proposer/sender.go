@@ -103,7 +103,8 @@ func (s *sender[W]) window() (w consensus.Window, fits bool) {
 
 // encode seals the open batch into s.entry, which is empty if there are no commands.
 func (s *sender[W]) encode(order state.Order) (f flight, writes int) {
-	if s.entry = s.entry[:0]; cap(s.entry) > keepBytes {
+	s.entry = s.entry[:0]
+	if cap(s.entry) > keepBytes {
 		s.entry = nil
 	}
 	b, sealed := s.seal(s.spare)
@@ -187,7 +188,8 @@ func (s *sender[W]) settle(ctx context.Context) {
 		s.budget.commit(time.Now(), f.bytes)
 		s.applied.Store(f.batch)
 	}
-	if s.flights = slices.Delete(s.flights, 0, done); len(s.flights) > 0 {
+	s.flights = slices.Delete(s.flights, 0, done)
+	if len(s.flights) > 0 {
 		s.awaitOldest(ctx)
 	}
 }
