@@ -19,7 +19,7 @@ type Holder struct {
 
 	// Written under the pool's lock.
 	account atomic.Pointer[account]
-	used    [kinds]atomic.Int64 // see Set
+	used    [kinds]atomic.Int64 // see [Holder.Set]
 	evicted atomic.Bool
 
 	// Guarded by the pool's lock.
@@ -27,7 +27,7 @@ type Holder struct {
 	closed   bool
 	reserved [kinds]reservation
 	pins     [][]byte // oldest first
-	pinned   int64    // their total size
+	pinned   int64    // total size of pins
 	passed   int64    // Output that bypassed the queue
 	loans    map[*loan]struct{}
 }

@@ -83,7 +83,7 @@ type Pool struct {
 	shared    bool
 	forced    int64               // sum over all accounts
 	accounts  map[string]*account // by namespace; only accounts with holders
-	loans     map[*byte]*loan     // by the first byte of the buffer
+	loans     map[*byte]*loan     // keyed by the first byte of the buffer
 	holders   uint64              // number created so far
 	peak      int64
 	reviewing bool // a review is scheduled
@@ -103,7 +103,7 @@ type account struct {
 	holders   int
 	busy      map[*Holder]struct{} // holders with Input or Output
 	pinned    map[*byte]int        // pin counts, by the first byte of the buffer
-	waiting   [kinds]list.List     // of *Holder, in arrival order
+	waiting   [kinds]list.List     // queues of *Holder, in arrival order
 }
 
 // Held returns the bytes of one kind that all accounts hold.
