@@ -25,7 +25,7 @@ type HTTP struct {
 // connection's state changes concurrently.
 type httpConn struct {
 	expiry  *time.Timer // nil until a certificate has been seen
-	untrack func()      // nil until it is tracked
+	untrack func()      // nil until the connection is tracked
 }
 
 type connKey struct{}
