@@ -63,7 +63,7 @@ func (e *Entry) absorb(other Entry) {
 
 // A Record is a set of entries. The zero value is an empty record.
 type Record struct {
-	entries btree.Map[string, Entry] // by prefix
+	entries btree.Map[string, Entry] // keyed by prefix
 	digest  uint64
 
 	longBytes int // total length of the prefixes that exceed prefixBytesMax
