@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
-	_ "google.golang.org/grpc/encoding/gzip" // etcd accepts it
+	_ "google.golang.org/grpc/encoding/gzip" // etcd accepts gzip requests
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 

@@ -143,7 +143,7 @@ type jsonStream struct {
 	encoders          encoders
 	streaming, sent   bool
 	multiplexed       bool                // other requests share the connection
-	response          backend.Reservation // like [conn].response, if multiplexed
+	response          backend.Reservation // replaces [conn].response if multiplexed
 	started           sync.Once           // lifts the read deadline after a stream's first request, unless it has ended
 
 	reading sync.Mutex    // held during a read, which may outlast the handler

@@ -120,7 +120,7 @@ func branchOps(requests []*pb.RequestOp, opsMax, depth int) (ops []kv.Op, err er
 		case *pb.RequestOp_RequestTxn:
 			ops[i], err = txnOp(r.RequestTxn, opsMax, depth-1)
 		default:
-			err = rpctypes.ErrGRPCKeyNotFound // as in etcd
+			err = rpctypes.ErrGRPCKeyNotFound // etcd returns the same error
 		}
 	}
 	return ops, err
