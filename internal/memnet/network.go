@@ -55,7 +55,7 @@ type route struct {
 // A link is a connection.
 type link struct {
 	number   int
-	path     Path // from the dialer to the listener
+	path     Path // direction from the dialer to the listener
 	up, down *stream
 }
 
