@@ -53,8 +53,8 @@ type Member struct {
 	// Verified is set once the member has been Active, which proves that its server watches the
 	// right port.
 	Verified bool
-	Retired  bool   // the operator may stop it
-	Dead     bool   // the operator has promised that it will not run
+	Retired  bool   // the operator may stop the member
+	Dead     bool   // the operator has promised that the member will not run
 	Ready    uint64 // heartbeat counter of its hand-back command
 	Staged   bool   // its snapshot of the frozen state is on disk
 }
