@@ -45,7 +45,7 @@ type Side struct {
 // A Mirror copies Source to Target.
 type Mirror struct {
 	Source, Target Side
-	Timeout        time.Duration // for each dial and request
+	Timeout        time.Duration // timeout for each dial and request
 	Notify         func(Event)   // called on the goroutine of Run
 	Access         Access        // optional
 
