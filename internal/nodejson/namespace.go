@@ -12,7 +12,7 @@ type Namespace struct {
 	Nodes     Resource `json:"nodes"`
 	Bytes     Resource `json:"bytes"`
 	Sessions  Resource `json:"sessions"`
-	Watches   Resource `json:"watches"` // on the responding server
+	Watches   Resource `json:"watches"` // counted on the responding server
 	WriteRate int64    `json:"write_rate,omitempty"`
 	DNS       bool     `json:"dns"`
 }
