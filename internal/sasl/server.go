@@ -50,7 +50,7 @@ type secrets struct {
 // Section identifies one section of a JAAS file.
 type Section struct {
 	File, Name string
-	Dir        string // for relative keytab paths; empty for the working directory
+	Dir        string // base of relative keytab paths; empty for the working directory
 }
 
 // Compare fails unless other has the same passwords as s, and all its Kerberos keys. The error
