@@ -21,7 +21,7 @@ type Files struct {
 	Cert string // this side's certificate, followed by any intermediates
 	Key  string // private key for Cert
 
-	CAPassword, KeyPassword string // for PKCS #12 and JKS
+	CAPassword, KeyPassword string // passwords of PKCS #12 and JKS files
 }
 
 const (
