@@ -34,7 +34,7 @@ type Log struct {
 type Gate struct {
 	log    Log
 	wake   chan struct{} // capacity 1; makes Run recheck its condition
-	opened chan struct{} // capacity 1
+	opened chan struct{} // capacity 1; see [Gate.Opened]
 
 	mu       sync.Mutex
 	window   window
