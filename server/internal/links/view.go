@@ -25,7 +25,7 @@ type Link struct{ From, To uint64 }
 // View is what one server knows of the cluster's connectivity at one moment.
 type View struct {
 	Peers   []health.Server               // peers that respond to this server's probes
-	reaches map[uint64]map[uint64]float64 // round-trip times, by source and target
+	reaches map[uint64]map[uint64]float64 // round-trip times, keyed by source, then target
 	running map[uint64]bool
 }
 
