@@ -68,7 +68,7 @@ func (q *Quiet) nodeUnchanged(path string, since znode.Zxid) bool {
 // The history must hold all later transactions, so that every node version written in that range is
 // either in the history or in the tree.
 func (q *Quiet) subtreeUnchanged(root string, since, until znode.Zxid) bool {
-	const afterNames = "\xff" // paths are UTF-8
+	const afterNames = "\xff" // sorts after any name, since paths are UTF-8
 	deleted, below := q.state.Deletions(), nodepath.Join(root, "")
 	if deleted.MayHold(root, "", since, until, &q.budget) || deleted.MayHold(below, below+afterNames, since, until, &q.budget) {
 		return false
