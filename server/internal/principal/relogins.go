@@ -39,7 +39,7 @@ type Relogins struct {
 type relogin struct {
 	login   access.Identity // login to repeat; zero if any user will do
 	attempt session.Attempt // the attachment that had the login
-	since   session.Mono    // when it was replaced or revoked
+	since   session.Mono    // when the login was replaced or revoked
 
 	lost      bool
 	lostAt    session.Mono
