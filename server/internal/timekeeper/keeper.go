@@ -42,7 +42,7 @@ type Keeper struct {
 	counted session.Mono  // the local time up to which clock has counted
 
 	dueAt   session.Mono  // when this server's latest step became due
-	pending bool          // that step has not been applied
+	pending bool          // the step due at dueAt has not been applied
 	commit  session.Clock // commit time of the latest step; 0 if another server proposed it
 
 	recent  [recentCommits]session.Clock // ring buffer of recent values of commit
