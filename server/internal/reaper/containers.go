@@ -87,7 +87,8 @@ func (r *Reaper) mark(n *znode.Node, u use) (changed bool) {
 	if r.uses == nil {
 		r.uses = map[string]use{}
 	}
-	if changed = u > r.uses[n.Path()]; changed {
+	changed = u > r.uses[n.Path()]
+	if changed {
 		r.uses[n.Path()] = u
 	}
 	return changed

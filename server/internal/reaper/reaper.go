@@ -171,7 +171,8 @@ func (r *round) scan(l *lane, keepMax int) {
 	start, from := r.batch.Bytes(), l.cursor
 	l.cursor, l.behind, l.hasQueues, l.debt = znode.ExpiryCursor{}, false, false, 0
 	for at, n := range r.st.Tree().ScanExpired(l.Lane, r.horizon(r.st, l.Lane), from) {
-		if l.behind = r.batch.Bytes() >= r.end; l.behind || keepMax == 0 {
+		l.behind = r.batch.Bytes() >= r.end
+		if l.behind || keepMax == 0 {
 			// TTL nodes fall due at the start of the lane, unless leases wait there after an election.
 			if l.behind || l.Kind == znode.Container || r.st.Reprieved(n) {
 				l.cursor = at
@@ -208,7 +209,8 @@ func (r *round) reap(l *lane, n *znode.Node) bool {
 		if !n.ExpiredIfChildless(clock) || n.Kind() == znode.Container && (!r.isNative(n) || r.isQueue(n)) {
 			break
 		}
-		if r.deleted[n]++; r.deleted[n] < n.Stat().NumChildren {
+		r.deleted[n]++
+		if r.deleted[n] < n.Stat().NumChildren {
 			break
 		}
 		e := n.Expiry()

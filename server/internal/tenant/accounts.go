@@ -68,7 +68,8 @@ func (as *Accounts) Prune(exists func(namespace string) bool) {
 		if exists(name) {
 			continue
 		}
-		if delete(as.byName, name); a.series != &as.other {
+		delete(as.byName, name)
+		if a.series != &as.other {
 			as.labeled--
 		}
 	}

@@ -50,7 +50,8 @@ type gauges [len(resourceNames)]struct{ used, ratio float64 }
 func (g *gauges) add(n *wire.NamespaceEntry) {
 	limits := [...]int64{n.Nodes, n.Bytes, n.Sessions, n.Watches}
 	for i, used := range [...]int64{n.UsedNodes, n.UsedBytes, n.UsedSessions, n.UsedWatches} {
-		if g[i].used += float64(used); limits[i] > 0 {
+		g[i].used += float64(used)
+		if limits[i] > 0 {
 			g[i].ratio = max(g[i].ratio, float64(used)/float64(limits[i]))
 		}
 	}
