@@ -51,7 +51,7 @@ func (s *servers) abandonLargeWrites() {
 
 	w.besideUpload(observer, func() {
 		began := time.Now()
-		if !w.set(w.anyBut(observer), w.value("voter"), healthyWithin) || time.Since(began) > unhinderedWithin {
+		if !w.set(w.anyBut(observer), w.value("voter")) || time.Since(began) > unhinderedWithin {
 			s.fail("A3: a voter's large write takes %v beside an observer's", time.Since(began))
 		}
 		w.giveUp(observer)
@@ -70,7 +70,7 @@ func (w *impatientWriter) besideUpload(n *node, f func()) {
 	undo := w.narrowTo(n, 2*narrowRateMin)
 	uploader := newGroup()
 	uploader.run(func(context.Context) {
-		if !w.set(n, w.value("narrow"), healthyWithin) {
+		if !w.set(n, w.value("narrow")) {
 			w.fail("P12: the large write of server %d is not answered over a narrow link", n.id)
 		}
 	})
@@ -79,7 +79,7 @@ func (w *impatientWriter) besideUpload(n *node, f func()) {
 	uploader.running.Wait()
 	undo()
 	for _, n := range w.members() { // a server's writes take effect in order
-		if !w.set(n, nil, healthyWithin) {
+		if !w.set(n, nil) {
 			w.fail("P12: server %d accepts no write after a large one", n.id)
 		}
 	}
@@ -89,11 +89,19 @@ func (w *impatientWriter) besideUpload(n *node, f func()) {
 func (w *impatientWriter) giveUp(n *node) {
 	tag := fmt.Sprintf("impatient write %d.", len(w.abandoned))
 	patience := patienceMin + time.Duration(w.rng.Int64N(int64(patienceMax-patienceMin)))
+	var native *client.Client
+	if w.oneIn(2) {
+		// Connect first, or the write might be abandoned within 200 ms of its arrival.
+		native = w.connect(n, sessionTimeout)
+		if native == nil {
+			return
+		}
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	w.abandoned[tag], _ = ctx.Deadline()
-	if w.oneIn(2) {
-		if !w.set(n, w.value(tag), patience) {
+	if native != nil {
+		if !setAndLeave(ctx, native, w.value(tag)) {
 			w.count("large native write abandoned")
 		}
 	} else if w.etcd.callUntil(ctx, n, &pb.PutRequest{Key: []byte(impatientKey), Value: w.value(tag)}) != nil {
@@ -101,15 +109,27 @@ func (w *impatientWriter) giveUp(n *node) {
 	}
 }
 
-// set reports whether a write at n is answered within patience. It then hangs up.
-func (w *impatientWriter) set(n *node, value []byte, patience time.Duration) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+// connect returns a client of n, or nil if n does not open a session in time.
+func (w *impatientWriter) connect(n *node, timeout time.Duration) *client.Client {
+	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
 	defer cancel()
-	timeout := max(patience/2, sessionTimeout) // an abandoned session must expire before the run ends
 	c, err := w.dial(ctx, "impatient", client.Config{Servers: []string{w.clientAddr(n.slot)}, SessionTimeout: timeout})
 	if err != nil {
-		return false
+		return nil
 	}
+	return c
+}
+
+// set reports whether a patient caller's write at n is answered.
+func (w *impatientWriter) set(n *node, value []byte) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), healthyWithin)
+	defer cancel()
+	c := w.connect(n, max(healthyWithin/2, sessionTimeout)) // an abandoned session must expire before the run ends
+	return c != nil && setAndLeave(ctx, c, value)
+}
+
+// setAndLeave reports whether a write is answered before ctx is done. It then disconnects c.
+func setAndLeave(ctx context.Context, c *client.Client, value []byte) bool {
 	if _, err := c.Set(ctx, impatientPath, value); err != nil {
 		c.Detach()
 		return false
