@@ -52,7 +52,7 @@ func NewDoor(c Config) *Door {
 	return d
 }
 
-// Close aborts the logins that are queued for hashing. Afterwards, a password that is not cached
+// Close aborts the logins that are queued for hashing. Afterwards, any login that needs hashing
 // fails with Busy.
 func (d *Door) Close() { d.close() }
 

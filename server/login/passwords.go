@@ -34,7 +34,8 @@ const (
 	rememberedMax = 100_000
 )
 
-// errCrowded is returned if the hashing queue is full or a password has waited for waitMax.
+// errCrowded is returned if the hashing queue is full, a password has waited for waitMax, or the
+// Door is closed.
 var errCrowded = busy("too many concurrent logins; retry or try another server")
 
 // sum is an HMAC under a random per-process key. Without the key, it cannot be used to guess a

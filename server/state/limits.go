@@ -57,8 +57,8 @@ const (
 	// in a full cluster, so that it can still delete data.
 	fullReserveBytes = 1 << 20
 
-	// fullClaimReserveBytes replaces fullReserveBytes for claiming a queue item, because the reply
-	// contains the item, of up to 1 MiB.
+	// fullClaimReserveBytes replaces fullReserveBytes for requests that acquire something (see
+	// acquires), because the reply to a queue claim contains the item, of up to 1 MiB.
 	fullClaimReserveBytes = 8 << 20
 
 	// changesKeepMax is the largest capacity of the change and result buffers that is kept between
