@@ -7,47 +7,52 @@ import (
 	"slices"
 )
 
-// A Priority classifies the work that requests Resident memory.
+// A Priority says what Resident memory is requested for. Once the pool is full, work with a higher
+// priority may use more of the reserve.
 type Priority int
 
 const (
 	// Ordinary is for a new watch, stream or cache.
 	Ordinary Priority = iota
-	// Burst is for a short call, which soon releases its memory. It is also rejected if it might
-	// cause queued responses to be evicted.
+	// Burst is for a short call, which soon releases its memory. Such a call is also rejected if
+	// its account has so much unread Output that the charge might cause clients to be evicted.
 	Burst
-	// Connect is for a new connection, whose client may want to delete something.
+	// Connect is for a new connection. It ranks above Ordinary because the client may have come to
+	// delete data and so free memory.
 	Connect
 	// Contend is for what a connected client needs to acquire a lock: a lease, a wait, or a watch
 	// on the preceding contender. It is admitted up to the memory use at which new data is
 	// rejected.
 	Contend
-	// Restore is for a watch or stream that the cluster has already accepted.
+	// Restore is for a watch or stream that a client sets up again, for example after a failover.
 	Restore
-	// Resume is for work that keeps a session, lease or lock alive. Restored watches cannot use its
-	// part of the reserve.
+	// Resume is for work that keeps a session, lease or lock alive. It ranks above Restore, so that
+	// restored watches cannot use up the memory for it.
 	Resume
-	// Repair is for a connection that is known to release, delete or renew something.
+	// Repair is for a connection that is known to release a lock, delete data or renew a lease.
 	Repair
 	// Always is never rejected. It is for administrators, the server itself, and memory that is
 	// already in use, and does not count against the reserve.
 	Always
 )
 
-// reserveParts is how far each priority may fill the reserve, in 128ths of the memory limit. With
-// the pool, that makes 79% of the limit; the collector starts to struggle at 80% of a small one.
+// reserveParts holds, for each priority, the reserve usage at which it is rejected, in 128ths of
+// the memory limit. The data, the pool and a full reserve add up to 79% of the limit. With a small
+// limit, the garbage collector starts to fall behind at 80%.
 var reserveParts = [Always]int64{Ordinary: 0, Burst: 2, Connect: 3, Contend: 4, Restore: 6, Resume: 7, Repair: 8}
 
-// Fractions of the memory limit, as divisors. The package documentation explains their use.
+// 1/WithheldShare of the memory limit is subtracted from the pool's room for Resident memory, so
+// that clients are rejected before writes are. Returning lock holders may exceed the reserve by
+// 1/returningShare of the limit.
 const (
 	WithheldShare  = 32
 	returningShare = 8
 )
 
-// Full is the error for Resident memory that does not fit.
+// Full is the error returned when there is no room for more Resident memory.
 type Full struct {
 	Namespace string // empty for clients outside namespaces
-	Held      int64  // bytes
+	Held      int64  // the account's Resident memory, in bytes
 }
 
 // Error implements error.
@@ -76,8 +81,9 @@ func (p *Pool) Configure(limit, capacity int64, shared bool) {
 	p.scheduleReview()
 }
 
-// ReturningHolder returns the priority for the connection of a client that was connected to this
-// server and still holds a lock. Other work may have taken its memory since.
+// ReturningHolder returns the priority at which to charge a client that reconnects to this server
+// and still holds a lock. Other work may have taken the client's memory in the meantime, so the
+// result is [Always] until such charges reach 1/8 of the memory limit, and then [Resume].
 func (p *Pool) ReturningHolder() Priority {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,8 +93,8 @@ func (p *Pool) ReturningHolder() Priority {
 	return Resume
 }
 
-// share returns how many more bytes an account may take from a region of the given size. total is
-// the usage of all accounts, and own is the usage of this one.
+// share returns how many more bytes an account may take from the pool or the reserve, whose size is
+// given. total is what all accounts use of it, and own is what this account uses.
 func (p *Pool) share(size, total, own int64) int64 {
 	available := size - (total - own)
 	if p.shared {
@@ -97,7 +103,8 @@ func (p *Pool) share(size, total, own int64) int64 {
 	return available - own
 }
 
-// room returns how much more a may take from the pool. It is negative if the pool has shrunk.
+// room returns how many more bytes of Resident memory account a may take from the pool. The result
+// can be negative, for example if the pool has shrunk.
 func (p *Pool) room(a *account) int64 {
 	if p.limit == 0 {
 		return math.MaxInt64 / 2
@@ -105,13 +112,14 @@ func (p *Pool) room(a *account) int64 {
 	return p.share(p.capacity.Load()-p.limit/WithheldShare, p.Held(Resident)-p.overdraft.Load(), a.held[Resident].Load()-a.overdraft)
 }
 
-// reserveRoom returns how much more a may take from the reserve.
+// reserveRoom returns how many more bytes account a may take from the reserve at the given
+// priority.
 func (p *Pool) reserveRoom(a *account, priority Priority) int64 {
 	return max(p.share(p.limit/128*reserveParts[priority], p.overdraft.Load()-p.forced, a.overdraft-a.forced), 0)
 }
 
-// admit decides whether a may commit n more bytes. Bytes that do not fit in the pool come from the
-// reserve. A negative n repays the reserve.
+// admit returns a [*Full] unless account a may take n more bytes of Resident memory. It adds the
+// bytes that do not fit in the pool to a's overdraft. If n is negative, it reduces the overdraft.
 func (p *Pool) admit(a *account, n int64, priority Priority) error {
 	if n <= 0 {
 		p.overdraw(a, max(n, -a.overdraft))
@@ -129,8 +137,9 @@ func (p *Pool) admit(a *account, n int64, priority Priority) error {
 	return nil
 }
 
-// overdraw adds n to a's overdraft. A negative n repays the forced part first; otherwise the
-// reserve would effectively grow.
+// overdraw adds n to a's overdraft, the Resident memory that did not fit in the pool. A negative n
+// first reduces the part that was admitted at priority Always. Otherwise that part would remain
+// while the reserve filled up again.
 func (p *Pool) overdraw(a *account, n int64) {
 	repaid := min(max(-n, 0), a.forced)
 	a.forced -= repaid
@@ -159,8 +168,8 @@ func (h *Holder) charge(n int64, priority Priority) error {
 	return nil
 }
 
-// Vacate releases h's Resident memory ahead of [Holder.Close]. The owner must be about to free it:
-// later charges are ignored.
+// Vacate releases h's Resident memory before [Holder.Close] is called. The owner must be about to
+// free that memory, because later calls of [Holder.Charge] are ignored.
 func (h *Holder) Vacate() {
 	h.update(func() {
 		_ = h.charge(0, Always)

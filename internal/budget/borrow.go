@@ -9,11 +9,11 @@ import (
 // memory anyway.
 type loan struct {
 	buffer  []byte
-	holders map[*Holder]int // number of loans per holder
+	holders map[*Holder]int // how many times each holder has borrowed the buffer
 }
 
-// Borrow is like [Holder.Pin] for a buffer that is in memory anyway, such as a node's current value.
-// It costs nothing until the owner calls [Pool.Abandon].
+// Borrow is like [Holder.Pin] for a buffer that is in memory anyway, such as a node's current
+// value. h is not charged for the buffer until the buffer's owner calls [Pool.Abandon].
 func (h *Holder) Borrow(buffer []byte) {
 	h.update(func() {
 		p := h.pool
@@ -54,7 +54,8 @@ func (h *Holder) endLoan(l *loan) {
 	}
 }
 
-// Abandon turns the loans of a non-empty buffer into pins, because its owner has dropped it.
+// Abandon records that the owner of a non-empty buffer has dropped it. The holders that borrowed
+// the buffer now keep it alive, so they are charged as if they had pinned it.
 func (p *Pool) Abandon(buffer []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,7 +82,7 @@ func (p *Pool) abandon(l *loan) {
 		h.endLoan(l)
 		h.index()
 	}
-	for _, h := range holders { // settle last, because it can evict holders
+	for _, h := range holders { // in a separate loop, because settle can evict holders
 		p.settle(h.account.Load())
 	}
 }

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// reclaim evicts holders of a flooded account until it is within its Output limit. It spares the
-// last holder, so that a response of any size can be sent to a client that keeps reading.
+// reclaim does nothing unless a's Output is above the eviction threshold. It then evicts holders
+// until a is back within its Output limit. It spares the last holder, so that a response of any
+// size can be sent to a client that keeps reading.
 func (p *Pool) reclaim(a *account) {
 	if !p.flooded(a) {
 		return
@@ -39,7 +40,8 @@ func (a *account) suspects(k Kind) (all []suspect) {
 	return all
 }
 
-// scheduleReview schedules a review if any account may be at a limit.
+// scheduleReview arranges for [Pool.review] to run soon if any account may be at its Input or
+// Output limit.
 func (p *Pool) scheduleReview() {
 	if !p.reviewing && max(p.Held(Input), p.Held(Output)) > p.Free() {
 		p.reviewing = true
@@ -80,15 +82,17 @@ func (a *account) evictStalledSenders() {
 	}
 }
 
-// reviewReaders recomputes a's stalled Output, and evicts as many stalled holders as necessary to
-// serve the waiting responses.
+// reviewReaders recomputes how much of a's Output belongs to clients that have stopped reading, and
+// evicts as many of those clients as necessary to serve the responses that wait for memory.
 func (p *Pool) reviewReaders(a *account) {
 	suspects := a.suspects(Output)
 	a.stalled = 0
 	for _, s := range suspects {
 		if s.stalled >= StallMax {
 			a.stalled += s.ownOutput()
-			s.setPassed(0) // leave the bypass allowance to responsive clients
+			// Stop counting this Output as having bypassed the queue, so that responses to clients
+			// that do read can still bypass it.
+			s.setPassed(0)
 		}
 	}
 	p.grant(a)

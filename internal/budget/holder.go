@@ -10,12 +10,13 @@ import (
 	"time"
 )
 
-// Holder is one user of a [Pool]. After it is closed or evicted, it is no longer charged.
+// A Holder is one user of a [Pool]'s memory, such as a connection or an HTTP request. After it is
+// closed or evicted, it is no longer charged.
 type Holder struct {
 	pool      *Pool
 	number    uint64
 	interrupt func()
-	blocked   [kinds]atomic.Pointer[wait] // nil while not blocked
+	blocked   [kinds]atomic.Pointer[wait] // set while h waits for its client to send or read
 
 	// Written under the pool's lock.
 	account atomic.Pointer[account]
@@ -28,7 +29,7 @@ type Holder struct {
 	reserved [kinds]reservation
 	pins     [][]byte // oldest first
 	pinned   int64    // total size of pins
-	passed   int64    // Output that bypassed the queue
+	passed   int64    // bytes of Output granted ahead of the queue; see [Pool.mayPass]
 	loans    map[*loan]struct{}
 }
 
@@ -65,8 +66,8 @@ func (h *Holder) update(f func()) {
 	}
 }
 
-// index updates h's membership in its account's busy set, and releases its share of the bypass
-// allowance as its Output drains.
+// index keeps h in its account's busy set exactly while h holds Input or Output. It also lowers
+// h.passed to the Output that h still holds, so that other responses can bypass the queue.
 func (h *Holder) index() {
 	h.setPassed(min(h.passed, h.holds(Output)))
 	if a := h.account.Load(); !h.closed && h.holds(Input)+h.holds(Output) > 0 {
@@ -108,13 +109,15 @@ func (h *Holder) set(k Kind, n int64) { h.pool.charge(h.account.Load(), k, n-h.u
 // Fits reports whether h's account is within its Input or Output limit with n more bytes.
 func (h *Holder) Fits(k Kind, n int) bool { return h.pool.fits(h.account.Load(), k, int64(n)) }
 
-// Flooded reports whether h's account holds more Output than responses may reserve.
+// Flooded reports whether h's account holds so much Output that large responses must wait even if
+// the excess belongs to stalled readers.
 func (h *Holder) Flooded() bool {
 	return h.account.Load().held[Output].Load() > h.pool.outputMax(generousShare)
 }
 
-// Roomy reports whether h's account could double its Output. If not, optional buffers should stay
-// small, because responses must wait once the limit is reached.
+// Roomy reports whether h's account would stay within its Output limit with twice its current
+// Output. If not, callers should keep optional buffers small, because responses must wait once the
+// limit is reached.
 func (h *Holder) Roomy() bool { return h.Fits(Output, int(h.account.Load().held[Output].Load())) }
 
 // Queue sets h's Input to n bytes, for a request that waits in a queue outside the budget. It does
@@ -169,7 +172,8 @@ func (h *Holder) Await(done <-chan struct{}, k Kind, n int) bool {
 	return true
 }
 
-// Release returns or cancels the reservation of one kind, if any.
+// Release frees h's reservation of kind k, or cancels it if it is still waiting. It does nothing if
+// there is none.
 func (h *Holder) Release(k Kind) { h.update(func() { h.cancel(k) }) }
 
 // serve grants the reservation that h is waiting for.
@@ -184,7 +188,7 @@ func (h *Holder) serve(k Kind) {
 }
 
 func (h *Holder) take(k Kind, n int64) {
-	if k == Output { // n is only an estimate and must not flood the account
+	if k == Output { // cap n: it is only an estimate, and must not cause evictions
 		n = min(n, max(h.pool.Free()/generousShare, Quantum))
 	}
 	h.reserved[k] = reservation{bytes: n}
@@ -232,9 +236,10 @@ func (h *Holder) unpin(i int) {
 	}
 }
 
-// Pace lets large writes start one at a time, each after the goroutines that are already runnable.
-// Otherwise thousands of writers fill the run queues at once, and each step of a commit or a lease
-// renewal waits for all of them. The wait does not count as being blocked.
+// Pace blocks until it is the caller's turn to start a large write. Writers take turns one at a
+// time, and each first yields to the goroutines that are already runnable. Otherwise thousands of
+// writers would fill the run queues at once, and delay every step of a commit or a lease renewal.
+// Time spent in Pace does not count as waiting for the client.
 func (h *Holder) Pace() {
 	h.Unblock(Output)
 	h.pool.turns <- struct{}{}
@@ -242,7 +247,8 @@ func (h *Holder) Pace() {
 	<-h.pool.turns
 }
 
-// Progress records when a client last completed [ProgressBytes], so that a trickle does not count.
+// Progress records when a client last finished transferring another [ProgressBytes]. A client that
+// transfers only a few bytes at a time thus counts as stalled.
 type Progress struct {
 	bytes atomic.Int64
 	at    atomic.Pointer[time.Time]
@@ -265,16 +271,17 @@ type wait struct {
 }
 
 // Block records that h starts to wait for its client to send Input or to read Output. Calling it
-// again records progress.
+// again restarts the time for which the client counts as stalled.
 func (h *Holder) Block(k Kind) { h.BlockOn(k, new(Progress)) }
 
-// BlockOn is like Block, but also counts p's progress, which the holders of a connection can share.
+// BlockOn is like Block, but progress recorded in p also restarts the stall time. The holders of
+// one connection can share p.
 func (h *Holder) BlockOn(k Kind, p *Progress) { h.blocked[k].Store(&wait{time.Now(), p}) }
 
-// Unblock records the end of the wait.
+// Unblock records that h no longer waits for its client to send Input or to read Output.
 func (h *Holder) Unblock(k Kind) { h.blocked[k].Store(nil) }
 
-// stalled returns how long h has been blocked without progress by its client.
+// stalled returns how long h has been waiting for its client without the client making progress.
 func (h *Holder) stalled(now time.Time) (longest time.Duration) {
 	for k := range h.blocked {
 		if w := h.blocked[k].Load(); w != nil {
@@ -285,7 +292,8 @@ func (h *Holder) stalled(now time.Time) (longest time.Duration) {
 	return longest
 }
 
-// Reader wraps r for reading one request. h counts as blocked during each read.
+// Reader wraps r, from which one request is read. During each read, h counts as waiting for its
+// client, so a client that sends too slowly can be evicted.
 func (h *Holder) Reader(r io.Reader) io.Reader {
 	return &blockingReader{h, r, wait{time.Now(), new(Progress)}}
 }

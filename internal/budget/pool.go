@@ -16,9 +16,9 @@ type Kind int
 const (
 	// Resident memory is held until the client gives it up: connections, watches and caches.
 	Resident Kind = iota
-	// Input is held until a request is complete.
+	// Input is the memory of a request. It is held until the request is complete.
 	Input
-	// Output is held until the client has read it.
+	// Output is the memory of responses and events. It is held until the client has read them.
 	Output
 
 	kinds
@@ -32,33 +32,37 @@ const (
 	// through the log.
 	RequestCopies = 4
 
-	// While its account is at the Input limit, a client must send ProgressBytes within StallMax.
-	// While other responses wait for the memory that it holds, it must read ProgressBytes within
-	// ReadStallMax. That is longer because even a steady reader's kernel advertises free space only
-	// every few seconds.
+	// These constants define when a slow client is evicted. While its account is at the Input
+	// limit, a client must send ProgressBytes within StallMax. While other responses wait for the
+	// memory that it holds, it must read ProgressBytes within ReadStallMax. The time for reading is
+	// longer because even a steady reader's kernel advertises free buffer space only every few
+	// seconds.
 	ProgressBytes = 64 << 10
 	StallMax      = time.Second
 	ReadStallMax  = 5 * time.Second
 
-	// PauseMax is the write timeout for HTTP clients while memory and slots are available.
+	// PauseMax is the write timeout for HTTP responses. A client may stop reading for this long,
+	// unless the server needs its memory or its connection slot.
 	PauseMax = time.Hour
 
-	// Output limits, as multiples of the free memory. If stalled readers hold the excess, responses
-	// are admitted up to generousShare. Holders are evicted above reclaimShare, which is just
-	// reached if two accounts fill up one after the other.
+	// These are limits on an account's Output, as multiples of the free memory. If the Output above
+	// the normal limit belongs to stalled readers, responses are still admitted up to
+	// generousShare. Above reclaimShare, holders are evicted at once. An account just reaches that
+	// multiple if it fills up to generousShare and a second account then does the same.
 	generousShare = 3
 	reclaimShare  = 15
 
-	// Responses that bypass the queue may together hold 1/passingShare of the free memory. A
-	// response bypasses it only if passingMargin times its size fits in the rest of that allowance.
+	// Small responses may bypass the queue of responses that wait for memory. Together they may
+	// hold 1/passingShare of the free memory. A response bypasses the queue only if passingMargin
+	// times its size fits in what is left of that amount.
 	passingShare  = 4
 	passingMargin = 8
 
 	// An account may hold 1/floorShare of the pool as Input or Output, whatever other accounts use.
 	floorShare = 64
 
-	// An account's Output up to outputFloorBytes never triggers immediate eviction. That fits the
-	// largest native response.
+	// An account with at most outputFloorBytes of Output never has holders evicted immediately,
+	// however little memory is free. The largest response of the native protocol fits in that size.
 	outputFloorBytes = 8 << 20
 
 	// unlimitedBytes bounds Input and Output on a server without a memory limit.
@@ -67,7 +71,7 @@ const (
 	// PacedBytes is the size from which a write should call [Holder.Pace].
 	PacedBytes = 16 << 10
 
-	// reviewEvery is how often a contended pool looks for stalled holders.
+	// reviewEvery is how often the pool looks for stalled holders to evict while memory is short.
 	reviewEvery = 100 * time.Millisecond
 )
 
@@ -97,9 +101,9 @@ type account struct {
 	namespace string
 	held      [kinds]atomic.Int64
 	overdraft int64 // Resident memory that did not fit in the pool
-	forced    int64 // overdraft from priority Always; the rest is in the reserve
+	forced    int64 // part of overdraft admitted at priority Always, outside the reserve
 	stalled   int64 // Output of stalled holders, as of the latest review
-	passed    int64 // Output that bypassed the queue
+	passed    int64 // Output granted ahead of the queue; see [Pool.mayPass]
 	holders   int
 	busy      map[*Holder]struct{} // holders with Input or Output
 	pinned    map[*byte]int        // pin counts, by the first byte of the buffer
@@ -137,8 +141,9 @@ func (p *Pool) fits(a *account, k Kind, n int64) bool {
 // floor returns the Input and Output that an account may hold even if nothing is free.
 func (p *Pool) floor() int64 { return p.capacity.Load() / floorShare }
 
-// admits reports whether a may reserve n bytes. Within its limit, it may reserve any size. Output that
-// has stalled will not drain soon, so it counts only against the generous limit.
+// admits reports whether account a may reserve n bytes of kind k. An account that is within its
+// limit may reserve any size. Output that clients have stopped reading will not be freed soon, so
+// it counts only against the higher limit, generousShare times the free memory.
 func (p *Pool) admits(a *account, k Kind, n int64) bool {
 	if p.fits(a, k, 0) {
 		return true
@@ -146,14 +151,14 @@ func (p *Pool) admits(a *account, k Kind, n int64) bool {
 	return k == Output && a.draining() <= p.Free() && a.held[k].Load()+n <= generousShare*(p.Free()-n)
 }
 
-// mayPass reports whether a response of n bytes may bypass a's queue and limit, so that slow
-// readers of large responses do not delay ordinary ones. The larger the response, the more of the
-// allowance must remain free.
+// mayPass reports whether a response of n bytes may be granted at once, although a is at its limit
+// or has responses waiting for memory. That keeps slow readers of large responses from delaying
+// ordinary ones. The larger the response, the less memory other such responses may already hold.
 func (p *Pool) mayPass(a *account, n int64) bool {
 	return a.passed+passingMargin*n <= p.Free()/passingShare
 }
 
-// draining returns the Output that clients are reading.
+// draining returns the bytes of a's Output that belong to clients that are still reading.
 func (a *account) draining() int64 { return a.held[Output].Load() - a.stalled }
 
 func (p *Pool) flooded(a *account) bool { return a.held[Output].Load() > p.outputMax(reclaimShare) }
@@ -162,8 +167,8 @@ func (p *Pool) nearlyFlooded(a *account) bool {
 	return a.held[Output].Load() > p.outputMax(reclaimShare)*2/3
 }
 
-// outputMax returns share times the free memory, but at least the Output that is allowed when
-// nothing is free.
+// outputMax returns an Output limit of share times the free memory. The result has a lower bound,
+// so that some Output is allowed even when nothing is free.
 func (p *Pool) outputMax(share int64) int64 {
 	return max(share*p.Free(), generousShare*p.floor(), outputFloorBytes)
 }
@@ -207,7 +212,8 @@ func (p *Pool) unpin(a *account, buffer []byte) {
 	}
 }
 
-// settle restores the limits after a's usage has changed.
+// settle must be called after a's usage has changed. It evicts holders if a has far too much
+// Output, and grants the waiting reservations that now fit.
 func (p *Pool) settle(a *account) {
 	if p.flooded(a) {
 		for _, a := range p.byOutput() { // another account may be the cause
@@ -225,7 +231,7 @@ func (p *Pool) byOutput() []*account {
 	})
 }
 
-// grant serves a's waiting reservations until it is at its limits.
+// grant grants a's waiting reservations in arrival order, until the next one does not fit.
 func (p *Pool) grant(a *account) {
 	for k := Input; k <= Output; k++ {
 		for a.waiting[k].Len() > 0 {
