@@ -15,11 +15,11 @@ import (
 const (
 	// LargeBytes is the size from which a request must wait for memory.
 	LargeBytes = 16 << 10
-	// LargeResponseBytes is the size from which a response must wait for memory. Smaller responses
-	// are covered by their call's charge.
+	// LargeResponseBytes is the size from which a response must wait for memory. The memory that is
+	// charged for every call already covers a smaller response.
 	LargeResponseBytes = 4 << 10
-	// UnreadBytesMax is how much of a request a transport may buffer while it waits. It is gRPC's
-	// smallest flow control window.
+	// UnreadBytesMax is how much of a request a transport may buffer while the request waits for
+	// memory. It is gRPC's smallest flow control window.
 	UnreadBytesMax = 64 << 10
 )
 
@@ -40,7 +40,8 @@ type Server interface {
 	TxnOpsMax() int
 	// Cluster asks all members for their health.
 	Cluster(context.Context) health.Cluster
-	// Arrive returns the [Arrival] of a request that has just been read.
+	// Arrive records that a request has just been read, and returns its position in the order of
+	// arrival.
 	Arrive() Arrival
 }
 
@@ -68,24 +69,25 @@ type Conn interface {
 	OffersHTTP1() bool
 	// Certificate returns the client's verified certificate, or nil.
 	Certificate() *x509.Certificate
-	// Established ends the handshake timeout. It fails if TLS is required and the client has not
-	// used it. copies is the number of copies of a response that the transport holds in memory.
+	// Established marks the handshake as complete, which cancels its timeout. It fails if TLS is
+	// required and the client has not used it. copies is the number of copies of a response that
+	// the transport holds in memory.
 	Established(copies int) error
-	// Authenticate checks a password and returns a token that any server accepts, and the user's header
-	// revision.
+	// Authenticate checks a password. It returns a token that any server accepts, and the revision
+	// for the header of the response to that user.
 	Authenticate(user, password string) (token string, revision znode.Zxid, err error)
 	// Client returns the client that a token identifies. Without a token, that is the certificate's
 	// user, or the anonymous user. If the login is new, its memory is charged at priority.
 	Client(token string, priority budget.Priority) (Client, error)
 }
 
-// CallKind classifies calls by how they are charged.
+// CallKind classifies etcd calls by how their memory is charged to the server's budget.
 type CallKind int
 
 const (
 	// ShortCall is a call that does not wait for another client.
 	ShortCall CallKind = iota
-	// LongCall is a stream.
+	// LongCall is a streaming call, such as Watch.
 	LongCall
 	// LockWait is a call that waits for a lock or for leadership.
 	LockWait
@@ -99,7 +101,8 @@ const (
 type QuorumState int
 
 const (
-	// InQuorum includes the first seconds of an outage, in which requests are still accepted.
+	// InQuorum means that the server accepts requests. That includes the first seconds of an
+	// outage.
 	InQuorum QuorumState = iota
 	// QuorumLost means that requests are rejected, but an election or a restart may soon restore
 	// the quorum.
@@ -121,15 +124,17 @@ type Client interface {
 	// ChargeCall charges the memory for a [LongCall], [LockWait] or [Renewals] until release is
 	// called or the connection closes. It fails if no memory is available.
 	ChargeCall(CallKind) (release func(), err error)
-	// AwaitCall is like ChargeCall for the other kinds. If no memory is available, the call waits
-	// for up to [RequestTimeout] to acquire the semaphore slots, whose memory is part of the
-	// connection's charge. It fails immediately only if even the memory for waiting is unavailable.
+	// AwaitCall is like ChargeCall for a [ShortCall] or [Release]. If no memory is available, the
+	// call waits for up to [RequestTimeout] for a place in the semaphore slots. A call that has
+	// such a place needs no charge, because the connection's own charge covers it. AwaitCall fails
+	// immediately only if there is not even enough memory for the call to wait.
 	AwaitCall(ctx context.Context, kind CallKind, slots chan struct{}, requestBytes func() int) (release func(), err error)
 	// Admit waits until there is memory for a request. It fails if too many requests are waiting.
 	Admit(ctx context.Context, bytes int) (Admission, error)
 	// Reserve waits until there is memory for a response.
 	Reserve(ctx context.Context, bytes int) (Reservation, error)
-	// Revision returns the header revision of the client's keyspace, or 0 if it may use none.
+	// Revision returns the revision for response headers in the client's keyspace, or 0 if the
+	// client may not use any keyspace.
 	Revision() znode.Zxid
 	// Share charges a response that other clients may be sending too. Its bytes are counted only
 	// once.
@@ -141,7 +146,8 @@ type Client interface {
 	Watch(wake chan<- struct{}) Stream
 }
 
-// Admission is the memory of a request, which must be released when it has been served.
+// An Admission is the memory reserved for a request. The caller must release it once the request
+// has been served.
 type Admission interface {
 	// Received reports that the request has been read, so the client can no longer be evicted for
 	// sending slowly.
@@ -149,16 +155,17 @@ type Admission interface {
 	Release()
 }
 
-// Reservation is the memory of a response, which must be released when it has been sent. It is nil
-// for a small response.
+// A Reservation is the memory reserved for a response. The caller must release it once the response
+// has been sent. A small response has a nil Reservation.
 type Reservation interface {
 	// Sending reports that the response is being sent. If memory is short, the client may from now
 	// on be evicted for reading slowly.
 	Sending()
-	// Encoded replaces the estimate with the encoded size. Call it only if the encoding is all that
-	// remains of the response in memory.
+	// Encoded changes the reserved amount from the estimate to the size of the encoded response.
+	// Call it only if nothing but the encoding remains in memory.
 	Encoded(bytes int)
-	// Sent records progress, which counts for all large responses of the connection.
+	// Sent records that the client has accepted more bytes. That counts as progress for all large
+	// responses on the connection, and so protects them from eviction.
 	Sent(bytes int)
 	Release()
 }
@@ -168,8 +175,8 @@ type Stream interface {
 	// Add starts a watch at revision start, or after the current revision if start is 0. It also
 	// returns the current revision.
 	Add(span kv.Span, start znode.Zxid) (*kv.Watch, znode.Zxid, error)
-	// Start is like Add without a revision, for a request that arrived earlier. Requests that have
-	// arrived together share one barrier.
+	// Start is like Add without a start revision, for a request that was read at arrival. It waits
+	// for a read barrier, which requests that arrived together share.
 	Start(span kv.Span, arrival Arrival) (*kv.Watch, znode.Zxid, error)
 	// Resume is like Add, for a watch that may come from a failed stream. If the server is full,
 	// Resume fails with [wire.CodeBusy] for a while, so that the client tries another server.

@@ -1,5 +1,6 @@
 // Package backend is the interface between a server and its etcd port. It keeps gRPC out of package
 // server, and lets the simulation drive etcd clients without it.
 //
-// Errors are of type [*znode.Error], with a [wire.Code] or one of package kv, or a context's error.
+// Each error is either a context's error or a [*znode.Error], whose code is a [wire.Code] or one of
+// the codes in package kv.
 package backend

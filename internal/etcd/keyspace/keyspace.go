@@ -13,7 +13,8 @@ import (
 const (
 	defaultRoot = "/etcd"
 
-	// KeysName and CompactedName are children of the root.
+	// KeysName and CompactedName are the names of two children of a keyspace's root: the parent of
+	// all keys, and the node that stores the compaction revision.
 	KeysName, CompactedName = "keys", "compacted"
 )
 
@@ -26,8 +27,8 @@ func Root(namespace string) string {
 	return access.NamespacePath(namespace) + defaultRoot
 }
 
-// RootsOf returns the sorted roots of the keyspaces that a client's roles select. There is at least
-// one, and the etcd port rejects a client with several.
+// RootsOf returns the sorted root paths of the keyspaces that a client's roles give it access to.
+// The result is never empty. The etcd port rejects a client that has more than one.
 func RootsOf(t *access.Table, who access.Identity) []string {
 	var roots []string
 	user, _ := t.User(who.User)
@@ -50,7 +51,7 @@ func IsRoot(path string) bool {
 	return ok && (owner == "" || nodepath.Parent(owner) == access.NamespaceParent)
 }
 
-// Space locates one keyspace.
+// A Space identifies one etcd keyspace by its location in the tree.
 type Space struct {
 	Keys string // the parent of all keys
 }
@@ -70,9 +71,10 @@ func Of(path string) (s Space, ok bool) {
 	return s, ok && IsRoot(root) && IsKey(nodepath.Name(path))
 }
 
-// HeadBytesMax is the largest total [ChangeBytes] of a revision that response headers continue to
-// name. It is bounded because servers must retain that revision's events. It fits an overwrite of
-// the largest value. HeadBytesMax and ChangeBytes are part of feature level 13.
+// HeadBytesMax limits the total [ChangeBytes] of a revision that later response headers keep
+// reporting as current. Clients may start a watch at that revision, so servers must retain its
+// events. The limit is large enough for an overwrite of the largest value. HeadBytesMax and
+// ChangeBytes are part of feature level 13.
 const HeadBytesMax = 4 << 20
 
 // ChangeBytes estimates the size of a change to a key. Either version may be nil.
@@ -108,7 +110,7 @@ func CompactedAt(n *znode.Node) znode.Zxid {
 	return revision
 }
 
-// LeaseID returns the ID of the lease with that node name, or 0 if it names none.
+// LeaseID parses the node name of a lease and returns its ID, or 0 if name is not a lease's name.
 func LeaseID(name string) int64 {
 	id, err := strconv.ParseUint(name, 16, 64)
 	if err != nil || len(name) != 16 || name != strings.ToLower(name) {
@@ -154,14 +156,16 @@ func IsLock(path string) bool {
 	return ok
 }
 
-// Transient reports whether copies of the data must omit a node. That includes leases, because a
-// holder could otherwise renew its lease although the lease's keys are gone.
+// Transient reports whether a node must be left out of copies of the data. That applies to
+// ephemeral nodes, including leased keys, and to leases. If a lease were copied, its holder could
+// renew it although its keys are gone.
 func Transient(path string, kind znode.Kind) bool {
 	return kind == znode.Ephemeral || kind == znode.TTL && IsLease(path)
 }
 
-// A byte <= low or >= high is escaped as low or high followed by two hex digits. No escape starts
-// with "~", so slash sorts after "." followed by anything, and before "0".
+// In a node name, a key's byte that is <= low or >= high is written as low or high followed by two
+// hex digits, and "/" is written as slash. No escape starts with "~", so slash sorts after "."
+// followed by anything, and before "0", just as "/" does.
 const (
 	low, high = '!', '}'
 	slash     = ".~"
@@ -214,7 +218,8 @@ func AppendKey(key []byte, name string) ([]byte, bool) {
 	return key, name != "" && name != "." && name != ".."
 }
 
-// IsKey reports whether name is that of a key. Other nodes are hidden from etcd clients.
+// IsKey reports whether a node name is the encoding of an etcd key. Other nodes are hidden from
+// etcd clients.
 func IsKey(name string) bool {
 	var scratch [128]byte
 	_, ok := AppendKey(scratch[:0], name)

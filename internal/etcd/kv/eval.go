@@ -35,7 +35,7 @@ type evaluation struct {
 	editor   Editor
 	budget   int // keys that may still be visited
 	changes  int
-	advances bool // the changes so far advance the header
+	advances bool // the changes so far give response headers a new revision
 
 	extraDeletes int // see [View.Write]
 }
@@ -176,7 +176,8 @@ func (e *evaluation) pastOf(in interval, revision znode.Zxid) (past, *znode.Erro
 	if was, known := e.rewind(in, revision, &e.budget); known {
 		return was, nil
 	} else if e.budget < 0 && e.History.ArchivedSince(in.dir, revision) == 0 {
-		// If there are archived changes, report a compaction instead, which clients handle.
+		// If the history has older changes to keys in its archive, report a compaction instead,
+		// because clients know how to recover from that.
 		return nil, in.tooWide()
 	}
 	return nil, &znode.Error{Code: CodeCompacted}
@@ -231,7 +232,8 @@ func (e *evaluation) delete(op *Op, r *Result) (err *znode.Error) {
 	return e.tooManyChanges(r.Nodes[allowed].Path())
 }
 
-// compact only records the revision. The history is bounded anyway.
+// compact stores the compaction revision but discards nothing, because the history has its own size
+// limit.
 func (e *evaluation) compact(revision int64) *znode.Error {
 	switch err := e.permit(access.Write, e.Compacted()); {
 	case err != nil:

@@ -6,13 +6,14 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Head is the revision that a keyspace's response headers name. No key has changed since.
+// A Head describes the revision that a keyspace's response headers report. No key has changed after
+// that revision.
 type Head struct {
 	Revision znode.Zxid
 
-	// Changed is set if Revision changed keys. Otherwise Revision follows a change that has no
-	// events, such as a break in history. Below feature level 13, such a revision may not exist
-	// yet.
+	// Changed is set if the transaction at Revision changed keys. Otherwise Revision is the one
+	// after a change that produced no events, such as a restore. Below feature level 13, the
+	// cluster may not have reached such a revision yet.
 	Changed bool
 	Deleted []string // the paths of the keys that Revision deleted; immutable
 }
@@ -25,7 +26,7 @@ func (v *View) Header() znode.Zxid {
 	return min(max(v.Head.Revision, v.Floor), v.Revision)
 }
 
-// quietSince reports whether the head proves that no key has changed after a revision.
+// quietSince reports whether v.Head proves that no key has changed after the given revision.
 func (v *View) quietSince(revision znode.Zxid) bool {
 	last := v.Head.Revision
 	if last == 0 || revision < v.Floor {
@@ -35,9 +36,9 @@ func (v *View) quietSince(revision znode.Zxid) bool {
 }
 
 // recoverStart reconstructs the events of w's start revision from the tree, and moves w past them.
-// The Go client and jetcd need that: until a watch's first event, they resume it at the revision of
-// its creation, however old. recoverStart fails if the history has lost later events for w, or if w
-// needs a previous version, which the tree lacks.
+// The Go client and jetcd need that, because until a watch has had an event they resume it at the
+// revision at which it was created, however old that is. recoverStart fails if the history has lost
+// later events for w, or if w needs a key's previous version, which the tree lacks.
 func (w *Watch) recoverStart(v *View, start znode.Zxid, scanned *int) (events []Event, ok bool) {
 	in := w.interval
 	if !w.resumed || v.Head.Revision == 0 || start <= v.Floor {
@@ -93,8 +94,9 @@ func (w *Watch) needsPrevious(e Event) bool {
 	return w.PreviousOfPuts && e.New.Stat().Czxid != e.Revision
 }
 
-// deletedAt returns the paths that a revision deleted. The result covers the interval, and may
-// include other paths. was describes the interval at that revision.
+// deletedAt returns the paths that the given revision deleted. The result includes all such paths
+// in the interval, and possibly others. was is the interval's [past] as of that revision. known is
+// false if the deletions cannot be determined.
 func (v *View) deletedAt(in interval, revision znode.Zxid, was past, budget *int) (paths []string, known bool) {
 	existed := func(path string) bool {
 		n, changed := was[path]
@@ -109,7 +111,8 @@ func (v *View) deletedAt(in interval, revision znode.Zxid, was past, budget *int
 		return nil, true
 	}
 	paths, known = v.Deletions.At(in.from, in.to, revision, budget)
-	// The record also lists metadata changes, which leave the key in place.
+	// v.Deletions also lists metadata changes, so a key that still existed makes the result
+	// unreliable.
 	return paths, known && !slices.ContainsFunc(paths, existed)
 }
 

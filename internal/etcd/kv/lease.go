@@ -8,8 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// lease returns the node of a lease, or nil. A node of another kind would never expire, so it is not
-// a lease.
+// lease returns the node of lease id, or nil if there is none. Only a TTL node counts as a lease,
+// because another kind of node at that path would never expire.
 func (e *evaluation) lease(id int64) (*znode.Node, *znode.Error) {
 	path := e.Lease(id)
 	if err := e.permit(access.Read, path); err != nil {

@@ -17,8 +17,8 @@ const (
 	// TTLMin and TTLMax bound a lease's TTL, in seconds. etcd's default minimum is the same.
 	TTLMin, TTLMax = 2, znode.MaxTTLMS / 1000
 
-	// writeScanMax and readScanMax bound the keys and past changes that one request visits while it
-	// blocks Apply.
+	// writeScanMax and readScanMax limit how many keys and past changes one write or read may
+	// visit. A request holds the state lock during its scan, which delays applying the log.
 	writeScanMax, readScanMax = 2 * znode.MaxTreeNodes, 1_000_000
 )
 
@@ -103,8 +103,8 @@ type Op struct {
 	If                   []Compare
 	Then, Else           []Op
 
-	// Brief says that the response omits a range's values, or the previous keys of a write. It only
-	// affects [Result.Finish], and is not in the log.
+	// Brief is set if the response omits the values of a range, or the previous keys of a write. It
+	// only affects [Result.Finish], and is not written to the log.
 	Brief bool
 }
 
@@ -129,8 +129,8 @@ func (op *Op) Writes() (writes bool) {
 // Renews reports whether op is a batch of lease renewals.
 func (op *Op) Renews() bool { return len(op.Then) > 0 && op.Then[0].Kind == Renew }
 
-// Fenced reports whether op compares the creation revision of an existing key, as the holder of a
-// lock does.
+// Fenced reports whether op is conditional on an existing key having a given creation revision.
+// That is how an etcd client makes a write depend on still holding a lock.
 func (op *Op) Fenced() bool {
 	for _, c := range op.If {
 		if c.Field == FieldCreate && c.Equal && c.Number > 0 {

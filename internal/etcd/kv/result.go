@@ -14,7 +14,7 @@ type Result struct {
 	Count     int64 // keys in the span, regardless of the query
 	More      bool  // the query's limit has cut Nodes short
 	TTL       int64 // seconds, as granted
-	Remaining int64 // whole seconds
+	Remaining int64 // time left on the lease, in whole seconds
 	Succeeded bool
 	Results   []Result
 }
@@ -59,7 +59,8 @@ func (r *Result) selectKeys(q *Query) {
 
 func outside(n, least, most int64) bool { return n < least || most != 0 && n > most }
 
-// inKeyOrder reports whether q selects a prefix of its span.
+// inKeyOrder reports whether q has no filters and no sort order, so that its result is simply the
+// first keys of the span.
 func (q *Query) inKeyOrder() bool { return *q == Query{Limit: q.Limit, CountOnly: q.CountOnly} }
 
 // needed returns how many keys a scan must collect for q.

@@ -23,8 +23,9 @@ type View struct {
 	Caller    *access.Caller
 	Revision  znode.Zxid // the cluster's zxid; clients see [View.Header]
 	Head      Head       // zero below feature level 12
-	// Epoch is the latest zxid that did not follow its predecessor. Earlier revisions may be
-	// another cluster's, which only Deletions can rule out.
+	// Epoch is the zxid after the most recent jump in zxids. A revision from before the jump may
+	// have been issued by another cluster, so only Deletions can show that a range has not changed
+	// since then.
 	Epoch     znode.Zxid
 	Floor     znode.Zxid // earlier revisions count as compacted
 	ClockMS   int64      // cluster clock, padded like a node's touch time
@@ -57,7 +58,7 @@ func (f Field) compare(a, b *znode.Node) int {
 	return cmp.Compare(f.Of(a), f.Of(b))
 }
 
-// interval is a [Span] in terms of nodes.
+// An interval is a [Span] whose keys have been converted to node paths.
 type interval struct {
 	dir      string
 	from, to string // paths; to is exclusive, and empty for a single key
@@ -100,7 +101,8 @@ func (v *View) each(in interval, visit func(*znode.Node) bool) {
 	})
 }
 
-// count returns the number of nodes in an interval without visiting them, so hidden ones are included.
+// count returns the number of nodes in an interval. It does not visit them, so it also counts nodes
+// whose names encode no key.
 func (v *View) count(in interval) int64 {
 	if in.to != "" {
 		return max(v.Tree.ChildrenBefore(in.dir, in.name(in.to))-v.Tree.ChildrenBefore(in.dir, in.name(in.from)), 0)
@@ -132,7 +134,8 @@ func (v *View) permitInterval(in interval) *znode.Error {
 	return v.permit(access.Read, in.dir)
 }
 
-// permitNode applies the ACLs of n, which may be nil or an old version, and of its newest version.
+// permitNode checks that the caller may read n under both n's own ACL and that of the node's newest
+// version. n may be an old version, or nil.
 func (v *View) permitNode(n *znode.Node) *znode.Error {
 	if n == nil {
 		return nil
@@ -201,9 +204,9 @@ func (v *View) changedSince(in interval, revision znode.Zxid, budget *int) (past
 	return was, true
 }
 
-// unchanged reports whether the tree proves that no key in an interval changed between revision and
-// until, which is the current revision or a floor of the history. was describes the interval as of
-// until.
+// unchanged reports whether the tree proves that no key in the interval changed between revision
+// and until. until is either the current revision or the point from which the history is complete.
+// was is the interval's [past] as of until.
 func (v *View) unchanged(in interval, revision, until znode.Zxid, was past, budget *int) bool {
 	if v.quietSince(revision) {
 		return true
@@ -248,8 +251,9 @@ func (v *View) unchanged(in interval, revision, until znode.Zxid, was past, budg
 	return above == in.dir && until < v.Revision && v.History.PzxidAtFloor(ancestor) <= revision
 }
 
-// scan returns up to needed keys from the start of an interval, as of the revision that was
-// describes, and the total number of keys in it. It subtracts the keys that it visits from *budget.
+// scan returns up to needed keys from the start of an interval, and the total number of keys in it.
+// If was is not nil, scan reads the earlier revision that was describes. It subtracts the number of
+// keys that it visits from *budget.
 func (v *View) scan(in interval, was past, needed int, budget *int) (nodes []*znode.Node, count int64, err *znode.Error) {
 	if err := v.permitInterval(in); err != nil {
 		return nil, 0, err

@@ -12,10 +12,12 @@ import (
 // One [Stream.Poll] ends at the first transaction boundary after this many changes or bytes.
 const pollChangesMax, pollBytesMax = 4096, 128 << 10
 
-// shortScanMax is how many changes a stream may scan without being far behind.
+// shortScanMax is the most changes that a stream may have to scan before [Stream.FarBehind] reports
+// true.
 const shortScanMax = 256
 
-// unknownLast is the last revision of a watch that may have events which Notify did not report.
+// unknownLast is stored in Watch.last if the watch may have events that [Index.Notify] did not
+// report.
 const unknownLast znode.Zxid = math.MaxUint64
 
 // Watch follows a span of keys.
@@ -32,7 +34,7 @@ type Watch struct {
 	last    znode.Zxid // latest revision so far that may have events for this watch
 	behind  bool       // in stream.behind; otherwise all events have been delivered
 	resumed bool       // next is the client's start revision and has not been checked yet
-	foreign bool       // next belongs to a different history
+	foreign bool       // next is not a revision of the current history, so the watch must end
 }
 
 // Stream is a group of watches with one reader. Wake must not block.
@@ -130,11 +132,13 @@ func (x *Index) Remove(w *Watch) {
 	}
 }
 
-// Notify reports a transaction, which must be in the history before the lock is released.
-// It returns whether a watch may have to read it.
+// Notify marks the watches that a transaction's changes affect as behind, and reports whether any
+// watch may have to read the transaction. The caller must add the transaction to the history before
+// it releases the state lock.
 func (x *Index) Notify(zxid znode.Zxid, changes []znode.Change) (watched bool) {
 	for length := range x.lengths {
-		// Successive changes tend to share a bucket, and need not visit its woken watches again.
+		// Successive changes tend to share a bucket, so remember which of its watches have not been
+		// woken yet, and visit only those.
 		var prefix string
 		var idle []*Watch
 		for i := range changes {
@@ -178,7 +182,8 @@ func wake(watches []*Watch, zxid znode.Zxid, path string) []*Watch {
 	return slices.DeleteFunc(slices.Clone(watches), func(w *Watch) bool { return w.last >= zxid })
 }
 
-// Rewind reports that the transactions after zxid were skipped, as by a snapshot.
+// Rewind records that the transactions after zxid were applied without calls of Notify, as when a
+// snapshot is loaded. It makes every watch check the history from there.
 func (x *Index) Rewind(zxid znode.Zxid) {
 	for _, bucket := range x.buckets {
 		for _, w := range bucket {
@@ -197,12 +202,13 @@ func (x *Index) Skip(last, next znode.Zxid) {
 	x.disown(func(w *Watch) bool { return last+1 < w.next && w.next < next })
 }
 
-// Break reports that the nodes at and below root have new revisions, for which there are no events.
+// Break records that the nodes at and below root got new revisions without any events. It ends the
+// watches in the affected keyspaces with the compaction error.
 func (x *Index) Break(root string) {
 	x.disown(func(w *Watch) bool { return nodepath.Overlap(w.interval.dir, root) })
 }
 
-// disown ends the matching watches as compacted.
+// disown marks the matching watches so that their next poll ends them with the compaction error.
 func (x *Index) disown(matches func(*Watch) bool) {
 	for _, bucket := range x.buckets {
 		for _, w := range bucket {
@@ -281,7 +287,8 @@ func (s *Stream) Poll(v *View) (batches []Batch) {
 	return batches
 }
 
-// poll advances w, and adds the work to *scanned.
+// poll returns w's next batch of events, and adds the number of changes and keys that it visited to
+// *scanned.
 func (w *Watch) poll(v *View, scanned *int) Batch {
 	*scanned++
 	b := Batch{Watch: w, Revision: v.Header()}

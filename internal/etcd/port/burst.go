@@ -19,11 +19,12 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// burstBytes is the [kv.Batch.Bytes] from which watchers share the encoding of their events. A revision
-// must arrive in one response, so each slow watcher would otherwise keep a copy of a large deletion.
+// burstBytes is the batch size (see [kv.Batch.Bytes]) from which watchers share one encoding of
+// their events. A revision must be sent in one response, so each slow watcher would otherwise keep
+// its own copy of a large deletion.
 const burstBytes = 32 << 10
 
-// encoded is a message in the format of its stream.
+// encoded is a message that has already been marshaled in its stream's format, protobuf or JSON.
 type encoded []byte
 
 // A burst holds the encoded responses for a large batch of events.
@@ -44,13 +45,14 @@ type burstKey struct {
 	events      int
 }
 
-// digestOf identifies the fields of r that select and shape events.
+// digestOf returns a hash of the fields of r that determine which events are sent, and in what
+// form.
 func digestOf(r *pb.WatchCreateRequest) [sha256.Size]byte {
 	return sha256.Sum256(fmt.Appendf(nil, "%q %q %t %t %d", r.Key, r.RangeEnd, r.PrevKv, r.Fragment, r.Filters))
 }
 
-// bursts finds the bursts that are still being sent. It does not keep them alive, because gRPC may drop
-// a queued message without notice.
+// bursts indexes the bursts that are still being sent. It holds weak pointers instead of counting
+// references, because gRPC may drop a queued message without notice.
 type bursts struct {
 	mu      sync.Mutex
 	byKey   map[burstKey]weak.Pointer[burst]
@@ -120,7 +122,8 @@ func (w *watchStream) sendBurst(ctx context.Context, watcher *watcher, batch *kv
 	return err
 }
 
-// encodeBurst makes b ready. The memory for the encoding stays reserved until done is called.
+// encodeBurst encodes the batch's events into b and closes b.ready. The memory for the encoding
+// stays reserved until done is called.
 func (w *watchStream) encodeBurst(b *burst, watcher *watcher, batch *kv.Batch) (done func()) {
 	defer close(b.ready)
 	b.err = errBurstFailed // the result after a panic
@@ -154,5 +157,6 @@ func (w *watchStream) encodeBurst(b *burst, watcher *watcher, batch *kv.Batch) (
 	return reservation.Release
 }
 
-// errBurstFailed makes clients resume their watches.
+// errBurstFailed is returned if a burst could not be encoded. Its code, Unavailable, makes clients
+// resume their watches.
 var errBurstFailed = status.Error(codes.Unavailable, "coxswain: cannot encode the events; resume the watch")

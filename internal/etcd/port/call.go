@@ -28,8 +28,9 @@ type call struct {
 	reservation backend.Reservation // memory for the response; may be nil
 }
 
-// detach returns a context for intermediate operations, whose results are not the call's response.
-// Their reservations are released at once instead of being held while the call waits.
+// detach returns a context for operations whose results are not sent as the call's response. With
+// that context, [do] releases the memory for a result at once, instead of holding it while the call
+// waits.
 func detach(ctx context.Context) context.Context {
 	if c, unary := ctx.(*call); unary {
 		return c.Context
@@ -83,8 +84,9 @@ func do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, error) {
 	return result, err
 }
 
-// loginPriority returns the priority for a new login that runs op. Even a full server admits a
-// client that deletes, revokes or renews without putting anything.
+// loginPriority returns the memory budget priority for logging in a client in order to run op. The
+// priority is higher if op deletes, revokes or renews without putting anything, so that even a full
+// server admits that client.
 func loginPriority(op *kv.Op) budget.Priority {
 	var frees, adds bool
 	op.Each(func(op *kv.Op) {
@@ -146,7 +148,8 @@ func (p *Port) finish(method string, err error, panicked any) error {
 	return statusOf(err).Err()
 }
 
-// messageOf accepts generated messages and those of the Lock and Election services.
+// messageOf converts v to a proto.Message. v is either a generated message or one of the Lock and
+// Election messages in messages.go.
 func messageOf(v any) proto.Message { return protoadapt.MessageV2Of(v.(protoadapt.MessageV1)) }
 
 // receive forwards the requests of a stream to a channel, which is closed at io.EOF. Any other

@@ -17,8 +17,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Clients choose their behavior by these versions. 3.5.13 is the first whose progress notifications
-// they trust.
+// These are the etcd versions that the port reports. Clients choose their behavior by them, and
+// trust progress notifications only from 3.5.13 on.
 const serverVersion, clusterVersion = "3.5.13", "3.5.0"
 
 type authService struct {
@@ -41,8 +41,8 @@ type clusterService struct {
 	*Port
 }
 
-// MemberList needs no login, because clients discover the members before they log in. Only a client
-// that is admitted sees their Raft addresses.
+// MemberList needs no login, because clients discover the members before they log in. It includes
+// the members' Raft addresses only if the client is allowed to use the cluster.
 func (s clusterService) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	_, _, _, denied := usage(ctx)
 	response := &pb.MemberListResponse{Header: s.header(0)}
@@ -138,7 +138,7 @@ func (s maintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 	return response, nil
 }
 
-// Alarm only lists alarms, which etcdctl endpoint health needs.
+// Alarm supports only listing alarms, which "etcdctl endpoint health" needs.
 func (s maintenanceService) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if r.Action != pb.AlarmRequest_GET {
 		return s.UnimplementedMaintenanceServer.Alarm(ctx, r)

@@ -11,17 +11,19 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
 
-// callsMax bounds the concurrent calls of each kind on a connection. gRPC's own limit would queue
-// calls in the client, behind others that may never return: etcd3 for Node has a stream for each
-// lease.
+// callsMax limits the concurrent calls of each kind on a connection. gRPC's own stream limit is not
+// used, because clients would queue further calls behind ones that may never return. For example,
+// etcd3 for Node keeps a stream open for each lease.
 const callsMax = 100_000
 
-// allowances lists how many concurrent calls of each kind a connection may make without a charge.
-// Kinds are counted separately, so that lock waiters cannot keep a client from unlocking or from
-// renewing its lease.
+// allowances lists how many concurrent calls of each kind a connection may make without being
+// charged more memory. Kinds are counted separately, so that lock waiters cannot keep a client from
+// unlocking or from renewing its lease.
 var allowances = [...]struct {
-	free    int32
-	unknown int32 // limit without a valid login; replacing a token causes many such calls
+	free int32
+	// unknown is the limit for calls without a valid login. Many such calls can be in flight while
+	// a client replaces its token.
+	unknown int32
 	login   budget.Priority
 }{
 	backend.ShortCall: {16, 1024, budget.Connect},
@@ -46,14 +48,15 @@ func kindOf(method string, streaming bool) backend.CallKind {
 	return backend.ShortCall
 }
 
-// calls are the calls of one kind on a connection.
+// calls counts the calls of one kind that are in progress on a connection.
 type calls struct {
 	count atomic.Int32
 	free  chan struct{} // semaphore for the calls without a charge
 }
 
-// enter counts a call until leave is called, and charges it to the memory budget unless it is free.
-// A unary call may have to wait for memory, so requestBytes must return the size of its request.
+// enter counts a call as in progress until leave is called, and charges it to the memory budget
+// unless the connection has a free slot for it. A unary call may have to wait for memory, so
+// requestBytes must return the size of its request.
 func enter(ctx context.Context, kind backend.CallKind, requestBytes func() int) (leave func(), err error) {
 	c := &connOf(ctx).calls[kind]
 	release, err := c.admit(ctx, kind, c.count.Add(1), requestBytes)
@@ -67,7 +70,8 @@ func enter(ctx context.Context, kind backend.CallKind, requestBytes func() int) 
 	}, nil
 }
 
-// admit takes a free slot or memory for the nth concurrent call.
+// admit admits the nth concurrent call, by taking one of the connection's free slots or else by
+// charging the memory budget.
 func (c *calls) admit(ctx context.Context, kind backend.CallKind, n int32, requestBytes func() int) (release func(), err error) {
 	if n > callsMax {
 		return nil, rpctypes.ErrGRPCRequestTooManyRequests
@@ -92,8 +96,9 @@ func (c *calls) admit(ctx context.Context, kind backend.CallKind, n int32, reque
 	return client.ChargeCall(kind)
 }
 
-// budgeted returns a copy of desc whose calls, requests and responses stay within the memory budget.
-// Unary methods become streams, which is the same on the wire and lets them call [send].
+// budgeted returns a copy of desc whose calls, requests and responses stay within the memory
+// budget. Unary methods are registered as streams, which looks the same on the wire and lets them
+// respond through [send].
 func (p *Port) budgeted(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 	d := grpc.ServiceDesc{ServiceName: desc.ServiceName, HandlerType: desc.HandlerType}
 	for _, m := range desc.Methods {
@@ -106,7 +111,8 @@ func (p *Port) budgeted(desc *grpc.ServiceDesc) *grpc.ServiceDesc {
 	return &d
 }
 
-// unaryHandler counts a call until its response has been written.
+// unaryHandler adapts a unary method to a stream handler. A call counts as in progress until its
+// response has been written.
 func (p *Port) unaryHandler(m grpc.MethodDesc) grpc.StreamHandler {
 	kind, intercept := kindOf(m.MethodName, false), p.interceptUnary
 	return func(service any, stream grpc.ServerStream) error {

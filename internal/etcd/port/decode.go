@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// messagesMax bounds the messages nested in a request. It is checked before decoding, because two
-// bytes of input can become more than a hundred.
+// messagesMax limits the number of messages nested in a request. It is checked before decoding,
+// because a message of two bytes on the wire can take more than a hundred bytes in memory.
 const messagesMax = 1 << 16
 
 func unmarshalProto(data []byte, m proto.Message) error {
@@ -46,9 +46,9 @@ func countMessages(data []byte, d protoreflect.MessageDescriptor, depth int) (co
 // lineBreaks removes escaped line breaks from JSON strings, and preserves escaped backslashes.
 var lineBreaks = strings.NewReplacer(`\\`, `\\`, `\n`, "", `\r`, "")
 
-// unmarshalJSON ignores unknown fields, which newer clients send, but rejects unknown enum names.
-// protojson would ignore those too, so that a misspelled comparison would test something else. It
-// also rejects rounded numbers.
+// unmarshalJSON decodes a JSON request into m. It ignores unknown fields, which newer clients send,
+// but rejects unknown enum names. protojson would ignore those too, so a misspelled comparison
+// would silently test something else. It also rejects numbers that were rounded; see [isRounded].
 func unmarshalJSON(text []byte, m proto.Message) error {
 	if bytes.Count(text, []byte("{")) > messagesMax { // keys and values are base64, without braces
 		return rpctypes.ErrGRPCTooManyOps
@@ -67,8 +67,9 @@ func unmarshalJSON(text []byte, m proto.Message) error {
 	return checkValue(json.NewDecoder(bytes.NewReader(text)), m.ProtoReflect().Descriptor(), nil)
 }
 
-// checkValue reads the next value of d, which protojson has accepted as a message, an enum or a list
-// of either.
+// checkValue reads the next value from d, and fails if it contains an unknown enum name or a
+// rounded number. protojson has already accepted the value as a message, an enum or a list of
+// either.
 func checkValue(d *json.Decoder, message protoreflect.MessageDescriptor, enum protoreflect.EnumDescriptor) error {
 	token, err := d.Token()
 	if name, ok := token.(string); ok && enum != nil && enum.Values().ByName(protoreflect.Name(name)) == nil {

@@ -3,121 +3,138 @@
 //	connection ──┬─ only HTTP/2 ──▶ gRPC's server ───────────┬─▶ services ──▶ backend.Client
 //	             └─ otherwise ────▶ net/http: JSON or gRPC ──┘
 //
-// A TLS client that offers both HTTP versions gets HTTP/2 from net/http, and may mix gRPC and JSON.
-// All its responses are charged and limited like JSON.
+// A TLS client that offers both HTTP/1.1 and HTTP/2 is served by net/http over HTTP/2, and may mix
+// gRPC and JSON requests. All its responses are then charged to the memory budget and limited as if
+// they were JSON.
 //
 // Both transports call the same handlers. The services validate requests as etcd does, and return
 // its exact errors where it has one, because clients compare their text. The package keeps no data.
 //
-// Writes are a log command of their own and need no session. A lease renewal is a write, but like
-// revocations and deletes it is exempt from write rates.
+// An etcd write is a separate kind of log command, and needs no session. A lease renewal is also a
+// write. Renewals, revocations and deletes are exempt from write rate limits.
 //
 // # Memory
 //
-// A connection's charge covers 16 short calls, 16 deletes or releases, 2 streams, 1 lock waiter and
-// 1 renewal stream. Each further call takes 12 KiB, each stream or waiter 24 KiB, and each renewal
-// stream 32 KiB. At the memory limit, renewals, deletes and resumed watches are the last to be
-// rejected. At the connection limit, connections that have not logged in are evicted.
+// Connections and calls are charged to the server's memory budget; see package budget. The fixed
+// charge for a connection includes free slots for 16 short calls, 16 deletes or releases, 2
+// streams, 1 lock waiter and 1 lease renewal stream at a time. Each further call is charged 12 KiB,
+// each further stream or lock waiter 24 KiB, and each further renewal stream 32 KiB. As memory runs
+// out, renewals, deletes and resumed watches are the last to be rejected. At the connection limit,
+// connections that have not logged in are evicted.
 //
-// A call that gets no memory waits for up to 7 s for one of its connection's 16 free slots.
-// Meanwhile 8 KiB and its unread request are charged to the memory for input, which on a full
-// server is about 1/64 of the limit. The call is rejected at once if that is used up, or if the
-// namespace's unread responses are about to be evicted. Streams and lock waiters do not wait.
+// If there is no memory for a short call, it waits for up to 7 s for one of its connection's 16
+// free slots. While it waits, 8 KiB plus its unread request are charged to the budget for input,
+// which on a full server is about 1/64 of the memory limit. The call is rejected at once if that
+// budget is used up, or if its namespace has so many unread responses that clients are about to be
+// evicted. Streams and lock waiters are rejected without waiting.
 //
-// Requests of 16 KiB or more and responses of 4 KiB or more wait for memory. A waiting request
-// takes 64 KiB, and is rejected if that does not fit either. A client that stops sending or reading
-// is disconnected only when memory is short or it misses a ping; one that keeps sending requests
-// then has 5 s more to read. Requests may use gzip, but responses do not.
+// A request of 16 KiB or more, or a response of 4 KiB or more, also waits until there is memory for
+// its data. A waiting request is charged 64 KiB, and is rejected if even that does not fit. A
+// client that stops sending or reading is disconnected only when memory is short or it misses a
+// ping. If it has stopped reading but keeps sending requests, it then has 5 s more to read.
+// Requests may be compressed with gzip, but responses never are.
 //
-// A stream collects about 128 KiB of events at a time, or one revision, and leaves the rest in the
-// history until those are sent. Watchers with the same request and ID share the encoding of a large batch.
+// A watch stream reads about 128 KiB of events from the change history at a time, or one whole
+// revision if that is larger, and reads no more until they have been sent. Watches that have the
+// same request and watch ID share one encoding of a large batch of events.
 //
 // # Watches at a limit
 //
 // A new watch that exceeds a limit is canceled. If its stream has no other watch, or belongs to a
 // Node client, the stream then ends with Unavailable.
 //
-// A watch counts as resumed if its stream is less than 30 s old, and all watches on it have named a
-// start revision. If a resumed watch exceeds the memory or watch limit, the stream ends with
-// Unavailable after a second, so that the client tries another server. The connection is also
-// closed if it is less than 30 s old. After a user and address have been rejected for 30 s, such
-// watches are canceled like new ones.
+// A watch that a client is resuming, for example after a failover, is treated differently. The port
+// assumes that a watch is being resumed if its stream is less than 30 s old, and every watch on
+// that stream has specified a start revision. If such a watch exceeds the memory or watch limit,
+// the stream ends with Unavailable after a second, so that the client tries another server. The
+// connection is also closed if it is less than 30 s old. Once the resumed watches from one user and
+// address have been rejected for 30 s, they are canceled like new ones.
 //
 // # Without a quorum
 //
-// The Go client's reads, and the renewals of the Go, Java and Node clients, fail before the usual
-// 7 s so that the client tries another server. After 30 s, new requests fail at once with
-// Unavailable. Calls that require a leader fail after 3 s, and lock waits and election observers
-// after 30 s more.
+// Most requests wait 7 s for a quorum, as on etcd. Reads from the Go client, and lease renewals
+// from the Go, Java and Node clients, fail sooner, so that the client tries another server. After
+// 30 s without a quorum, new requests fail at once with Unavailable. Calls that require a leader
+// fail after 3 s, and lock waits and election observers after 30 s more.
 //
-// etcd's Go client makes 100 attempts at a read, grant or revocation. After 13 retries of one call
-// have failed here, the port assumes that the client has no better server and delays further
-// attempts: for up to 1 s each during the first 30 s of the outage, and then for 7 s as on etcd.
+// Failing early has a cost. etcd's Go client makes only 100 attempts at a read, a lease grant or a
+// revocation, and uses them up quickly if it has no other server. After 13 retries of one call have
+// failed on this server, the port therefore assumes that the client has no better server, and holds
+// each further attempt before it fails: for up to 1 s during the first 30 s of the outage, and then
+// for 7 s.
 //
-// Repeated revocations of one lease always count as retries. Other retries are recognized by their
-// timing (see retries.go), and are held for at most two minutes from the first hold. Identical calls
-// on one connection share those two minutes. The timing can mislead in both directions:
+// Attempts are not numbered, so the port has to infer which requests are retries. Repeated
+// revocations of one lease always count as retries. Other retries are recognized by their timing
+// (see retries.go), and are held only within two minutes of the first hold. Identical calls on one
+// connection share those two minutes. The inference can be wrong in both directions:
 //
-//   - A loop that repeats one read, without a deadline or under a shared one, is held if it returns
-//     to this server every 20 to 60 ms. With three servers, that is a sleep of 10 to 30 ms. During
-//     the first 30 s, so is a loop that returns after 270 to 310 ms, 520 to 560 ms, and so on.
-//     Frequent independent reads of one key without deadlines are occasionally held for a moment.
-//   - A call can go unrecognized if its client reaches several servers without a quorum, if
-//     identical calls run beside it, or if the latency exceeds 30 ms. It then fails about 30 s into
-//     the outage, or after about 2 s if it began later. The test for loops on a ticker fails an
-//     occasional attempt at once, which brings that failure forward by 250 ms.
+//   - New calls can be taken for retries. A loop that repeats one read, without a deadline or under
+//     one shared deadline, is held if it returns to this server every 20 to 60 ms. With three
+//     servers, that corresponds to a sleep of 10 to 30 ms between reads. During the first 30 s, a
+//     loop is also held if it returns after 270 to 310 ms, 520 to 560 ms, and so on. Frequent
+//     independent reads of one key without deadlines are occasionally held for a moment.
+//   - Retries can go unrecognized if the client reaches several servers that have no quorum, if
+//     identical calls run concurrently, or if the latency exceeds 30 ms. The call then runs out of
+//     attempts about 30 s into the outage, or after about 2 s if it began later than that. To tell
+//     retries from a loop on a ticker, the port occasionally fails an attempt without any wait,
+//     which makes such a call fail 250 ms sooner.
 //
 // # Revisions
 //
-// As in etcd, a header normally has the revision of the latest change to a key, so a watch on all
-// keys reaches it.
+// As in etcd, a response header normally has the revision of the latest change to a key, so a watch
+// on all keys eventually receives an event with that revision.
 //
-// A header can name a revision without an event, until a key changes again. That follows an upgrade
-// to level 12 or 13, a break in history, or a write that deletes over 256 KiB of key names or
-// changes over 4 MiB.
+// In three cases, headers report a revision that has no event, until a key changes again: after an
+// upgrade to feature level 12 or 13, after a break in the history such as a restore, and after a
+// write that deletes over 256 KiB of key names or changes over 4 MiB.
 //
-// A header's revision works for reads and watches, including prev_kv, until the next change to a
-// key has left the history. Retaining these revisions takes up to 16 MiB in addition to the
-// history, for all namespaces together; beyond that, the largest one expires. The revision of a
-// write that changes over 4 MiB is usable only while it is in the history; later headers name the
-// next revision.
+// A client can read or watch at a header's revision, including with prev_kv, until the following
+// change to a key has been evicted from the history. To allow that, the server retains up to 16 MiB
+// of changes in addition to the history, for all namespaces together. Beyond that size, it drops
+// the largest retained revision. The revision of a write that changes over 4 MiB is usable only
+// while it is in the history, so later headers report the next revision instead.
 //
-// A watch can start at the last change to its range even if that has left the history, unless it
-// needs that change's prev_kv. Idle clients do so when they reconnect. A watch that requests
-// progress notifications gets one every minute, and resumes from the latest.
+// A watch can start at the revision of the last change to its range even if that change has left
+// the history, unless it needs that change's prev_kv. Idle clients start there when they reconnect.
+// A watch that requests progress notifications gets one every minute, and resumes from the latest.
 //
-// Creating a watch without a start revision takes one round trip to a quorum, shared by requests
-// that arrive together. The watch also sees the writes that its server received after the request.
-// As in etcd, the Go client resumes a watch that has had no event at the revision of its created
-// response, so after a reconnect it can report the change with that revision.
+// Creating a watch without a start revision takes one round trip to a quorum, which requests that
+// arrive together share. The watch also sees the writes that its server received after the request.
+// If a watch has had no event yet, the Go client resumes it at the revision in the response that
+// created it. After a reconnect, the watch can therefore report the change that has that revision,
+// as it does on etcd.
 //
 // Changes to keys are retained longer than the rest of the history; see package watch. A read at
-// such a revision gets the compaction error if it would visit too many changes. --history-age also
-// limits their age. A snapshot does not record ages, so after one is loaded they can last up to
-// that long again.
+// such an old revision gets the compaction error if it would have to visit too many changes.
+// --history-age also limits how long these changes are retained. A snapshot does not record their
+// ages, so after one is loaded they can be retained for up to that long again.
 //
-// The recent changes in a snapshot are at most 8 MiB larger than the data, and number up to 65,536.
-// Older changes to keys follow until the keys' changes have that size too. These limits grow with a
-// --history-size above 64 MiB. For five seconds after a large deletion of watched keys, the history
-// may grow to twice its size, so that the watchers can read the deletion.
+// A snapshot includes up to 65,536 recent changes, whose total size exceeds that of the data by at
+// most 8 MiB. It also includes older changes to keys, until the changes to keys alone reach that
+// size. These limits grow with a --history-size above 64 MiB. For five seconds after a large
+// deletion of watched keys, the history may grow to twice its size, so that the watchers have time
+// to read the deletion.
 //
 // # Other details
 //
 //   - A client that requires a leader gets "no leader" instead of Unavailable if the server knows
-//     none.
-//   - Without --advertise-etcd-addr, MemberList gives --etcd-addr. A wildcard is replaced by the
-//     Raft address's host, or by the IP address that the client reached if Raft is on loopback.
-//   - Servers remember deletions for up to 8,192 keys or prefixes, in 2 MiB. Beyond that they merge
-//     the keys of the busiest prefixes; see package deletions.
+//     of no leader.
+//   - Without --advertise-etcd-addr, MemberList reports --etcd-addr. A wildcard host is replaced by
+//     the host of the Raft address or, if that is a loopback address, by the IP address that the
+//     client connected to.
+//   - Servers remember when keys were deleted, for up to 8,192 keys or prefixes in 2 MiB. Beyond
+//     that, they keep only one entry for each of the prefixes with the most deletions; see package
+//     deletions.
 //   - An unknown enum name in JSON is an error.
 //   - Metrics count requests under the kinds get, set, delete, create, transaction, exists and
 //     children. The audit log lists the nodes that a request changed, except for renewals.
-//   - Unlike a native set, a put that shrinks a value is not exempt from write rates.
+//   - A put that shrinks a value is subject to write rate limits, unlike such a set in the native
+//     protocol.
 //
 // # Reliance on gRPC's internals
 //
-// The memory budget needs more than gRPC documents. A test fails when gRPC's version changes, so that
-// these assumptions are checked again.
+// The memory budget relies on behavior that gRPC does not document. A test fails when gRPC's
+// version changes, so that these assumptions are checked again.
 //
 //	Assumption                                                      Used in     If it breaks
 //	the transport stream implements rawStream                       input.go    every call panics
@@ -127,16 +144,18 @@
 //	a message that races with a reset is never freed                output.go   nothing; it is freed once
 //	a handler's peer has the connection's own LocalAddr value       call.go     every call panics
 //
-// Over net/http, the connection's HTTP/2 window exceeds the 4 MiB that Go documents as the maximum. A
-// test checks that it takes effect, because waiting requests would otherwise block the others.
+// The port also sets net/http's HTTP/2 connection window above the 4 MiB that Go documents as the
+// maximum. A test checks that this takes effect, because requests that wait for memory would
+// otherwise fill the window and block the others.
 //
 // # Minor differences from etcd
 //
-//   - An unknown comparison is an error, and an empty transaction is never serializable.
-//   - A sort target without an order sorts before the limit applies. Keys-only results include the
-//     lease, as in etcd 3.5.
-//   - Locking again with the same lease rewrites the key and keeps its place. A waiter whose lease
-//     expires gets an error at once.
-//   - MemberList waits up to two seconds for a silent member, and lacks the URL of one that has been
-//     down since this server started.
+//   - A comparison with an unknown target or result is an error, and an empty transaction is never
+//     treated as serializable.
+//   - A range with a sort target but no sort order is sorted before its limit is applied. Keys-only
+//     results include the lease, as in etcd 3.5.
+//   - Locking again with the same lease rewrites the key, which keeps its place in the queue. A
+//     waiter whose lease expires gets an error at once.
+//   - MemberList waits up to two seconds for a member that does not respond, and lacks the URL of a
+//     member that has been down since this server started.
 package port

@@ -18,7 +18,8 @@ import (
 // Locks and elections use the layout of etcd's concurrency package, so they interoperate with its
 // clients: each contender puts NAME/LEASE, and the key with the lowest creation revision wins.
 
-// defaultLeaseTTL applies to a contender that names no lease, in seconds.
+// defaultLeaseTTL is the TTL, in seconds, of the lease that is granted if a lock or campaign
+// request specifies none.
 const defaultLeaseTTL = 60
 
 // These errors have the same text as etcd's.
@@ -68,7 +69,8 @@ func (p *Port) campaign(ctx context.Context, r *campaignRequest) (*campaignRespo
 	return won, err
 }
 
-// contend puts the key of r's lease, and waits until no older key is left. A retry keeps its place.
+// contend writes the key NAME/LEASE for r, and waits until no older key with the prefix NAME/ is
+// left. A retry with the same lease keeps its place in the queue.
 func (p *Port) contend(ctx context.Context, r *campaignRequest) (*campaignResponse, error) {
 	key := fmt.Sprintf("%s/%x", r.Name, r.Lease)
 	put, err := do(ctx, &kv.Op{Kind: kv.Put, Span: kv.Span{Key: key}, Value: r.Value, Lease: r.Lease}, false)
@@ -78,9 +80,9 @@ func (p *Port) contend(ctx context.Context, r *campaignRequest) (*campaignRespon
 	r.Value = nil
 	releaseRequest(ctx)
 	created := int64(put.Revision)
-	// Several calls may share the key, and one must not delete a lock that another was granted. So
-	// only the latest call withdraws the key. If the key existed before this call, it is withdrawn
-	// only while it is not first in the queue.
+	// withdraw deletes the key if the wait fails. Several calls may share the key, and one must not
+	// delete a lock that another was granted, so only the latest call deletes it. If the key
+	// existed before this call, it is deleted only while it is not first in the queue.
 	withdraw := kv.Op{Kind: kv.Txn, If: keyIs(key, kv.FieldMod, int64(put.Revision)), Then: []kv.Op{{Kind: kv.Delete, Span: kv.Span{Key: key}}}}
 	if len(put.Nodes) > 0 {
 		created = kv.FieldCreate.Of(put.Nodes[0])
@@ -102,15 +104,16 @@ func (p *Port) contend(ctx context.Context, r *campaignRequest) (*campaignRespon
 			err = p.follow(ctx, spans, queue.Revision+1, func(e kv.Event) (bool, error) { return e.New == nil, nil })
 		}
 	}
-	if p.closing.Err() == nil { // otherwise the client retries elsewhere
+	if p.closing.Err() == nil { // if the port is closing, keep the key for the client's retry elsewhere
 		// If the withdrawal fails, the key lasts as long as its lease.
 		_, _ = do(context.WithoutCancel(ctx), &withdraw, false)
 	}
 	return nil, err
 }
 
-// cutOffWaitMax is how long a waiter stays on a server without a quorum. The majority may have
-// granted it the lock meanwhile, which would block all other contenders.
+// cutOffWaitMax is how long a lock waiter may stay on a server that has no quorum. The rest of the
+// cluster may have made it the holder meanwhile. It would never learn that here, and would block
+// all other contenders.
 const cutOffWaitMax = 30 * time.Second
 
 // follow passes the events of spans to visit until visit returns true or an error. It also returns
@@ -149,7 +152,7 @@ func (p *Port) follow(ctx context.Context, spans []kv.Span, start znode.Zxid, vi
 		}
 		for _, b := range batches {
 			if b.Err != nil {
-				return nil // the caller's next read repeats any error except a compaction
+				return nil // the caller reads the keys again, and so meets any error except a compaction
 			}
 			for _, e := range b.Events {
 				if done, err := visit(e); done || err != nil {
@@ -203,7 +206,8 @@ func (p *Port) leader(ctx context.Context, r *campaignRequest) (*leaderResponse,
 	return &leaderResponse{Header: p.header(first.Revision), Kv: keyValue(first.Nodes[0])}, nil
 }
 
-// observe sends each leader, and each value that it proclaims.
+// observe streams the election's leader to the client, and again whenever the leader or its value
+// changes.
 func (p *Port) observe(r *campaignRequest, stream grpc.ServerStream) error {
 	ctx := stream.Context()
 	client, err := clientOf(ctx)

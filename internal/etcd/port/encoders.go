@@ -2,11 +2,13 @@ package port
 
 import "runtime"
 
-// fewEvents is how many events are encoded without waiting, so that lock waiters overtake a burst.
+// fewEvents is the most events that a stream may encode without waiting for its turn. The single
+// events that lock waiters need are thus not delayed by large batches.
 const fewEvents = 8
 
-// encoders limits the watch streams that encode a burst at once. If thousands were runnable, the log's
-// goroutines would wait for a core behind all of them.
+// encoders is a semaphore that limits how many watch streams encode large batches of events at
+// once. If thousands were runnable, the Raft log's goroutines would wait for a CPU behind all of
+// them.
 type encoders chan struct{}
 
 func newEncoders() encoders { return make(encoders, max(runtime.GOMAXPROCS(0)/2, 1)) }

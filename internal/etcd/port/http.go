@@ -19,10 +19,10 @@ const httpStreamsMax = 250
 func newHTTPServer(handler http.Handler) *http.Server {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
-	protocols.SetUnencryptedHTTP2(true) // the backend has removed TLS
+	protocols.SetUnencryptedHTTP2(true) // the backend has already terminated TLS
 	return &http.Server{
 		Handler: handler, ReadHeaderTimeout: ioTimeout, IdleTimeout: 2 * pingAfter, MaxHeaderBytes: 16 << 10,
-		ErrorLog:    log.New(io.Discard, "", 0), // any client can cause any number of lines
+		ErrorLog:    log.New(io.Discard, "", 0), // otherwise any client could flood the log
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
 		Protocols:   protocols,
 		HTTP2: &http.HTTP2Config{

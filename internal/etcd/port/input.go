@@ -18,7 +18,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
 
-// admission is the memory of a request. The zero value holds none, as for a small request.
+// An admission is the memory reserved for a request. The zero value holds no memory, which is
+// correct for a small request.
 type admission struct{ held backend.Admission }
 
 // admissionKey is the context key for the admission of a unary call.
@@ -54,8 +55,9 @@ func releaseRequest(ctx context.Context) {
 	}
 }
 
-// rawStream is gRPC's transport stream. RecvMsg cannot be used, because it reveals a message's size
-// only when all of it is in memory, for all calls at once.
+// rawStream is the part of gRPC's internal transport stream that reads a message's header
+// separately from its body. RecvMsg cannot be used instead, because it reveals a message's size
+// only after reading all of it, so concurrent calls could exceed the memory budget.
 type rawStream interface {
 	ReadMessageHeader([]byte) error
 	Read(n int) (mem.BufferSlice, error)
@@ -107,7 +109,8 @@ func (in *input) decode(ctx context.Context, m any) error {
 	return status.Errorf(codes.Internal, "grpc: error unmarshalling request: %v", err)
 }
 
-// peekSize waits for the next message's header and returns its size. next reports any error.
+// peekSize waits for the next message's header and returns the message's size. If reading the
+// header fails, [input.next] returns the error.
 func (in *input) peekSize() int {
 	if !in.peeked {
 		in.peeked = true
@@ -158,7 +161,8 @@ func errMessageTooLarge(size int64) error {
 	return status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d)", size, receiveBytesMax)
 }
 
-// decompress waits for memory only once the message proves large.
+// decompress returns the decompressed message. It waits for memory only if the result turns out to
+// be large.
 func (in *input) decompress(ctx context.Context, compressed []byte) ([]byte, error) {
 	compressor := encoding.GetCompressor(in.raw.RecvCompress())
 	if compressor == nil {

@@ -79,7 +79,8 @@ func pathsOf(service, method string) (paths []string) {
 	return paths
 }
 
-// olderPaths are the prefixes of earlier etcd releases, which some clients still default to.
+// olderPaths rewrites the URL prefixes of earlier etcd releases, which some clients still use by
+// default.
 var olderPaths = strings.NewReplacer("/v3beta/", "/v3/", "/v3alpha/", "/v3/")
 
 // serveJSON serves the JSON gateway and the probes.
@@ -95,7 +96,7 @@ func (p *Port) serveJSON(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	s := newJSONStream(ctx, w, r.Body, r.ContentLength)
 	s.encoders = p.encoders
-	// If this fails, so does the read.
+	// Ignore the error: if setting the deadline fails, reading the body fails too.
 	_ = s.control.SetReadDeadline(time.Now().Add(jsonReadTimeout))
 	s.multiplexed = r.ProtoMajor == 2
 	route, known := p.routes[olderPaths.Replace(r.URL.Path)]
@@ -144,7 +145,7 @@ type jsonStream struct {
 	streaming, sent   bool
 	multiplexed       bool                // other requests share the connection
 	response          backend.Reservation // replaces [conn].response if multiplexed
-	started           sync.Once           // lifts the read deadline after a stream's first request, unless it has ended
+	started           sync.Once           // clears the read deadline after a stream's first request, unless the stream has ended
 
 	reading sync.Mutex    // held during a read, which may outlast the handler
 	decoder *json.Decoder // reads from s; nil once the request is over
@@ -187,7 +188,8 @@ func (s *jsonStream) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// awaitMemory suspends a unary request's read deadline, which HTTP/2 cannot extend once it has passed.
+// awaitMemory waits until there is memory for the request. For a unary request it clears the read
+// deadline during the wait, because HTTP/2 cannot extend a deadline that has passed.
 func (s *jsonStream) awaitMemory() error {
 	if s.streaming {
 		return s.await(s.ctx, s.size)
@@ -219,7 +221,8 @@ func (s *jsonStream) serveUnary(r route, intercept grpc.UnaryServerInterceptor) 
 	return s.SendMsg(response)
 }
 
-// beginStream lets requests and responses overlap. The returned function ends any read in progress.
+// beginStream prepares s for a streaming call, which writes responses while it still reads
+// requests. The returned function interrupts any read in progress.
 func (s *jsonStream) beginStream() (end func()) {
 	s.streaming = true
 	if !s.multiplexed {
@@ -268,7 +271,8 @@ func (s *jsonStream) SendMsg(m any) error {
 		defer r.Release()
 		r.Sending()
 		response := &s.response
-		// Over HTTP/1, conn.Write reports the progress, so that the message remains one chunk.
+		// Over HTTP/1, let conn.Write split the message and report its progress. Splitting it here
+		// would turn it into several HTTP chunks.
 		if !s.multiplexed {
 			response = &connOf(s.ctx).response
 		}
@@ -279,7 +283,7 @@ func (s *jsonStream) SendMsg(m any) error {
 	if err != nil {
 		return err
 	}
-	if reservation != nil && !s.streaming { // a stream's handler may keep its events
+	if reservation != nil && !s.streaming { // not for a stream, whose handler may still reference the events
 		reservation.Encoded(cap(text))
 	}
 	return s.write(text)
@@ -299,7 +303,7 @@ func (s *jsonStream) encode(m any) ([]byte, error) {
 	return marshalJSON(messageOf(m), false)
 }
 
-// marshalLine encodes a message of a stream.
+// marshalLine encodes one message of a stream as a line of JSON.
 func marshalLine(m proto.Message) ([]byte, error) {
 	text, err := marshalJSON(m, true)
 	return append(text, '\n'), err
@@ -330,10 +334,11 @@ func (s *jsonStream) write(text []byte) error {
 	if err := s.control.Flush(); err != nil || !s.multiplexed {
 		return err
 	}
-	return s.control.SetWriteDeadline(time.Time{}) // HTTP/2 would reset even an idle stream
+	return s.control.SetWriteDeadline(time.Time{}) // otherwise HTTP/2 resets the stream at the deadline, even if idle
 }
 
-// fail sends an error with the fields of both etcd 3.5 and later releases.
+// fail sends an error response. Its body has the fields of both etcd 3.5's error format and that of
+// later releases.
 func (s *jsonStream) fail(failure *status.Status) {
 	code := runtime.HTTPStatusFromCode(failure.Code())
 	body := map[string]any{"code": failure.Code(), "message": failure.Message()}

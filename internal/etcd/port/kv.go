@@ -18,7 +18,8 @@ type kvService struct {
 	*Port
 }
 
-// serve runs the operation that convert makes of a request, and passes its result to respond.
+// serve converts a request to an operation with convert, runs it, and builds the response from its
+// result with respond.
 func serve[Request, Response any](
 	ctx context.Context, p *Port, request *Request, stale bool,
 	convert func(*Request) (kv.Op, error), respond func(*Request, *kv.Result, *pb.ResponseHeader) *Response,

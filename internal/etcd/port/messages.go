@@ -12,14 +12,16 @@ import (
 // pull in all of its dependencies. The messages are therefore declared here, and package protobuf
 // derives their descriptors from the struct tags.
 
-// message makes a struct a protoadapt.MessageV1. Messages are never reused or printed.
+// message is embedded in a struct to make it implement protoadapt.MessageV1. Its methods are empty,
+// because messages are never reused or printed.
 type message struct{}
 
 func (*message) Reset()         {}
 func (*message) String() string { return "" }
 func (*message) ProtoMessage()  {}
 
-// campaignRequest is also a LockRequest and a LeaderRequest, which lack its last fields.
+// campaignRequest is etcd's CampaignRequest. It also serves as LockRequest and LeaderRequest, which
+// have only its leading fields.
 type campaignRequest struct {
 	message
 	Name  []byte `protobuf:"bytes,1,opt,name=name,proto3"`
@@ -27,7 +29,8 @@ type campaignRequest struct {
 	Value []byte `protobuf:"bytes,3,opt,name=value,proto3"`
 }
 
-// lockResponse is also the response of the methods that return only a header.
+// lockResponse is etcd's LockResponse. It also serves as the response of the methods that return
+// only a header.
 type lockResponse struct {
 	message
 	Header *pb.ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3"`
@@ -53,7 +56,8 @@ type campaignResponse struct {
 	Leader *leaderKey         `protobuf:"bytes,2,opt,name=leader,proto3"`
 }
 
-// proclaimRequest is also a ResignRequest, which lacks the value.
+// proclaimRequest is etcd's ProclaimRequest. It also serves as ResignRequest, which lacks the
+// value.
 type proclaimRequest struct {
 	message
 	Leader *leaderKey `protobuf:"bytes,1,opt,name=leader,proto3"`

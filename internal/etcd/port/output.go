@@ -92,10 +92,12 @@ func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	return append(buffers, mem.NewBuffer(&emptyBuffer, o.queued)), err
 }
 
-// partBytes is the unit in which a large message reports progress. It is the size of an HTTP/2 frame.
+// partBytes is the size of the parts in which a large message is written, so that progress can be
+// reported after each. It is the size of an HTTP/2 frame.
 const partBytes = 16 << 10
 
-// progress is the buffer pool for the parts of a large message.
+// progress is a mem.BufferPool for the parts of a large message. gRPC returns each part to it once
+// the part is written, which tells the reservation that the client is still reading.
 type progress struct {
 	mem.NopBufferPool
 	reservation backend.Reservation
@@ -106,12 +108,12 @@ func (p progress) Put(part *[]byte) { p.reservation.Sent(len(*part)) }
 // queuedMessageBytes is the memory of a queued message besides its encoding.
 const queuedMessageBytes = 256
 
-// budgetedStream reads within the memory budget, and bounds the small messages in gRPC's queue,
-// which would otherwise buffer 64 KiB of them per stream.
+// budgetedStream is a server stream that reads requests within the memory budget. It also limits
+// the small responses in gRPC's send queue, which would otherwise buffer 64 KiB of them per stream.
 type budgetedStream struct {
 	grpc.ServerStream
 	in      *input
-	queued  atomic.Int64  // bytes without a reservation
+	queued  atomic.Int64  // size of the queued responses that have no reservation
 	written chan struct{} // capacity 1; signaled when queued decreases
 }
 

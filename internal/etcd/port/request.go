@@ -126,7 +126,7 @@ func branchOps(requests []*pb.RequestOp, opsMax, depth int) (ops []kv.Op, err er
 	return ops, err
 }
 
-// footprint is what some operations may write.
+// A footprint lists the keys that a set of operations may put, and the spans that it may delete.
 type footprint struct {
 	puts    map[string]bool
 	deletes []kv.Span
@@ -167,7 +167,8 @@ func (f *footprint) add(other footprint) {
 	f.deletes = append(f.deletes, other.deletes...)
 }
 
-// overwrites reports whether f writes any of keys. Like etcd, it overlooks unbounded deletes.
+// overwrites reports whether f puts or deletes any of keys. Like etcd, it ignores deletes whose
+// range has no upper bound.
 func (f *footprint) overwrites(keys map[string]bool) bool {
 	for key := range keys {
 		if f.puts[key] || slices.ContainsFunc(f.deletes, func(s kv.Span) bool { return s.Key == key && s.End == "" || s.Key <= key && key < s.End }) {

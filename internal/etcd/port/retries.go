@@ -8,36 +8,43 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
 
-// A server without a quorum fails calls early, so that their clients try another. etcd's Go client
-// makes only 100 attempts, however, and would use them up if it has no other server. Its attempts
-// are not numbered, so the port tells them from new calls by three signs:
+// A server without a quorum fails calls early, so that their clients try another server. etcd's Go
+// client makes only 100 attempts, however, and would use them up if it has no other server. The
+// port therefore holds (delays) retries. Attempts are not numbered, so it tells retries from new
+// calls by three signs:
 //
 //   - They have the same request and the same deadline.
-//   - Each follows a failure, at once or after the client's backoff, and a quarter do back off.
-//   - They stop arriving while the port withholds the failures.
+//   - Each follows a failure, either at once or after the client's backoff, and at least a quarter
+//     follow a backoff.
+//   - No new ones arrive while the port delays its responses to the earlier ones.
 //
-// The deadline alone proves nothing, because a loop's reads often share one context. A revocation
-// needs only the first sign, because a program does not repeat one that succeeded elsewhere.
+// The deadline alone proves nothing, because the reads of a loop often share one context. For a
+// lease revocation the first sign is enough, because a program does not repeat a revocation that
+// has succeeded elsewhere.
 const (
-	// The Go client backs off for 25 ms ± 10% whenever it has tried a majority of its endpoints, so
-	// at least every fourth attempt with up to seven. backoffMax allows for two, or a slow network.
+	// The Go client backs off for 25 ms ± 10% whenever it has tried a majority of its endpoints.
+	// With up to seven endpoints, that is at least every fourth attempt. backoffMax allows for two
+	// backoffs in a row, or for a slow network.
 	backoffMin, backoffMax = 20 * time.Millisecond, 60 * time.Millisecond
 	backoffEvery           = 4
 
-	// holdAfter is the score per call from which attempts are held. It takes three
-	// backoffs, by which the deadlines of new calls would have moved by more than backoffMax.
+	// Attempts are held once a series has a score of holdAfter for each of its calls. That many
+	// attempts include three backoffs. In that time, the deadlines of independent calls would
+	// differ by more than backoffMax, which would put them in different series.
 	holdAfter = 3*backoffEvery + 1
 
-	// latePenalty is what a late attempt takes from a single call's score. It may be a retry that
-	// has visited many other servers.
+	// latePenalty is subtracted from the score of a single call if an attempt arrives too late to
+	// look like a retry. The score is not reset, because the attempt may be a retry that has
+	// visited many other servers.
 	latePenalty = 2
 
-	// guessMax is how long a series is held on the evidence of its timing. A fast polling loop can
-	// have the same timing, so this limits both its slowdown and the outage that a call outlasts.
+	// guessMax is how long the attempts of a series are held if only their timing suggests that
+	// they are retries. A fast polling loop can have the same timing, so this limits how long such
+	// a loop is slowed down. It also limits the length of an outage that a retried call survives.
 	guessMax = 2 * time.Minute
 
-	// seriesIdleMax is how long a series lasts without an attempt, and seriesMax how many there may
-	// be, in a few MiB.
+	// seriesIdleMax is how long a series is remembered without a new attempt. seriesMax limits the
+	// number of series, so that they take only a few MiB.
 	seriesIdleMax = backend.RequestTimeout + time.Second
 	seriesMax     = 1 << 14
 )
@@ -47,20 +54,24 @@ const (
 type series struct {
 	deadline time.Time   // zero if there is none
 	active   int         // attempts that are being served or held
-	failed   []time.Time // when the attempts failed that no other has followed yet, oldest first
-	joinedAt time.Time   // when an attempt last arrived that followed no failure
+	failed   []time.Time // times of the failures that no retry has followed yet, oldest first
+	joinedAt time.Time   // arrival of the latest attempt that did not follow a failure
 	score    int         // attempts that looked like retries
-	hurried  int         // attempts for which a backoff is still due
-	stranded bool        // the score has reached holdAfter per call, and is still at least holdAfter
+	hurried  int         // recent attempts that no backoff has accounted for yet
+	// stranded means that the client seems to have no other server. It is set when the score
+	// reaches holdAfter per call, and stays set while the score is at least holdAfter.
+	stranded bool
 
 	revokes    bool      // the request is a revocation
 	strandedAt time.Time // when stranded was first set
 }
 
-// calls returns how many calls the series has if its attempts are retries.
+// calls returns the number of concurrent calls in the series, assuming that its attempts are
+// retries.
 func (s *series) calls() int { return s.active + len(s.failed) }
 
-// begin scores an attempt that arrives at now.
+// begin records an attempt that arrives at now, and updates the score according to how long after
+// the previous failure it came.
 func (s *series) begin(now time.Time, state backend.QuorumState) {
 	s.active++
 	if len(s.failed) == 0 {
@@ -92,7 +103,8 @@ func (s *series) begin(now time.Time, state backend.QuorumState) {
 	}
 }
 
-// retries holds the series of a port that has no quorum. It is safe for concurrent use.
+// retries tracks each [series] of attempts while the port's server has no quorum. It is safe for
+// concurrent use.
 type retries struct {
 	mu        sync.Mutex
 	byRequest map[uint64][]*series
@@ -137,7 +149,8 @@ func (r *retries) end(s *series, failed bool) {
 	}
 }
 
-// sweep forgets the failures that no attempt has followed, and the series that have nothing else.
+// sweep forgets failures that are older than seriesIdleMax, and then the series that have neither
+// failures nor active attempts.
 func (r *retries) sweep(now time.Time) {
 	kept := map[uint64][]*series{}
 	r.count = 0

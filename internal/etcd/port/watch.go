@@ -25,12 +25,13 @@ import (
 )
 
 const (
-	// checkEvery is how often a waiting call checks that its server is current, and that its user
-	// still has the same keyspace.
+	// checkEvery is how often a waiting call checks that its server is still in contact with a
+	// quorum, and that its user still has the same keyspace.
 	checkEvery = time.Second
 
-	// progressEvery is the interval of requested progress notifications. It is well below the age of
-	// the history, so that a watch that gets them can always resume.
+	// progressEvery is the interval between progress notifications, for watches that request them.
+	// It is well below the time for which the history retains changes, so such a watch can always
+	// resume from its latest notification.
 	progressEvery = time.Minute
 
 	// noWatch is the ID in a response that concerns no watch, or all of them.
@@ -63,7 +64,7 @@ type watchStream struct {
 	nextID         int64
 	progressWanted bool
 	loginFailed    bool
-	resumed        bool // resumption is over: the client has requested a watch without a revision
+	resumed        bool // the client has requested a watch without a revision, so it has finished resuming
 }
 
 func (s watchService) Watch(out pb.Watch_WatchServer) error {
@@ -120,9 +121,9 @@ func (w *watchStream) run() (err error) {
 	return err
 }
 
-// leaves reports whether the stream ends when its server loses the quorum. As in etcd, most streams
-// stay open, because many clients never resume a watch. The Go and Node clients do resume, on
-// another server.
+// leaves reports whether the stream should be ended when its server loses the quorum. As in etcd,
+// most streams stay open, because many clients never resume a watch. The exceptions are streams
+// that require a leader, and those of the Go and Node clients, which resume on another server.
 func (w *watchStream) leaves() bool {
 	agent := metadataOf(w.out.Context(), "user-agent")
 	return requiresLeader(w.out.Context()) || strings.Contains(agent, "grpc-go") || strings.Contains(agent, "grpc-node")
@@ -162,7 +163,7 @@ func (w *watchStream) create(r *pb.WatchCreateRequest, arrival backend.Arrival) 
 		return w.out.Send(&pb.WatchResponse{Header: w.currentHeader(), WatchId: noWatch, Created: true, Canceled: true, CancelReason: reason})
 	}
 	span := kv.Span{Key: cmp.Or(string(r.Key), "\x00"), End: string(r.RangeEnd)}
-	switch { // the reasons are etcd's
+	switch { // the rejections use etcd's wording
 	case r.StartRevision < 0:
 		return reject(rpctypes.ErrCompacted.Error())
 	case span.End != "" && span.End != kv.Unbounded && span.End <= span.Key:
@@ -208,7 +209,7 @@ func (w *watchStream) create(r *pb.WatchCreateRequest, arrival backend.Arrival) 
 	}
 	watcher.watch.PreviousOfPuts = r.PrevKv && !slices.Contains(r.Filters, pb.WatchCreateRequest_NOPUT)
 	watcher.watch.PreviousOfDeletes = r.PrevKv && !slices.Contains(r.Filters, pb.WatchCreateRequest_NODELETE)
-	r.Key, r.RangeEnd = nil, nil // only the backend's copy is charged
+	r.Key, r.RangeEnd = nil, nil // drop the keys, because only the backend's copy is charged to the budget
 	w.byID[r.WatchId], w.byWatch[watcher.watch] = watcher, watcher
 	return w.out.Send(&pb.WatchResponse{Header: w.header(now), WatchId: r.WatchId, Created: true})
 }
@@ -275,7 +276,8 @@ func (w *watchStream) deliver(ctx context.Context) error {
 	return err
 }
 
-// sendEvents sends a batch in one response. Only a burst is large enough to need fragments.
+// sendEvents sends a batch of events in one response. It passes a large batch to sendBurst, which
+// can split it into fragments.
 func (w *watchStream) sendEvents(ctx context.Context, watcher *watcher, b *kv.Batch) error {
 	bytes := b.Bytes()
 	if bytes >= burstBytes {

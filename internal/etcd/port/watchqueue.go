@@ -10,8 +10,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
 
-// A watch stream reads ahead while it waits for a barrier, so that the next barrier covers all
-// requests that have arrived. It buffers no more than the transport would.
+// A watch stream keeps reading requests while it waits for a read barrier, so that one further
+// barrier serves all requests that have arrived meanwhile. It buffers no more than the transport
+// would.
 const (
 	readAheadBytes    = backend.UnreadBytesMax
 	watchRequestBytes = 256 // memory per request, excluding its keys
@@ -24,8 +25,8 @@ type watchRequest struct {
 	bytes   int64 // released from the semaphore when the request is dequeued
 }
 
-// receive reads requests while queued has capacity. Its results are those of the function
-// [receive].
+// receive reads the stream's requests in the background, and pauses while the semaphore queued is
+// full. It returns the same values as the function [receive].
 func (w *watchStream) receive(queued *semaphore.Weighted) (<-chan *watchRequest, context.Context) {
 	ctx := w.out.Context()
 	return receive(ctx, func() (*watchRequest, error) {
