@@ -53,7 +53,7 @@ func getRoots(r *request) error {
 func (r *request) readableRoots() ([]string, error) {
 	roots := []string{}
 	for e, err := range r.client.Find(r.ctx, "/", wire.FindRoots) {
-		if errors.Is(err, client.ErrNoAuth) { // no role grants anything
+		if errors.Is(err, client.ErrNoAuth) { // the caller has no role that grants access to any node
 			break
 		} else if err != nil {
 			return nil, err
@@ -81,7 +81,7 @@ func getPermissions(r *request) error {
 	for _, p := range []access.Perms{access.Create, access.Delete, access.Read, access.Write, access.Admin} {
 		yes, why, err := r.client.May(r.ctx, "", p, r.node())
 		if errors.Is(err, client.ErrUnimplemented) {
-			yes, err = true, nil // the cluster has no access control yet
+			yes, err = true, nil // the cluster's feature level predates access control
 		}
 		if err != nil {
 			return err

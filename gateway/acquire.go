@@ -20,13 +20,15 @@ var (
 	compatibleParam = param{"compatible", "ZooKeeper library whose clients must also respect this hold", enum(layout.Libraries...)}
 )
 
-// enterFunc returns the session's ticket for a lock or an election. See [recipes.Lock.Enter].
+// An enterFunc finds or creates the session's ticket, which is its node in the queue of a lock or
+// an election. See [recipes.Lock.Enter].
 type enterFunc func(library recipes.Library, queue bool, commit recipes.CommitFunc) (recipes.Ticket, error)
 
-// acquire returns the session's hold at path, waiting as long as the request allows.
+// acquire acquires the lock or election at path for the request's session, waiting as long as the
+// request allows.
 //
-// Only joining the queue uses the session. Waiting and withdrawing use the caller's pooled client,
-// so they neither renew the session nor pull it back from another server.
+// Only joining the queue uses that session. Waiting and withdrawing use the caller's pooled client,
+// so they neither renew the session nor reattach it here if it has moved to another server.
 func (r *request) acquire(path string, enter enterFunc) (hold, error) {
 	library, _, err := value(r, compatibleParam.name, recipes.ParseLibrary)
 	if err != nil {
@@ -40,7 +42,8 @@ func (r *request) acquire(path string, enter enterFunc) (hold, error) {
 	slot, done := r.gateway.slots.get(r.inSession(path))
 	defer done()
 
-	// The join must outlive a disconnecting client, or nothing would withdraw its ticket.
+	// Finish joining the queue even if the HTTP client disconnects. Otherwise the ticket could be
+	// created without this request learning of it, and would never be withdrawn.
 	var cancel context.CancelFunc
 	r.ctx, cancel = context.WithDeadline(context.WithoutCancel(r.ctx), r.deadline())
 	defer cancel()
@@ -79,7 +82,8 @@ func (r *request) await(path string, ticket recipes.Ticket, slot *slot, deadline
 	switch {
 	case held:
 		if !r.caller.strict && time.Since(r.began) > yieldMax {
-			// Restart the TTL after the wait. The grant is valid even if this fails.
+			// Renew the session, because the wait has used up part of its TTL. The lock is held
+			// even if the renewal fails.
 			_ = r.renewSession(ctx)
 		}
 		return nil
@@ -102,7 +106,8 @@ func (r *request) await(path string, ticket recipes.Ticket, slot *slot, deadline
 	return r.problem(waitErr)
 }
 
-// cleanupContext returns a context that outlives the request, but delays a shutdown only briefly.
+// cleanupContext returns a context for cleanup that must run even if the request was canceled. Its
+// timeout is shorter if the gateway is already shutting down.
 func (r *request) cleanupContext() (context.Context, context.CancelFunc) {
 	timeout := answerMax
 	if r.gateway.closing.Err() != nil {
@@ -122,8 +127,9 @@ func lostProblem(path, detail string) *problem {
 	return &problem{Status: http.StatusConflict, Code: "Lost", Path: path, Detail: detail}
 }
 
-// withTicket applies change to the session's ticket in the lock or election at path. The request's
-// hold guards the write, so a delayed request that names its hold cannot affect a later hold.
+// withTicket calls change on the session's ticket in the lock or election at path. If the request
+// has a Coxswain-Hold header, only that hold's ticket is changed, so a delayed request cannot
+// affect a later acquisition by the same session.
 func (r *request) withTicket(path string, purpose recipes.Purpose, change func(recipes.Ticket, recipes.CommitFunc) error) error {
 	_, err := r.once(func(commit recipes.CommitFunc) error {
 		tickets, err := recipes.Tickets(r.ctx, r.client, path)

@@ -17,15 +17,15 @@ import (
 // jsonBytesMax limits a JSON body, which may encode about 1 MiB of values.
 const jsonBytesMax = 4 << 20
 
-// body is a request body and its memory. It is read once, even if the request is retried after its
-// session has moved.
+// body is a request body and the memory reserved for it. It is read only once, even if the gateway
+// retries the request because its session has moved to another server.
 type body struct {
 	data   []byte
 	loaded bool
 	holder *budget.Holder // nil for a small body
 }
 
-// release drops the data and returns its memory.
+// release drops the data and returns its reservation to the memory budget.
 func (b *body) release() {
 	b.data = nil
 	if b.holder != nil {
@@ -33,7 +33,8 @@ func (b *body) release() {
 	}
 }
 
-// readBody loads r.body. The time that takes does not count towards the request's deadline.
+// readBody reads the request body into r.body, unless that was already done. The time spent reading
+// does not count towards the request's deadline.
 func (r *request) readBody() error {
 	if r.body.loaded {
 		return nil
@@ -71,7 +72,8 @@ func (r *request) readBody() error {
 	return nil
 }
 
-// read reads a body of the declared size, or -1 if unknown. source must fail after limit bytes.
+// read reads source into b.data, first reserving memory if the body is large. size is the declared
+// length, or -1 if unknown. source must return an error after limit bytes.
 func (b *body) read(r *request, source io.Reader, size, limit int64) (err error) {
 	if b.data, err = io.ReadAll(io.LimitReader(source, smallBodyBytes)); err != nil || len(b.data) < smallBodyBytes {
 		return err
@@ -85,7 +87,9 @@ func (b *body) read(r *request, source io.Reader, size, limit int64) (err error)
 	control := http.NewResponseController(r.w)
 	b.holder = r.shared.peer().NewHolder(func() { _ = control.SetReadDeadline(time.Now()) }) // unsupported without a connection
 	if !b.holder.Await(ctx.Done(), budget.Input, int(reserve)*budget.RequestCopies) {
-		_, _ = io.Copy(io.Discard, source) // most clients read the response only after sending the body
+		// Drain the body before rejecting the request, because most clients read the response only
+		// after they have sent the whole body.
+		_, _ = io.Copy(io.Discard, source)
 		return r.gateway.limits.rejectBodies("request bodies")
 	}
 	buffer := bytes.NewBuffer(b.data)

@@ -19,13 +19,14 @@ var changeRoutes = []route{{
 
 const (
 	changePathsMax = 500
-	// changesEvery is the minimum interval between events. A web page cannot show more.
+	// changesEvery is the minimum interval between events. Faster updates are of no use to a web
+	// page.
 	changesEvery = 200 * time.Millisecond
 )
 
 // getChanges watches several nodes on one stream, because a browser allows few connections per
-// host. The client rereads the changed nodes, so an event lists a node once however often it
-// changed.
+// host. An event lists each changed node once, even if it changed several times, because the client
+// rereads the node anyway.
 func getChanges(r *request) error {
 	since, given, err := r.since()
 	if err != nil {

@@ -20,9 +20,10 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// A server accepts checksMax health checks for each namespace and for the cluster's root, and
-// allChecksMax in total. Checks that arrive with a session from another server are exempt, because
-// their instances would otherwise stay passing unchecked.
+// A server accepts up to checksMax health checks in each namespace, the same number outside
+// namespaces, and allChecksMax in total. The limits do not apply to the checks of a session that
+// moves here from another server, because rejecting those would leave their instances marked as
+// passing with nothing checking them.
 const (
 	checksMax    = 1000
 	allChecksMax = 10 * checksMax
@@ -47,12 +48,15 @@ type runningCheck struct {
 	plan    healthcheck.Plan
 	who     caller          // the caller that registered the instance
 	shared  *shared         // the client attached to the session; the check stops when it closes
-	reports chan assessment // holds the latest report
+	reports chan assessment // holds the latest health that the instance reported itself
 	began   time.Time
 	stop    context.CancelFunc
-	written *assessment // last health written; nil if none, or if the instance has reported since
-	// settled means that written was stored more than handoverMax after the check began, so a late
-	// write from the previous server cannot overwrite it.
+	// written is the health that this check last stored. It is nil if the check has stored none, or
+	// if the instance has reported its own health since.
+	written *assessment
+	// settled is set if written was stored more than handoverMax after the check began. By then, no
+	// late write from the session's previous server can overwrite it, so an unchanged result need
+	// not be written again.
 	settled bool
 }
 
@@ -119,7 +123,8 @@ func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.
 		return
 	}
 	ctx, stop := context.WithCancel(c.closing)
-	// Write without the session, so that the check does not keep the session alive.
+	// Store results through the caller's pooled client. Writing through the instance's session
+	// would renew that session and keep it from expiring.
 	k = &runningCheck{sessionPath: of, plan: *plan, who: who.withoutSession(), shared: s, reports: make(chan assessment, 1), began: time.Now(), stop: stop}
 	c.mu.Lock()
 	if old := c.running[of]; old != nil {
@@ -130,7 +135,9 @@ func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.
 	started := c.clients.attend(s, func() {
 		holder := s.peer().NewHolder(nil)
 		defer holder.Close()
-		_ = holder.Charge(checkBytes, budget.Always) // already admitted at registration
+		// The charge is unconditional, because the memory limit was checked when the instance
+		// registered.
+		_ = holder.Charge(checkBytes, budget.Always)
 		c.run(ctx, k)
 		c.end(k)
 	})
@@ -182,7 +189,8 @@ func (c *checks) report(of sessionPath, health assessment) {
 	k.reports <- health // cannot block: only this function sends, and it holds mu
 }
 
-// resume starts the checks of a session that this server has attached.
+// resume starts the health checks stored in a session's service instances. It is called when the
+// session has been attached to this server.
 func (c *checks) resume(s *shared, who caller) {
 	var nodes []string
 	c.persist(c.closing, s, func(ctx context.Context) (err error) {
@@ -202,8 +210,8 @@ func (c *checks) resume(s *shared, who caller) {
 	}
 }
 
-// persist retries a read until it succeeds, fails permanently or s has ended. Giving up earlier
-// would leave an instance passing without a check.
+// persist retries read until it succeeds, fails permanently or s has ended. It has no retry limit,
+// because a check that is never loaded would leave its instance marked as passing.
 func (c *checks) persist(ctx context.Context, s *shared, read func(context.Context) error) {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, answerMax)
@@ -247,7 +255,8 @@ func (c *checks) load(ctx context.Context, s *shared, who caller, path string) {
 }
 
 // run checks an instance until it is deregistered or its session expires or moves. If the session's
-// login is revoked, the client has until the next check to present new credentials.
+// login is revoked and the client presents no new credentials before the next check is due, run
+// marks the instance critical and returns.
 func (c *checks) run(ctx context.Context, k *runningCheck) {
 	timer := time.NewTimer(k.firstDelay())
 	defer timer.Stop()
@@ -283,7 +292,8 @@ func (c *checks) run(ctx context.Context, k *runningCheck) {
 	}
 }
 
-// firstDelay gives an instance that reports its own health a full TTL.
+// firstDelay returns the time until the first check: a full TTL for an instance that reports its
+// own health, and zero for one that is probed.
 func (k *runningCheck) firstDelay() time.Duration {
 	if k.plan.Reports {
 		return k.plan.Every
@@ -316,8 +326,8 @@ func (c *checks) assess(ctx context.Context, k *runningCheck, loggedOut bool) as
 	return assessment{recipes.HealthCritical, wrong}
 }
 
-// write stores an instance's health if it has changed. If the write fails as the instance's user,
-// the gateway uses its own permissions, but only to mark the instance critical.
+// write stores an instance's health if it has changed, acting as the user who registered it. If
+// that fails and the health is critical, write retries with the gateway's own permissions.
 func (c *checks) write(ctx context.Context, k *runningCheck, health assessment) error {
 	if ctx.Err() != nil || k.written != nil && *k.written == health && k.settled {
 		return nil
@@ -327,7 +337,8 @@ func (c *checks) write(ctx context.Context, k *runningCheck, health assessment) 
 		ctx, cancel := context.WithTimeout(ctx, answerMax)
 		defer cancel()
 		err = c.asGateway(ctx, func(cl *client.Client) error {
-			// A client that was logged out is not told that its session has moved.
+			// Check that the session is still on this server. A client whose login was revoked is
+			// not notified when its session moves.
 			here := func(e client.SessionEntry) bool { return e.Server == cl.Session().Server }
 			if err := k.checkSession(ctx, cl, here); err != nil {
 				return err
@@ -349,7 +360,9 @@ func (c *checks) writeAsUser(ctx context.Context, k *runningCheck, health assess
 	defer cancel()
 	writer, release, err := c.clients.acquire(ctx, k.who)
 	if errors.Is(err, client.ErrTooMany) {
-		// At a session limit, renewing the instance's session is better than leaving it unchanged.
+		// A session limit prevents opening a pooled client. Write through the instance's own
+		// session instead: that renews the session, but is better than leaving its health out of
+		// date.
 		writer, release, err = k.shared, func() {}, nil
 	}
 	if err != nil {
@@ -368,8 +381,9 @@ func (c *checks) asGateway(ctx context.Context, f func(*client.Client) error) er
 	return f(s.client)
 }
 
-// checkSession returns [recipes.ErrNotRegistered] if the session has ended, or if ours returns
-// false, which means that another server now runs its checks.
+// checkSession looks up the instance's session and passes it to ours, which reports whether this
+// server should still run the check. It returns [recipes.ErrNotRegistered] if the session has ended
+// or ours returns false.
 func (k *runningCheck) checkSession(ctx context.Context, cl *client.Client, ours func(client.SessionEntry) bool) error {
 	for e, err := range cl.SessionsAfter(ctx, k.session-1) {
 		if err != nil || e.ID == k.session && ours(e) {

@@ -28,7 +28,8 @@ import (
 const clientsMax = 4096
 
 // aloneFor is how long a caller uses one client for all requests after a limit has rejected its
-// second client. Retrying on each request would delay them all.
+// second client (see [clients.share]). Trying to open the second client for every request would
+// delay each of them.
 const aloneFor = time.Minute
 
 // A caller identifies the sender of a request.
@@ -39,27 +40,33 @@ type caller struct {
 	from         net.Addr
 
 	session client.Handover // from the request's header; zero to use the pooled session
-	token   string          // text form of session
+	token   string          // the session's token, as sent in the header
 	strict  bool            // the session was opened with renew=requests
-	pooled  bool            // the session is the gateway's; set by [clients.join]
+	pooled  bool            // the client's session belongs to the gateway's pool; set by [clients.join]
 	uploads bool            // the request has a large body; see [clients.share]
 	stale   bool            // the request reads without a session, and so needs no quorum
 
-	priority budget.Priority // the request's priority; a connection has at least [budget.Connect]
-	gateway  bool            // the gateway itself, with every permission
+	// priority is the request's priority for the memory budget. A connection opened for the request
+	// gets at least [budget.Connect].
+	priority budget.Priority
+	gateway  bool // the gateway itself, with every permission
 
-	// If delegator is set, the gateway reads on behalf of the users of a namespace: see [feed].
+	// delegator is set if the caller is a delegate: a client that reads on behalf of all users of
+	// namespace (see [feed]). It is the connection through which the delegate is opened.
 	delegator peer
 	namespace string
 }
 
-// theGateway is the caller that marks instances critical when their user no longer can.
+// theGateway is the gateway acting with its own permissions. Health checks use it to mark an
+// instance critical when the user who registered the instance can no longer write it.
 var theGateway = caller{gateway: true}
 
-// isReader reports whether c is a delegate or the anonymous reader: see [feed].
+// isReader reports whether c is one of the internal callers that read data for event streams of
+// several users: a delegate or the anonymous reader. See [feed].
 func (c caller) isReader() bool { return c.delegator != nil || c.from == net.Addr(nowhere) }
 
-// withoutSession returns a copy of c that uses the pooled session.
+// withoutSession returns a copy of c that uses the gateway's pooled session instead of the session
+// named in the request.
 func (c caller) withoutSession() caller {
 	c.session, c.token = client.Handover{}, ""
 	return c
@@ -76,7 +83,9 @@ func callerOf(r *http.Request) (caller, error) {
 			return c, badRequest("invalid session token in the %s header; use the one from POST /v1/sessions: %v", sessionHeader, err)
 		}
 	}
-	// A streamed PUT is usually a file, whereas some HTTP/2 clients give no length for any request.
+	// Of the requests without a Content-Length, treat only PUTs as uploads. They usually stream a
+	// file, whereas other requests may lack a length only because some HTTP/2 clients never send
+	// one.
 	c.uploads = c.session.IsZero() && (r.ContentLength > smallBodyBytes || r.ContentLength < 0 && r.Method == http.MethodPut)
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
@@ -120,11 +129,12 @@ type clients struct {
 	closing context.Context       // canceled to abort dials in progress
 	resume  func(*shared, caller) // called when a client has attached a session
 
-	// cleanup bounds the closing of dropped clients, which without a quorum takes a session timeout.
+	// cleanup is the context for closing dropped clients. It is canceled during shutdown, because
+	// closing a client without a quorum would otherwise take a whole session timeout.
 	cleanup       context.Context
 	cancelCleanup context.CancelFunc
 
-	foreignPool budget.Pool // see [foreignPeer]
+	foreignPool budget.Pool // the memory budget used if the server has none; see [foreignPeer]
 
 	mu     sync.Mutex
 	open   map[key]*shared
@@ -139,16 +149,17 @@ type shared struct {
 	client  *client.Client
 	err     error
 	took    time.Duration        // how long the dial took
-	lasting bool                 // the session outlives the client
+	lasting bool                 // the session is an HTTP user's, and outlives this client
 	reader  bool                 // the client only serves feeds, and is closed with the last one
-	end     atomic.Pointer[peer] // see [shared.peer]
+	end     atomic.Pointer[peer] // the server's end of the client's latest connection
 
 	// Guarded by clients.mu.
 	users int         // reference count
 	idle  *time.Timer // closes the client; set only while users is 0
 	since time.Time   // when it became idle
 	lost  bool        // another server has taken the session while it was in use
-	// Until alone, this client serves both uploads and other requests; see [clients.share].
+	// alone is the time until which this client serves both uploads and other requests. See
+	// [clients.share].
 	alone time.Time
 }
 
@@ -191,9 +202,9 @@ func (c *clients) checksLogins() bool {
 	return !ok || s.ChecksLogins()
 }
 
-// share is like acquire for a caller whose credentials were already verified. A caller has one
-// client for uploads and one for other requests. If a limit rejects the second client, the first
-// serves both kinds.
+// share is like acquire, but does not verify credentials. A caller normally has two clients, one
+// for uploads and one for other requests. If a limit prevents opening the second, the existing
+// client serves both kinds of request.
 func (c *clients) share(ctx context.Context, who caller) (s *shared, release func(), err error) {
 	other := who
 	other.uploads = !who.uploads
@@ -286,9 +297,9 @@ func (c *clients) join(k key, who caller) (*shared, error) {
 	return s, nil
 }
 
-// interrupted records that another server took s's session while it was in use here. Before taking
-// the session back, join then pauses for several times the dial time, so that the other server can
-// finish its requests.
+// interrupted records that another server took over s's session while it was in use here. The next
+// [clients.join] then pauses for several times the duration of a dial before it reattaches the
+// session, so that the other server can finish its requests.
 func (c *clients) interrupted(s *shared) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -315,8 +326,8 @@ func (c *clients) attend(s *shared, f func()) bool {
 	return true
 }
 
-// leave drops a reference to s. After the last one, a reader is closed at once and any other client
-// after idleMax.
+// leave drops a reference to s. When none remain, a client that only serves feeds is closed at
+// once, and any other client after it has been idle for idleMax.
 func (c *clients) leave(k key, s *shared) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -371,7 +382,8 @@ func (c *clients) close(ctx context.Context) {
 	all := c.open
 	c.open, c.closed = nil, true
 	c.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, shutdownGrace) // pooled sessions own nothing and can expire
+	// Do not wait long: pooled sessions own no ephemeral nodes, so they can be left to expire.
+	ctx, cancel := context.WithTimeout(ctx, shutdownGrace)
 	defer cancel()
 	context.AfterFunc(ctx, c.cancelCleanup)
 	var closing sync.WaitGroup
@@ -431,7 +443,7 @@ func (c *clients) configOf(who caller) client.Config {
 		Servers: []string{"the server of this process"}, Name: name, Renew: who.session.IsZero(), Handover: who.session, Observe: observe,
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return c.connect(who) },
 
-		DisableRelocation: true, // ignore the environment
+		DisableRelocation: true, // ignore any relocation setting in the environment
 	}
 	if who.stale {
 		config.Level = client.Stale

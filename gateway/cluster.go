@@ -38,7 +38,7 @@ type identityJSON struct {
 	Others        []string `json:"others"`
 	LoginRequired bool     `json:"login_required"`
 	Roles         []string `json:"roles,omitempty"`
-	Namespaces    []string `json:"namespaces,omitempty"` // those in which the caller has a grant
+	Namespaces    []string `json:"namespaces,omitempty"` // namespaces in which the caller has a grant
 }
 
 func getIdentity(r *request) error {

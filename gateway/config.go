@@ -131,8 +131,8 @@ func getConfig(r *request) error {
 	return r.reply(http.StatusOK, v.Value)
 }
 
-// followConfig streams the latest valid value. An event has an error while the stored value is
-// absent or invalid.
+// followConfig streams the latest valid value of the configuration at path. While the stored value
+// is absent or invalid, events carry an error field.
 func (r *request) followConfig(path string) error {
 	return r.followLatest(path, "config", instanceFilter{}, func(reader *client.Client, opened client.Stat) (*snapshots, error) {
 		watch, err := recipes.NewConfig[json.RawMessage](reader, path).Watch(r.ctx)
@@ -143,7 +143,8 @@ func (r *request) followConfig(path string) error {
 	})
 }
 
-// configSnapshots returns the source for a watch that started when the node had the given mzxid.
+// configSnapshots adapts watch to a feed source. opened is the mzxid that the configuration's node
+// had when the watch started.
 func configSnapshots(watch *recipes.ConfigWatch[json.RawMessage], path string, opened client.Zxid) *snapshots {
 	return &snapshots{
 		watched: watch,
@@ -153,7 +154,8 @@ func configSnapshots(watch *recipes.ConfigWatch[json.RawMessage], path string, o
 			value := func(instanceFilter) any { return newVersion(path, &v) }
 			return snapshot{value: value, bytes: len(v.Value), err: v.Err, changed: changed}
 		},
-		// A watch outlives the deletion of its value, which a new follower must not see.
+		// The watch keeps its last value after the node is deleted. A new follower must not see
+		// that value, so it may share the watch only if the watch has caught up with the node.
 		current: func(_ *request, node client.Stat, _ client.Zxid) bool {
 			v, _ := watch.Value()
 			return node.Mzxid == opened && v.Zxid <= opened || node.Mzxid != 0 && v.Zxid >= node.Mzxid
@@ -207,7 +209,8 @@ func postConfig(r *request) error {
 	})
 }
 
-// changeConfig applies change under the request's guards and responds with the new version.
+// changeConfig calls change with the request's conditional headers, hold and idempotency key
+// applied, and responds with the new version.
 func (r *request) changeConfig(change func(*jsonConfig, ...recipes.ConfigSetOption) (configVersion, error)) error {
 	config, path, err := r.config()
 	if err != nil {
@@ -237,8 +240,9 @@ func (r *request) changeConfig(change func(*jsonConfig, ...recipes.ConfigSetOpti
 	return r.reply(http.StatusOK, newVersion(path, &configVersion{Version: v.Version, Zxid: v.Zxid, Time: v.Time}))
 }
 
-// configGuard translates If-Match and If-None-Match. "*" and ETag lists are resolved by reading the
-// current version; fromRead then tells the caller to resolve them again after a mismatch.
+// configGuard converts If-Match and If-None-Match to options for a configuration write. For an
+// If-Match of "*" or several ETags, it reads the current version and sets fromRead, which tells the
+// caller to call it again if the write fails with a mismatch.
 func (r *request) configGuard(config *jsonConfig) (_ []recipes.ConfigSetOption, fromRead bool, _ error) {
 	switch only, err := r.createOnly(); {
 	case err != nil || only:
@@ -258,7 +262,8 @@ func (r *request) configGuard(config *jsonConfig) (_ []recipes.ConfigSetOption, 
 	return []recipes.ConfigSetOption{recipes.IfCurrent(current.Zxid)}, true, err
 }
 
-// replayedVersion returns the version that an earlier request wrote at r.zxid.
+// replayedVersion returns the version written at r.zxid by an earlier request with the same
+// idempotency key.
 func (r *request) replayedVersion(config *jsonConfig) (configVersion, error) {
 	versions, err := config.History(r.ctx)
 	if at := slices.IndexFunc(versions, func(v configVersion) bool { return v.Zxid == r.zxid }); at >= 0 {

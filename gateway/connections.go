@@ -13,7 +13,8 @@ import (
 // excessMax is how many connections beyond the limit stay open to receive an error response.
 const excessMax = 32
 
-// stallMax is how long a client may stop reading a response before others may take its connection or stream.
+// stallMax is how long a client may stop reading a response before its connection or stream slot
+// can be given to another client.
 const stallMax = 30 * time.Second
 
 // connections enforces a Listener's connection limit. At the limit a new connection replaces the
@@ -22,12 +23,12 @@ type connections struct {
 	limit int
 
 	mu           sync.Mutex
-	open         map[net.Conn]*list.Element // the element in idle or excess; nil while active
+	open         map[net.Conn]*list.Element // each connection's element in idle or excess; nil while it is active
 	rejected     map[net.Conn]bool          // the connections in the excess list
 	idle, excess list.List                  // of net.Conn, oldest first
 }
 
-// excessKey marks the context of a connection beyond the limit.
+// excessKey is a context key that is set for connections accepted beyond the limit.
 type excessKey struct{}
 
 // connection is the value of connectionKey in the context of a Listener's requests.
@@ -38,8 +39,9 @@ type connection struct {
 
 type connectionKey struct{}
 
-// yieldIfStalled lets a new connection replace that of r if writing the given number of bytes takes
-// longer than stallMax. The caller calls done after the write.
+// yieldIfStalled is called before writing the given number of bytes to r's connection. If the write
+// takes longer than stallMax, the connection counts as idle, so a new connection can replace it.
+// The caller must call done after the write.
 func yieldIfStalled(r *http.Request, bytes int) (done func()) {
 	c, ok := r.Context().Value(connectionKey{}).(connection)
 	if !ok || isMultiplexed(r) || bytes <= smallBodyBytes {
@@ -103,7 +105,9 @@ func (c *connections) track(conn net.Conn, state http.ConnState) {
 	}
 	switch {
 	case !ok:
-	case state == http.StateIdle && !c.rejected[conn]: // an HTTP/2 connection starts idle
+	case state == http.StateIdle && !c.rejected[conn]:
+		// A rejected connection must not join the idle list, although over HTTP/2 it starts out
+		// idle.
 		c.open[conn] = c.idle.PushBack(conn)
 	case state == http.StateClosed:
 		if element != nil {

@@ -10,8 +10,8 @@ import (
 )
 
 // dial is like [client.Dial], but fails at a session or connection limit instead of waiting,
-// because the gateway has no other server to try. It tolerates one rejection, which may only be a
-// request to reconnect.
+// because the gateway has no other server to try. It gives up only on the second rejection, because
+// the first may just be the server asking the client to reconnect.
 func dial(ctx context.Context, config client.Config) (*client.Client, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

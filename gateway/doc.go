@@ -4,57 +4,62 @@
 //	                              │                                    (Server.Connect)
 //	                              └── error ──▶ problem document (RFC 9457)
 //
-// A gateway is a client of the server in its process, and sends reads and writes as native requests.
-// Two side channels bypass the protocol. inprocess.Peer charges memory, shares values, checks what
-// a caller may see and opens a connection with every permission. patience.Revoker stops the server
-// from sending an abandoned write.
+// A gateway is a client of the server in its process, and sends reads and writes as native
+// requests. It bypasses the protocol in two ways. Through inprocess.Peer, it charges memory to the
+// server's budget, borrows node values without copying them, checks what a caller may see, and
+// opens a connection that has every permission. Through patience.Revoker, it stops the server from
+// submitting a write whose HTTP request was abandoned.
 //
-// A caller is a password, token or certificate login, or an anonymous user, at one address. Its
-// requests share a client, which is opened on demand and closed after two idle minutes. Those with
-// a body over 4 KiB share a second one, because a large write delays its session's later requests.
+// A caller is a login (by password, token or certificate) or an anonymous user, at one address. A
+// caller's requests share a pooled client, which is opened on demand and closed after two idle
+// minutes. Requests with a body over 4 KiB share a second client, because a large write delays the
+// later requests of its session.
 //
 // Event streams that follow the same thing share a [feed], which reads and encodes it once. Large
 // bodies and responses, streams and feeds are charged to the server's memory budget (package budget)
 // in the caller's namespace.
 //
-// A session's token is a handover token without a sequence position (client.Handover.Lasting), so
-// any server can take the session over. The gateway that holds a session also runs its health
-// checks. The server confirms the permissions of each follower of a feed.
+// An HTTP user can also open a session of their own, and name it in later requests by its token.
+// The token contains no request sequence number (see client.Handover.Lasting), so any server can
+// take the session over. The gateway to which a session is attached also runs its health checks.
 //
 // Health checks fail closed: they verify the credentials that were last used with the session, and
-// mark a failing instance critical even if its user may no longer write it. A [Listener] also runs
-// the checks of sessions that have lost their server: see orphans.go.
+// mark a failing instance critical even if its user may no longer write it.
 //
-// The leader runs those checks until the server or the client returns. It skips targets on another
-// machine's loopback or outside its own --check-networks. A TTL check starts again with its full
+// If a session loses its server, the leader's [Listener] runs the session's checks until that
+// server or the client returns (see orphans.go). The leader skips targets on another machine's
+// loopback interface or outside its own --check-networks, and restarts each TTL check with its full
 // TTL.
 //
 // # Limits
 //
-// The HTTP port gets an eighth of the file descriptors. Streams and lock waits may use 87% of its
-// connections, and one namespace may use 87% of the slots that other namespaces are not using.
-// HTTP/2 requests are counted separately, with the same 87% rule per client address. Excess HTTP/2
-// streams are reset while 500 rejections are unread.
+// The HTTP port gets an eighth of the process's file descriptors. Event streams and lock waits may
+// use seven eighths of its connections. Of that capacity, one namespace may use seven eighths of
+// what other namespaces are not using. HTTP/2 requests have a separate limit, which is divided
+// among client addresses by the same rule. Requests beyond it get an error response, or a stream
+// reset if 500 such responses are still unread.
 //
-// The buffers of large HTTP/2 bodies are charged to the memory budget until they are read. When the
-// budget is exhausted they may use 8 MiB, again shared by client address. Bodies over 4 KiB and
-// responses over 64 KiB wait for memory. A logged-in user whose roles do not cover a feed's whole
-// subtree shares the feed only with requests from the same login and address.
+// Request bodies over 4 KiB and responses over 64 KiB wait until the memory budget has space for
+// them. While an HTTP/2 upload over 4 KiB waits for memory or a login, up to 176 KiB is charged to
+// the budget for its buffers. If the budget is exhausted, such buffers may use a further 8 MiB,
+// which is also divided among client addresses.
 //
-// Streams share one cache per service, configuration or election.
+// Streams share one cache per service, configuration or election, and the server confirms the
+// permissions of each follower. A logged-in user whose roles do not cover the whole subtree that a
+// feed reads shares the feed only with requests from the same login and address.
 //
-// HTTP and TCP checks run 64 at a time in each namespace, and callers outside namespaces count as
-// one. The checks of a session that fails over are exempt from the limit on their number. An
-// instance whose note does not fit its quota turns critical without the note.
-//
-// An HTTP/2 upload over 4 KiB that waits for memory or a login takes up to 176 KiB of free memory.
+// At most 64 HTTP and TCP checks run at a time in each namespace, and another 64 outside
+// namespaces. The limit on the number of checks does not apply to a session that fails over to this
+// server. If the note that explains a failure would exceed a quota, the instance is marked critical
+// without the note.
 //
 // # Adding a resource
 //
-// Each resource has a file with a table of its routes; [routes] joins the tables. A route declares its parameters and
-// guard headers, so that others are rejected, and its request and response types, from which the
-// OpenAPI document is derived. Its handler either responds or returns an error. Writes go through
-// [request.write] or [request.once], which apply the hold and the idempotency key.
+// Each resource has a file with a table of its routes; [routes] joins the tables. A route lists the
+// query parameters and guard headers (such as If-Match) that it accepts, and any others are
+// rejected. It also declares its request and response types, from which the OpenAPI document is
+// derived. Its handler either responds or returns an error. Writes go through [request.write] or
+// [request.once], which apply the Coxswain-Hold and Idempotency-Key headers.
 //
 // # Concurrency
 //

@@ -64,7 +64,7 @@ func newTerm(election string, t *recipes.Term) termJSON {
 	return answer
 }
 
-// election returns the path of the node that the URL names.
+// election returns the node path of the election named in the URL.
 func (r *request) election() (string, error) { return r.named("election", layout.ElectionsRoot) }
 
 func getElection(r *request) error {
@@ -93,7 +93,7 @@ func getElection(r *request) error {
 	return r.reply(http.StatusOK, newTerm(path, &term))
 }
 
-// leader reads the current term.
+// leader returns the current term of the election at path.
 func (r *request) leader(path string) (recipes.Term, error) {
 	if err := r.expectSubtree(path); err != nil {
 		return recipes.Term{}, err
@@ -149,13 +149,14 @@ func (r *request) followElection(path string) error {
 		},
 		join: func(j *journal) bool { return j.attach(&from.cursor, false) },
 		serve: func(j *journal, seat *seat) error {
-			_ = send() // streamJournal sees the error too
+			_ = send() // a write error is kept in the stream, where streamJournal finds it
 			return r.streamJournal(j, seat, from)
 		},
 	})
 }
 
-// termsOf returns a function that encodes the next term of an election.
+// termsOf returns a function that waits for the next term from terms and encodes it as a journal
+// entry.
 func termsOf(terms *recipes.Observation, path string) func(context.Context) (*entry, error) {
 	return func(ctx context.Context) (*entry, error) {
 		select {

@@ -33,9 +33,9 @@ type explanationsJSON struct {
 	Deadlocks    []deadlockJSON         `json:"deadlocks"`
 }
 
-// explanationBytes estimates the size of the largest explanation of path.
+// explanationBytes estimates the maximum size of the explain response for path.
 func explanationBytes(p peer, path string) int {
-	if keyspace.IsLock(path) { // its contenders are its siblings
+	if keyspace.IsLock(path) { // the contenders for an etcd lock are siblings of its path
 		path = nodepath.Parent(path)
 	}
 	nodes, bytes := p.SubtreeBytes(path)

@@ -11,8 +11,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 )
 
-// A feed reads and encodes something once for all streams that follow it. Followers share a feed if
-// they share its reader, the client through which it reads. There are three kinds of reader:
+// A feed reads and encodes some data once for all the event streams that follow it (its followers).
+// It reads through a client called its reader, and only followers that may use the same reader can
+// share it. There are three kinds of reader:
 //
 //   - A delegate may read everything, and serves all users of one namespace. Before each event, the
 //     server confirms that the follower may see it.
@@ -41,8 +42,8 @@ type topicKey struct {
 	path, kind string
 }
 
-// topic holds the feeds of the same content. It has several only if a follower could not join the
-// others, for example because it resumed from an earlier position.
+// topic holds the feeds of the same content. It has several only if a follower could not join an
+// existing feed, for example because it resumed from an earlier position.
 type topic struct {
 	opening chan struct{} // capacity 1; full while a feed is being opened
 
@@ -54,7 +55,9 @@ type topic struct {
 // subscription describes how a stream uses a feed with a source of type S.
 type subscription[S source] struct {
 	path, kind string // identify the content, together with the request's namespace
-	filters    bool   // serve checks each event with [peer].Visible if the reader is a delegate
+	// filters is set if serve checks each event with [peer].Visible. The stream can then use a
+	// delegate's feed even if its user may not read the whole subtree.
+	filters bool
 
 	// open creates a source, which must not retain the request.
 	open func(reader *client.Client, holder *budget.Holder) (S, error)
@@ -66,18 +69,19 @@ type subscription[S source] struct {
 
 var errRejoin = errors.New("an older feed can serve this stream")
 
-// seat is one stream's use of a feed.
+// A seat is the state of one stream while it follows a feed.
 type seat struct {
 	r     *request
 	path  string // absolute
 	topic *topic
-	// The reader is not the follower's own client; the reader is a delegate.
+	// borrowed is set if the feed's reader is not the follower's own client, and delegated if that
+	// reader is a delegate.
 	borrowed, delegated bool
 	filtered            bool // the feed has had an event that the follower may not see
 }
 
-// authorized returns [client.ErrNoAuth] unless the follower may see everything that the feed has
-// read so far. After that error, the stream must leave the feed.
+// authorized returns [client.ErrNoAuth] if the feed reads through a delegate and the follower is
+// not granted access to the feed's whole path. After that error, the stream must leave the feed.
 func (s *seat) authorized() error {
 	if s.delegated && !s.r.shared.peer().Granted(s.path) {
 		return client.ErrNoAuth
@@ -95,7 +99,8 @@ func (s *seat) oldest() source {
 // nowhere is the address of the anonymous reader.
 var nowhere = &net.UnixAddr{Name: "this server", Net: "unix"}
 
-// subscribe serves a stream from the most widely shared feed that it may use.
+// subscribe serves r's event stream from a feed. It prefers a feed with a shared reader, and falls
+// back on the request's own client. See [feed].
 func subscribe[S source](r *request, sub subscription[S]) error {
 	end, path := r.shared.peer(), r.absolute(sub.path)
 	var who caller
@@ -118,7 +123,8 @@ func subscribe[S source](r *request, sub subscription[S]) error {
 	return sub.run(&seat{r: r, path: path}, r.shared)
 }
 
-// run serves a stream from the feeds of one reader.
+// run serves a stream from a feed that reads through reader, joining an existing feed if possible
+// and opening one otherwise.
 func (sub subscription[S]) run(s *seat, reader *shared) error {
 	all := &s.r.gateway.feeds
 	key := topicKey{reader, s.path, string(s.r.scope) + " " + sub.kind}
@@ -169,8 +175,8 @@ func (fs *feeds) exit(key topicKey) {
 	}
 }
 
-// follow returns the oldest feed that join accepts, or opens one. Feeds of a topic are opened one at
-// a time, so that followers who arrive together share the first.
+// follow adds a follower to the oldest feed of t that join accepts, or opens a new feed. Only one
+// feed of a topic is opened at a time, so that followers that arrive together share the first one.
 func (fs *feeds) follow(ctx context.Context, t *topic, join func(source) bool, open func() (*feed, error)) (*feed, error) {
 	tried := map[*feed]bool{}
 	if f := fs.tryEach(t, tried, join); f != nil {
@@ -194,7 +200,8 @@ func (fs *feeds) follow(ctx context.Context, t *topic, join func(source) bool, o
 	return f, err
 }
 
-// tryEach follows the oldest untried feed that join accepts, or returns nil.
+// tryEach adds a follower to the oldest feed of t that is not in tried and that join accepts, and
+// returns that feed. It returns nil if there is none.
 func (fs *feeds) tryEach(t *topic, tried map[*feed]bool, join func(source) bool) *feed {
 	for {
 		fs.mu.Lock()

@@ -20,9 +20,9 @@ const (
 	probeTimeout  = 5 * time.Second
 )
 
-// follow runs serve, which streams events until r.ctx is done. r.ctx is canceled when the server
-// loses its quorum, the login is revoked or one of paths becomes unreadable, because the client
-// would take the silence to mean that nothing changes.
+// follow runs serve, which streams events until r.ctx is done. It cancels r.ctx if the server loses
+// its quorum, the login is revoked or one of paths becomes unreadable. If the stream stayed open,
+// the client would wrongly assume that nothing is changing.
 func (r *request) follow(paths []string, serve func() error) error {
 	if r.caller.stale {
 		return badRequest("an event stream cannot use level=stale")
@@ -58,22 +58,26 @@ func (r *request) follow(paths []string, serve func() error) error {
 	if err := serve(); r.events == nil {
 		return err
 	}
-	r.events.end() // the response to the client's next request reports any error
+	// The error is not returned, because the response has begun. The client gets it when it
+	// reconnects.
+	r.events.end()
 	return nil
 }
 
-// position returns the zxid after which a stream starts, and whether the request has named it.
+// position returns the zxid after which a stream starts. resumed reports whether the request
+// specified that zxid; if not, it is this server's current zxid.
 func (r *request) position() (zxid client.Zxid, resumed bool, err error) {
 	if zxid, resumed, err = r.since(); resumed && err == nil {
 		return zxid, true, r.client.Ping(r.ctx, client.AtLeast(zxid))
-	} else if err == nil { // the probe has brought this server up to date
+	} else if err == nil { // read locally: follow has just made a linearizable read
 		err = r.client.Ping(r.ctx, client.AtLevel(client.Session), client.WithZxid(&zxid))
 	}
 	return zxid, false, err
 }
 
-// followNode is follow for a single node. A new stream is also rejected if the node is absent and
-// would be unreadable. A resumed stream is not, because the deleted node may have had an ACL.
+// followNode is like follow for a single node. It also rejects a new stream if the node does not
+// exist and the caller could not read it if it did. A resumed stream is not rejected, because the
+// node may have been deleted along with an ACL that allowed the read.
 func (r *request) followNode(path string, serve func() error) error {
 	return r.follow([]string{path}, func() error {
 		if _, resumed, _ := r.since(); !resumed {
@@ -93,7 +97,8 @@ func (r *request) streamLatest(from *snapshots, seat *seat, filter instanceFilte
 	defer silent.Stop()
 	var sent [sha256.Size]byte
 	for size := 0; ; {
-		// Waiting merges changes, so that slow followers do not each keep a different state.
+		// If memory is short, wait before fetching the latest state. Changes made meanwhile are
+		// merged, so slow followers do not each keep a different state in memory.
 		if memory := r.memory(); size >= largeResponseBytes && !memory.Fits(budget.Output, 0) {
 			r.expecting = memory.Await(r.ctx.Done(), budget.Output, size)
 		}
@@ -101,7 +106,8 @@ func (r *request) streamLatest(from *snapshots, seat *seat, filter instanceFilte
 		switch {
 		case err != nil:
 			return err
-		case isClosed(from.Done()): // the state may describe the shutdown
+		case isClosed(from.Done()):
+			// The source has stopped, so its last state may only reflect that shutdown.
 			return from.Err()
 		case seat.borrowed && errors.Is(stale, client.ErrNoAuth):
 			return stale
@@ -132,8 +138,9 @@ func (r *request) streamLatest(from *snapshots, seat *seat, filter instanceFilte
 	}
 }
 
-// monitor returns the first probe failure, or nil when ctx is done. It probes at once when the
-// client ends, as on revocation, because a feed may be reading through another client.
+// monitor probes paths periodically. It returns the first failure, or nil when ctx is done. If the
+// request's client ends, for example because its login is revoked, monitor probes at once: the feed
+// may be reading through another client and would not notice.
 func (r *request) monitor(ctx context.Context, paths []string) error {
 	ticker := time.NewTicker(probeInterval)
 	defer ticker.Stop()
@@ -159,7 +166,8 @@ func (r *request) monitor(ctx context.Context, paths []string) error {
 	}
 }
 
-// probe makes a linearizable read, which proves that this server is up to date.
+// probe makes a linearizable read of paths, which proves that this server is up to date and that
+// the caller may still read them.
 func (r *request) probe(ctx context.Context, paths []string) error {
 	reads := make([]client.ReadOp, len(paths))
 	for i, path := range paths {
@@ -172,7 +180,7 @@ func (r *request) probe(ctx context.Context, paths []string) error {
 				return result.Err
 			}
 		}
-		// A pooled client replaces an expired session, and its watches continue.
+		// Retry after a session expiry: a pooled client opens a new session and keeps its watches.
 		if !errors.Is(err, client.ErrSessionExpired) || r.shared.ended() || ctx.Err() != nil {
 			return err
 		}

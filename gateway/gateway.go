@@ -22,7 +22,8 @@ type Server interface {
 	CheckLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error
 }
 
-// fullServer contains the methods that package server added after [Server] was released.
+// fullServer contains the methods that package server added after [Server] was released. They are
+// optional, because adding them to Server would break other implementations.
 type fullServer interface {
 	CheckStaleLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error
 	ChecksLogins() bool
@@ -30,17 +31,20 @@ type fullServer interface {
 	MemoryBudget() *budget.Pool
 }
 
-// administeredServer lets health checks outlast their user's permissions.
+// administeredServer is a [Server] that can open a connection with every permission. Health checks
+// use it when the user who registered an instance has lost access to it.
 type administeredServer interface {
 	ConnectAdministrator() (net.Conn, error)
 }
 
-// poolingServer exempts the gateway's own sessions from its callers' limits.
+// poolingServer is a [Server] that can open connections for the gateway's pooled sessions, which do
+// not count against the callers' limits.
 type poolingServer interface {
 	ConnectPooled(from net.Addr, certificate *x509.Certificate) (net.Conn, error)
 }
 
-// trackingServer warns about client certificates and failed handshakes.
+// trackingServer is a [Server] with a tracker to which the listener reports client certificates and
+// failed handshakes, so that operators can be warned about them.
 type trackingServer interface {
 	ClientCertificates() *clientcerts.Tracker
 }
@@ -73,7 +77,8 @@ func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
 	g.checks.init(g.closing, &g.clients, prober)
 	g.clients.resume = g.checks.resume
 	all := routes()
-	// Encode it once, because public requests are not charged to the memory budget.
+	// Encode the OpenAPI document once. Encoding it per request would use unaccounted memory,
+	// because public routes are not charged to the memory budget.
 	g.description = encodeJSON(describe(all))
 	for _, r := range all {
 		answer := func(w http.ResponseWriter, hr *http.Request) { g.answer(w, hr, r) }
@@ -119,7 +124,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.unknownPath(r).write(w, r)
 }
 
-// refusal returns the reason to reject r before routing it, or nil.
+// refusal returns the error response for a request that must be rejected before routing, or nil if
+// r is acceptable.
 func (g *Gateway) refusal(r *http.Request) *problem {
 	if err := g.origins.Check(r); err != nil {
 		return &problem{Status: http.StatusForbidden, Code: "CrossOrigin", Detail: "write request from another site rejected: " + err.Error()}
@@ -133,8 +139,9 @@ func (g *Gateway) refusal(r *http.Request) *problem {
 	return nil
 }
 
-// hostAllowed protects a loopback port against DNS rebinding. Requests with credentials are exempt
-// if the cluster verifies them, because a web page does not know valid credentials.
+// hostAllowed reports whether r's Host header is acceptable. To prevent DNS rebinding, a loopback
+// port accepts only localhost names and IP addresses. Requests with credentials are exempt if the
+// cluster verifies them, because an attacker's web page does not know valid credentials.
 func (g *Gateway) hostAllowed(r *http.Request) bool {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if !ok || !local.IP.IsLoopback() || r.Header.Get("Authorization") != "" && g.clients.checksLogins() {

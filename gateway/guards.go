@@ -13,7 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Request headers that restrict whether a request takes effect.
+// Guard headers: request headers that restrict whether a request takes effect.
 const (
 	holdHeader  = "Coxswain-Hold"
 	keyHeader   = "Idempotency-Key"
@@ -56,7 +56,8 @@ func (r *request) checkGuards() error {
 	return err
 }
 
-// hold identifies one grant of a lock. The zero value is no hold.
+// A hold identifies one acquisition of a lock, by the path and czxid of the holder's node. The zero
+// value means no hold.
 type hold struct {
 	path  string
 	fence client.Zxid
@@ -78,7 +79,8 @@ func parseHold(text string) (hold, error) {
 	return hold{path, client.Zxid(fence)}, nil
 }
 
-// checks returns the operations that fail unless h still exists.
+// checks returns transaction operations that fail unless h is still held. It returns nil for the
+// zero hold.
 func (h hold) checks() []client.Op {
 	if h == (hold{}) {
 		return nil
@@ -117,7 +119,8 @@ func parseIfMatch(header string) (match, error) {
 	return m, nil
 }
 
-// check fails unless an existing value that was written at mzxid satisfies m.
+// check returns a mismatch error unless the If-Match header accepts an existing value that was last
+// written at mzxid.
 func (m match) check(mzxid client.Zxid) error {
 	if len(m.tags) == 0 || slices.Contains(m.tags, mzxid) {
 		return nil
@@ -128,11 +131,13 @@ func (m match) check(mzxid client.Zxid) error {
 // etag returns the ETag of a value that transaction z wrote.
 func etag(z client.Zxid) string { return `"` + z.String() + `"` }
 
-// conditional reports whether a write has guards that require an existing node.
+// conditional reports whether the request has If-Match or ?version, either of which requires the
+// node to exist.
 func (r *request) conditional() bool { return r.match.given || r.query.Has(versionParam.name) }
 
-// writeGuarded applies op with the guards from ?version and If-Match, once per ETag until one matches.
-// Trying them in ascending order misses no match, because a node's mzxid only grows.
+// writeGuarded applies op with the conditions from ?version and If-Match. If the header lists
+// several ETags, it tries one write per ETag until one matches. It tries them in ascending order,
+// so that a concurrent write, which can only raise the node's mzxid, cannot make it miss a match.
 func (r *request) writeGuarded(op func(guards ...client.WriteOption) client.Op) (result client.Result, err error) {
 	var guards []client.WriteOption
 	version, given, err := value(r, versionParam.name, usertext.Int)

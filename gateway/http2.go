@@ -11,14 +11,15 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 )
 
-// HTTP/2 lets a client keep hundreds of event streams and lock waits on one connection. They use no
-// file descriptors, so their limits do not depend on the connection limit.
+// HTTP/2 lets a client keep hundreds of event streams and lock waits on one connection. They need
+// no file descriptors of their own, so their limits do not depend on the connection limit.
 const (
 	// multiplexedMax limits the HTTP/2 requests in progress on a port.
 	multiplexedMax = 10_000
 
-	// multiplexedStreamsMax limits the event streams and lock waits among them. It is less than one
-	// address may use, which leaves a proxy capacity for renewals and releases.
+	// multiplexedStreamsMax limits how many of those requests are event streams or lock waits. It
+	// is below the number of requests that one address may have, so a proxy that has reached it can
+	// still send session renewals and lock releases.
 	multiplexedStreamsMax = multiplexedMax - multiplexedMax/4
 
 	// connectionRequestsMax limits the requests in progress on one connection.
@@ -30,7 +31,8 @@ const (
 	// receiveWindowBytes bounds the part of a request body that is buffered before it is read.
 	receiveWindowBytes = 64 << 10
 
-	// connectionWindowBytes keeps requests that wait with an unread body from blocking the others. It
+	// connectionWindowBytes is the flow control window of a connection. It covers the windows of
+	// all its streams, so requests that wait with an unread body cannot block the others. It
 	// exceeds the 4 MiB that Go documents as the maximum, so a test checks that it takes effect.
 	connectionWindowBytes = connectionRequestsMax * receiveWindowBytes
 
@@ -38,14 +40,16 @@ const (
 	// budget is exhausted.
 	unreadBytesMax = 8 << 20
 
-	// bufferCopies allows for the buffers of rejected uploads, which stay until they are collected.
+	// bufferCopies multiplies the memory charged for a body's buffer. The margin covers the buffers
+	// of rejected uploads, which stay in memory until they are garbage collected.
 	bufferCopies = 2
 
 	// frameBytesMax is the smallest frame size limit that the protocol allows.
 	frameBytesMax = 16 << 10
 )
 
-// enableHTTP2 makes s accept HTTP/2, in plaintext from clients with prior knowledge.
+// enableHTTP2 makes s accept HTTP/2 as well as HTTP/1. That includes unencrypted HTTP/2 from
+// clients that start with it directly ("prior knowledge").
 func enableHTTP2(s *http.Server) {
 	s.Protocols = new(http.Protocols)
 	s.Protocols.SetHTTP1(true)
@@ -82,8 +86,9 @@ func offerHTTP2(base *tls.Config) *tls.Config {
 	}}
 }
 
-// admitMultiplexed counts an HTTP/2 request until release is called, and reports whether it is within
-// its address's limit. If too many rejections are unread, it resets the stream and does not return.
+// admitMultiplexed counts an HTTP/2 request until release is called, and reports whether it is
+// within the limit for its client address. If it is not, and too many earlier rejections are still
+// unread, admitMultiplexed resets the stream by panicking with [http.ErrAbortHandler].
 func (l *Listener) admitMultiplexed(r *http.Request) (limit int, ok bool, release func()) {
 	address := addressOf(r)
 	limit, ok = l.multiplexed.add(address, 1)
@@ -98,14 +103,15 @@ func (l *Listener) admitMultiplexed(r *http.Request) (limit int, ok bool, releas
 	return limit, false, func() { l.rejections.Add(-1) }
 }
 
-// admitBody reports whether there is memory for the buffer of an HTTP/2 request body, and charges it
-// until the handler has read that much or release is called. Small bodies are free.
+// admitBody reserves memory for the part of an HTTP/2 request body that net/http buffers, and
+// reports whether there was enough. The reservation lasts until the handler has read that part or
+// release is called. Small bodies need no reservation.
 func (l *Listener) admitBody(g *Gateway, r *http.Request) (ok bool, release func()) {
 	bytes := unreadBytes(r)
 	if bytes <= smallBodyBytes {
 		return true, func() {}
 	}
-	holder := g.pool().NewHolder("", nil) // the namespace is unknown until the login
+	holder := g.pool().NewHolder("", nil) // the namespace is unknown until the caller is authenticated
 	release = holder.Close
 	if holder.Charge(streamBytes+bufferCopies*bytes, budget.Burst) != nil {
 		holder.Close()
@@ -138,7 +144,8 @@ func unreadBytes(r *http.Request) int {
 	return receiveWindowBytes
 }
 
-// bufferedBody calls drained when its first bytes have been read, or it has ended.
+// bufferedBody wraps a request body, and calls drained once the given number of bytes has been read
+// or the body has ended.
 type bufferedBody struct {
 	io.ReadCloser
 	bytes   int

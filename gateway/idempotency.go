@@ -14,10 +14,11 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// sequenceParam is a parameter rather than a header, so that an earlier release rejects it.
+// sequenceParam is a query parameter rather than a header, so that an earlier release rejects it
+// instead of silently ignoring it.
 var sequenceParam = param{"sequence", "numbers the requests that reuse one " + keyHeader + ", from 1; only the latest can be retried", integerSchema}
 
-// errCompleted rejects a duplicate whose first attempt changed nothing.
+// errCompleted is returned for a retry whose first attempt finished without changing anything.
 var errCompleted = errors.New("an earlier request with this " + keyHeader + " finished without changing anything; use a new key")
 
 // withSequence adds the request's sequence number, if any, to ctx.
@@ -46,8 +47,10 @@ func (r *request) nextKey() string {
 	return fmt.Sprintf("%x\n%d", sha256.Sum256([]byte(key)), r.writes)
 }
 
-// writeContext returns the context for the request's next write, which must not depend on a read.
-// The gateway's session outlives the request, and must not resend the write after it (rule C-4).
+// writeContext returns the context for the request's next write, with its idempotency key. It is
+// only for writes that do not depend on an earlier read; others use [request.once]. The context is
+// revocable, because the gateway's session outlives the request and must not resend the write after
+// the request has ended (rule C-4).
 func (r *request) writeContext() context.Context {
 	ctx := patience.Revocable(r.ctx)
 	if key := r.nextKey(); key != "" {
@@ -56,8 +59,9 @@ func (r *request) writeContext() context.Context {
 	return ctx
 }
 
-// once runs a recipe's read-modify-write operation under the request's hold and idempotency key. If
-// an earlier request with that key applied it, once reports replayed and sets r.zxid to that write.
+// once runs a recipe's read-modify-write operation, guarded by the request's Coxswain-Hold and
+// Idempotency-Key headers. If an earlier request with the same key has already applied it, once
+// reports replayed and sets r.zxid to the zxid of that write.
 func (r *request) once(operation func(commit recipes.CommitFunc) error) (replayed bool, err error) {
 	var wrote bool
 	var result error
@@ -90,7 +94,8 @@ func (r *request) once(operation func(commit recipes.CommitFunc) error) (replaye
 // fingerprint returns a hash of everything that determines the request's effect.
 func (r *request) fingerprint() []byte {
 	query := r.query
-	// Released servers include the wait, and may have recorded the first attempt of other requests.
+	// Leave out the wait parameter where a retry may change it. Other requests must keep it,
+	// because their first attempt may have been recorded by an older server, which hashes it.
 	if r.query.Has(ticketParam.name) || r.route.waitMayVary {
 		query = maps.Clone(query)
 		query.Del(waitParam.name)
@@ -111,11 +116,13 @@ func (r *request) conclusive(err error) bool {
 	return p.Status < http.StatusInternalServerError && !p.transient() && p.Outcome == ""
 }
 
-// seal uses up key for an operation that finished with result and changed nothing. Otherwise a
-// delayed duplicate could still apply, and for example acquire a lock after a 409. If a duplicate
-// was applied first, seal returns its zxid.
+// seal records key as used after an operation finished with result and wrote nothing. Otherwise a
+// delayed duplicate of the request could still be applied, and for example acquire a lock after the
+// client was told 409. If a duplicate was applied first, seal returns its zxid.
 func (r *request) seal(key string, fingerprint []byte, result error) (earlier client.Zxid, err error) {
-	// This condition needs no permission at the top of the tree, but would inside a namespace.
+	// Record the key with a transaction that does nothing. It runs on the client without a
+	// namespace, because its condition needs no permission at the top of the tree but would inside
+	// a namespace.
 	noop := client.If(client.AbsentOp(fmt.Sprintf("/%x", fingerprint)))
 	switch _, err := r.shared.client.Txn(client.WithIdempotencyKey(r.ctx, key), noop); {
 	case errors.Is(err, client.ErrKeyReused):

@@ -18,7 +18,7 @@ type registrationJSON struct {
 	Tags     []string          `json:"tags"`
 	Metadata map[string]string `json:"metadata"`
 	Check    *healthcheck.Spec `json:"check"`
-	Report   *reportJSON       `json:"report"` // the initial health, without a check
+	Report   *reportJSON       `json:"report"` // initial health; cannot be combined with Check
 }
 
 // reportJSON is the body of a health report.
@@ -47,7 +47,8 @@ type registeredJSON struct {
 
 func registry(c *client.Client) *recipes.Registry { return recipes.NewRegistry(c, layout.ServicesRoot) }
 
-// instance returns the record of the instance in the URL, and the key of its health check.
+// instance returns the record of the instance named in the URL, and the key that identifies its
+// health check in [checks].
 func (r *request) instance() (recipes.InstanceRecord, sessionPath, error) {
 	session := r.caller.session.Session()
 	switch persistent, err := r.flag(persistentParam.name); {
@@ -73,7 +74,7 @@ func (r *request) replyRegistered(status int, health recipes.Health) error {
 	return r.reply(status, registered)
 }
 
-// instanceSpec parses a registration. plan is nil without a health check.
+// instanceSpec parses the body of a registration request. plan is nil if it has no health check.
 func (r *request) instanceSpec() (spec recipes.InstanceSpec, plan *healthcheck.Plan, err error) {
 	var body registrationJSON
 	if err := r.readJSON(&body); err != nil {
@@ -132,7 +133,9 @@ func putInstance(r *request) error {
 	})
 	switch {
 	case err != nil:
-		if outcome(err) != "" && r.shared.lasting { // an instance that is registered late still needs its check
+		// If the outcome is unknown, the instance may have been registered anyway, and then needs
+		// its check.
+		if outcome(err) != "" && r.shared.lasting {
 			r.gateway.clients.attend(r.shared, func() { checks.load(checks.closing, r.shared, r.caller, key.path) })
 		}
 		return err

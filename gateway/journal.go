@@ -12,9 +12,9 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// A journal keeps entries for a slow follower until both their count and their size exceed these
-// limits. The Roomy limit applies while the namespace has plenty of memory for output, and the
-// Tight limits while that memory is exhausted.
+// A journal drops entries that a slow follower has not read only when both their count and their
+// size exceed these limits. journalBytesRoomy applies while the namespace has plenty of memory for
+// output, and the Tight limits while that memory is exhausted.
 const (
 	journalBytesRoomy                      = 64 << 20
 	journalEntries, journalBytes           = 16, 4 << 20
@@ -23,8 +23,9 @@ const (
 	eventBytes = 128 // a [wire.Event] with a typical path
 )
 
-// journal is a source whose followers want every change. It holds the encoded transactions that
-// some follower has yet to take. A follower that falls too far behind skips the oldest.
+// A journal is a feed source for followers that need every change. It holds the encoded
+// transactions that some follower has not read yet. A follower that falls too far behind misses the
+// oldest ones.
 type journal struct {
 	holder  *budget.Holder
 	stop    context.CancelFunc
@@ -33,7 +34,7 @@ type journal struct {
 	mu        sync.Mutex
 	entries   []*entry
 	first     uint64      // position of entries[0]
-	floor     client.Zxid // entries contains all later transactions that have arrived
+	floor     client.Zxid // entries holds every transaction received after this zxid
 	events    int         // total events in entries
 	bytes     int         // total data size of entries
 	followers int
@@ -41,7 +42,8 @@ type journal struct {
 	err       error
 }
 
-// entry is one transaction. Without data, it only states that nothing has changed through zxid.
+// An entry is one transaction in a journal. An entry without data only tells followers that there
+// were no further changes up to and including zxid.
 type entry struct {
 	zxid   client.Zxid
 	data   []byte       // one line of JSON per event
@@ -53,11 +55,12 @@ type entry struct {
 // cursor is a follower's position in a journal.
 type cursor struct {
 	next uint64
-	zxid client.Zxid // the follower has everything through this transaction
+	zxid client.Zxid // the follower has received every transaction up to and including this one
 }
 
-// openJournal returns a journal of the transactions after c.zxid, with c attached. It calls next
-// for each entry until that fails, and then done. next may return nil.
+// openJournal starts a journal of the transactions after c.zxid, with c as its first follower. A
+// goroutine calls next for each entry until next fails, and then calls done. next may return a nil
+// entry if there is nothing to add.
 func openJournal(c *cursor, holder *budget.Holder, next func(context.Context) (*entry, error), done func()) *journal {
 	ctx, stop := context.WithCancel(context.Background())
 	j := &journal{holder: holder, stop: stop, floor: c.zxid, grown: make(chan struct{})}
@@ -116,15 +119,16 @@ func (j *journal) trim() {
 	j.holder.Set(budget.Output, j.events*eventBytes)
 }
 
-// covers reports whether j can serve a follower that has everything through zxid.
+// covers reports whether j is still running and holds every transaction received after zxid.
 func (j *journal) covers(zxid client.Zxid) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.err == nil && j.floor <= zxid
 }
 
-// attach adds a follower and reports whether j covers its position. If mayAdvance is set, a
-// follower that is too far behind starts at j's oldest position instead.
+// attach adds a follower at c and reports whether it succeeded. It fails if j has ended or no
+// longer holds the transactions after c.zxid. In the latter case, if mayAdvance is set, the
+// follower starts at j's oldest position instead.
 func (j *journal) attach(c *cursor, mayAdvance bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -149,9 +153,10 @@ func (j *journal) detach(c *cursor) {
 	j.trim()
 }
 
-// take returns the follower's next entry. If missed is set, the entry is empty and stands for
-// transactions that were dropped. Without an entry, it returns the journal's error or a channel to
-// wait for. The caller advances c.zxid.
+// take returns the follower's next entry. If missed is set, transactions were dropped before the
+// follower read them, and the entry holds only the zxid of the last one. If there is no entry yet,
+// take returns a channel to wait on, and the journal's error if it has ended. The caller must
+// advance c.zxid.
 func (j *journal) take(c *cursor) (_ *entry, missed bool, grown <-chan struct{}, _ error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -175,8 +180,8 @@ func (j *journal) take(c *cursor) (_ *entry, missed bool, grown <-chan struct{},
 // A journalReader is a stream's cursor in a journal, with the callbacks specific to its resource.
 type journalReader struct {
 	cursor
-	// visible returns which events of e the follower may see, or nil for all. If known is false,
-	// e counts as missed.
+	// visible returns which events of e the follower may see, or nil if it may see all. known is
+	// false if that cannot be determined, in which case e is reported to the client as missed.
 	visible func(*seat, *entry) (visible []bool, known bool, err error)
 	// missed tells the client that the transactions in (zxid, to] were lost, and advances zxid to
 	// at least to.
@@ -185,7 +190,8 @@ type journalReader struct {
 	idle func(*stream)
 }
 
-// streamJournal sends the entries of j, to which from is attached, and detaches it.
+// streamJournal sends j's entries to the client until the stream ends. from must be attached to j,
+// and is detached on return.
 func (r *request) streamJournal(j *journal, seat *seat, from *journalReader) error {
 	defer j.detach(&from.cursor)
 	s := r.stream()
@@ -215,8 +221,8 @@ func (r *request) streamJournal(j *journal, seat *seat, from *journalReader) err
 	return nil
 }
 
-// send adds the visible events of e to s. Only the last has an ID, so a client that resumes after
-// part of a transaction gets all of it again.
+// send adds the events of e that the follower may see to s. Only the last event gets an ID, so a
+// client that reconnects after receiving part of a transaction gets all of it again.
 func (from *journalReader) send(s *stream, seat *seat, e *entry, missed bool) error {
 	if seat.filtered && (missed || len(e.events) > 0 && e.events[0].Type == wire.EventGap) {
 		// Changes hidden from the follower may have caused the gap. Fall back on the follower's own

@@ -17,8 +17,8 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// elementsMax limits the arrays and maps in a request. An element of three bytes can decode to
-// hundreds, so the limit is checked before decoding.
+// elementsMax limits the number of elements in each JSON array or object of a request. It is
+// checked before decoding, because an element of three bytes can take hundreds once decoded.
 const elementsMax = 1 << 16
 
 // readJSON decodes the body into v. Unknown and repeated fields are errors.
@@ -41,7 +41,9 @@ func decodeJSON(body []byte, v any) error {
 		return badRequest("the body contains an unpaired UTF-16 surrogate; use base64 for binary values")
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
-	var first json.RawMessage // decoding it also limits the nesting depth for checkValue
+	// Decode into a RawMessage first. That enforces a nesting limit, which bounds the recursion in
+	// checkValue.
+	var first json.RawMessage
 	if err := d.Decode(&first); err != nil {
 		return invalidJSON(err)
 	}
@@ -85,7 +87,7 @@ func kindOf(t reflect.Type) string {
 }
 
 // checkValue consumes the value of a field and rejects what encoding/json would accept silently:
-// repeated names, empty guards and oversized collections.
+// repeated names, null or empty preconditions, and oversized collections.
 func checkValue(d *json.Decoder, field jsonField) error {
 	token, err := d.Token()
 	switch {

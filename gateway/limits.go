@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// smallBodyBytes is the size up to which a body is bounded only by the connection limit, so
-	// that uploads cannot starve renewals and lock requests.
+	// smallBodyBytes is the size up to which a body needs no memory reservation, so that large
+	// uploads cannot starve session renewals and lock requests. Only the connection limit bounds
+	// the total size of such bodies.
 	smallBodyBytes = 4 << 10
 
 	// bodyWaitMax is how long a request waits for the memory to read its body.
@@ -47,7 +48,8 @@ type limits struct {
 	multiplexed streamCount // HTTP/2 streams
 }
 
-// streamCount shares a limit on streams, or on their buffers, among their owners: namespaces or client addresses.
+// streamCount divides a limit among several owners, which are namespaces or client addresses. It
+// counts either streams or the bytes that they buffer.
 type streamCount struct {
 	max int
 
@@ -64,7 +66,8 @@ func newLimits(s Server, streams int) *limits {
 	}
 }
 
-// reject counts and reports a request that exceeds a limit, and returns its response.
+// reject counts a request that exceeds a limit, reports it to the server, and returns its error
+// response.
 func (l *limits) reject(which limit, format string, args ...any) *problem {
 	l.rejected[which].Add(1)
 	reason := fmt.Sprintf(format, args...)
@@ -79,7 +82,8 @@ func (l *limits) rejectBodies(what string) *problem {
 	return l.reject(limitBodies, "HTTP %s have used up their share of --memory-limit", what)
 }
 
-// rejectIfFull is reject if err is a [*budget.Full], and otherwise returns err.
+// rejectIfFull converts err to a stream limit rejection if it is a [*budget.Full]. Otherwise it
+// returns err unchanged.
 func (l *limits) rejectIfFull(err error) error {
 	if full, ok := errors.AsType[*budget.Full](err); ok {
 		return l.reject(limitStreams, "%s", full.Reason())
@@ -105,7 +109,8 @@ func (r *request) admitStream() (release func(), err error) {
 	return func() { count.remove(namespace, 1) }, nil
 }
 
-// streamsScarce reports whether streams whose clients have stopped reading should give up their slots.
+// streamsScarce reports whether over three quarters of the HTTP/1 or HTTP/2 stream limit is in use.
+// If so, streams whose clients have stopped reading are closed.
 func (l *limits) streamsScarce() bool { return max(l.dedicated.load(), l.multiplexed.load()) > 0.75 }
 
 // add reserves n units for owner and reports whether they fit within the returned limit. A

@@ -28,15 +28,16 @@ const (
 	headerTimeout = 5 * time.Second
 	keepAlive     = 2 * time.Minute
 
-	// headerBytesMax fits the longest path with every byte escaped. Unusually long heads count
-	// against longHeadsBytesMax, because they are outside the memory budget.
+	// headerBytesMax is large enough for the longest node path with every byte percent-encoded. A
+	// request head (URL and headers) is not charged to the memory budget, so heads larger than
+	// usualHeadBytes share a separate limit, longHeadsBytesMax.
 	headerBytesMax    = 3*znode.MaxLongPathBytes + usualHeadBytes
 	usualHeadBytes    = 16 << 10
 	longHeadsBytesMax = 32 << 20
 )
 
 // FilesPerConnection is the number of file descriptors budgeted per HTTP connection: one for its
-// socket and one for its client of the server.
+// socket, and one for the client through which the gateway sends its requests to the server.
 const FilesPerConnection = 2
 
 // Listener serves a gateway on a port.
@@ -86,7 +87,7 @@ func openPort(addr string) (net.Listener, error) {
 	return budget.LimitSockets(socket), nil
 }
 
-// serve is [Listen] for a port that is already open.
+// serve is like [Listen], but uses a socket that is already open.
 func serve(socket net.Listener, connections int, config *tls.Config) *Listener {
 	l := &Listener{addr: socket.Addr(), ended: make(chan struct{})}
 	l.conns.limit, l.conns.open = connections, map[net.Conn]*list.Element{}
@@ -116,7 +117,8 @@ func serve(socket net.Listener, connections int, config *tls.Config) *Listener {
 // Addr returns the address of the port.
 func (l *Listener) Addr() string { return l.addr.String() }
 
-// Started starts serving requests from s. See [New] for prober.
+// Started tells the listener that s has started, so that it serves requests instead of responding
+// with status 503. See [New] for prober.
 func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
 	g := newGateway(s, prober, max(1, l.conns.limit-l.conns.limit/8))
 	if s, ok := s.(inprocess.OrphanLister); ok {
@@ -137,8 +139,11 @@ func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 		var release func()
 		limit, admitted, release = l.admitMultiplexed(r)
 		defer release()
-		defer flush(w)       // net/http would otherwise wait for the client after the release
-		defer r.Body.Close() // otherwise it keeps buffering the body during the flush
+		// Flush before release runs. Otherwise net/http could still be waiting for a slow client
+		// after the request has stopped counting towards the limit.
+		defer flush(w)
+		// Close the body before the flush, or net/http would keep buffering it meanwhile.
+		defer r.Body.Close()
 	}
 	tooLong := false
 	if bytes := headBytes(r); bytes > usualHeadBytes {
@@ -151,7 +156,7 @@ func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 		p = problemOf(wire.CodeNoQuorum, "the server is starting: see its log")
 	case r.Context().Value(excessKey{}) != nil:
 		p = g.limits.reject(limitConnections, "HTTP connection limit (%d) reached", l.conns.limit)
-		w.Header().Set("Connection", "close") // even for HTTP/2
+		w.Header().Set("Connection", "close") // close the connection even if it is HTTP/2 and shared
 	case !admitted:
 		p = g.limits.reject(limitConnections, "HTTP/2 request limit (%d) reached", limit)
 	case tooLong:
@@ -184,7 +189,8 @@ func headBytes(r *http.Request) int64 {
 	return int64(bytes)
 }
 
-// countingWriter counts a response by status before the client can receive it.
+// countingWriter counts each response by status class for the metrics. It does so before the client
+// can receive the response.
 type countingWriter struct {
 	http.ResponseWriter
 	listener *Listener

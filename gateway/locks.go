@@ -37,17 +37,18 @@ var lockRoutes = []route{
 type holdJSON struct {
 	Lock  string `json:"lock"`
 	Hold  string `json:"hold"`  // value for the Coxswain-Hold header
-	Fence uint64 `json:"fence"` // greater than the fence of every earlier hold of the lock
+	Fence uint64 `json:"fence"` // fencing token; greater than that of every earlier holder
 
 	Ticket string `json:"ticket,omitempty"` // set if the request used a ticket
 }
 
-// lock returns the path of the node that the URL names.
+// lock returns the node path of the lock named in the URL.
 func (r *request) lock() (string, error) { return r.named("lock", layout.LocksRoot) }
 
 func getLock(r *request) error { return r.explainLine(r.lock()) }
 
-// explainLine responds with the holders and waiters at path, unless err is set.
+// explainLine responds with the holders and waiters of the lock or semaphore at path. If err is not
+// nil, it fails instead, so that callers can pass both results of a path lookup directly.
 func (r *request) explainLine(path string, err error) error {
 	if err := cmp.Or(r.queryLevel(), err); err != nil {
 		return err

@@ -34,7 +34,8 @@ func (r *request) lostHolds(texts []string) ([]string, error) {
 		return nil, err
 	}
 	defer w.end()
-	// After the first round only the watch that fired is set again.
+	// Watches are kept between iterations, so each later iteration rechecks only the hold whose
+	// watch fired.
 	watches := make([]*client.Watch, len(holds))
 	defer func() {
 		for _, watch := range watches {
@@ -54,7 +55,8 @@ func (r *request) lostHolds(texts []string) ([]string, error) {
 				options = append(options, client.WithWatch(&watches[i]))
 			}
 			stat, _, err := w.client.Exists(r.ctx, h.path, options...)
-			if err != nil && !errors.Is(err, client.ErrNoAuth) { // an unreadable hold cannot be relied on
+			// A hold that the caller may no longer read cannot be verified, so it counts as lost.
+			if err != nil && !errors.Is(err, client.ErrNoAuth) {
 				return nil, w.interrupted(err, err)
 			}
 			if stat.Czxid != h.fence {
@@ -67,7 +69,8 @@ func (r *request) lostHolds(texts []string) ([]string, error) {
 	}
 }
 
-// awaitAny sets the first of watches that fires or fails to nil. It returns false if ctx is done.
+// awaitAny waits until one of watches fires or fails, and sets that element to nil. It returns
+// false if ctx is done first.
 func awaitAny(ctx context.Context, watches []*client.Watch) bool {
 	cases := make([]reflect.SelectCase, 0, len(watches)+1)
 	for _, w := range watches {

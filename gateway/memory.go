@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// What the gateway charges to the server's memory budget, in bytes.
+// Estimated sizes, in bytes, that the gateway charges to the server's memory budget.
 const (
 	streamBytes = 48 << 10 // a stream or lock wait: three goroutines and net/http's buffers
 	watchBytes  = 4 << 10  // a watch of the Go client
@@ -31,8 +31,8 @@ const (
 	largeResponseBytes = 64 << 10
 )
 
-// memory returns the request's account with the server's memory budget. If it is evicted, writing
-// the response fails.
+// memory returns the holder through which the request charges memory to the server's budget,
+// creating it on first use. If the budget evicts the holder, writing the response fails.
 func (r *request) memory() *budget.Holder {
 	if r.holder == nil {
 		w := &meteredWriter{ResponseWriter: r.w}
@@ -45,13 +45,15 @@ func (r *request) memory() *budget.Holder {
 	return r.holder
 }
 
-// keep charges memory that lasts until the request ends, in place of any earlier charge.
+// keep charges bytes to the memory budget until the request ends, replacing the amount of any
+// earlier call.
 func (r *request) keep(bytes int) error {
 	return r.gateway.limits.rejectIfFull(r.memory().Charge(bytes, r.priority()))
 }
 
-// priority returns the budget priority of the memory that r keeps. It is capped at [budget.Resume],
-// so that a waiting renewal cannot use the memory reserved for repairs.
+// priority returns the budget priority for memory that r holds until it ends. It is capped at
+// [budget.Resume], so that a session renewal that waits for a long time cannot occupy the memory
+// reserved for [budget.Repair] requests.
 func (r *request) priority() budget.Priority { return min(r.caller.priority, budget.Resume) }
 
 // priorityOf returns the budget priority of a request and of any connection opened for it.
@@ -74,7 +76,8 @@ func (r *request) expect(bytes int) error {
 	return r.awaitOutput(bytes * responseCopies)
 }
 
-// awaitOutput reserves memory until endExpecting is called.
+// awaitOutput waits until it can reserve bytes of memory for the response, or fails after
+// responseWaitMax. The reservation lasts until endExpecting is called.
 func (r *request) awaitOutput(bytes int) error {
 	defer r.excludeFromDeadline(time.Now())
 	ctx, cancel := context.WithTimeout(r.lifetime, responseWaitMax)
@@ -86,7 +89,7 @@ func (r *request) awaitOutput(bytes int) error {
 	return nil
 }
 
-// endExpecting returns the reservation of expect, if any.
+// endExpecting releases the memory reserved by [request.expect], if any.
 func (r *request) endExpecting() {
 	if r.expecting {
 		r.expecting = false
@@ -94,15 +97,18 @@ func (r *request) endExpecting() {
 	}
 }
 
-// expectValue is expect for the value of a node.
+// expectValue reserves memory for a response that contains the value of the node at path. See
+// [request.expect].
 func (r *request) expectValue(path string) error {
 	return r.expect(r.shared.peer().ValueBytes(r.absolute(path)))
 }
 
-// expectSubtree is expect for a node and its descendants, with their values.
+// expectSubtree reserves memory for a response that contains the node at path and its descendants,
+// with their values. See [request.expect].
 func (r *request) expectSubtree(path string) error { return r.expect(r.subtreeBytes(path)) }
 
-// expectPage is expect for one page of the descendants of a node.
+// expectPage reserves memory for a response that lists one page of the descendants of path. See
+// [request.expect].
 func (r *request) expectPage(path string, limit int, withData bool) error {
 	nodes, bytes := r.shared.peer().SubtreeBytes(r.absolute(path))
 	if limit > 0 {
@@ -120,15 +126,17 @@ func (r *request) subtreeBytes(path string) int {
 	return nodes*entryBytes + bytes
 }
 
-// meteredWriter lets the budget see whether a client reads its response.
+// meteredWriter tells the memory budget while a write is in progress, so that the budget can evict
+// a request whose client has stopped reading.
 type meteredWriter struct {
 	http.ResponseWriter
 	holder  *budget.Holder
 	writing atomic.Bool
 }
 
-// interrupt fails the write in progress. Over HTTP/2, a deadline only queues a reset, which cannot be
-// sent if the client has stopped reading the whole connection.
+// interrupt makes the write in progress fail. Over HTTP/2, a write deadline only queues a stream
+// reset, which cannot be sent if the client has stopped reading the whole connection. So if the
+// write is still blocked after [budget.StallMax], interrupt closes the socket.
 func (w *meteredWriter) interrupt(r *http.Request) {
 	_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(time.Now()) // unsupported without a connection
 	if c, ok := r.Context().Value(connectionKey{}).(connection); ok && isMultiplexed(r) {
@@ -161,7 +169,8 @@ func (w *meteredWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 func (w *meteredWriter) block(write func() error) error {
 	w.writing.Store(true)
 	defer w.writing.Store(false)
-	if w.holder.Evicted() { // a later write may have extended the eviction's deadline
+	// Eviction expires the write deadline, but a later write may have extended it again.
+	if w.holder.Evicted() {
 		return http.ErrAbortHandler
 	}
 	w.holder.Block(budget.Output)

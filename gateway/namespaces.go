@@ -11,7 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodejson"
 )
 
-// namespaceParam belongs to every route, so that clients can always send it. Public routes ignore it.
+// namespaceParam is accepted by every route, so that clients can always send it. Public routes
+// ignore it.
 var namespaceParam = param{"namespace", "resolve all paths and names in this namespace", stringSchema}
 
 var namespaceRoutes = []route{{
@@ -20,7 +21,8 @@ var namespaceRoutes = []route{{
 	returns: []response{{http.StatusOK, mediaJSON, namespacesJSON{}}},
 }}
 
-// enterNamespace roots the request's client in the namespace that the query names, if any.
+// enterNamespace makes the request's client resolve paths in the namespace given by the query, if
+// there is one.
 func (r *request) enterNamespace() error {
 	if r.route.public || !r.query.Has(namespaceParam.name) {
 		return nil
@@ -42,8 +44,9 @@ func (r *request) mayOmitNamespace() bool {
 	return r.client != nil && r.scope == "" && (r.caller.user != "" || r.caller.certificate != nil)
 }
 
-// hintNamespace adds advice to the error of a confined user who has selected no namespace. The
-// server reports absent nodes to such a user only in response to writes.
+// hintNamespace adds a suggestion to use ?namespace= to err, if the user is confined to namespaces
+// and has selected none. It applies to 403 errors, and to 404 errors of writes, the only requests
+// for which the server tells such a user that a node is absent.
 func (r *request) hintNamespace(err error) error {
 	if err == nil || !r.mayOmitNamespace() {
 		return err
@@ -60,18 +63,19 @@ func (r *request) hintNamespace(err error) error {
 	return p
 }
 
-// rooted returns the view of s for the request's namespace.
+// rooted returns s's client, chrooted to the request's namespace.
 func (r *request) rooted(s *shared) *client.Client {
 	view, _ := s.client.Chroot(cmp.Or(r.scope.Root(), "/")) // enterNamespace has validated the path
 	return view
 }
 
-// inSession returns the gateway-wide key for a path that the request's session uses.
+// inSession returns the key that identifies path, as used by the request's session, across all
+// namespaces.
 func (r *request) inSession(path string) sessionPath {
 	return sessionPath{r.caller.session.Session(), r.scope.Root() + path}
 }
 
-// absolute returns the path of a node in the request's namespace as the server knows it.
+// absolute converts a path in the request's namespace to its full path in the cluster's tree.
 func (r *request) absolute(path string) string { return absolute(r.scope, path) }
 
 func absolute(scope namespace.Scope, path string) string {

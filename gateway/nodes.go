@@ -58,7 +58,7 @@ func getNode(r *request) error {
 	}
 	node, err := r.client.Get(r.ctx, r.node(), options...)
 	if errors.Is(err, client.ErrNoNode) && r.zxid != 0 {
-		// The client can start a watch at this zxid.
+		// Report the zxid at which the node was absent, so that the client can watch from there.
 		r.w.Header().Set("Coxswain-Zxid", r.zxid.String())
 	}
 	if err != nil {
@@ -69,7 +69,8 @@ func getNode(r *request) error {
 	}
 	r.describeStat(node.Stat)
 	asJSON := as != "" || r.prefers(mediaJSON, mediaText)
-	// The ETag covers the value only, but JSON includes the stat, which children and ACLs change.
+	// The ETag covers only the value. A JSON response also includes the stat, which can change
+	// without the value, so respond with 304 only if the stat cannot have changed either.
 	statChanged := node.Stat.Pzxid > node.Stat.Mzxid || node.Stat.Aversion > 0 || node.Stat.Kind == client.KindTTL
 	if r.cached(node.Stat.Mzxid) && (!asJSON || !statChanged) {
 		return r.replyEmpty(http.StatusNotModified)
@@ -125,7 +126,8 @@ func putNode(r *request) error {
 	}
 	path, data := r.node(), r.body.data
 	r.creates = path
-	// A single transaction with both branches would contain the value twice and exceed the size limit.
+	// Try a set and then a create. A single transaction with both branches would contain the value
+	// twice, and could exceed the size limit.
 	for {
 		result, err := r.writeGuarded(func(guards ...client.WriteOption) client.Op { return client.SetOp(path, data, guards...) })
 		create := errors.Is(err, client.ErrNoNode) && !r.conditional()

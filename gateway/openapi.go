@@ -97,8 +97,9 @@ func (r *route) describeParameters() []object {
 		add("header", param{name, guardDescriptions[name], stringSchema}, false)
 	}
 	if slices.ContainsFunc(r.returns, func(success response) bool { return success.media == mediaBinary }) {
-		// Generators that derive Accept from the responses ignore this parameter, as OpenAPI requires.
-		// Others send no Accept without it, and then parse the raw value as JSON.
+		// Declare Accept for the code generators that would otherwise send no such header, and then
+		// parse the raw value as JSON. Generators that derive Accept from the responses ignore this
+		// parameter, as OpenAPI requires.
 		schema := object{"type": "string", "default": mediaJSON}
 		add("header", param{"Accept", "without this header or the as parameter, the response is the raw value", schema}, false)
 	}

@@ -17,19 +17,20 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
-// An orphan is an instance whose session has lost its server. Only the session's client can
-// reattach it. Until it does, or the session expires, a gateway runs the session's checks and
-// writes the results with its own permissions.
+// An orphan is a service instance whose session has lost its server. Only the session's client can
+// reattach the session. Until it does, or the session expires, a gateway runs the session's health
+// checks and writes the results with its own permissions.
 const (
-	// adoptEvery is how often a gateway looks for orphans. It is the shortest interval of a check.
+	// adoptEvery is how often a gateway looks for orphans. It equals the shortest interval that a
+	// health check can have.
 	adoptEvery = time.Second
 
-	// handoverMax is how long after a check starts that a write from its previous server may still
-	// be applied.
+	// handoverMax is how long after a check starts here that a write from the server that ran it
+	// before may still be applied.
 	handoverMax = 2 * answerMax
 )
 
-// adoptOrphans checks the orphans that the server lists, until the gateway closes.
+// adoptOrphans runs the health checks of the orphans that s lists, until the gateway closes.
 func (g *Gateway) adoptOrphans(s inprocess.OrphanLister) {
 	var adopted map[inprocess.Orphan]context.CancelFunc
 	for sleep.For(g.closing, adoptEvery) == nil {
@@ -54,14 +55,17 @@ func (g *Gateway) adopt(o inprocess.Orphan) (stop context.CancelFunc) {
 	g.clients.work.Go(func() {
 		holder := g.pool().NewHolder("", nil)
 		defer holder.Close()
-		_ = holder.Charge(checkBytes, budget.Always) // already admitted at registration
+		// The charge is unconditional, because the memory limit was checked when the instance
+		// registered.
+		_ = holder.Charge(checkBytes, budget.Always)
 		g.checks.runOrphan(ctx, o)
 	})
 	return stop
 }
 
-// runOrphan checks o until ctx is done. It leaves an instance alone if this server cannot probe it,
-// unless its login is no longer valid, which needs no probe.
+// runOrphan runs o's health check until ctx is done. If this server cannot probe the instance, it
+// leaves the health unchanged. The exception is an instance whose login is no longer valid, which
+// is marked critical without a probe.
 func (c *checks) runOrphan(ctx context.Context, o inprocess.Orphan) {
 	var spec healthcheck.Spec
 	if json.Unmarshal([]byte(o.Check), &spec) != nil {

@@ -62,8 +62,9 @@ type ownSessionJSON struct {
 	Lost       []string `json:"lost,omitzero"` // the lost holds among those named in a renewal
 }
 
-// Renewal modes. An open connection does not prove that its client still runs, but released
-// programs may rely on it to keep their locks, so renewConnection remains the default.
+// Session renewal modes. renewRequests is safer, because an open connection does not prove that its
+// client is still running. renewConnection remains the default, because existing programs may rely
+// on an open connection to keep their locks.
 const (
 	renewConnection = "connection"
 	renewRequests   = "requests"
@@ -124,8 +125,9 @@ func postSession(r *request) error {
 		return badRequest("the request already has a session; omit the header %s", sessionHeader)
 	}
 	if _, err := r.client.WhoAmI(r.ctx); errors.Is(err, client.ErrUnimplemented) {
-		// Below this feature level, a write sent through the previous server could still be applied
-		// after the next server has attached the session.
+		// The cluster's feature level is too low for HTTP sessions: a write sent through a
+		// session's previous server could still be applied after the next server has attached the
+		// session.
 		return problemOf(wire.CodeNoQuorum, "HTTP sessions need a higher feature level; retry if the cluster has just started, or see coxswain members level")
 	} else if err != nil {
 		return err
@@ -215,7 +217,8 @@ func (r *request) renewSession(ctx context.Context) error {
 	return nil
 }
 
-// keepSession renews a renewConnection session until stop is called.
+// keepSession renews the request's session periodically until stop is called. It does nothing
+// unless the session is in renewConnection mode.
 func (r *request) keepSession() (stop func()) {
 	if r.caller.session.IsZero() || r.caller.strict {
 		return func() {}

@@ -14,7 +14,8 @@ import (
 // peer is the server's end of a client's connection.
 type peer = inprocess.Peer
 
-// foreignPeer stands in for a [Server] whose connections do not implement peer.
+// foreignPeer is a fallback peer for [Server] implementations whose connections do not implement
+// that interface.
 type foreignPeer struct{ pool *budget.Pool }
 
 func (foreignPeer) Namespace() string                                 { return "" }
@@ -33,7 +34,8 @@ func (foreignPeer) Delegate() (net.Conn, error)                      { return ni
 // peer returns the server's end of the latest connection of an open client.
 func (s *shared) peer() peer { return *s.end.Load() }
 
-// recordPeer returns a configuration for s that keeps [shared.peer] current.
+// recordPeer returns config with its dialer wrapped, so that each new connection is recorded for
+// [shared.peer].
 func (c *clients) recordPeer(s *shared, config client.Config) client.Config {
 	dial := config.DialContext
 	config.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -40,7 +40,7 @@ const outcomeUnknown = "unknown"
 
 func (p *problem) Error() string { return p.Detail }
 
-// Is reports whether p is a rejection at a limit with the service code target.
+// Is reports whether p is a 429 response whose error code is target.
 func (p *problem) Is(target error) bool {
 	code, ok := target.(client.Code)
 	return ok && p.Status == http.StatusTooManyRequests && code.Name() == p.Code
@@ -142,7 +142,9 @@ func (r *request) classify(err error) *problem {
 		}
 	}
 	if wait, ok := errors.AsType[*client.WaitError](err); ok && outcome(wait) != "" {
-		return unanswered(wait) // its chain may contain the errors of connection attempts
+		// Handle this case first, because the error may wrap errors from connection attempts, which
+		// the checks below would match.
+		return unanswered(wait)
 	}
 	if e, ok := errors.AsType[*client.Error](err); ok && !errors.Is(err, client.ErrClosed) {
 		return r.rejected(e)
@@ -209,7 +211,8 @@ func limitProblem(code client.Code, detail string) *problem {
 	return &problem{Status: http.StatusTooManyRequests, Code: code.Name(), Detail: detail, retryAfter: 1}
 }
 
-// watchOps are the calls that fail with [client.ErrTooMany] only at a watch limit.
+// watchOps lists the client calls for which [client.ErrTooMany] always means that a watch limit was
+// reached.
 var watchOps = []string{"add watch", "get", "exists", "children"}
 
 // rejected returns the response to a request that the service rejected.
@@ -230,8 +233,8 @@ func (r *request) rejected(e *client.Error) *problem {
 		p = limitProblem(e.Code, detail)
 	}
 	p.Path, p.Outcome = e.Path, outcome(e)
-	// Make the client reconnect, because its address for this read-only cluster may now resolve to
-	// the writable one.
+	// If the cluster is read-only, make the client reconnect: the host name that it uses may now
+	// resolve to the writable cluster.
 	p.disconnect = wire.IsReadOnly(e.Detail) && e.Code != wire.CodeThrottled
 	if r.parted && e.Branch != "" {
 		p.Branch, p.Operation = string(e.Branch), &e.Index
@@ -264,5 +267,6 @@ func outcome(err error) string {
 	return ""
 }
 
-// retryAdvice does not suggest reading first, because the write may be applied after the read.
+// retryAdvice is added to errors whose outcome is unknown. It does not suggest checking with a
+// read, because the write may still be applied after that read.
 const retryAdvice = "a retry is safe only if both attempts have the same " + keyHeader + " or version guard"

@@ -24,8 +24,9 @@ type targetGroupJSON struct {
 	Labels  map[string]string `json:"labels"`
 }
 
-// getTargets fails if any selected service is unreadable. Prometheus keeps its targets after an
-// error, but would drop those that are missing from a partial list.
+// getTargets lists service instances as Prometheus targets. It fails if any selected service is
+// unreadable, because Prometheus keeps its targets after an error, but would drop those missing
+// from a partial list.
 func getTargets(r *request) error {
 	if err := r.queryLevel(); err != nil {
 		return err

@@ -20,10 +20,10 @@ import (
 
 const (
 	queuesListedMax = 1000
-	itemsCountedMax = 100_000 // total per queue listing
-	itemsPerState   = 50      // per page of items
-	readyListedMax  = 1000    // total over all pages, because the delivery order has no cursor
-	payloadBytesMax = 4 << 10 // so that a page's payloads fit one MultiRead
+	itemsCountedMax = 100_000 // items counted by state in one listing, across all queues
+	itemsPerState   = 50      // items listed per state on each page
+	readyListedMax  = 1000    // ready items across all pages; each page rereads them in delivery order
+	payloadBytesMax = 4 << 10 // largest payload shown, so that a page's payloads fit in one MultiRead
 )
 
 var queueItemRoutes = []route{
@@ -80,9 +80,10 @@ type queuesJSON struct {
 
 type queueSummaryJSON struct {
 	queueJSON
-	Consumers  int64           `json:"consumers"`
-	Counts     *itemCountsJSON `json:"counts,omitempty"`     // absent beyond itemsCountedMax
-	Unreadable bool            `json:"unreadable,omitempty"` // the numbers are unknown
+	Consumers int64 `json:"consumers"`
+	// Counts is absent if counting this queue would take the listing over itemsCountedMax.
+	Counts     *itemCountsJSON `json:"counts,omitempty"`
+	Unreadable bool            `json:"unreadable,omitempty"` // the caller may not read the queue, so the numbers are unknown
 }
 
 func getQueues(r *request) error {
@@ -125,7 +126,8 @@ func getQueues(r *request) error {
 	return r.reply(http.StatusOK, answer)
 }
 
-// summarizeQueue describes a queue, and counts its items by state if it has at most countable.
+// summarizeQueue describes the queue at path. It also counts the items by state, unless the queue
+// has more than countable items.
 func (r *request) summarizeQueue(path string, countable int64) (s queueSummaryJSON, err error) {
 	s.Queue = path
 	queue := recipes.NewQueue(r.client, path)
@@ -151,7 +153,7 @@ type itemsJSON struct {
 	Counts  itemCountsJSON    `json:"counts"`
 	Items   []listedItemJSON  `json:"items"`
 	Next    map[string]string `json:"next"`              // cursor for each state with more items
-	Partial bool              `json:"partial,omitempty"` // other items are unreadable
+	Partial bool              `json:"partial,omitempty"` // some items are missing because the caller may not read them
 }
 
 type listedItemJSON struct {
@@ -209,7 +211,7 @@ func getItems(r *request) error {
 		}
 		answer.Counts.add(item)
 		if item.State == recipes.ItemReady {
-			if rank[item.Name] == 0 && len(rank) < readyListedMax { // it has just become ready
+			if rank[item.Name] == 0 && len(rank) < readyListedMax { // the item became ready after the ranks were read
 				rank[item.Name] = len(rank) + 1
 			}
 			if rank[item.Name] > rank[after] {
@@ -242,7 +244,8 @@ type itemOrder struct{ byDue bool }
 
 var dueCursor = regexp.MustCompile(`^\d{15}-`)
 
-// orderAfter returns the order of the listing that cursor continues. Release 0.7.0 lists by name.
+// orderAfter returns the sort order of the listing that cursor continues. A cursor from release
+// 0.7.0, which sorts all items by name, keeps that order.
 func orderAfter(cursor string) itemOrder {
 	return itemOrder{byDue: cursor == "" || dueCursor.MatchString(cursor)}
 }

@@ -13,8 +13,9 @@ const mediaMetrics = mediaText + "; version=0.0.4; charset=utf-8"
 
 var queuesFormatParam = param{"format", "prometheus: respond in Prometheus's text format, as for its Accept header", enum("json", "prometheus")}
 
-// wantsMetrics reports whether the response must be in Prometheus's text format. Many HTTP libraries
-// accept plain text, so only the format's version identifies a scraper.
+// wantsMetrics reports whether the response must be in Prometheus's text format. Without ?format=,
+// it looks for the format's version number in the Accept header, because many other HTTP clients
+// accept text/plain too.
 func (r *request) wantsMetrics() (bool, error) {
 	r.w.Header().Add("Vary", "Accept")
 	switch format := r.query.Get(queuesFormatParam.name); {
@@ -27,10 +28,12 @@ func (r *request) wantsMetrics() (bool, error) {
 	}
 }
 
-// labelEscaper applies the format's only escapes. Prometheus rejects Go's others, such as \u00a0.
+// labelEscaper escapes a label value for Prometheus's text format. Go's quoting cannot be used,
+// because Prometheus rejects its other escapes, such as \u00a0.
 var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-// metrics renders the list as gauges. A number that is unknown has no sample, rather than 0.
+// metrics renders the list as Prometheus gauges. Unknown numbers are omitted rather than reported
+// as 0.
 func (list *queuesJSON) metrics(now time.Time) []byte {
 	length := newGauge("coxswain_queue_length", "Items in the queue, including claimed and delayed ones.")
 	items := newGauge("coxswain_queue_items", "Items in the queue, by state.")
@@ -68,7 +71,8 @@ func (list *queuesJSON) metrics(now time.Time) []byte {
 	return slices.Concat(length.text, items.text, oldest.text, consumers.text, incomplete.text)
 }
 
-// A gauge is the text of one metric, whose samples must be consecutive.
+// A gauge collects the text of one metric, because the format requires each metric's samples to be
+// consecutive.
 type gauge struct {
 	name string
 	text []byte

@@ -12,8 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// These are parameters rather than routes, so that clients can tell an earlier release by its
-// "unknown parameter" error.
+// These are query parameters rather than routes of their own, so that a client can recognize an
+// older server by its "unknown parameter" error.
 var (
 	refundParam = param{"refund", "do not count this delivery as an attempt; the item goes behind the waiting ones", booleanSchema}
 	moveParam   = param{"to", "name of the queue to which the item moves, with its data, priority and ACL", stringSchema}
@@ -64,14 +64,17 @@ func (r *request) moveItem() error {
 	if err != nil {
 		return err
 	}
-	if len(results) == 0 { // the cluster remembers that an earlier attempt succeeded, but not the ID
+	if len(results) == 0 {
+		// This is a retry. The cluster records that the first attempt succeeded, but not the moved
+		// item's new ID.
 		return r.replyEmpty(http.StatusNoContent)
 	}
 	return r.reply(http.StatusOK, pathJSON{queueitem.MovedID(results)})
 }
 
-// replaceItem applies the operations that build returns for the item that the request holds. A
-// replayed request has no results.
+// replaceItem reads the item that the request has claimed, and applies the operations that build
+// returns for it. results is empty if an earlier request with the same idempotency key has already
+// applied them.
 func (r *request) replaceItem(build func(queueitem.Item) ([]client.Op, error)) (results []client.Result, err error) {
 	path := nodepath.Parent(r.hold.path)
 	if err := r.expect(r.shared.peer().ValueBytes(r.absolute(path))); err != nil {

@@ -56,7 +56,7 @@ type queueJSON struct {
 // itemJSON is a claimed item.
 type itemJSON struct {
 	Path string `json:"path"`
-	ID   string `json:"id"` // the path under which it was added; a release with a delay changes Path
+	ID   string `json:"id"` // the item's original path, which stays the same when a delayed release changes Path
 	valueJSON
 	Attempt int64  `json:"attempt"` // starts at 1
 	Hold    string `json:"hold"`    // value for the Coxswain-Hold header
@@ -75,7 +75,8 @@ type enqueueJSON struct {
 	Delay    *string `json:"delay"`
 }
 
-// ops returns the operations that add the item. They are at position in the request's transaction.
+// ops returns the operations that add the item. position identifies this enqueue among the
+// operations of the request's transaction.
 func (e *enqueueJSON) ops(r *request, position string) ([]client.Op, error) {
 	data, err := e.bytes()
 	if err != nil {
@@ -112,13 +113,15 @@ func (r *request) putOps(name string, data []byte, priority *int64, delay time.D
 		options = append(options, recipes.Priority(int(*priority)))
 	}
 	key := r.Header.Get(keyHeader)
-	if key != "" && delay > 0 { // a retry must build the same transaction
+	// Derive the item's key from the request, because a retry with the same idempotency key must
+	// build an identical transaction.
+	if key != "" && delay > 0 {
 		key = fmt.Sprintf("%q %q %s %x", key, r.query.Get(sequenceParam.name), position, sha256.Sum256(data))
 	}
 	return recipes.NewQueue(nil, path).PutAfterOps(key, delay, data, options...)
 }
 
-// queue returns the path of the queue that the URL names.
+// queue returns the node path of the queue named in the URL.
 func (r *request) queue() (string, error) { return r.named("queue", layout.QueuesRoot) }
 
 func getQueue(r *request) error {

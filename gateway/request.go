@@ -16,14 +16,14 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
-// request is a request to a route.
+// request holds the state of one attempt to serve an HTTP request.
 type request struct {
 	*http.Request
 	w       http.ResponseWriter
 	gateway *Gateway
 	route   route
-	// began is the start of the first attempt, plus the time spent reading the body or waiting for
-	// memory.
+	// began is the time from which the deadline is measured: the start of the first attempt, moved
+	// later by any time spent reading the body or waiting for memory.
 	began  time.Time
 	query  url.Values
 	body   *body
@@ -43,12 +43,14 @@ type request struct {
 	scope namespace.Scope
 
 	holder    *budget.Holder // nil until [request.memory] is called
-	expecting bool           // see [request.expect]
+	expecting bool           // memory is reserved for the response; see [request.expect]
 	events    *stream        // nil until the response has begun as an event stream
 
-	// parted is set for an explicit transaction, whose errors name the failed operation.
+	// parted is set if the request body is a transaction. Errors then name the branch and index of
+	// the failed operation.
 	parted bool
-	// precondition is the service error that means a conditional header failed, or nil.
+	// precondition is the service error to report as status 412, because it means that an If-Match
+	// or If-None-Match header did not match. It may be nil.
 	precondition error
 }
 
@@ -66,7 +68,8 @@ func (r *request) excludeFromDeadline(start time.Time) {
 	}
 }
 
-// run sends the response, or returns an error without having sent anything.
+// run handles the request. It either sends the response, or returns an error without having sent
+// anything.
 func (r *request) run() error {
 	if err := cmp.Or(r.readQuery(), r.checkGuards()); err != nil {
 		return err
@@ -185,7 +188,7 @@ func value[T any](r *request, name string, parse func(string) (T, error)) (v T, 
 // node returns the path of the node that the URL names.
 func (r *request) node() string { return "/" + r.PathValue("path") }
 
-// named returns the path of the recipe that the URL names. See [namedPath].
+// named returns the node path of the lock, queue or other recipe named in the URL. See [namedPath].
 func (r *request) named(what, root string) (string, error) {
 	return namedPath(what, root, r.PathValue("name"))
 }
@@ -223,13 +226,15 @@ func (r *request) freshness() ([]client.ReadOption, error) {
 		options = append(options, client.AtLeast(client.Zxid(least)))
 	}
 	if err == nil && r.shared.lasting && (given || r.query.Get("level") == "session") {
-		// The session may have moved and written elsewhere without this server knowing yet.
+		// Ping first: the session may have moved to another server and written there without this
+		// server knowing yet.
 		err = r.client.Ping(r.ctx)
 	}
 	return options, err
 }
 
-// queryLevel handles staleParam for a handler that reads through a recipe.
+// queryLevel validates the level parameter for a handler that reads through package recipes. For
+// level=stale, it also records in r.upToDate how current this server's data is.
 func (r *request) queryLevel() error {
 	switch level := r.query.Get("level"); level {
 	case "", "linearizable", "session":
@@ -241,7 +246,8 @@ func (r *request) queryLevel() error {
 	}
 }
 
-// prefers reports whether the Accept header ranks the media type one above the default type usual.
+// prefers reports whether the Accept header gives the first media type a higher quality value than
+// the second, which is the default.
 func (r *request) prefers(one, usual string) bool { return r.accepts(one) > r.accepts(usual) }
 
 // accepts returns the quality value of contentType in the Accept header, or 0 if it is not listed.

@@ -11,7 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/budget"
 )
 
-// writeChunk is how much a client must read to show progress.
+// writeChunk is the size of each write. A client must read this much before the write deadline, or
+// the response is aborted.
 const writeChunk = budget.ProgressBytes
 
 // Media types.
@@ -39,13 +40,14 @@ func (r *request) replyEmpty(status int) error {
 	return nil
 }
 
-// send sends a response. Only reads can be rejected for their size, because a write has already
-// been applied.
+// send sends a response with the given body. A large response to a GET can be rejected for lack of
+// memory. Other responses never are, because their write has already been applied.
 func (r *request) send(status int, contentType string, data []byte) error {
 	return r.sendCharged(status, contentType, data, cap(data))
 }
 
-// sendValue sends the value of a node. A slow client shares the tree's copy if that is still current.
+// sendValue sends a node's value as the response. If the value is large and still current, it sends
+// the server's own copy, so that slow clients do not each keep a copy in memory.
 func (r *request) sendValue(path string, value []byte) error {
 	if len(value) > blockedResponseBytes {
 		if current := r.shared.peer().BorrowValue(r.memory(), r.absolute(path), value); current != nil {

@@ -17,7 +17,7 @@ type route struct {
 	guards       []string // supported guard headers; others are rejected
 	accepts      any      // a value of the JSON body's type; nil if the body is raw bytes
 	optional     bool     // the JSON body may be omitted
-	waitMayVary  bool     // a retry with the same idempotency key may change the wait
+	waitMayVary  bool     // a retry with the same idempotency key may have a different ?wait=
 	returns      []response
 	answer       func(*request) error
 }

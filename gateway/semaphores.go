@@ -56,7 +56,7 @@ func postSemaphore(r *request) error {
 	return err
 }
 
-// count parses a positive integer parameter. If it is missing, count returns the default, absent.
+// count parses a positive integer parameter. If the parameter is missing, count returns absent.
 func (r *request) count(name string, absent int) (int, error) {
 	switch n, given, err := r.number(name); {
 	case err != nil || !given:

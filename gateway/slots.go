@@ -23,8 +23,9 @@ type slots struct {
 	active map[sessionPath]*slot
 }
 
-// slot lets concurrent requests of one session share one ticket. Otherwise the session would queue
-// behind itself, or a short wait would withdraw the ticket of a longer wait.
+// A slot lets one session's concurrent requests for a lock share one ticket (a node in the lock's
+// queue). Otherwise the session would queue behind itself, or a request with a short wait would
+// withdraw the ticket while another request is still waiting for it.
 type slot struct {
 	refs    int                 // guarded by slots.mu
 	turn    *semaphore.Weighted // held while a request creates or withdraws the ticket
@@ -51,7 +52,8 @@ func (s *slots) get(key sessionPath) (_ *slot, done func()) {
 	}
 }
 
-// join runs enter exclusively. If it succeeds, the caller must call leave.
+// join calls enter while no other request is creating or withdrawing the ticket. If enter succeeds,
+// the request counts as a waiter and must call leave.
 func (s *slot) join(ctx context.Context, enter func() error) error {
 	if err := s.turn.Acquire(ctx, 1); err != nil {
 		return err
@@ -64,7 +66,8 @@ func (s *slot) join(ctx context.Context, enter func() error) error {
 	return err
 }
 
-// leave reports whether ticket has been granted. If not, the last waiter to leave withdraws it.
+// leave ends a request's wait and reports whether the session holds the lock. If ticket was not
+// granted and no other request is waiting for it, leave withdraws it.
 func (s *slot) leave(ctx context.Context, ticket recipes.Ticket, granted bool) (held bool, err error) {
 	if granted {
 		s.waiters.Add(-1)

@@ -15,14 +15,14 @@ type watched interface {
 	Close()
 }
 
-// snapshots is a source whose followers want only the latest state. Each state is encoded once per
-// filter, by the first follower that asks for it.
+// snapshots is a feed source for followers that need only the latest state. Each state is encoded
+// once per filter, by the first follower that asks for it.
 type snapshots struct {
 	watched
 	holder *budget.Holder
 	load   func() snapshot
-	// current reports whether the state is at least as new as a read that saw the followed node at
-	// the given zxid. It may wait for that.
+	// current reports whether the state is at least as new as a read, made at zxid, that returned
+	// the given stat for the followed node. It may wait for the state to catch up.
 	current func(r *request, node client.Stat, zxid client.Zxid) bool
 
 	mu        sync.Mutex
@@ -49,7 +49,8 @@ type encoding struct {
 
 func (s *snapshots) close() { s.Close() }
 
-// use registers a follower of filter. The filter's encoding is dropped after the last one is done.
+// use registers a follower that uses filter, until done is called. The cached encoding for a filter
+// is dropped when its last follower is done.
 func (s *snapshots) use(filter instanceFilter) (done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,10 +101,11 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// followLatest streams the latest state of the node at path from a shared source. open gets the
-// node's stat from before the call.
+// followLatest streams the latest state of the node at path from a shared feed. If no existing feed
+// can be used, it calls open with a stat of the node that was read beforehand.
 func (r *request) followLatest(path, kind string, filter instanceFilter, open func(*client.Client, client.Stat) (*snapshots, error)) error {
-	var zxid client.Zxid // the probe has brought this server up to date
+	// A local read is enough, because [request.follow] has just made a linearizable read.
+	var zxid client.Zxid
 	node, _, err := r.client.Exists(r.ctx, path, client.AtLevel(client.Session), client.WithZxid(&zxid))
 	if err != nil {
 		return err

@@ -35,7 +35,8 @@ type stream struct {
 	err    error // the first write error
 }
 
-// stream begins the response, if it has not begun. No error can be reported afterwards.
+// stream returns the request's event stream, setting the response headers on the first call. After
+// that, the request can no longer respond with an error status.
 func (r *request) stream() *stream {
 	if r.events == nil {
 		h := r.w.Header()
@@ -77,7 +78,8 @@ func (s *stream) addEncoded(name string, id client.Zxid, line []byte) {
 	s.buffer.WriteByte('\n')
 }
 
-// share charges data, which other streams may be sending too, until done is called.
+// share charges data to the memory budget until done is called. Data that several streams are
+// sending is charged only once, and small data not at all.
 func (s *stream) share(data []byte) (done func()) {
 	if len(data) < streamBufferBytes {
 		return func() {}
@@ -145,7 +147,8 @@ func isEventSource(r *http.Request) bool {
 func askToReconnect(w http.ResponseWriter, r *http.Request, p *problem) {
 	data := fmt.Appendf(nil, ": %sretry: %d\n", encodeJSON(p), reconnectDelay.Milliseconds())
 	if id, err := usertext.Uint(r.Header.Get("Last-Event-ID")); err == nil {
-		data = fmt.Appendf(data, "id: %v\n", client.Zxid(id)) // a block without an id may reset the position
+		// Repeat the ID, because an event without one may reset the client's resume position.
+		data = fmt.Appendf(data, "id: %v\n", client.Zxid(id))
 	}
 	write(w, r, http.StatusOK, mediaEvents, append(data, '\n'))
 }

@@ -14,8 +14,10 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// A ticket names one contender of a session. It keeps its place between requests, on any server. Its
-// text differs from a hold's, so that a waiter cannot use it to guard a write.
+// newTicket is the value of ?ticket= that asks for a new ticket. A ticket identifies one of a
+// session's places in the queue of a lock, election or semaphore, and stays valid between requests,
+// on any server. Its format differs from a Coxswain-Hold value, so that a client that is still
+// waiting cannot use it to guard a write.
 
 const newTicket = "new"
 
@@ -24,7 +26,8 @@ var (
 	leaveParam  = param{"ticket", "the contender to release or withdraw", stringSchema}
 )
 
-// contenderJSON is a contender that has been granted (200) or is still queued (202).
+// contenderJSON is the response for a ticket that has been granted (status 200) or is still queued
+// (status 202).
 type contenderJSON struct {
 	Ticket string `json:"ticket"`
 	Hold   string `json:"hold,omitempty"` // value for the Coxswain-Hold header
@@ -33,10 +36,13 @@ type contenderJSON struct {
 
 var queuedResponse = response{http.StatusAccepted, mediaJSON, contenderJSON{}}
 
-// joinFunc adds a ticket. See [recipes.Lock.Join].
+// A joinFunc adds a new ticket to the queue of a lock, election or semaphore. See
+// [recipes.Lock.Join].
 type joinFunc func(library recipes.Library, commit recipes.CommitFunc) (recipes.Ticket, error)
 
-// contend adds or finds the request's ticket and waits for it. granted returns the body of a 200.
+// contend creates a ticket, or finds the one named in the query, and waits for it to be granted. If
+// it is, contend responds with status 200 and the body that granted returns. If the ticket is still
+// queued, the status is 202.
 func (r *request) contend(path string, purpose recipes.Purpose, join joinFunc, granted func(contenderJSON) any) error {
 	library, _, err := value(r, compatibleParam.name, recipes.ParseLibrary)
 	if err != nil {
@@ -57,7 +63,8 @@ func (r *request) contend(path string, purpose recipes.Purpose, join joinFunc, g
 	} else {
 		ticket, err = r.findTicket(path, purpose)
 	}
-	// A semaphore's ticket is also gone if an earlier attempt has exchanged it.
+	// When a semaphore grants permits, the waiter's ticket is exchanged for a holder's. A missing
+	// ticket may therefore mean that an earlier attempt succeeded, which once detects below.
 	exchanges := purpose == recipes.PurposeSemaphore
 	if err != nil && !(exchanges && errors.Is(err, recipes.ErrLost)) {
 		return r.ticketError(path, err)
@@ -88,7 +95,8 @@ func (r *request) contend(path string, purpose recipes.Purpose, join joinFunc, g
 	case errors.Is(err, recipes.ErrHeld), errors.Is(err, errCompleted):
 		return r.reply(http.StatusAccepted, body)
 	case joins && ticket.Path() != "" && r.conclusive(err) && !errors.Is(err, client.ErrKeyReused):
-		// The client will neither retry nor learn the ticket.
+		// Delete the ticket that was just created. The error is final, so the client will not
+		// retry, and the response does not tell it the ticket.
 		if err := r.deleteTicket(ticket.Via(r.client)); err != nil && !errors.Is(err, recipes.ErrLost) {
 			return err
 		}
@@ -131,7 +139,8 @@ func (r *request) ticketCreatedAt(path string, z client.Zxid) (recipes.Ticket, e
 	return recipes.Ticket{}, err
 }
 
-// deleteTicket needs no idempotency key, because its write names the node's czxid.
+// deleteTicket deletes t's node. It needs no idempotency key, because the delete is conditional on
+// the node's czxid and so is safe to repeat.
 func (r *request) deleteTicket(t recipes.Ticket) error {
 	return t.Release(r.ctx, func(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
 		done, err := r.transact(ctx, nil, ops, nil)
@@ -151,8 +160,9 @@ func (r *request) leave(path string, purpose recipes.Purpose) error {
 	return err
 }
 
-// A wait is the part of a request that blocks for up to ?wait=. It reads through the caller's pooled
-// client, so that it neither renews the session nor pulls it back from another server.
+// A wait is the part of a request that blocks for up to the duration in ?wait=. It reads through
+// the caller's pooled client, so that it neither renews the request's session nor reattaches it
+// here if it has moved to another server.
 type wait struct {
 	ctx      context.Context // done when the time is up, the client disconnects or the gateway closes
 	duration time.Duration   // the value of ?wait=
@@ -162,7 +172,8 @@ type wait struct {
 	undo     []func()
 }
 
-// beginWait prepares a wait, which the caller must end. It extends r.ctx by the waiting time.
+// beginWait sets up a wait for the duration in ?wait=, and extends the deadline of r.ctx by that
+// much. The caller must call [wait.end].
 func (r *request) beginWait() (*wait, error) {
 	duration, _, err := r.duration(waitParam.name)
 	if err != nil {

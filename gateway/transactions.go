@@ -101,7 +101,7 @@ func (g *guardJSON) guards() (guards []client.WriteOption, err error) {
 	return guards, nil
 }
 
-// ops returns the operations for the client. Only a delayed enqueue has more than one.
+// ops converts o to client operations. There is exactly one, except for an enqueue with a delay.
 func (o *operationJSON) ops(r *request, position string) ([]client.Op, error) {
 	fields := 0
 	for _, set := range []bool{o.Create != nil, o.Set != nil, o.Delete != nil, o.Check != nil, o.Absent != nil, o.Get != nil, o.Incr != nil, o.Enqueue != nil} {
@@ -121,7 +121,7 @@ func (o *operationJSON) ops(r *request, position string) ([]client.Op, error) {
 	return []client.Op{op}, err
 }
 
-// nodeOp returns an operation other than enqueue.
+// nodeOp converts o, which must not be an enqueue, to a client operation.
 func (o *operationJSON) nodeOp(r *request) (op client.Op, err error) {
 	var guards []client.WriteOption
 	var data []byte
@@ -161,9 +161,9 @@ func (o *operationJSON) nodeOp(r *request) (op client.Op, err error) {
 // resultJSON is the outcome of one operation.
 type resultJSON struct {
 	nodeJSON
-	Existed *bool  `json:"existed,omitempty"` // create with if_absent, and get
-	Deleted int64  `json:"deleted,omitempty"` // delete with recursive
-	Sum     *int64 `json:"sum,omitempty"`     // incr
+	Existed *bool  `json:"existed,omitempty"` // set for get, and for create with if_absent
+	Deleted int64  `json:"deleted,omitempty"` // number of nodes removed by a recursive delete
+	Sum     *int64 `json:"sum,omitempty"`     // the new value after incr
 }
 
 type transactionResultJSON struct {
@@ -180,7 +180,8 @@ func postTransaction(r *request) error {
 	return r.runTransaction(&t)
 }
 
-// runTransaction applies t, with last after its operations in then, and responds with t's results.
+// runTransaction applies t and responds with its results. The operations in last are appended to
+// the then branch, but their results are not reported.
 func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 	var parts [3][]client.Op
 	var starts [3][]int // the index in parts of each of the request's operations
@@ -207,7 +208,8 @@ func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 	r.parted = true
 	done, err := r.write(parts[0], append(parts[1], last...), parts[2])
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Index > 0 {
-		// Count the request's operations rather than the client's.
+		// Convert the index of the failed client operation to that of the request's operation. They
+		// can differ, because an enqueue may expand to several client operations.
 		branch := 1
 		if e.Branch == client.BranchIf {
 			branch = 0

@@ -18,7 +18,8 @@ type usageJSON struct {
 	Traffic []trafficJSON `json:"traffic"` // oldest first
 }
 
-// quotaJSON reports the hard limits, or else the soft limits.
+// quotaJSON is a quota and its usage. Each limit is the hard limit if one is set, and otherwise the
+// soft limit.
 type quotaJSON struct {
 	Path  string            `json:"path"`
 	Nodes nodejson.Resource `json:"nodes"`

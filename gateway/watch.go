@@ -32,8 +32,9 @@ type eventJSON struct {
 // watchIdleEvery is how often the position of a watch advances while its nodes do not change.
 const watchIdleEvery = 5 * time.Second
 
-// feedBacklogBytes holds the events that arrive while earlier ones are being encoded. It fits the
-// largest deletion, of 100,000 nodes, unless their paths are long.
+// feedBacklogBytes is the size of the buffer for events that arrive while earlier ones are being
+// encoded. It fits the events of the largest recursive delete (100,000 nodes), unless their paths
+// are long.
 const feedBacklogBytes = 32 << 20
 
 func getWatch(r *request) error {
@@ -101,7 +102,8 @@ func visibleChanges(seat *seat, e *entry) (visible []bool, known bool, _ error) 
 	r := seat.r
 	visible, known = r.shared.peer().Visible(e.zxid, e.events)
 	if !known {
-		// The follower's client may be reconnecting, or have lost its login.
+		// The follower's client may be reconnecting or have lost its login. The probe waits for the
+		// reconnection or returns the error.
 		if err := r.probe(r.ctx, []string{r.node()}); err != nil {
 			return nil, false, err
 		}
@@ -110,7 +112,8 @@ func visibleChanges(seat *seat, e *entry) (visible []bool, known bool, _ error) 
 	return visible, known, nil
 }
 
-// transactionsOf returns a function that encodes the next transaction of changes.
+// transactionsOf returns a function that waits for the next transaction from changes and encodes it
+// as a journal entry.
 func transactionsOf(changes *client.TransactionWatch, scope namespace.Scope, data bool) func(context.Context) (*entry, error) {
 	last := changes.Zxid()
 	return func(ctx context.Context) (*entry, error) {
@@ -136,7 +139,7 @@ func transactionsOf(changes *client.TransactionWatch, scope namespace.Scope, dat
 	}
 }
 
-// newEvent converts an event, with the node if data is set.
+// newEvent converts e to its JSON form. If data is set, it includes the node's new value and stat.
 func newEvent(e *client.Event, data bool) eventJSON {
 	event := eventJSON{Type: e.Type.String(), nodeJSON: nodeJSON{Path: e.Path}, Zxid: e.Zxid.String()}
 	if data && (e.Type == client.EventCreated || e.Type == client.EventDataChanged) {

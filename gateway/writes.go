@@ -9,12 +9,13 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// write runs a transaction under the request's hold and idempotency key.
+// write runs a transaction, guarded by the request's Coxswain-Hold and Idempotency-Key headers.
 func (r *request) write(conditions, then, other []client.Op) (client.TxnResult, error) {
 	return r.transact(r.writeContext(), conditions, then, other)
 }
 
-// transact applies then if the conditions hold and other if not. Both require the request's hold.
+// transact runs a transaction that applies then if the conditions are true, and other if not. If
+// the request has a Coxswain-Hold header, either branch fails unless that lock is still held.
 func (r *request) transact(ctx context.Context, conditions, then, other []client.Op) (client.TxnResult, error) {
 	checks := r.hold.checks()
 	done, err := r.client.Txn(ctx, client.If(conditions...).Then(checks...).Then(then...).Else(checks...).Else(other...))

@@ -59,8 +59,8 @@ func (p *Prober) control(_, address string, _ syscall.RawConn) error {
 // "refused", "timed out" or "status 503".
 func (p *Prober) Probe(ctx context.Context, plan *Plan) string { return p.ProbeFor(ctx, "", plan) }
 
-// ProbeFor is like Probe, but waits only for the probes of the same group. Services that do not
-// respond then delay no other group's checks.
+// ProbeFor is like Probe, but applies the limit on concurrent probes to each group separately.
+// Unresponsive services in one group then cannot delay the checks of another.
 func (p *Prober) ProbeFor(ctx context.Context, group string, plan *Plan) string {
 	stored, _ := p.turns.LoadOrStore(group, make(chan struct{}, probesMax))
 	turns := stored.(chan struct{})

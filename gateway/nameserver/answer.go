@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// ttlSeconds is the TTL of all records. It is short, so that resolvers drop a removed instance
-	// within about a second.
+	// ttlSeconds is the TTL of the records that the server returns. It is short, so that resolvers
+	// drop a removed instance within about a second.
 	ttlSeconds = 1
 
 	// queryBytesMax is the largest UDP query, and the size that responses advertise.
@@ -74,7 +74,7 @@ func (c *catalog) respond(request *dns.Msg, udp bool, local net.Addr) *dns.Msg {
 	return q.Msg
 }
 
-// answer adds the records, and returns the response code.
+// answer adds the records that answer q to the response, and returns the response code.
 func (q *query) answer(opcode int, class uint16) int {
 	labels, inside := q.catalog.below(q.name)
 	switch {
@@ -126,7 +126,8 @@ func (q *query) addTop() {
 	}
 }
 
-// addBelow adds the records of a name below the domain, and reports whether it exists.
+// addBelow adds the records for the name that has the given labels below the domain, and reports
+// whether that name exists.
 func (q *query) addBelow(labels []string) bool {
 	if len(labels) == 1 && labels[0] == "ns" {
 		if q.qtype == dns.TypeA && q.local.Is4() || q.qtype == dns.TypeAAAA && q.local.Is6() {
@@ -140,17 +141,17 @@ func (q *query) addBelow(labels []string) bool {
 	}
 	last := len(labels) - 1
 	if last < 0 {
-		return true // a namespace is an empty non-terminal
+		return true // a namespace has no records, but the names below it do
 	}
 	if labels[last] != "service" {
 		return false
 	}
 	switch last {
 	case 0:
-		return true // an empty non-terminal, which resolvers may query before the names below it
+		return true // "service" has no records, but resolvers may query it before the names below it
 	case 1:
 		if strings.HasPrefix(labels[0], "_") {
-			return true // also an empty non-terminal
+			return true // a name such as _tcp.service also exists without records
 		}
 		if s := services.find(labels[0]); s != nil {
 			q.addGroup(&s.group)
@@ -230,8 +231,9 @@ func (q *query) addAlias(target string) {
 	}
 }
 
-// some returns a shuffled sample of all for a response of size bytes. If all is too long, the
-// sample is a run from a random offset, with at least one more value than fits in the response.
+// some returns the values of all in random order, for a response of size bytes. If there are too
+// many, it takes consecutive values from a random offset, at least one more than can fit, so that
+// the response is marked as truncated.
 func some[T any](all []T, size int) []T {
 	if len(all) == 0 {
 		return nil

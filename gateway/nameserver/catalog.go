@@ -166,7 +166,7 @@ func newService(all []recipes.ServiceInstance, domain string) *service {
 		}
 	}
 	ids := maps.Clone(s.below) // an instance ID, as an SRV target, takes precedence over a tag
-	newest := map[string]int{} // last instance added per tag, plus 1, to skip duplicate tags
+	newest := map[string]int{} // maps a tag to 1 + the index of the last instance added, to skip duplicates
 	for i := range all {
 		for _, tag := range all[i].Tags {
 			for _, label := range labelsOf(tag) {
@@ -221,8 +221,8 @@ func (g *group) unique() {
 	g.ipv4, g.ipv6, g.hosts = slices.Compact(g.ipv4), slices.Compact(g.ipv6), slices.Compact(g.hosts)
 }
 
-// newInstance converts s. It returns nil if the address is neither a usable IP address nor a valid
-// host name.
+// newInstance converts a registered instance to the data for its DNS records. It returns nil if the
+// address is neither a usable IP address nor a valid host name.
 func newInstance(s *recipes.ServiceInstance, domain string) *instance {
 	host, port, err := net.SplitHostPort(s.Address)
 	if err != nil {
@@ -237,7 +237,7 @@ func newInstance(s *recipes.ServiceInstance, domain string) *instance {
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
 		i.ip, i.target = ip.Unmap(), Label(s.ID)+"."+Label(s.Name)+".service."+domain
-		if len(i.target) > nameBytesMax { // possible only with a namespace
+		if len(i.target) > nameBytesMax { // only a namespace's longer domain can cause this
 			i.target, i.port = "", 0 // keep the address records, but omit the SRV record
 		}
 		if ip.Zone() != "" {

@@ -27,7 +27,7 @@ const (
 	// names.
 	domainBytesMax = 110
 
-	// retryPause is the time between two attempts to follow the services.
+	// retryPause is the delay before the watch on the services is restarted after a failure.
 	retryPause = time.Second
 
 	// closeTimeout is how long Close tries to close the session. After that, the session is left to
@@ -110,9 +110,10 @@ func Listen(config Config) (*Server, error) {
 	return s, nil
 }
 
-// Follow starts following the services in the background. connect must return a connection to a
-// cluster server that can read the subtree at path. Namespaces are published if that connection can
-// also read their records. Call Follow once, and not after Close.
+// Follow starts watching the registered services in the background. connect must return a
+// connection to a cluster server that can read the subtree at path. The services of namespaces are
+// served too if that connection can read the namespace records. Call Follow once, and not after
+// Close.
 func (s *Server) Follow(connect func(path string) (net.Conn, error)) {
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: "DNS", Renew: true,
@@ -124,7 +125,7 @@ func (s *Server) Follow(connect func(path string) (net.Conn, error)) {
 			return c, err
 		},
 
-		DisableRelocation: true, // ignore the environment
+		DisableRelocation: true, // ignore any relocation setting in the environment
 	}
 	s.running.Go(func() { s.retry(s.closing, func() error { return s.followClient(s.closing, config) }) })
 }
@@ -136,7 +137,8 @@ func (s *Server) retry(ctx context.Context, follow func() error) {
 		if ctx.Err() != nil {
 			return
 		}
-		if !isSuperseded(err) { // the server already reports this case as a problem
+		// Do not log a read-only error, because the server already reports that problem.
+		if !isSuperseded(err) {
 			s.config.Log.Warn().Err(err).Msg("DNS service watch failed; retrying")
 		}
 		if sleep.For(ctx, retryPause) != nil {
@@ -181,7 +183,9 @@ func (s *Server) followClient(ctx context.Context, config client.Config) error {
 	s.client.Store(c)
 	group, following := errgroup.WithContext(ctx)
 	group.Go(func() error {
-		for { // keep the client open for the namespaces, which may not have moved
+		// If the top-level services have moved to another cluster, retry without closing the
+		// client. The namespaces use it too, and may not have moved.
+		for {
 			err := s.catalog.mirror(following, c, "/")
 			if !isSuperseded(err) || sleep.For(following, retryPause) != nil {
 				return err
@@ -201,8 +205,9 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, request *dns.Msg) {
 	}
 }
 
-// localAddr returns the address for the zone's NS record. A wildcard UDP socket has none, so it uses
-// the source address of the route to the client; connecting a UDP socket sends nothing.
+// localAddr returns this server's address, for the zone's NS record. A UDP socket bound to a
+// wildcard address does not know it, so localAddr connects a temporary UDP socket to the client,
+// which sends nothing, and returns that socket's local address.
 func (s *Server) localAddr(w dns.ResponseWriter, request *dns.Msg) net.Addr {
 	needed := slices.ContainsFunc(request.Question, func(q dns.Question) bool {
 		return q.Qtype == dns.TypeNS || strings.EqualFold(q.Name, "ns."+s.catalog.domain)

@@ -19,7 +19,7 @@ const namespaceLabel = "ns"
 func (s *Server) followNamespaces(ctx context.Context, c *client.Client) error {
 	records, err := recipes.NewCache(ctx, c, access.NamespaceRoot)
 	if errors.Is(err, client.ErrNoAuth) {
-		// The connection that was given to Follow may not read namespaces.
+		// The connection passed to Follow has no permission to read namespaces, so serve none.
 		s.catalog.namespaces.Store(new(map[string]*catalog))
 		return nil
 	} else if err != nil {
@@ -57,7 +57,8 @@ func (s *Server) followNamespaces(ctx context.Context, c *client.Client) error {
 	}
 }
 
-// publish replaces the set of namespaces, keeping the catalogs of those that remain.
+// publish updates c's namespaces from their records, and returns the catalog of each one that has
+// DNS enabled. Existing catalogs are reused.
 func (c *catalog) publish(records recipes.View) map[string]*catalog {
 	published := map[string]*catalog{}
 	for record := range records.Children(access.NamespaceRoot) {
@@ -83,8 +84,9 @@ func (c *catalog) namespace(name string) (_ *catalog, known bool) {
 	return nil, false
 }
 
-// route returns the catalog for a name and the labels below that catalog's domain. The catalog is
-// nil for an unknown namespace. ready is false while the name's data is loading or has moved.
+// route selects the catalog for a name with the given labels: a namespace's, or c itself. It also
+// returns the labels below that catalog's domain. The catalog is nil for an unknown namespace.
+// ready is false while the services are still loading, or if they have moved to another cluster.
 func (c *catalog) route(labels []string) (_ *catalog, below []string, ready bool) {
 	n := len(labels)
 	if n < 2 || labels[n-1] != namespaceLabel {
