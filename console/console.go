@@ -14,14 +14,15 @@ import (
 //go:embed site
 var embedded embed.FS
 
-// policy is the Content-Security-Policy. It lets the page load only its own files. Requiring
-// trusted types without allowing any policy stops scripts from parsing text as HTML.
+// policy is the Content-Security-Policy. It lets the page load only its own files. It also requires
+// Trusted Types without allowing any Trusted Types policy, which stops scripts from parsing strings
+// as HTML.
 const policy = "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; object-src 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 // Config configures a [Console].
 type Config struct {
 	Gateway http.Handler // serves requests under /v1/
-	Remote  bool         // reachable from other machines; requires a login or certificate
+	Remote  bool         // other machines can reach it, so a login or certificate is required
 
 	// CheckLogin verifies a user's password.
 	CheckLogin func(r *http.Request, user, password string) error

@@ -13,9 +13,9 @@
 // For a user who may not read /, the tree and the lists start at that user's grants, and at the
 // standard folders, such as /locks, that an ACL or an open cluster lets them read.
 //
-// A visible tab reads its server's copy of the data every 1 to 3 s, or less often if reading would
-// take over a fifth of the time, as with a very long queue. It resumes within 5 s of the server's
-// return from an outage.
+// While its browser tab is visible, the page rereads its server's copy of the data every 1 to 3 s.
+// It polls less often if it would otherwise spend over a fifth of the time reading, as with a very
+// long queue. After an outage, it resumes within 5 s of the server's return.
 //
 // # Invariants
 //

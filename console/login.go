@@ -70,9 +70,9 @@ func (c *Console) logOut(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// cookieOf returns the login cookie, without a value, for the address that the browser used. Its
-// name includes the port, because browsers send a host's cookies to all of its ports, which may be
-// tunnels to different servers.
+// cookieOf returns the login cookie, without a value, for the address that the browser used. The
+// cookie's name includes the port, because browsers send a host's cookies to all of its ports, and
+// those ports may be tunnels to different servers.
 func cookieOf(r *http.Request) *http.Cookie {
 	_, port, err := net.SplitHostPort(r.Host)
 	if err != nil {
