@@ -33,8 +33,8 @@ type Import struct {
 
 const (
 	partBytesMax  = 1 << 20
-	nodeBytes     = 150 // upper bound for a node, excluding its path, data and ACL
-	entryBytesMax = 300 // upper bound for an ACL entry
+	nodeBytes     = 150 // maximum encoded size of a node, excluding its path, data and ACL
+	entryBytesMax = 300 // maximum encoded size of an ACL entry
 )
 
 // NewImport starts an import through c, which must not be chrooted. newest is the source's latest

@@ -27,7 +27,7 @@ type Namespaces struct{ c *client.Client }
 func NamespacesOf(c *client.Client) Namespaces { return Namespaces{c} }
 
 // A NamespaceSpec is a namespace with its hard quota. A zero Nodes or Bytes selects the default,
-// except that [Namespaces.Change] does not restore a limit that was removed.
+// except that [Namespaces.Change] leaves a limit unset if it was already zero.
 type NamespaceSpec struct {
 	access.Namespace
 	Nodes, Bytes int64
@@ -91,8 +91,8 @@ func (n Namespaces) Create(ctx context.Context, spec NamespaceSpec) error {
 	return explain(ctx, n.c, standalone(failed, "create namespace"))
 }
 
-// checkNoHeirs fails if a user would inherit one of the new roles. Deleting a role leaves its name
-// on its users.
+// checkNoHeirs fails if a user still lists a deleted role with the name of one of the namespace's
+// roles. Creating the namespace would silently give that user access.
 func (n Namespaces) checkNoHeirs(ctx context.Context, p namespacePaths) error {
 	users, err := UsersOf(n.c).All(ctx)
 	if err != nil {
@@ -105,7 +105,7 @@ func (n Namespaces) checkNoHeirs(ctx context.Context, p namespacePaths) error {
 			continue
 		}
 		if _, exists, err := n.c.Exists(ctx, path); err != nil || exists {
-			return err // if the role exists, the transaction reports that
+			return err // if the role exists, the transaction in Create fails instead
 		}
 		return &client.Error{Code: wire.CodeNodeExists, Op: "create namespace", Path: p.root, Detail: fmt.Sprintf(
 			"user %s still has the deleted role %s and would gain access; change the user's roles first", users[i].Name, role)}
@@ -164,7 +164,8 @@ func (n Namespaces) Delete(ctx context.Context, name string) error {
 	})
 }
 
-// update applies the transaction that plan derives from a namespace record, retrying on conflict.
+// update reads a namespace's record, passes it to plan, and applies the returned operations in one
+// transaction. It starts over after a concurrent change.
 func (n Namespaces) update(ctx context.Context, op, name string, plan func(record client.Node) ([]client.Op, error)) error {
 	if err := access.CheckNamespaceName(name); err != nil {
 		return err
@@ -187,7 +188,8 @@ func (n Namespaces) update(ctx context.Context, op, name string, plan func(recor
 	}
 }
 
-// replaceOp writes data if the node is still as it was read. A zero node was absent.
+// replaceOp returns an operation that writes data to path only if the node has not changed since it
+// was read. If read is zero, the node was absent and the operation creates it.
 func replaceOp(path string, read client.Node, data fmt.Stringer) client.Op {
 	if read.Stat.Mzxid == 0 {
 		return client.CreateOp(path, []byte(data.String()), client.Parents())
@@ -195,8 +197,9 @@ func replaceOp(path string, read client.Node, data fmt.Stringer) client.Op {
 	return client.SetOp(path, []byte(data.String()), client.IfMzxid(read.Stat.Mzxid))
 }
 
-// standalone removes the operation index from the error of an internal transaction, which would
-// mean nothing to the caller.
+// standalone returns e as an error of the operation op, without the index of the failed step in
+// this package's transaction, which would mean nothing to the caller. An error with an unknown
+// outcome is returned unchanged.
 func standalone(e *client.Error, op string) error {
 	if client.Unknown(e) {
 		return e

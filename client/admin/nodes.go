@@ -122,7 +122,8 @@ func get(ctx context.Context, c *client.Client, path string) (node client.Node, 
 	return node, err == nil, err
 }
 
-// isConflict reports whether a guarded write lost a race.
+// isConflict reports whether e means that a conditional write failed because of a concurrent
+// change.
 func isConflict(e *client.Error) bool {
 	return slices.ContainsFunc([]error{client.ErrNodeExists, client.ErrNoNode, client.ErrMismatch}, e.Is)
 }

@@ -13,7 +13,7 @@ import (
 // Clearing all limits removes the quota. Existing nodes are kept even if they exceed it.
 // [client.Client.Quotas] reports limits and usage.
 func ChangeQuota(ctx context.Context, c *client.Client, path string, f func(*access.Quota)) error {
-	if _, err := c.Quotas(ctx, path); err != nil { // rejects an invalid path
+	if _, err := c.Quotas(ctx, path); err != nil { // this call fails if path is invalid
 		return err
 	}
 	node, none := access.QuotaNode(path), false

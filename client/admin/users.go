@@ -132,8 +132,8 @@ func (u Users) change(ctx context.Context, name string, create bool, f func(*acc
 	}, also...)
 }
 
-// Password hashing cost, in KiB and passes. The server pays it at login, so it is the minimum that
-// OWASP recommends.
+// The Argon2id cost of password hashing, in KiB of memory and in passes. The server repeats the
+// hashing at login, so the cost is kept to the minimum that OWASP recommends.
 const (
 	hashMemoryKiB = 19 << 10
 	hashPasses    = 2
@@ -149,7 +149,7 @@ func isHashOf(phc string, password client.Secret) bool {
 	return err == nil && hashOf(password, salt) == phc
 }
 
-// hashOf returns a password's hash in PHC form.
+// hashOf returns the Argon2id hash of password in the PHC string format ("$argon2id$v=...").
 func hashOf(password client.Secret, salt []byte) string {
 	hash := argon2.IDKey([]byte(password.Reveal()), salt, hashPasses, hashMemoryKiB, 1, 32)
 	b64 := base64.RawStdEncoding.EncodeToString

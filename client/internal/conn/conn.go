@@ -25,7 +25,7 @@ type Conn struct {
 	cluster wire.Cluster
 	can     wire.Capabilities
 	rtt     time.Duration // shortest round trip to the server; initially the handshake's
-	better  candidate     // the server that [Dialer.Seek] has found
+	better  candidate     // the better server that [Dialer.Seek] has found, if any
 
 	nc     net.Conn
 	frames *wire.FrameReader // owned by Receive
@@ -123,13 +123,17 @@ func (c *Conn) Transmit(take func(spare []byte) []byte) error {
 // Receive calls handle for each frame until the connection closes or handle returns an error. The
 // frame is valid only during the call; at is its arrival time.
 func (c *Conn) Receive(handle func(f *wire.ServerFrame, at time.Time) error) error {
-	var f wire.ServerFrame // shared by all frames, because passing it to handle makes it escape
+	// Reuse one variable for all frames. Passing it to handle makes it escape to the heap, so one
+	// per frame would allocate.
+	var f wire.ServerFrame
 	var decoder wire.Decoder
 	var at time.Time
 	for {
 		fresh := !c.frames.Complete()
 		if fresh {
-			runtime.Gosched() // let woken callers run first; usually there is nothing to read yet
+			// Yield before reading, so that the callers woken by the previous frames run first.
+			// There is usually nothing to read yet anyway.
+			runtime.Gosched()
 		}
 		body, err := c.frames.Next()
 		if err != nil {

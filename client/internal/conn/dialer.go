@@ -29,9 +29,9 @@ type Attempt struct {
 // ends the session, meaning that no other server would respond differently.
 type Attach func(nc net.Conn, addr string) (c *Conn, final bool, err error)
 
-// A Dialer rotates through the servers and records why each failed. It races connections, but runs
-// one handshake at a time, because a hello opens or moves a session. It is not safe for concurrent
-// use.
+// A Dialer connects to the servers in rotation and records why each failed. It may dial several
+// addresses at once, but runs only one handshake at a time, because each handshake opens or moves a
+// session. It is not safe for concurrent use.
 type Dialer struct {
 	*reach.Dialer
 	TLS      *tls.Config           // if nil, connections are used as Dial returns them
@@ -44,14 +44,16 @@ type Dialer struct {
 	next      int // index of the server to try next
 	preferred int // number of preferred servers, at the front of servers
 
-	failures    int         // consecutive servers that gave no steady connection
-	roundFailed bool        // the latest failures completed a round of all servers
-	timeouts    int         // handshakes that timed out since the last steady connection
-	falseStarts int         // races since then whose winner overtook an address, then failed
+	failures    int  // consecutive servers that gave no connection lasting steadyAfter
+	roundFailed bool // the latest failures completed a round of all servers
+	timeouts    int  // handshake timeouts since the last connection that lasted steadyAfter
+	// falseStarts counts the times that an address connected ahead of one dialed earlier and then
+	// failed its handshake. It is reset together with timeouts.
+	falseStarts int
 	backoff     Backoff     // delay after each failed round
 	tried       [][]Attempt // latest failures, per server
 
-	surveyPause time.Duration // see surveyPauseMin
+	surveyPause time.Duration // mean delay before Seek's next survey; see surveyPauseMin
 	better      *candidate    // server for the next Connect to try first
 	penalties   []penalty     // per server
 }
@@ -94,8 +96,8 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 	failed := map[int][]Attempt{} // failures during this call, by server
 	overtook := false
 	record := func(t reach.Target, err error) {
-		// A custom DialFunc may accept other formats, so blame the address only if package net
-		// rejected it.
+		// Report an invalid address only if package net rejected it too, because a custom DialFunc
+		// may accept other formats.
 		if _, wrong := addr.Parse(t.Server); wrong != nil && noAddress(err) {
 			err = wrong
 		}
@@ -111,8 +113,9 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 		}
 	}
 	for handshakes := 1; ; handshakes++ {
-		// The head start grows so that a nearby server that rejects the client cannot hide a
-		// distant one forever.
+		// Each address gets a head start before the next is dialed. It grows with each false start,
+		// so that a nearby server that rejects the client cannot keep winning the race against a
+		// distant one that would accept it.
 		nc, t, connectTime := d.Run(ctx, reach.Race{Targets: d.rotation(), HeadStart: headStart(d.falseStarts), Failed: record})
 		if nc == nil {
 			if ctx.Err() == nil && d.Trace.Unreachable != nil && !d.Resolving() {
@@ -128,7 +131,7 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 			c.server, d.tried[t.Index] = t.Index, nil
 			d.next = (t.Index + 1) % len(d.servers)
 			for _, other := range d.rotation()[:len(d.servers)-1] {
-				d.Prefetch(other.Server) // DNS may be down by the time of a failover
+				d.Prefetch(other.Server) // resolve now, because DNS may be down during a failover
 			}
 			return c, nil
 		case ctx.Err() != nil:
@@ -155,8 +158,8 @@ func (d *Dialer) Connect(ctx context.Context, attach Attach) (*Conn, error) {
 	}
 }
 
-// headStart returns [reach.HeadStart], doubled tooShort times, but only until it exceeds
-// dialTimeout.
+// headStart returns how long a dial race waits for one address before also trying the next. It is
+// [reach.HeadStart] doubled tooShort times, but the doubling stops once it exceeds dialTimeout.
 func headStart(tooShort int) time.Duration { return reach.HeadStart << min(tooShort, 4) }
 
 // rotation returns all servers, starting with the next.
@@ -180,8 +183,8 @@ func (d *Dialer) countFailures(n int) {
 	d.failures += n
 }
 
-// handshake runs attach on nc. If t turns out to be frozen, it gives up early and returns a target
-// that responds.
+// handshake runs attach on nc, a connection to t. If t appears frozen while another target answers
+// a probe, handshake gives up early and returns that target as responsive.
 func (d *Dialer) handshake(ctx context.Context, nc net.Conn, t reach.Target, attach Attach, connectTime time.Duration) (c *Conn, final bool, responsive *reach.Target, err error) {
 	if d.Trace.Connected != nil {
 		d.Trace.Connected(t.Server)
@@ -220,10 +223,10 @@ func noAddress(err error) bool {
 	return malformed || ok && op.Op == "dial" && op.Addr == nil
 }
 
-// Patience returns the timeout for a welcome. It starts at usual and doubles, up to most, with each
-// failed round of all servers and each handshake timeout, since the cluster may only be slow. When
-// thousands of clients reconnect at once, those that time out and retry lengthen the server's
-// queue.
+// Patience returns how long to wait for a server's handshake response. It starts at usual and
+// doubles, up to most, with each failed round of all servers and each handshake timeout, since the
+// cluster may only be slow. When thousands of clients reconnect at once, timing out and retrying
+// would only lengthen the server's queue.
 func (d *Dialer) Patience(usual, most time.Duration) time.Duration {
 	return max(usual, min(usual<<min(d.failures/len(d.servers)+d.timeouts, 8), most))
 }
@@ -252,7 +255,8 @@ func (d *Dialer) Left(c *Conn) {
 	d.next, d.better = c.server, new(c.better)
 }
 
-// Undo records that c was closed because the move to its server could not be completed.
+// Undo records that c was closed because the move to its server could not be completed. The next
+// Connect starts with the previous server.
 func (d *Dialer) Undo(c *Conn) {
 	d.penalties[c.server].add(time.Now())
 	d.next = c.previous
@@ -291,8 +295,8 @@ func (b *Backoff) Next() time.Duration {
 // Failures returns the latest failures of all servers.
 func (d *Dialer) Failures() []Attempt { return slices.Concat(d.tried...) }
 
-// AllFailed reports whether every server has failed and hopeless is true for every failure. An
-// address that was overtaken has not failed yet.
+// AllFailed reports whether every server has failed and hopeless is true for every failure. A dial
+// that was abandoned because another address connected first does not count as a failure.
 func (d *Dialer) AllFailed(hopeless func(error) bool) bool {
 	open := func(a Attempt) bool { return errors.Is(a.Err, reach.ErrOvertaken) || !hopeless(a.Err) }
 	for _, attempts := range d.tried {

@@ -30,7 +30,7 @@ func newDirect(nc net.Conn) *direct {
 	d := &direct{raw: raw}
 	d.attempt = func(fd uintptr) bool {
 		d.n, _ = syscall.Write(int(fd), d.p)
-		return true // never wait
+		return true // never wait for the socket to become writable
 	}
 	return d
 }

@@ -5,9 +5,9 @@
 //	  ▲                                            ├─ Transmit ◀── queued frames, in one write
 //	  └────── close reason, connection lifetime ───┘  TryWrite ◀── a lone caller's request
 //
-// The first server is chosen at random, so connecting does not wait for measurements. Dialer.Seek
-// can then look for a better one in the background. Seek skips servers that have recently failed,
-// but the rotation does not, because any server is better than none.
+// The first server is chosen at random, so that connecting need not wait for latency measurements.
+// Dialer.Seek can then look for a preferred or nearer server in the background. Seek skips servers
+// that have recently failed, but the rotation does not, because any server is better than none.
 //
 // The package is unaware of sessions: package session decides what to send and interprets what
 // arrives.

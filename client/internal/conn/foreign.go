@@ -17,15 +17,16 @@ var (
 	errTLS  = errors.New("expects TLS; set the CA with --ca (Go: Config.TLS)")
 )
 
-// welcomeHead is the number of response bytes needed to identify the protocol. Every welcome is
-// longer.
+// welcomeHead is the number of bytes of the handshake response that are needed to identify its
+// protocol. Every response from a coxswain server is longer.
 const welcomeHead = 5
 
 // explainForeign guesses from the first response bytes and the read error what other service is
 // listening, and returns an error naming it. It returns nil if the peer may be a coxswain server.
 func explainForeign(nc net.Conn, head string, err error) error {
 	if head == "" && errors.Is(err, os.ErrDeadlineExceeded) {
-		// An HTTP server would still be waiting for the end of the request line.
+		// An HTTP server would be silent because it is still waiting for the end of the request
+		// line, so send that and see whether it responds.
 		head = provoke(nc)
 	}
 	switch {
@@ -39,7 +40,7 @@ func explainForeign(nc net.Conn, head string, err error) error {
 	return nil
 }
 
-// provoke terminates the request that an HTTP server would be waiting for and returns the start of
+// provoke sends a blank line, which makes an HTTP server respond, and returns the first bytes of
 // the response. The connection is unusable afterward.
 func provoke(nc net.Conn) string {
 	if err := nc.SetDeadline(time.Now().Add(provokeTimeout)); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Handshake sends hello on a new connection and returns the server's welcome, regardless of its
-// code. patience is the timeout.
+// Handshake sends hello on a new connection and returns the server's response, even if that is a
+// rejection. patience is the timeout.
 func Handshake(nc net.Conn, hello *wire.Hello, patience time.Duration) (*Conn, *wire.Welcome, error) {
 	if err := nc.SetDeadline(time.Now().Add(patience)); err != nil {
 		return nil, nil, err
@@ -45,7 +45,9 @@ func Handshake(nc net.Conn, hello *wire.Hello, patience time.Duration) (*Conn, *
 	}
 	if err != nil {
 		err = fmt.Errorf("waiting for the welcome: %w", err)
-		if hello.SessionID == 0 { // a client with a session has already reached a coxswain server
+		// Suspect a wrong port only if there is no session yet. A client with a session has already
+		// reached a coxswain server.
+		if hello.SessionID == 0 {
 			err = cmp.Or(explainForeign(nc, string(head[:n]), err), err)
 		}
 		return nil, nil, err

@@ -23,13 +23,14 @@ const (
 	// prevents a tight loop against a server that accepts and then drops clients.
 	steadyAfter = time.Second
 
-	// nearMargin is how much nearer a server must be to count as better. The zones of a region
-	// differ by less.
+	// nearMargin is how much shorter a server's round-trip time must be for it to count as better.
+	// The difference between availability zones in one region is smaller than this.
 	nearMargin = 5 * time.Millisecond
 
-	// The mean pause before a survey of the servers starts at surveyPauseMin, so that short-lived
-	// clients never survey, and quadruples up to surveyPauseMax. It starts at no less than
-	// surveyPausePerHandshake times the duration of the handshake.
+	// A survey probes the other servers to find a better one. The mean pause before a survey starts
+	// at surveyPauseMin, so that short-lived clients never run one, and quadruples each time up to
+	// surveyPauseMax. After a slow handshake it starts higher, at surveyPausePerHandshake times the
+	// handshake's duration.
 	surveyPauseMin          = 4 * time.Second
 	surveyPauseMax          = time.Minute
 	surveyPausePerHandshake = 20
@@ -46,7 +47,8 @@ const (
 	// probeRoundTrips is the duration of a probe: one round trip each for TCP, TLS and the hello.
 	probeRoundTrips = 3
 
-	// A server must be better in surveyRounds rounds in a row, which noise rarely achieves.
+	// A server must be better in surveyRounds consecutive rounds of probes, so that latency noise
+	// rarely causes a move.
 	surveyRounds     = 3
 	surveyRoundPause = 500 * time.Millisecond
 

@@ -12,11 +12,13 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Seek surveys the servers while c is open, and calls leave whenever it finds a better one: a
-// preferred server or, if there are none and Nearest is set, a nearer one. It returns when c's
-// server cannot be improved on or ctx is done. No other method may be called meanwhile.
+// Seek periodically probes the other servers while c is open, and calls leave whenever it finds a
+// better one. That is a preferred server or, if none is configured and Nearest is set, one with a
+// shorter round trip. Seek returns when no server can be better than c's, or ctx is done. No other
+// method of d may be called meanwhile.
 //
-// leave receives the capabilities that both servers have, since a failed move returns to the first.
+// leave receives the capabilities that both servers have, because the client returns to the current
+// server if the move fails.
 func (d *Dialer) Seek(ctx context.Context, c *Conn, leave func(wire.Capabilities)) {
 	if len(d.servers) == 1 || c.server < d.preferred || d.preferred == 0 && !d.Nearest {
 		return
@@ -64,15 +66,16 @@ func (d *Dialer) visit(ctx context.Context, attach Attach) *Conn {
 	return c
 }
 
-// A candidate is a server and its shortest round trip.
+// A candidate is a server that the client may move to, with its shortest measured round-trip time.
 type candidate struct {
 	server int
 	rtt    time.Duration
 	can    wire.Capabilities
 }
 
-// survey returns a server that is ready and better than that of c in every round. It picks at random
-// among the nearest, which spreads the clients of a region over its servers.
+// survey probes the other servers for several rounds, and returns one that was ready and better
+// than c's server in every round. It picks at random among the nearest, so that the clients in a
+// region spread over its servers.
 func (d *Dialer) survey(ctx context.Context, c *Conn) (candidate, bool) {
 	var candidates []candidate
 	for i := range d.servers {
@@ -130,8 +133,9 @@ func (d *Dialer) distance(ctx context.Context, t reach.Target) time.Duration {
 	return rtt
 }
 
-// ready reports whether t belongs to cluster and is in contact with a quorum. Its hello claims a
-// zxid from the future, which a server rejects after a read barrier but before checking any login.
+// ready reports whether t belongs to cluster and is in contact with a quorum. It sends a hello that
+// claims to have seen the highest possible zxid. A server rejects that only after a read barrier,
+// which needs a quorum, and before checking any login.
 func (d *Dialer) ready(ctx context.Context, t reach.Target, cluster wire.Cluster) (wire.Capabilities, bool) {
 	welcome, _ := d.ask(ctx, t, &wire.Hello{Version: wire.ProtocolVersion, LastZxid: math.MaxInt64})
 	if welcome == nil {

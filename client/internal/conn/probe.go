@@ -17,12 +17,13 @@ import (
 // responds.
 var errFrozen = fmt.Errorf("waiting for the welcome: %w", os.ErrDeadlineExceeded)
 
-// probeIfSlow distinguishes a frozen server from one that waits for a quorum or a disk, since the
-// kernel accepts connections for both. If the handshake with t is slow, it races a probe of t
-// against probes of all other addresses, and calls abort if one of those wins. The returned
-// function stops probing and returns that winner, or nil.
+// probeIfSlow watches the handshake with t for a frozen server. A slow handshake alone proves
+// nothing, because the server may be waiting for a quorum or its disk. So if the handshake is slow,
+// probeIfSlow races a probe of t against probes of all other addresses, and calls abort if another
+// address wins. The returned function stops probing and returns that winner, or nil.
 //
-// rtt estimates the round-trip time to t, whose probe must not lose merely because t is distant.
+// rtt estimates the round-trip time to t. It lengthens t's head start, so that t does not lose
+// merely because it is distant.
 func (d *Dialer) probeIfSlow(ctx context.Context, t reach.Target, rtt func() time.Duration, abort func()) (stop func() *reach.Target) {
 	if len(d.servers) == 1 && t.Siblings == 1 {
 		return func() *reach.Target { return nil }
@@ -45,7 +46,9 @@ func (d *Dialer) probeIfSlow(ctx context.Context, t reach.Target, rtt func() tim
 			if first == t || ctx.Err() != nil {
 				return
 			}
-			if rtt() == assumed { // otherwise t has responded meanwhile, and is farther away
+			// If the estimate has changed, t has responded meanwhile and is merely farther away
+			// than assumed, so the race is repeated.
+			if rtt() == assumed {
 				winner <- &first
 				abort()
 				return
@@ -68,8 +71,8 @@ func (d *Dialer) probe(nc net.Conn, t reach.Target) error {
 	return err
 }
 
-// A timedConn measures the first round trip of a TLS handshake. Unlike the time to connect, that
-// includes the distance behind a TCP proxy.
+// A timedConn measures the first round trip of a TLS handshake. Unlike the TCP connect time, that
+// includes the distance between a TCP proxy and the server behind it.
 type timedConn struct {
 	net.Conn
 	opened time.Time

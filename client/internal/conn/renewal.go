@@ -24,15 +24,16 @@ const (
 	renewalPauseMax   = 5 * time.Second
 )
 
-// presented is the client certificate of a handshake. It is empty unless a callback supplied one.
+// presented is the client certificate that was sent in a TLS handshake, and a function to reload
+// it. It is empty unless a GetClientCertificate callback supplied the certificate.
 type presented struct {
 	cert   *tls.Certificate
 	reload func() (*tls.Certificate, error)
 }
 
-// record makes a handshake with config fill in p. It does so only if config has both a certificate
-// and a callback, as a config from LoadTLS does. Other callbacks may be slow, or need the context
-// of a running handshake.
+// record wraps config's GetClientCertificate callback so that a handshake fills in p. It does so
+// only if config has both a certificate and a callback, as a config from LoadTLS does. Other
+// callbacks are unsafe to poll, because they may be slow or need a handshake in progress.
 func (p *presented) record(config *tls.Config) {
 	get := config.GetClientCertificate
 	if get == nil || len(config.Certificates) == 0 {
@@ -64,8 +65,9 @@ func (c *Conn) Renewable() bool {
 	return ok && s.presented.cert != nil
 }
 
-// AwaitRenewal returns true once the certificate of c, which must be [Conn.Renewable], is near its
-// expiry and has a successor with the same subject. It returns false when ctx is done.
+// AwaitRenewal waits until c's client certificate is near its expiry and a later-expiring one with
+// the same subject is available, and then returns true. It returns false when ctx is done. c must
+// be [Conn.Renewable].
 func (c *Conn) AwaitRenewal(ctx context.Context) bool {
 	p := c.nc.(secured).presented
 	subject, old := parseChain(p.cert)

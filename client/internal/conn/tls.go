@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// secured is a TLS connection. Unlike that of a tls.Conn, its Close never blocks on the server.
+// secured is a TLS connection whose Close method closes the socket directly. [tls.Conn.Close] would
+// first send an alert, which can block.
 type secured struct {
 	*tls.Conn
 	presented *presented
@@ -21,7 +22,8 @@ type secured struct {
 
 func (s secured) Close() error { return s.NetConn().Close() }
 
-// secure wraps nc in TLS for server, an entry of the dialer's list. The handshake is deferred.
+// secure wraps nc in a TLS client for server, an entry of the dialer's list. It does not start the
+// TLS handshake.
 func (d *Dialer) secure(nc net.Conn, server string) net.Conn {
 	config := d.TLS.Clone()
 	if d.Roots != nil {
@@ -37,8 +39,8 @@ func (d *Dialer) secure(nc net.Conn, server string) net.Conn {
 	certificate := new(presented)
 	certificate.record(config)
 	if certs := config.Certificates; len(certs) == 1 && config.GetClientCertificate == nil {
-		// By default a certificate from a CA that the server does not list is silently withheld,
-		// which hides the cause of the failure.
+		// Always send the certificate. By default, crypto/tls silently withholds it if the server
+		// does not list its CA, which hides the cause of the failure.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &certs[0], nil }
 	}
 	return secured{tls.Client(nc, config), certificate}
@@ -96,8 +98,8 @@ func (e *TLSError) Is(target error) bool {
 	return target == ErrCertificateExpired && e.cause.Error() == alertCertificateExpired.Error()
 }
 
-// TLS alerts that a server may send (RFC 8446, section 6). Errors carry them as an unexported type
-// with the same text.
+// TLS alerts that a server may send (RFC 8446, section 6). They are compared by text, because
+// crypto/tls reports received alerts as an unexported type.
 const (
 	alertHandshakeFailure    tls.AlertError = 40
 	alertBadCertificate      tls.AlertError = 42

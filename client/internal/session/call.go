@@ -17,7 +17,9 @@ type Call struct {
 	Watch *Watch   // the watch that this read sets, or nil
 	Arms  WatchKey // key of Watch; kept even if the call is abandoned
 
-	Keyed wire.Kind  // if nonzero, the [wire.Idempotency.Wrapper] that Body is wrapped in
+	// Keyed is nonzero if the call has an idempotency key. It is then the request kind that wraps
+	// Body (see [wire.Idempotency.Wrapper]), and is sent in place of Kind.
+	Keyed wire.Kind
 	Trace wire.Trace // trace context; zero if there is none
 
 	Revocable bool // if the write is abandoned, an empty transaction is resent in its place
@@ -37,24 +39,26 @@ type Call struct {
 	UpToDate time.Time
 
 	// Owned by the session.
-	place     place
-	seq       session.Seq // 0 for a read, or a write that is not numbered yet
-	xid       wire.Xid    // xid of the latest transmission
-	firstXid  wire.Xid    // xid of the first transmission on this connection; bounds validity
-	sentAt    time.Time   // time of the latest transmission
+	place place
+	seq   session.Seq // 0 for a read, or a write that is not numbered yet
+	xid   wire.Xid    // xid of the latest transmission
+	// firstXid is the xid of the first transmission on this connection. A reply extends the
+	// session's validity from the time of that transmission.
+	firstXid  wire.Xid
+	sentAt    time.Time // time of the latest transmission
 	sendings  int
 	sent      bool // sent at least once
 	deferred  bool // not sent on this connection yet: see [Session.send]
 	abandoned bool // no caller waits for it
 
 	// Used by the session's internal requests.
-	restores []WatchKey // the watches that a SetWatches restores
-	replays  bool       // an AddWatches resumes a watch from an earlier position
-	adds     []*Stream  // the watches that an AddWatches sets
+	restores []WatchKey // for a SetWatches, the watches that it restores
+	replays  bool       // set for an AddWatches that resumes a watch from an earlier position
+	adds     []*Stream  // for an AddWatches, the watches that it sets
 	query    *query     // the query that an Outcomes request or a queried write belongs to
 }
 
-// place is a call's location within the session.
+// place is the stage that a call has reached in the session.
 type place uint8
 
 const (
@@ -88,7 +92,8 @@ func (cl *Call) Size() int { return len(cl.Body) + wire.RequestHeadMax }
 // Sendings returns how many times the call was sent.
 func (cl *Call) Sendings() int { return cl.sendings }
 
-// Again resets a rejected write for another [Session.Submit], which assigns it a new number.
+// Again resets a rejected write so that it can be passed to [Session.Submit] again, which assigns
+// it a new sequence number.
 func (cl *Call) Again() {
 	*cl = Call{
 		Kind: cl.Kind, Body: cl.Body, Keyed: cl.Keyed, Trace: cl.Trace, Revocable: cl.Revocable, Done: cl.Done,

@@ -36,8 +36,8 @@
 //   - A call completes exactly once, either with its reply or because its session ended. In the
 //     latter case a sent write has an unknown outcome only if the next session cannot determine it.
 //   - [Session.ValidFor] never exceeds the time for which the service keeps the session. It is
-//     measured from the first transmission of the newest request answered on the current
-//     connection.
+//     measured from when the client first sent the newest request that has been answered on the
+//     current connection.
 //   - A persistent watch delivers each event once and in order, or else a gap that identifies the
 //     missing range. It never ends without an error.
 //

@@ -50,8 +50,9 @@ func EndBecause(state State, err error) *End {
 // reason however the session ends.
 func (s *Session) BeginClose(cause error) { s.closing = cause }
 
-// SetExporting records whether the session is being handed over. Meanwhile the session issues no
-// internal writes, because the handover token records the write count.
+// SetExporting records whether the session is being handed over to another process. While it is,
+// the session sends no writes of its own, because they would invalidate the write count in the
+// handover token.
 func (s *Session) SetExporting(yes bool) { s.exporting = yes }
 
 // Expire handles termination of the session by the service. If [Config].Renew is set a new session

@@ -10,14 +10,16 @@ import (
 // ErrLeaving is the reason for closing a connection after [Session.Leave].
 var ErrLeaving = errors.New("moving to a better server")
 
-// Movable reports whether the session may leave a working server. A lasting session may not,
-// because reattaching it could take it from another process.
+// Movable reports whether the session may leave a working server for a better one. Its timeout must
+// be long enough, and it must not be shared between processes ([Takeover].Lasting), because
+// reattaching it could take it from another process.
 func (s *Session) Movable() bool { return !s.lasting() && s.timeout >= leaveTimeoutMin }
 
-// Leave asks [Session.Step] to return [ErrLeaving] at a good moment within the next seconds.
+// Leave starts a move to another server: within a few seconds, [Session.Step] returns [ErrLeaving]
+// if there is a safe moment to close the connection.
 //
-// Step does so after a reply, because a reply, unlike a pong, follows all earlier events, so the
-// next server has little to replay. It prefers the first reply that leaves no call in flight. A
+// Step does so right after a reply other than a ping's. Such a reply follows all earlier events, so
+// the next server has few to replay. Step prefers the first reply that leaves no call in flight. A
 // client that always has calls in flight resends them, as after any lost connection.
 //
 // can holds the next server's capabilities. If that server cannot replay one-shot watches, a watch
@@ -30,7 +32,8 @@ func (s *Session) Leave(can wire.Capabilities, now time.Time) {
 	s.link.leaveBy = s.now.Add(leavePatience)
 	s.link.nextCan = can
 	kind := wire.Sync
-	if s.config.Stale { // a stale client has no events and may not send Sync
+	// A client that only reads stale data gets no events and may not send Sync, so it uses Ping.
+	if s.config.Stale {
 		kind = wire.Ping
 	}
 	s.Submit(request(&wire.Request{Kind: kind}), now)

@@ -3,25 +3,27 @@ package session
 import "time"
 
 const (
-	// queueBytesMax limits the encoded size of queued and in-flight requests. The write window
-	// limits only their number, and a thousand 1 MiB values would take 1 GiB. A larger request is
-	// admitted when nothing else is in flight.
+	// queueBytesMax limits the encoded size of queued and in-flight requests. The server's limit on
+	// unanswered writes (the write window) bounds only their number, and a thousand 1 MiB values
+	// would take 1 GiB. A larger request is admitted when nothing else is in flight.
 	queueBytesMax = 16 << 20
 
-	// queueCallsMax limits the number of queued and in-flight requests, since reads have no window.
-	// Further callers block.
+	// queueCallsMax limits the number of queued and in-flight requests, because the write window
+	// does not apply to reads. Further callers block.
 	queueCallsMax = 1 << 16
 
-	// callsBehindEventsMax replaces queueCallsMax while replies wait behind events. A server stops
-	// reading at 4,096 pending requests, and would then miss the pings.
+	// callsBehindEventsMax replaces queueCallsMax while replies are delayed by watch events. A
+	// server stops reading from a connection with 4,096 pending requests, and would then not see
+	// the pings that keep the session alive.
 	callsBehindEventsMax = 4000
 
-	// leavePatience is how long a move waits for the calls in flight to complete. If no suitable
-	// reply arrives within twice that time, the move is abandoned.
+	// leavePatience is how long a move to a better server waits for the calls in flight to
+	// complete. If no suitable reply arrives within twice that time, the move is abandoned.
 	leavePatience = 2 * time.Second
 
-	// leaveTimeoutMin is the shortest timeout of a session that moves. Half of it is enough to find
-	// another server if the better one fails at that moment.
+	// leaveTimeoutMin is the shortest session timeout with which a client moves to a better server.
+	// Half of that timeout is enough to find another server if the better one fails during the
+	// move.
 	leaveTimeoutMin = 4 * time.Second
 
 	// pingsMax limits the unanswered pings.
@@ -51,21 +53,22 @@ const (
 	silenceMin = 300 * time.Millisecond
 	silenceMax = 2 * time.Second
 
-	// uploadBytesMin is the size from which outstanding requests can explain a server's silence,
-	// and uploadRateMin the slowest link allowed for, in bytes per second (1 Mbit/s).
+	// uploadBytesMin is the size of outstanding requests from which a server's silence may be due
+	// to a slow upload. uploadRateMin is the slowest upload rate that the client allows for, in
+	// bytes per second (1 Mbit/s).
 	uploadBytesMin = 32 << 10
 	uploadRateMin  = 125_000
 
-	// turnWaitMax is how long large requests may wait at a server that answers pings. It allows for
-	// 50 writes of 1 MB ahead of them at 20 Mbit/s.
+	// turnWaitMax is how long large requests may go unanswered by a server that still answers
+	// pings. It leaves time for 50 earlier writes of 1 MB to be replicated at 20 Mbit/s.
 	turnWaitMax = time.Minute
 
 	// resendsMax is the number of consecutive resends without progress after which the client tries
 	// another connection.
 	resendsMax = 8
 
-	// outcomeWaitMax is how long writes pending when a session ended wait for the next session to
-	// query their outcomes. That usually takes a second, since the service has just responded; the
-	// limit allows for an election.
+	// outcomeWaitMax is how long the writes that were pending when a session ended wait for the
+	// next session to look up their outcomes. That usually takes a second, but the limit also
+	// allows for a leader election.
 	outcomeWaitMax = 30 * time.Second
 )

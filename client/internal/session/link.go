@@ -11,31 +11,31 @@ import (
 // link is the state of the connection to which the session is attached.
 type link struct {
 	up           bool
-	attempt      session.Attempt // the attempt that attached the session
+	attempt      session.Attempt // number of the connection attempt that attached the session
 	out          []byte          // frames not yet sent
 	pipelined    bool            // requests have overlapped since the queue was last empty
 	pings        []wire.Xid      // unanswered pings, oldest first
 	pingedAt     time.Time       // when the latest ping was sent
 	behindEvents bool            // an event arrived since the latest reply, with calls in flight
 
-	ageMS int64 // maximum staleness of the next reply; only without a session
+	ageMS int64 // for stale reads, the maximum age of the data in the next reply
 
-	leaveBy time.Time         // until when [Session.Leave] waits for calls in flight, or zero
+	leaveBy time.Time         // deadline for calls in flight to finish after [Session.Leave], or zero
 	nextCan wire.Capabilities // the capabilities passed to Leave
 
-	replays   int  // unanswered calls that replay events
+	replays   int  // unanswered AddWatches calls that replay missed events
 	deferring bool // new calls wait for the replays: see [Session.send]
 
 	restoring int // unanswered SetWatches requests
 	resends   int // consecutive resends without a reply to a write
-	// Replies up to resentXid belong to requests that have since been resent, except for those in
-	// adding.
+	// resentXid is the last xid sent before the latest resend. Replies up to it are ignored,
+	// because their requests were sent again, except for replies to the calls in adding.
 	resentXid wire.Xid
-	// adding holds the AddWatches calls that were left out of a resend, in order, because a watch
-	// can be set only once per connection.
+	// adding holds, in order, the unanswered AddWatches calls that were not resent with the other
+	// calls. They cannot be resent, because a watch can be set only once per connection.
 	adding []*Call
 
-	quietSince time.Time    // when the last frame arrived or the wait began, if later
+	quietSince time.Time    // when the last frame arrived, or the wait for a reply began if later
 	stuckSince time.Time    // like quietSince, but ignoring pings and pongs
 	sentAt     time.Time    // time of the latest transmission
 	reading    session.Mono // the client's clock at sentAt
@@ -58,8 +58,8 @@ var (
 	errStuck  = errors.New("the server responds to pings but not to requests")
 )
 
-// expectReply records that a request is about to be sent. outstanding is true if other calls are in
-// flight.
+// expectReply starts the timers that detect an unresponsive server, just before a request is sent.
+// If other calls are in flight (outstanding), the timers are already running.
 func (s *Session) expectReply(outstanding bool) {
 	if outstanding {
 		return
@@ -99,8 +99,9 @@ func (s *Session) uploadGrace() time.Duration {
 	return min(time.Duration(s.queue.bytes)*time.Second/uploadRateMin, s.timeout)
 }
 
-// stuckLimit is how long a server may answer only pings. A large write may be waiting for its turn
-// on a slow link between servers, and would lose its place on another connection.
+// stuckLimit returns how long a server may answer pings but not requests before the client
+// disconnects. It is longer for large writes, which may be queued on a slow link between servers
+// and would start over on another connection.
 func (s *Session) stuckLimit() time.Duration {
 	limit := s.timeout + s.uploadGrace()
 	if s.queue.bytes >= uploadBytesMin {
@@ -142,7 +143,8 @@ func (s *Session) checkServer() (time.Duration, error) {
 	silence, idle := s.now.Sub(l.quietSince), s.now.Sub(l.sentAt)
 	switch {
 	case !outstanding && idle >= every && s.queue.unacked >= session.WindowShareBytes && !s.exporting:
-		// While exporting, this write would invalidate the write count in the handover token.
+		// Not while the session is being handed over, because this write would invalidate the write
+		// count in the handover token.
 		s.acknowledge()
 	case len(l.pings) == 0 && (outstanding && silence >= quiet || idle >= every):
 		s.ping()
@@ -161,8 +163,9 @@ func (s *Session) checkServer() (time.Duration, error) {
 	return quiet / 2, nil
 }
 
-// renewalOverdue reports whether the session needs a ping although the server is not silent. On a slow
-// link, replies wait behind events and other replies, so only pongs extend the validity in time.
+// renewalOverdue reports whether the session needs a ping even though frames are arriving. On a
+// slow link, replies are delayed by events and earlier replies, so only the reply to a ping extends
+// the session's validity in time.
 func (s *Session) renewalOverdue(every time.Duration) bool {
 	until, _ := s.belief.ValidUntil()
 	age := s.timeout - time.Duration(until-s.reading())*time.Millisecond
@@ -186,8 +189,8 @@ func (s *Session) ping() {
 	s.ready.Send = SendQueued
 }
 
-// acknowledge lets the service discard the large replies it has recorded for an idle session. Only
-// writes carry acknowledgments, so it sends an empty one.
+// acknowledge sends an empty write, so that the service can discard the large replies that it keeps
+// for an idle session in case of a resend. Only writes carry such acknowledgments.
 func (s *Session) acknowledge() {
 	s.launch(request(&wire.Request{Kind: wire.Multi}))
 }

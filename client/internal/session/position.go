@@ -4,8 +4,9 @@ import "github.com/coxswain-io/coxswain/znode"
 
 // position tracks the progress of a persistent watch. Events arrive in transaction order and a
 // transaction may produce several, so an event of transaction z proves only that transactions
-// before z are complete. A resumed watch receives the incomplete transaction again and skips the
-// events it has seen by count, since all servers send a transaction's events in the same order.
+// before z are complete. A resumed watch receives the incomplete transaction again, and skips as
+// many of its events as it has already seen. That works because all servers send a transaction's
+// events in the same order.
 type position struct {
 	known    bool       // if false, the watch starts when the service sets it
 	complete znode.Zxid // all events up to this zxid have arrived
@@ -41,9 +42,9 @@ func (p *position) accepts(z znode.Zxid) bool {
 	return true
 }
 
-// missed records that events in (from, z] will not arrive. It returns the zxid after which events
-// are actually missing, or false if none are. Transaction z then counts as complete, and its
-// remaining events are part of the gap.
+// missed records that the events in (from, z] will not arrive. It returns the start of the part of
+// that range that has not been received already, or false if there is none. Transaction z then
+// counts as complete, so any remaining events of z are part of the gap.
 func (p *position) missed(from, z znode.Zxid) (exactly znode.Zxid, ok bool) {
 	if z <= p.complete {
 		return 0, false

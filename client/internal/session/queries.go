@@ -46,7 +46,8 @@ func (s *Session) queryLater() {
 	s.queries = append(s.queries, q)
 }
 
-// queryOutcomes puts a request at the front of the queue for each query that is not in flight.
+// queryOutcomes sends each query that is not already in flight, by putting its request at the front
+// of the queue.
 func (s *Session) queryOutcomes() {
 	var calls []*Call
 	for _, q := range s.queries {
@@ -135,7 +136,7 @@ func (s *Session) giveUpQueries(due func(*query) bool) {
 	s.closeQueries()
 }
 
-// closeQueries forgets the queries without calls.
+// closeQueries removes the queries that have no calls left.
 func (s *Session) closeQueries() {
 	s.queries = slices.DeleteFunc(s.queries, func(q *query) bool { return len(q.calls) == 0 })
 }

@@ -17,7 +17,7 @@ type queue struct {
 	lastSeq session.Seq // sequence number of the latest write
 	sentSeq session.Seq // sequence number of the latest write that was sent
 	acked   session.Seq // all writes up to this number have replies
-	unacked int         // reply bytes that the service keeps until the next write acks them
+	unacked int         // size of the replies that the service keeps until the next write acks them
 }
 
 // prepend puts calls in front of those in flight.
@@ -29,7 +29,8 @@ func (q *queue) prepend(calls []*Call) {
 	q.inFlight = slices.Concat(calls, q.inFlight)
 }
 
-// hasRoom reports whether cl fits within the byte and call limits and, for a write, the window.
+// hasRoom reports whether cl can be put in flight without exceeding the byte and call limits. A
+// write also needs there to be fewer than window unanswered writes.
 func (q *queue) hasRoom(cl *Call, window int64, callsMax int) bool {
 	if cl.Kind.Write() && uint64(q.lastSeq-q.acked) >= uint64(window) {
 		return false
@@ -37,7 +38,8 @@ func (q *queue) hasRoom(cl *Call, window int64, callsMax int) bool {
 	return len(q.inFlight) == 0 || len(q.inFlight) < callsMax && q.bytes+cl.Size() <= queueBytesMax
 }
 
-// push puts cl in flight. A write is assigned its number and cannot be withdrawn afterward.
+// push puts cl in flight. A write is assigned its sequence number and cannot be withdrawn
+// afterward.
 func (q *queue) push(cl *Call) {
 	if cl.Kind.Write() {
 		q.lastSeq++
@@ -48,7 +50,8 @@ func (q *queue) push(cl *Call) {
 	q.inFlight = append(q.inFlight, cl)
 }
 
-// revoke turns a numbered write into an empty transaction, which still consumes its number.
+// revoke replaces an abandoned write with an empty transaction. The write cannot simply be removed,
+// because sequence numbers must have no gaps.
 func (q *queue) revoke(cl *Call) {
 	q.bytes -= cl.Size()
 	cl.Kind, cl.Keyed, cl.Body = wire.Multi, 0, wire.AppendRequestBody(nil, &wire.Request{Kind: wire.Multi})
@@ -62,7 +65,7 @@ func (q *queue) head() *Call {
 	return q.inFlight[0]
 }
 
-// pop removes the head.
+// pop removes the oldest call in flight.
 func (q *queue) pop() {
 	cl := q.inFlight[0]
 	q.inFlight[0] = nil

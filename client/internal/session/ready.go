@@ -15,7 +15,7 @@ type Ready struct {
 	Calls   []*Call   // completed calls
 	Send    Sending
 	Tick    time.Duration // if nonzero, reschedule [Session.Tick] to run after this delay
-	Lapsed  bool          // the session's validity has lapsed, at least briefly
+	Lapsed  bool          // the session was not guaranteed to be alive, at least for a moment
 }
 
 // An Event is an event of a persistent watch.
@@ -63,7 +63,8 @@ func (s *Session) Output() []byte { return s.link.out }
 // Sent records that the first n bytes of the output were sent.
 func (s *Session) Sent(n int) { s.link.out = s.link.out[:copy(s.link.out, s.link.out[n:])] }
 
-// TakeOutput returns the output for the caller to send and switches to another buffer.
+// TakeOutput returns the unsent frames for the caller to send, and collects further output in
+// spare.
 func (s *Session) TakeOutput(spare []byte) []byte {
 	out := s.link.out
 	s.link.out = spare[:0]

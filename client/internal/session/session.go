@@ -25,13 +25,13 @@ type Takeover struct {
 	ID       session.ID
 	Password wire.Password
 	Timeout  time.Duration
-	Attempt  session.Attempt // the new owner's attach attempts are numbered above this
+	Attempt  session.Attempt // the new owner numbers its connection attempts above this
 	LastZxid znode.Zxid
 	LastSeq  session.Seq // number of the latest write; all writes have replies
 
-	// Lasting means that the session is shared between processes and owned by whichever attached it
-	// last. Attempt and LastSeq are then unknown, the session ends locally when another process
-	// attaches it, and only calls keep it alive.
+	// Lasting means that the session is shared between processes, and owned by whichever attached
+	// it last. Attempt and LastSeq are then unknown. The client does not ping to keep such a
+	// session alive, and closes its side when another process attaches it.
 	Lasting bool
 }
 
@@ -44,7 +44,7 @@ type Session struct {
 	err       error // the reason for the state
 	ended     error // why the most recently ended session ended
 	closing   error // the reason to report once the user has called Close; otherwise nil
-	exporting bool  // the session is being handed over
+	exporting bool  // the session is being handed over to another process
 	renewals  int   // number of earlier sessions
 
 	identity
@@ -61,7 +61,7 @@ type Session struct {
 	link    link
 	ready   Ready
 
-	uploadCut bool // see uploadGrace
+	uploadCut bool // the last connection timed out during an upload; see [Session.uploadGrace]
 }
 
 // identity is what the service has assigned to the session.
@@ -73,17 +73,18 @@ type identity struct {
 	cluster  wire.Cluster // the session's cluster; zero if unknown
 	limits   wire.Limits
 
-	// attemptBase is added to the attach attempt count. It is nonzero after a takeover, whose
-	// attempts must exceed those of the previous owner and differ from those of competing
-	// takeovers.
+	// attemptBase is added to the number of each connection attempt. It is nonzero after this
+	// process has taken over the session, because its attempt numbers must then exceed those of the
+	// previous owner and differ from those of any competing takeover.
 	attemptBase session.Attempt
 
-	// unnumbered is set until the write count of a lasting session is known.
+	// unnumbered is set until the server has reported the last write sequence number of a session
+	// that is shared between processes ([Takeover].Lasting).
 	unnumbered bool
 
-	// foreign is set if this process took over the session and another process has since taken it,
-	// or may at any time. Replies recorded under the numbers of this process's pending writes may
-	// then belong to the other process.
+	// foreign is set if this process took over the session, and another process has taken it since
+	// or may do so at any time. The outcomes of pending writes cannot be looked up then, because
+	// the other process may have used the same sequence numbers.
 	foreign bool
 }
 
@@ -100,8 +101,8 @@ func New(cfg Config, now time.Time) *Session {
 	return s
 }
 
-// at begins a step. Concurrent callers read the clock before they are serialized, so now may
-// precede the time of the previous step.
+// at sets the time of the current step, without ever moving it backward. now may be earlier than
+// the previous step, because concurrent callers read the clock before they take the lock.
 func (s *Session) at(now time.Time) {
 	if now.After(s.now) {
 		s.now = now
@@ -137,10 +138,10 @@ func (s *Session) Hello(now time.Time) *wire.Hello {
 // lasting reports whether the session is shared with other processes.
 func (s *Session) lasting() bool { return s.config.Takeover.Lasting && s.id == s.config.Takeover.ID }
 
-// moved ends a lasting session locally because another process has attached it. If answered is
-// true, the server has replied to every applied write and will ignore the rest, so they count as
-// unsent. Otherwise their outcomes are unknowable, because the other process may have used the same
-// numbers.
+// moved closes this process's side of a shared session, because another process has attached it. If
+// answered is true, the server has replied to every write that it applied and will ignore the rest,
+// so pending writes count as never sent. Otherwise their outcomes cannot be determined, because the
+// other process may have used the same sequence numbers.
 func (s *Session) moved(answered bool) error {
 	for _, cl := range s.queue.inFlight {
 		cl.sent = cl.sent && !answered
@@ -173,8 +174,9 @@ func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 		return fmt.Errorf("the server rejected a new session: %v", w.Code)
 	case w.Code != wire.CodeOK:
 		if w.Code == wire.CodeLateAttempt {
-			// The service has seen a later attempt than this process's latest. After a takeover,
-			// that is another process's. Otherwise it is this attempt, applied twice.
+			// The service has seen a higher attempt number than this process has sent. If this
+			// process took over the session, that attempt came from another process. Otherwise the
+			// service has just applied this attempt twice.
 			s.foreign = s.attemptBase != 0
 		}
 		if w.Code == wire.CodeVersionMismatch && s.config.Stale {
@@ -185,11 +187,14 @@ func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 		return fmt.Errorf("unexpected welcome: protocol version %d, session %v", w.Version, w.SessionID)
 	case s.id == 0:
 		s.id, s.password = w.SessionID, w.Password
-	case s.unnumbered: // the previous writer has received its replies or stopped waiting
+	case s.unnumbered:
+		// Continue from the server's write count. The previous owner has received its replies or
+		// stopped waiting for them.
 		s.unnumbered = false
 		s.queue.acked, s.queue.lastSeq, s.queue.sentSeq = w.LastSeq, w.LastSeq, w.LastSeq
 	case w.LastSeq > s.queue.acked && s.lasting():
-		// The extra writes are either unanswered ones of this process, or another process's.
+		// The service has applied writes for which this process has no reply. They may be its own
+		// or another process's, so the session cannot continue here.
 		return s.moved(false)
 	case w.LastSeq < s.queue.acked:
 		return &Rejection{wire.CodeSessionExpired, lostWrites(w.LastSeq, s.queue.acked)}
@@ -255,17 +260,19 @@ func lostWrites(last, acked session.Seq) string {
 	return fmt.Sprintf("the service has %d writes from this session but had acknowledged %d: it lost data or was restored from an older backup", last, acked)
 }
 
-// foreignWrites describes why a session that another process has written to cannot continue: the
-// next sequence numbers would receive that process's replies.
+// foreignWrites returns the error detail for a session that another process has written to. It
+// cannot continue, because its next writes would reuse that process's sequence numbers and get its
+// replies.
 func foreignWrites(last, sent session.Seq) string {
 	return fmt.Sprintf("the service has %d writes from this session but this client sent %d: another process has taken it over", last, sent)
 }
 
-// usable replaces missing or out-of-range limits with the protocol defaults.
+// usable returns the server's limits l, with missing or out-of-range values replaced by the
+// protocol defaults.
 func usable(l wire.Limits) wire.Limits {
 	own := wire.DefaultLimits()
 	if l.Watches > 0 {
-		own.Watches = l.Watches // configurable on the server
+		own.Watches = l.Watches // the server's watch limit is configurable, and may exceed the default
 	}
 	for _, pair := range [...][2]*int64{
 		{&l.FrameBytes, &own.FrameBytes}, {&l.DataBytes, &own.DataBytes}, {&l.Ops, &own.Ops},

@@ -14,7 +14,7 @@ import (
 // caller must close the connection.
 func (s *Session) Step(f *wire.ServerFrame, now time.Time) error {
 	s.at(now)
-	if now.After(s.link.quietSince) { // a request sent since may have set a later time
+	if now.After(s.link.quietSince) { // do not overwrite a later time set by a request sent meanwhile
 		s.link.quietSince = now
 	}
 	switch f.Kind {
@@ -36,12 +36,15 @@ func (s *Session) notified(e *wire.Event) error {
 		return errors.New("the server sent an event without a zxid")
 	}
 	if e.Type == wire.EventGap {
-		s.saw(e.Zxid, 0) // a gap concerns one watch; gaps for others may still follow
+		// A gap event proves nothing about other watches, whose gap events may still follow.
+		s.saw(e.Zxid, 0)
 	} else {
 		// The connection may break before the rest of this transaction's events arrive.
 		s.saw(e.Zxid, e.Zxid-1)
 	}
-	s.link.stuckSince = s.link.quietSince // events are progress, because replies follow them
+	// An event counts as progress on the pending requests, because their replies are queued behind
+	// it.
+	s.link.stuckSince = s.link.quietSince
 	s.link.behindEvents = len(s.queue.inFlight) > 0
 	if e.Watch == 0 {
 		s.watches.fire(&s.ready, e)
@@ -51,7 +54,8 @@ func (s *Session) notified(e *wire.Event) error {
 	return nil
 }
 
-// saw records a received zxid and the zxid through which all events have arrived.
+// saw records that a frame with the given zxid has arrived, and that all watch events up to
+// complete have arrived.
 func (s *Session) saw(zxid, complete znode.Zxid) {
 	s.lastZxid = max(s.lastZxid, zxid)
 	if s.link.restoring == 0 {
@@ -67,8 +71,8 @@ func (s *Session) rejected(code wire.Code, detail string) error {
 		return s.moved(code == wire.CodeSessionMoved)
 	}
 	if code == wire.CodeSessionMoved {
-		// This is the process's latest connection, so after a takeover another process has the
-		// session.
+		// The session has moved, although this is the newest connection of this process. If this
+		// process took the session over, another process must have taken it since.
 		s.foreign = s.attemptBase != 0
 	}
 	if code.EndsSession() {
@@ -77,8 +81,8 @@ func (s *Session) rejected(code wire.Code, detail string) error {
 	return err
 }
 
-// replied handles a reply. Replies to pings, and to watch additions that were in flight during a
-// resend, are ordered separately. Any other reply must match the head of the queue.
+// replied handles a reply. Replies to pings, and to the AddWatches calls in link.adding, are
+// matched against their own lists. Any other reply must be for the oldest call in flight.
 func (s *Session) replied(f *wire.ServerFrame) error {
 	l := &s.link
 	if len(l.pings) > 0 && l.pings[0] == f.Xid {
@@ -146,7 +150,8 @@ func (s *Session) complete(cl *Call, f *wire.ServerFrame) {
 	}
 	cl.Code, cl.Zxid = f.Code, f.Zxid
 	if s.link.ageMS >= 0 {
-		// The server read its state after the request was sent.
+		// The server measured the data's age after the request was sent, so counting back from the
+		// send time is conservative.
 		cl.UpToDate = cl.sentAt.Add(-time.Duration(s.link.ageMS) * time.Millisecond)
 	}
 	s.armed(cl, f.Code)
@@ -167,8 +172,9 @@ func (s *Session) answered(firstXid wire.Xid, zxid znode.Zxid) {
 	s.saw(zxid, zxid)
 }
 
-// sendAgain resends all calls in flight because the server did not apply the first: either an
-// earlier write was lost or the service is holding too many recorded replies.
+// sendAgain resends all calls in flight, because the server did not apply cl, the oldest. That
+// happens if an earlier write was lost, or if the service already keeps too many unacknowledged
+// replies.
 func (s *Session) sendAgain(cl *Call, f *wire.ServerFrame) error {
 	failure, err := wire.DecodeFailure(f.Result)
 	s.link.resends++
@@ -183,8 +189,8 @@ func (s *Session) sendAgain(cl *Call, f *wire.ServerFrame) error {
 		return fmt.Errorf("the server has rejected write %d for the %dth time: %s", cl.seq, s.link.resends, f.Code.Error())
 	}
 	s.link.resentXid = s.lastXid
-	// The server has executed all requests except the writes. Reads are safe to repeat, but an
-	// AddWatches is not.
+	// The server has executed all the requests except the writes. Reads are safe to repeat, but an
+	// AddWatches is not, so set those aside to wait for their original replies.
 	s.queue.remove(func(cl *Call) bool {
 		adding := cl.Kind == wire.AddWatches && !cl.deferred
 		if adding {

@@ -33,10 +33,10 @@ type streams struct {
 
 	reportsHidden bool // the connected server supports wire.ReportHidden
 
-	// complete is the zxid through which all events have arrived for watches live on the current
-	// connection. A reply with zxid z follows all events through z; an event of z follows all
-	// events before z. Sharing one value keeps the per-frame cost independent of the number of
-	// watches. Each watch copies it when the connection closes.
+	// complete is the zxid through which all events have arrived, for every watch that is live on
+	// the current connection. A reply with zxid z advances it to z, and an event of transaction z
+	// to z-1. The watches share one value, so that the cost per frame does not depend on their
+	// number. Each watch copies it when the connection closes.
 	complete znode.Zxid
 }
 
@@ -142,8 +142,9 @@ func (t *streams) addStreams(list []*Stream) *Call {
 	return cl
 }
 
-// streamsAdded handles the reply to a request that adds watches; any missed events precede it. A
-// rejection ends the watches so that events are never lost silently.
+// streamsAdded handles the reply to an AddWatches request. Any replayed events have arrived before
+// it. If the server rejected the request, the watches end with an error, so that events are never
+// lost silently.
 func (s *Session) streamsAdded(cl *Call, f *wire.ServerFrame) {
 	s.replayed(cl)
 	for _, st := range cl.adds {

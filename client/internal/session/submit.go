@@ -30,7 +30,8 @@ func (s *Session) Abandon(cl *Call, now time.Time) bool {
 		cl.place = outside
 		s.admit() // later calls may fit now
 	case inFlight:
-		// A numbered write must still be sent. A sent read stays queued to keep replies in order.
+		// A write with a sequence number must still be sent, to leave no gap. A read that was sent
+		// stays in the queue, so that its reply can be matched.
 		cl.abandoned, cl.Watch = true, nil
 		if cl.seq != 0 && cl.Revocable {
 			s.queue.revoke(cl)
@@ -49,8 +50,9 @@ func (s *Session) Abandon(cl *Call, now time.Time) bool {
 // Numbers returns the sequence number of cl, and that of the last write with a response.
 func (s *Session) Numbers(cl *Call) (seq, acked session.Seq) { return cl.seq, s.queue.acked }
 
-// WriteOf identifies a numbered write. unknown reports that its session ended and it may have been
-// applied. If another process has taken the session, w is zero because outcomes cannot be queried.
+// WriteOf returns the identity of a write that has a sequence number, for looking up its outcome
+// later. unknown reports that its session has ended and it may have been applied. If another
+// process has taken the session, w is zero, because the outcome cannot be looked up.
 func (s *Session) WriteOf(cl *Call) (w Write, unknown bool) {
 	switch {
 	case cl.place == queried:
@@ -77,8 +79,9 @@ func (s *Session) launch(cl *Call) {
 	}
 }
 
-// post asks the caller to send the output. A lone request is written by its own goroutine, which
-// avoids a wakeup. Concurrent requests are batched into one write.
+// post sets [Ready].Send so that the caller sends the output. If no other request is in flight, the
+// calling goroutine writes it directly, which avoids waking the sender goroutine. Concurrent
+// requests are batched into one write.
 func (s *Session) post(pipelined bool) {
 	s.ready.Send = SendQueued
 	if !pipelined && !s.link.pipelined {
@@ -89,8 +92,9 @@ func (s *Session) post(pipelined bool) {
 
 // send appends cl to the output. first is true if cl has not been sent on this connection before.
 //
-// A server stops reading at a write while it replays missed events, and would miss the pings behind
-// it. Such a write is deferred, with all later calls, until [Session.replayed].
+// While a server replays missed watch events, it stops reading from the connection at the first
+// write, and would not see later pings. So during a replay, send holds back a write and all later
+// calls until [Session.replayed] sends them.
 func (s *Session) send(cl *Call, first bool) {
 	first = first || cl.deferred
 	cl.deferred = s.link.deferring || cl.seq != 0 && s.link.replays > 0

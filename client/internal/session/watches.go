@@ -66,7 +66,8 @@ func (w *Watch) finish(r *Ready, err error) {
 	r.Watches = append(r.Watches, w)
 }
 
-// arming records that a watch-setting read is in flight, so that no removal is sent behind it.
+// arming records that a read which will set the watch for key is in flight. Until it completes, no
+// request to remove that watch is sent, because it would cancel the new watch.
 func (t *watches) arming(key WatchKey) {
 	e := t.table[key]
 	if e == nil {
@@ -126,7 +127,8 @@ func (t *watches) endAll(r *Ready, err error) {
 	}
 }
 
-// armed handles the reply to a read that requested a watch.
+// armed handles the reply to a read that requested a watch, and records the watch if the server has
+// set it.
 func (s *Session) armed(cl *Call, code wire.Code) {
 	if cl.Arms.Kind == 0 {
 		return
@@ -150,7 +152,8 @@ func (s *Session) disarm(cl *Call) {
 	s.release(cl.Arms)
 }
 
-// release forgets a key that has no watches left, and removes the watch from the server.
+// release forgets key if it has no watches and no pending reads left, and then asks the server to
+// remove its watch.
 func (s *Session) release(key WatchKey) {
 	e := s.watches.table[key]
 	if len(e.watches) > 0 || e.arming > 0 {
@@ -162,9 +165,9 @@ func (s *Session) release(key WatchKey) {
 	}
 }
 
-// restoreWatches prepends requests that restore all watches on a new connection. One-shot watches
-// go first, and the server sends events for changes since they were last all set. Persistent
-// watches follow, each resuming from its position.
+// restoreWatches puts requests that restore all watches at the front of the queue, for a new
+// connection. One-shot watches go first; the server fires those whose nodes changed after
+// watches.complete. Persistent watches follow, each resuming from its own position.
 func (s *Session) restoreWatches() {
 	t := &s.watches
 	keys := make([]WatchKey, 0, len(t.table))
