@@ -62,7 +62,8 @@ func (w *watcher) Close() {
 }
 
 func (w *watcher) run(ctx context.Context) {
-	var failures retrylog.Streak // gRPC hides errors while it has addresses
+	// Log failures here, because gRPC ignores resolver errors while it still has addresses.
+	var failures retrylog.Streak
 	for ctx.Err() == nil {
 		discovery, err := w.registry.Watch(ctx, w.service)
 		failures.Note("resolve", w.service, err)
@@ -117,7 +118,8 @@ func (w *watcher) publish(addresses []string) {
 	rand.Shuffle(len(state.Addresses), func(i, j int) {
 		state.Addresses[i], state.Addresses[j] = state.Addresses[j], state.Addresses[i]
 	})
-	_ = w.conn.UpdateState(state) // an error requests re-resolution, which would change nothing
+	// An error here only asks for the name to be resolved again, which would change nothing.
+	_ = w.conn.UpdateState(state)
 	if len(addresses) == 0 {
 		// Log as well, because round_robin replaces the error with one that does not name the
 		// service.
