@@ -14,8 +14,9 @@ const (
 	noCode        = Code(-1) // placeholder in parts that carry no code
 )
 
-// PartResponse returns the operation in the response to r as a successful part of a multi or
-// multiRead. As in ZooKeeper 3.9, only a plain create of an ordinary node omits the stat.
+// PartResponse returns the operation code with which to respond to r when it succeeds as part of a
+// multi or multiRead. As in ZooKeeper 3.9, a create2 and the creation of a container or TTL node
+// get [OpCreate2], whose response has a stat. Other creates get [OpCreate].
 func (r *Request) PartResponse() Op {
 	switch r.Op {
 	case OpCreate, OpCreate2, OpCreateContainer, OpCreateTTL:

@@ -60,7 +60,7 @@ func (o Op) String() string {
 	return "op(" + strconv.Itoa(int(o)) + ")"
 }
 
-// partOf reports whether o is allowed as a part of the operation multi.
+// partOf reports whether o is allowed inside multi, which is OpMulti or OpMultiRead.
 func (o Op) partOf(multi Op) bool {
 	switch o {
 	case OpCreate, OpDelete, OpSetData, OpCheck, OpCreate2, OpCreateContainer, OpCreateTTL:

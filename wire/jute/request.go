@@ -120,7 +120,8 @@ func (r *Request) decodeFields(d *Decoder) error {
 	return nil
 }
 
-// unknownUnless returns u, or nil if d has failed, in which case the operation was never read.
+// unknownUnless returns u, unless d has already failed. In that case the operation code was never
+// read, so it returns nil and leaves the caller to report d's error.
 func unknownUnless(d *Decoder, u *UnknownOp) error {
 	if d.Err() != nil {
 		return nil
@@ -209,7 +210,8 @@ func (r *Request) reset() {
 // keepMax is the largest slice capacity that is retained between decodes.
 const keepMax = 64
 
-// emptied truncates s and drops its references to the previous frame.
+// emptied returns s with length 0 for reuse, and clears its references to the previous frame. It
+// returns nil if s is too large to keep.
 func emptied[E any](s []E) []E {
 	if cap(s) > keepMax {
 		return nil

@@ -22,7 +22,8 @@ func (e *evidence) readDigest(d *jute.Decoder) {
 	}
 }
 
-// ZooKeeper hashes paths in the JVM's default charset, which is ASCII in the C locale.
+// utf8Path and asciiPath map a path's characters as ZooKeeper does before hashing it. ZooKeeper
+// uses the JVM's default charset, which is ASCII in the C locale, so both are tried.
 func utf8Path(r rune) rune { return r }
 
 func asciiPath(r rune) rune {

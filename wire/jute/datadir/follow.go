@@ -60,7 +60,8 @@ func (f *Follower) Poll(stopped bool) (paths []string, sessions []uint64, err er
 	return paths, sessions, nil
 }
 
-// read lists the logs before reading them, so a log that has a successor is complete.
+// read applies the transactions logged since the last call. It lists the log files before reading
+// any, so every file but the last in the list is known to be complete.
 func (f *Follower) read(stopped bool) error {
 	b := f.b
 	logs, err := filesOf(f.logs, "log.")
@@ -103,7 +104,7 @@ func seek(in io.Reader, offset int64) error {
 // Zxid returns the zxid of the last transaction.
 func (f *Follower) Zxid() znode.Zxid { return f.b.zxid }
 
-// Node returns the node at path, or nil. Poll modifies it.
+// Node returns the node at path, or nil. A later call to Poll may modify the node.
 func (f *Follower) Node(path string) *Node { return f.b.nodes[path] }
 
 // Nodes returns the union of [Tree.Nodes] and [Tree.Reserved], in no particular order.
@@ -123,8 +124,8 @@ func (f *Follower) HadQuotas() bool {
 	return false
 }
 
-// NodeCount returns the count that the server reports in srvr. That includes its own nodes, and the
-// root under two names.
+// NodeCount returns the node count that ZooKeeper's srvr command would report. That includes
+// ZooKeeper's own nodes, and counts the root twice.
 func (f *Follower) NodeCount() int {
 	n := len(f.b.nodes) + len(f.b.own) + 1
 	if f.b.nodes[systemPath] == nil {

@@ -31,7 +31,8 @@ func Load(data, logs fs.FS) (*Tree, error) {
 	return b.finish(behind)
 }
 
-// loadSnapshot returns the newest intact snapshot and the logs to apply to it.
+// loadSnapshot reads the newest intact snapshot into a builder, and returns it with the logs that
+// remain to be applied.
 func loadSnapshot(data, logs fs.FS) (*builder, []file, error) {
 	snapshots, err := filesOf(data, "snapshot.")
 	if err != nil {
@@ -71,8 +72,8 @@ func loadSnapshot(data, logs fs.FS) (*builder, []file, error) {
 	return nil, nil, damaged
 }
 
-// loadWithoutSnapshot returns an empty tree if logs start at the first transaction. Before 3.5 a
-// server wrote no initial snapshot.
+// loadWithoutSnapshot returns an empty tree if logs start at the first transaction. This is needed
+// because ZooKeeper before 3.5 wrote no initial snapshot.
 func loadWithoutSnapshot(logs []file) (*builder, []file, error) {
 	if len(logs) == 0 {
 		return nil, nil, errors.New("no snapshot.* here: is this the dataDir of a ZooKeeper server?")
@@ -153,7 +154,8 @@ func logsBehind(logs []file, zxid znode.Zxid) []file {
 	return logs[first:]
 }
 
-// read passes the file's contents to with and adds the file name to any error.
+// read opens the file, decompressing it if necessary, and passes it to the given function. It adds
+// the file name to any error.
 func (f *file) read(with func(io.Reader) error) error {
 	err := f.open(with)
 	if err != nil {

@@ -37,7 +37,8 @@ func (b *builder) applyLog(in io.Reader) error {
 	return b.resumeLog(in, false)
 }
 
-// resumeLog continues applyLog at b.offset. A growing log may end in a partly written record.
+// resumeLog is like applyLog, but starts at b.offset. If growing is set, the server is still
+// writing the log, which may therefore end in a partly written record.
 func (b *builder) resumeLog(in io.Reader, growing bool) error {
 	s := newStream(in, nil)
 	s.off = b.offset
@@ -137,8 +138,9 @@ func (b *builder) apply(t transaction, op jute.Op, d *jute.Decoder) error {
 			delete(b.unlisted, n)
 		}
 	case jute.OpCloseSession:
-		// A fuzzy snapshot may lack a listed node, or contain its successor, which a later
-		// transaction creates again. Old servers wrote no paths, so the list may fail to decode.
+		// Delete the listed ephemeral nodes. A fuzzy snapshot may lack one, or contain a newer node
+		// at the same path, which a later transaction then creates again. Old servers logged no
+		// paths, so the list may fail to decode.
 		if paths := d.Strings(nil); d.Err() == nil {
 			for _, path := range paths {
 				b.remove(path, t.zxid)
@@ -218,8 +220,8 @@ func (b *builder) applyCreate(t transaction, op jute.Op, d *jute.Decoder) error 
 	return nil
 }
 
-// applyMulti applies all parts, or none if the multi failed. A failed multi is logged with its
-// successful parts.
+// applyMulti applies all parts of a multi, or none if it failed. It checks for an error part first,
+// because the log of a failed multi also contains the parts that would have succeeded.
 func (b *builder) applyMulti(t transaction, d *jute.Decoder) error {
 	parts := *d
 	failed := false

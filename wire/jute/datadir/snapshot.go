@@ -11,7 +11,7 @@ const (
 	snapshotMagic = 0x5a4b534e // ZKSN
 	formatVersion = 2
 
-	openList = -1 // number of the open ACL
+	openList = -1 // the ACL number that stands for [jute.OpenACL]
 
 	// nodeFieldsBytes is the size of the fields that follow a node's data.
 	nodeFieldsBytes = 8 + 4*8 + 3*4 + 2*8

@@ -56,7 +56,7 @@ type builder struct {
 	ephemerals map[uint64]map[string]bool // paths by session
 	lists      map[string][]jute.ACL      // interned ACLs, keyed by encoding
 	key        []byte                     // scratch key for lists
-	unlisted   map[*Node]int64            // ACL numbers missing from the snapshot
+	unlisted   map[*Node]int64            // nodes whose ACL number is not in the snapshot's table
 	sessions   map[uint64]int32           // timeouts in milliseconds
 	own        map[string]bool            // ZooKeeper's nodes below /zookeeper
 	evidence
@@ -100,7 +100,8 @@ func within(path, root string) bool {
 	return ok && (rest == "" || rest[0] == '/')
 }
 
-// setSystemData lists /zookeeper as a node for as long as it holds a client's data.
+// setSystemData records data as the value of /zookeeper. That node is included in b.nodes only
+// while a client has stored data in it.
 func (b *builder) setSystemData(data []byte) {
 	b.touch(systemPath)
 	delete(b.nodes, systemPath)
@@ -116,9 +117,9 @@ func parentOf(path string) string {
 	return "/"
 }
 
-// get returns the node at path, or nil. A node whose parent has since been deleted counts as
-// absent: a node in a fuzzy snapshot can be newer than the transaction that deletes an earlier
-// parent at the same path.
+// get returns the node at path, or nil. A node whose parent has been deleted or replaced counts as
+// absent. Such nodes occur during replay, because a node in a fuzzy snapshot can be newer than a
+// logged transaction that deletes its parent's path.
 func (b *builder) get(path string) *Node {
 	n := b.nodes[path]
 	if n == nil || n.parent != nil && b.nodes[parentOf(path)] != n.parent {
@@ -175,7 +176,7 @@ func (b *builder) remove(path string, zxid znode.Zxid) {
 	}
 }
 
-// list interns acl.
+// list returns a shared copy of acl, so that nodes with equal ACLs use the same slice.
 func (b *builder) list(acl []jute.ACL) []jute.ACL {
 	b.key = jute.AppendACLs(b.key[:0], acl)
 	if known, ok := b.lists[string(b.key)]; ok {
@@ -190,8 +191,9 @@ func (b *builder) list(acl []jute.ACL) []jute.ACL {
 }
 
 // setOwner sets n's kind from a snapshot's ephemeral owner field. The top bit alone marks a
-// container, and 0xFF0000 in the top 24 bits marks a TTL, stored in the low 40 bits. Without
-// extended types, the sessions of server 255 can have the same prefix.
+// container, and 0xFF0000 in the top 24 bits marks a TTL, stored in the low 40 bits. If ZooKeeper's
+// extended types are disabled, the session IDs of server 255 can have that prefix too, so the ID of
+// a known session is never taken for a TTL.
 func (n *Node) setOwner(owner uint64, sessions map[uint64]int32) {
 	switch {
 	case owner == 0:
@@ -215,7 +217,7 @@ func (b *builder) tree() *Tree {
 	t.nodes = slices.DeleteFunc(t.nodes, func(n *Node) bool {
 		switch {
 		case b.get(n.Path) != n:
-			delete(b.nodes, n.Path) // orphans its descendants, which sort later
+			delete(b.nodes, n.Path) // get now rejects its descendants too, which sort later
 		case within(n.Path, systemPath):
 			t.reserved = append(t.reserved, n)
 		default:

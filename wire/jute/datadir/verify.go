@@ -10,11 +10,11 @@ import (
 // ErrNoLogs is returned by [Tree.Verify] if there was a snapshot but no transaction log.
 var ErrNoLogs = errors.New("no transaction log (log.*), so all writes since the snapshot are missing")
 
-// inFlightMax is how far a snapshot's name can be from the log roll that accompanies it:
-// ZooKeeper's default globalOutstandingLimit.
+// inFlightMax is the most that the zxid in a snapshot's name can differ from the start of the new
+// log that ZooKeeper opens for that snapshot. It is ZooKeeper's default globalOutstandingLimit.
 const inFlightMax = 1000
 
-// evidence records what the files reveal about their completeness.
+// evidence holds the facts from which [Tree.Verify] decides whether transactions are missing.
 type evidence struct {
 	snapshot znode.Zxid // zxid in the loaded snapshot's file name
 	previous znode.Zxid // zxid in the preceding snapshot's file name, if any
@@ -36,8 +36,8 @@ func (e *evidence) suspect(format string, args ...any) {
 // Verify returns an error if the files of t show that transactions are missing. It reports whether
 // t also matches the tree digest that ZooKeeper 3.6 and later record with each transaction.
 //
-// The files do not always show that the newest log is missing. Without a digest, neither do they
-// show a missing log at the end of an epoch.
+// Verify cannot always detect that the newest log file is missing. Without a digest, it also cannot
+// detect a missing log at the end of an epoch.
 func (t *Tree) Verify() (digestMatches bool, err error) {
 	e := &t.evidence
 	switch {
@@ -58,10 +58,10 @@ func (t *Tree) Verify() (digestMatches bool, err error) {
 	return digestMatches, err
 }
 
-// lacksRoll reports whether the logs end about where ZooKeeper would have started a new log for the
-// snapshot, which suggests that this log is missing. ZooKeeper names a snapshot in another thread,
-// so the roll can also slightly precede it. A log that starts closer to the previous snapshot
-// belongs to that snapshot.
+// lacksRoll reports whether the log file that ZooKeeper starts with each snapshot appears to be
+// missing: the logs end shortly after the snapshot's zxid, and none starts near it. The new log can
+// start slightly before that zxid, because ZooKeeper names the snapshot in another thread. A log
+// that starts closer to the previous snapshot belongs to that one.
 func (e *evidence) lacksRoll(end znode.Zxid) bool {
 	if counter(e.snapshot) == 0 || e.lastLog.zxid > e.snapshot || end <= e.snapshot || end-e.snapshot > inFlightMax {
 		return false

@@ -15,7 +15,8 @@ import (
 
 const readPermission = 1
 
-// systemNodes are part of every snapshot. getConfig fails without the last one.
+// systemNodes are ZooKeeper's own nodes, which are added to every snapshot. Its getConfig call
+// fails if /zookeeper/config is missing.
 var systemNodes = []*Node{
 	{Path: systemPath, Data: []byte{}, ACL: everybody},
 	{Path: quotaPath, Data: []byte{}, ACL: everybody},
