@@ -16,8 +16,9 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// adapter measures round-trip and sync times. From them it tunes the election timeout, background
-// syncs and offers, and decides when to transfer leadership.
+// adapter measures round-trip and fsync times. It uses them to set the election timeout, to decide
+// whether to sync the log in the background and to let followers commit early (see package offers),
+// and to decide when to transfer leadership.
 type adapter struct {
 	*env
 	files      *disk.RaftFS
@@ -29,8 +30,9 @@ type adapter struct {
 	offerer    *offerer
 	damage     *damage
 
-	running    sync.WaitGroup  // probes and transfers
-	chosenTerm atomic.Uint64   // see peerquery.Info
+	running sync.WaitGroup // probes and transfers
+	// chosenTerm is the latest term whose leader is known to have been chosen by an operator.
+	chosenTerm atomic.Uint64
 	progress   timing.Progress // owned by run
 	// resignedAt is when this replica last gave up leadership, or nil if it never has.
 	resignedAt atomic.Pointer[time.Time]
@@ -97,7 +99,7 @@ func (a *adapter) run() {
 	}
 }
 
-// noteChosen records that an operator has chosen the leader of a term.
+// noteChosen records that an operator chose the leader of term, if that is the current term.
 func (a *adapter) noteChosen(term uint64) {
 	if term == a.leadership.view().term {
 		a.chosenTerm.Store(term)
@@ -111,7 +113,8 @@ func placementReason(c timing.Conditions, to uint64) string {
 	return "a server that is nearer to a majority"
 }
 
-// probeTargets returns the members to measure. Observers do not measure each other.
+// probeTargets returns the members whose round-trip time this replica measures. A voter probes all
+// other members, and a non-voter probes only the voters.
 func (a *adapter) probeTargets(voters map[uint64]string) map[uint64]string {
 	targets := map[uint64]string{}
 	maps.Copy(targets, voters)
@@ -134,9 +137,10 @@ func (a *adapter) startProbe(ctx context.Context, id uint64, name string) {
 	})
 }
 
-// stagger spreads the followers' first campaigns evenly over one election timeout. When a vote
-// takes a third of that timeout, random offsets would split about every third election. It returns
-// 0 unless self is a voting follower, so later campaigns use random offsets again.
+// stagger returns how long self delays its first campaign, as a fraction of the election timeout,
+// so that the followers' campaigns are evenly spaced. With random delays, about every third
+// election would be split if a vote takes a third of the timeout. stagger returns 0, which selects
+// a random delay, unless self is a voter that follows a known leader.
 func stagger(self, leader uint64, voters map[uint64]string) float64 {
 	followers := slices.DeleteFunc(slices.Sorted(maps.Keys(voters)), func(id uint64) bool { return id == leader })
 	rank := slices.Index(followers, self)
@@ -151,7 +155,8 @@ func (a *adapter) stepAside(to uint64) bool {
 	return a.succession.handOver(a.ctx, to) == nil && !a.leads()
 }
 
-// repeatHeartbeat implements [transport.Config].RepeatHeartbeat.
+// repeatHeartbeat implements [transport.Config].RepeatHeartbeat. It allows the repeat if the leader
+// and term are unchanged and Raft has not been silent for so long that it appears stalled.
 func (a *adapter) repeatHeartbeat(leader, term uint64, silent time.Duration) bool {
 	v := a.leadership.view()
 	return v.leader == leader && v.term == term && silent < timing.ElectionMax && !a.pacer.conditions.Load().Stalled(silent)

@@ -24,10 +24,11 @@ type locator struct {
 	dir       *dataDir
 	transport *transport.Transport
 	book      *addressbook.Book
-	ranAt     string // this replica's current or previous address
+	ranAt     string // this replica's address in its last run, until checkAddress updates it
 }
 
-// openBook returns an address book that saves its changes in dir. known is nil on the first start.
+// openBook returns an address book that starts with the stored addresses in known and saves its
+// changes in dir. On the first start known is nil, and the configured members are used.
 func (l *locator) openBook(dir *dataDir, known *addresses) *addressbook.Book {
 	if known == nil {
 		known = unmoved(l.cfg.Members, l.cfg.ReplicaID, l.cfg.RaftAddr)
@@ -39,8 +40,9 @@ func (l *locator) openBook(dir *dataDir, known *addresses) *addressbook.Book {
 	return l.book
 }
 
-// checkAddress rejects the configured Raft address, given, if the cluster expects this server at
-// another one, because the data directory may be a copy.
+// checkAddress checks given, the configured Raft address. It returns a refusal if the cluster
+// expects this server at another address, or if the server still runs at its old one, because the
+// data directory may then be a copy. If the server has moved, it saves the new address.
 func (l *locator) checkAddress(given string) error {
 	self, _ := l.book.Entry(l.cfg.ReplicaID)
 	if raftaddr.Canonical(self.Addr) != raftaddr.Canonical(given) {
@@ -64,8 +66,8 @@ func (l *locator) checkAddress(given string) error {
 	return l.dir.writeAddresses(&addresses{RanAt: l.ranAt, Servers: l.book.Entries()})
 }
 
-// otherAddressRefusal returns the refusal for a configured address, given, that differs from the
-// one in stored, which holds the members' addresses.
+// otherAddressRefusal returns the error for a server whose configured Raft address (given) differs
+// from its entry in the members' stored addresses.
 func (c Config) otherAddressRefusal(stored map[uint64]string, given string) error {
 	id, doubt := c.ReplicaID, ""
 	if err := CompareMembers(c.DataDir, id, stored, c.Members); err != nil {
@@ -76,7 +78,8 @@ func (c Config) otherAddressRefusal(stored map[uint64]string, given string) erro
 		"otherwise go back to the old address (--raft-addr, or --advertise-raft-addr)", id, stored[id], given, id, given)}
 }
 
-// askAddresses queries each peer once for all addresses, including this server's.
+// askAddresses asks each peer once for the addresses that it knows, including this server's, and
+// merges them into the address book.
 func (l *locator) askAddresses() error {
 	var err error
 	askRunning(l.ctx, l.transport, l.cfg.question(), addrsOf(l.book.Entries()), func(id uint64, answer peerquery.Answer) {
@@ -208,8 +211,9 @@ func MoveServers(dataDirectory string, moved map[uint64]string) (map[uint64]stri
 	return addrsOf(servers), dir.writeAddresses(&addresses{RanAt: known.RanAt, Servers: servers})
 }
 
-// AdvertisedAddr returns the [Config].RaftAddr for a listen address and an optional advertised
-// address. A single-server cluster (alone) may listen on a wildcard without advertising an address.
+// AdvertisedAddr returns the value for [Config].RaftAddr, given a listen address and an optional
+// advertised address. If the server listens on a wildcard and advertises nothing, the result is a
+// loopback address if it is the only server (alone), and an error otherwise.
 func AdvertisedAddr(listen, advertise string, alone bool) (string, error) {
 	addr := cmp.Or(advertise, listen)
 	if !raftaddr.EveryInterface(addr) {

@@ -38,8 +38,9 @@ func checkMemberAnswer(ctx context.Context, q peerquery.Question, own string, id
 	return "", nil
 }
 
-// lostDataRefusal rejects a server that has run before but whose data directory is empty. otherwise
-// gives an alternative explanation, since two clusters may share a name.
+// lostDataRefusal returns the error for a server that has run before but whose data directory is
+// empty. The text in otherwise offers the operator another explanation: the peer may belong to a
+// different cluster with the same name.
 func lostDataRefusal(a peerquery.Answer, replica uint64, otherwise string) error {
 	var start uint64
 	if a.Info != nil && a.Info.Past != nil {
@@ -68,17 +69,21 @@ func removedRefusal(replica uint64) *Refusal {
 		"coxswain members add", replica)}
 }
 
-// movedRefusal rejects a server running at its former address.
+// movedRefusal returns the error for a server that runs at its former address after a move.
 func movedRefusal(replica uint64, at, to string) *Refusal {
 	return &Refusal{Reason: ReasonRaftAddr, Detail: fmt.Sprintf("server %d was moved from %s to %s, so its peers reject this address: "+
 		"start it with its new address; or, if it runs there, delete this copy of its data directory; or move it back, while it is stopped, with "+
 		"coxswain members update %d %s and the data directory of another server", replica, at, to, replica, at)}
 }
 
-// refuseOtherClusters returns the [transport.Config].Refuse for a replica that bootstrapped alone.
-// Until it adds a member, any message comes from another cluster. The replica may be a member there
-// that lost its data, and must not vote without its log. The founder itself is added by entry 1 or
-// by the initial state. Servers that a [Survivor] removed are always rejected.
+// refuseOtherClusters returns the [transport.Config].Refuse callback for a replica that created a
+// single-server cluster. Until that cluster gains a member, every message must come from another
+// cluster, and is rejected: this replica may be a member of that cluster that lost its data, and
+// must not vote without its log. Messages from servers that a [Survivor] removed are always
+// rejected.
+//
+// The cluster has gained a member if the membership changed after entry 1 or the restored state,
+// one of which added this replica itself.
 func (l *Log) refuseOtherClusters(empty bool) func(from uint64) error {
 	var grown atomic.Bool
 	return func(from uint64) error {

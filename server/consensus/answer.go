@@ -29,7 +29,7 @@ func (l *Log) answer(q peerquery.Question) peerquery.Answer {
 	a.Info.Past = &past
 	if q.Replica == peerquery.WatchersQuery && l.cfg.Watchers != nil {
 		a.Info.Watchers = l.cfg.Watchers()
-	} else if q.Replica != 0 { // replica 0 is a filler query, which needs no report
+	} else if q.Replica != 0 { // replica 0 marks a query that only tests the link
 		a.Info.Report = l.cfg.Report()
 	}
 	a.HasRun = l.transport.HasHeard(q.Replica) || past != peerquery.Past{}
@@ -62,10 +62,10 @@ func (l *Log) describe(asker uint64) *peerquery.Info {
 	return &info
 }
 
-// neverVoted reports whether this replica has a log but has never taken part in an election. It has
-// neither made nor seen a promise, so its responses are final. Otherwise members that restart or
-// start late during bootstrap would deadlock. It is false for a replica that joined an existing
-// cluster.
+// neverVoted reports whether this replica is an initial member whose log exists but which has never
+// taken part in an election. It has neither sent nor received a vote or acknowledgement, so it can
+// mark its responses as final without catching up. Without this rule, members that restart or start
+// late during bootstrap would wait for each other forever.
 func (l *Log) neverVoted() bool {
 	return l.founders > 0 && l.raft.logSatisfies(func(reader dragonboat.ReadonlyLogReader) bool {
 		// A fresh log contains no vote, and only the initial members in term 1 or the restored

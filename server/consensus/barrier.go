@@ -47,7 +47,8 @@ type barrier struct {
 	asker       *transport.ReadAsker
 	overlapping chan round     // rounds that have begun, queued for finish
 	unfinished  sync.WaitGroup // counts the rounds sent to overlapping
-	// covered is the latest position that a ReadIndex is known to cover. It is owned by finish.
+	// covered is the latest log position known to be applied here because a ReadIndex completed. It
+	// is used only by finish.
 	covered readindex.Position
 }
 
@@ -105,8 +106,9 @@ func (b *barrier) run() {
 		var rtt time.Duration
 		r.answers, rtt = b.query()
 		if r.answers != nil {
-			// Take this replica's own response now. On a leader, a later one would include later
-			// offers, which take another round trip to commit.
+			// Compute this replica's own response now. If a leader did so later, the response would
+			// include entries that it has offered to followers since (see package offers), and the
+			// read would wait another round trip for them to commit.
 			r.own = b.answerRead()
 		}
 		if rtt < overlapRTTMin {
@@ -134,7 +136,7 @@ func (b *barrier) finish(r round) {
 		for range len(b.overlapping) {
 			r.waiters = append(r.waiters, (<-b.overlapping).waiters...)
 			b.unfinished.Done()
-			b.awaited.Store(0) // the index is too old for these waiters
+			b.awaited.Store(0) // reaching the awaited index is not enough for the added waiters
 		}
 		if err = b.raftReadIndex(); err == nil && known {
 			b.covered = at
@@ -237,8 +239,9 @@ func (b *barrier) awaitIndex(index uint64) bool {
 	return true
 }
 
-// raftReadIndex retries until the local state includes everything committed at some point during
-// the call, or reaches the awaited index. It fails only with ErrClosed.
+// raftReadIndex retries Raft's ReadIndex until the local state includes everything that was
+// committed at some point during the call. It also returns once the machine reaches b.awaited, if
+// that is set. It fails only with ErrClosed.
 func (b *barrier) raftReadIndex() error {
 	if b.offerer.settle(b.ctx) != nil {
 		return ErrClosed
@@ -271,13 +274,14 @@ func (b *barrier) raftReadIndex() error {
 	}
 }
 
-// firstTimeout is the timeout of the first ReadIndex under a new leader. ReadIndex takes two
-// rounds.
+// firstTimeout returns the timeout for the first ReadIndex under a new leader. It allows for twice
+// the time of a commit, because ReadIndex takes two round trips.
 func (b *barrier) firstTimeout() time.Duration {
 	return barrierRetryTicks*b.cfg.Tick + 2*min(b.pacer.conditions.Load().Round(), b.pacer.electionTimeout())
 }
 
-// tryReadIndex waits up to limit for a new ReadIndex or one of the earlier ones.
+// tryReadIndex starts a ReadIndex and waits up to limit for it or an earlier one to complete. It
+// reports whether the local state is now current.
 func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration, earlier *lateReads) (bool, error) {
 	b.stats.barrierRounds.Inc()
 	var outcome chan dragonboat.RequestResult
@@ -324,9 +328,9 @@ func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration, earlier *late
 	return false, nil
 }
 
-// lateReads tracks the ReadIndex requests of a round that were still pending when they were
-// retried. They may have been lost, or this replica may be lagging. If it lags, each retry waits
-// for a later index, and only an earlier request can complete. The zero value is empty.
+// lateReads tracks the ReadIndex requests that were still pending when a round retried them. They
+// must not be abandoned: on a lagging replica each retry waits for a later index than the one
+// before, so an earlier request may be the only one that completes. The zero value is empty.
 type lateReads struct {
 	completed chan struct{} // capacity 1: one of the requests has completed
 	abandoned chan struct{}

@@ -44,8 +44,8 @@ type Config struct {
 	// Unlisted reports that no member list was configured, so a single-server cluster may be
 	// unintended.
 	Unlisted bool
-	// OutdatedMembers is used only by [Restore]. It is an earlier member list that the restored
-	// replica's configuration may still contain without causing a refusal.
+	// OutdatedMembers is used only by [Restore]. It is the member list from before the restore. If
+	// the restored replica is later started with that list, Open does not refuse it.
 	OutdatedMembers map[uint64]string
 	// Join makes the first start ignore Members and wait for [Log.AddMember] on an existing member.
 	Join bool
@@ -62,8 +62,9 @@ type Config struct {
 	// Tick is the unit of Raft timeouts, in whole milliseconds (default 20 ms). The heartbeat
 	// interval is 2 ticks and the election timeout 10 to 20. All members must agree.
 	Tick time.Duration
-	// ElectionTimeout is the minimum election timeout (default and at least: 10 ticks). The timeout
-	// in force grows with the measured round-trip and sync times. Members may differ.
+	// ElectionTimeout is the minimum election timeout. The default, 10 ticks, is also the lowest
+	// allowed value. The actual timeout grows with the measured round-trip and fsync times. Members
+	// may use different values.
 	ElectionTimeout time.Duration
 	// SnapshotEntries is the number of entries between snapshots (default 20,000, or more for a
 	// large state). A snapshot is also due when the log has grown by 64 MiB or by the previous
@@ -81,8 +82,8 @@ type Config struct {
 	// StateBytes estimates the size of the state, and so of the next snapshot (default: 0). It may
 	// be called from any goroutine, but is never called from within a Machine method.
 	StateBytes func() uint64
-	// ReplayTime is called after each Machine.Apply, by the same goroutine. It returns the part of
-	// that call's duration that a replay would incur again (default: all of it).
+	// ReplayTime is called after each Machine.Apply, by the same goroutine. It returns how long
+	// applying the same entries would take during a replay (default: as long as that call took).
 	ReplayTime func() time.Duration
 	// NewestLevel is the highest feature level that the machine supports, and Level returns its
 	// current level (both default to 1). Level is called for every message and must not block on
@@ -94,25 +95,28 @@ type Config struct {
 	// outlast membership.
 	Observes    func(replica uint64) bool
 	SetObserves func(ctx context.Context, replica uint64, observes bool) error
-	// PackLevel is the lowest feature level that packs several replicas' entries into one. Zero
-	// disables packing.
+	// PackLevel is the lowest feature level at which the leader combines entries from several
+	// replicas into one log entry. Zero disables packing.
 	PackLevel uint64
 	// OfferLevel is the lowest feature level at which a leader lets distant followers commit early.
 	// Zero disables that.
 	OfferLevel uint64
-	// OffersMinRTT is the minimum round-trip time of a distant follower (default 5 ms).
+	// OffersMinRTT is the round-trip time from which a follower counts as distant for the purpose
+	// of OfferLevel (default 5 ms).
 	OffersMinRTT time.Duration
-	// NeedsReplay reports whether a snapshot taken now would lack something that a replay rebuilds
-	// (default: false). While it returns true, replay time does not count toward the next snapshot.
+	// NeedsReplay reports whether the machine holds state that a replay of the log would rebuild
+	// but a snapshot would omit (default: false). While it returns true, the time spent applying
+	// entries does not make a snapshot due.
 	NeedsReplay func() bool
 	// BeforeCompaction is called before each snapshot. It may be nil.
 	BeforeCompaction func()
-	// Revise is called before each copy of a submitted command leaves this replica. It returns the
-	// command to send from then on, or nil to keep it. resend is false until the second attempt. It
-	// must not block or retain cmd. Optional.
+	// Revise, if set, is called each time a submitted command is about to be sent. It returns a
+	// replacement to send from then on, or nil to keep cmd. resend is false during the first
+	// attempt and true during retries. Revise must not block or retain cmd.
 	Revise func(cmd []byte, resend bool) []byte
-	// NoOp is a command without effect, or nil. It is committed before a large command is resent,
-	// which reveals whether the first copy is in the log already.
+	// NoOp is a command that has no effect, or nil. Before resending a large command, the log
+	// commits NoOp. If the first copy was merely slow, it is applied before NoOp, and the resend is
+	// skipped.
 	NoOp []byte
 	// LeaderRank returns this replica's position among the preferred leaders, starting at 1, or 0
 	// if it is not preferred (the default), and whether it is fit to lead. A fit replica without a
@@ -123,11 +127,12 @@ type Config struct {
 	// Report, if set, returns this server's health report for its peers' [Log.MemberLevels]. It may
 	// be called from any goroutine, even before Open returns.
 	Report func() []byte
-	// Watchers is like Report, for [Log.PeerWatchers].
+	// Watchers is like Report, but returns this server's response to a peer's [Log.PeerWatchers].
 	Watchers func() []byte
-	// Dial connects to peers, beneath TLS (default: TCP with keep-alive).
+	// Dial opens the connections to peers, on which TLS is then layered (default: TCP with
+	// keep-alive).
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Listen opens the Raft port, beneath TLS (default: net.Listen).
+	// Listen opens the Raft port. TLS is layered on its connections (default: net.Listen).
 	Listen func(network, addr string) (net.Listener, error)
 	// Log receives log messages. Dragonboat's logger is global, so its messages go to the most
 	// recently opened log.

@@ -25,7 +25,8 @@ type damage struct {
 	verifiedAt time.Time
 }
 
-// note records a failed read. The problem stays until a restart, since the disk is suspect.
+// note reports a failed read as damaged data. The problem stays reported until a restart, because
+// the disk can no longer be trusted.
 func (d *damage) note(err error) {
 	var errno syscall.Errno
 	// Running out of resources is not damage.
@@ -40,8 +41,9 @@ func (d *damage) note(err error) {
 	})
 }
 
-// checkSnapshot implements [transport.Config].CheckSnapshot. A follower rejects a damaged snapshot
-// without giving a reason, and Raft would resend it for ever.
+// checkSnapshot verifies a snapshot file before it is sent; it implements
+// [transport.Config].CheckSnapshot. Without the check, a follower would reject a damaged snapshot
+// without giving a reason, and Raft would resend it forever.
 func (d *damage) checkSnapshot(path string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -21,7 +21,7 @@ const (
 	bootName      = "boot"           // latest boot number
 	bootCopyName  = "boot.copy"      // copy of the boot number, written second
 	startsName    = "starts.json"    // recent boot numbers
-	pastsName     = "pasts.json"     // see peerHistory
+	pastsName     = "pasts.json"     // the peers' boot numbers and promises; see peerHistory
 	startingName  = "starting"       // exists until the first start is complete
 	foundingName  = "founding"       // exists while Survivor.Found replaces the log
 	addressesName = "addresses.json" // addresses of moved servers
@@ -38,14 +38,14 @@ func DataFiles() []string {
 //
 //	first start: starting ─ raft/ ─ peers queried ─ identity.json ─ replica runs ─ starting removed
 //
-// A missing log therefore counts as a first start only while the replica has never voted or
-// acknowledged an entry.
+// The "starting" file is removed as soon as the replica runs. A missing log is accepted only while
+// that file exists; afterwards it means that votes or acknowledged entries were lost.
 type dataDir struct {
 	path       string
 	fileSystem disk.FileSystem
 	lock       *os.File
 	release    string
-	starts     starts // set by nextBoot
+	starts     starts // recent boot numbers; set by nextBoot
 
 	// gap returns how many boot numbers to skip; see [peerquery.Starts]. Tests replace it.
 	gap func() uint64
@@ -99,9 +99,10 @@ func CheckUnused(path string) error {
 	return nil
 }
 
-// makePrivate sets mode 0700 on an empty directory. A non-empty directory may be a volume root
-// (lost+found) or a mistyped path such as /tmp, and a Kubernetes volume may belong to another user.
-// The contents are therefore protected individually: files have mode 0600, and raft/ 0700.
+// makePrivate sets mode 0700 on path if the directory is empty. A non-empty directory is left
+// alone, because it may be the root of a volume (with lost+found) or a mistyped path such as /tmp.
+// The chmod can also fail, as on a Kubernetes volume that another user owns. The contents are
+// therefore protected individually: files have mode 0600, and raft/ has 0700.
 func makePrivate(path string) {
 	if entries, err := os.ReadDir(path); err == nil && len(entries) == 0 {
 		os.Chmod(path, 0o700) // fails if another user owns it

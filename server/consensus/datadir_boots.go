@@ -22,8 +22,9 @@ type starts struct {
 
 func (s starts) checksum() uint32 { return crc32.ChecksumIEEE(fmt.Append(nil, s.Count, s.Newest)) }
 
-// readStarts returns the zero value if the file is damaged or only older releases have run. Earlier
-// boots then cannot be used to detect a rollback.
+// readStarts reads the recent boot numbers from starts.json. It returns the zero value if the file
+// is damaged, or missing because only older releases have run. Earlier boots then cannot be used to
+// detect a rollback.
 func (d *dataDir) readStarts() (read starts) {
 	text, err := os.ReadFile(d.file(startsName))
 	if err != nil || json.Unmarshal(text, &read) != nil || read.Sum != read.checksum() {
@@ -33,8 +34,8 @@ func (d *dataDir) readStarts() (read starts) {
 }
 
 // nextBoot persists and returns a new boot number. Numbers must never repeat, because the machine
-// ignores entries from earlier boots. Redundant copies guard against corruption lowering the
-// number.
+// ignores entries from earlier boots. The number is stored in three files and the highest value is
+// used, so that one corrupt file cannot lower it.
 func (d *dataDir) nextBoot(first bool) (uint64, error) {
 	var last uint64
 	text, err := os.ReadFile(d.file(bootName))
@@ -59,7 +60,7 @@ func (d *dataDir) nextBoot(first bool) (uint64, error) {
 		boot += d.gap()
 	}
 	if d.starts.Count == 0 {
-		d.starts.Count = last // older releases left no gaps
+		d.starts.Count = last // older releases numbered boots consecutively, so last is the count
 	}
 	d.starts.Count++
 	d.starts.Newest = d.starts.Newest.Add(last, boot)

@@ -18,7 +18,8 @@ type founding struct {
 	Beginning uint64 `json:"beginning"`
 }
 
-// readFounding returns nil unless [Survivor.Found] was interrupted before the new log was complete.
+// readFounding returns the marker left by a [Survivor.Found] that was interrupted before the new
+// log was complete, or nil if there is none. If the new log is complete, it deletes the marker.
 func (d *dataDir) readFounding() (*founding, error) {
 	text, err := os.ReadFile(d.file(foundingName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -69,7 +70,7 @@ func (d *dataDir) checkFounding() error {
 	return &Refusal{Reason: ReasonLog, Detail: fmt.Sprintf("coxswain members recover was interrupted on data directory %s: run it again", d.path)}
 }
 
-// recordBeginning writes the identity for a log that begins with b.
+// recordBeginning writes identity.json for a replica whose log starts with the initial state b.
 func (d *dataDir) recordBeginning(cfg Config, b Beginning) error {
 	hostname, err := ownHostname()
 	if err != nil {

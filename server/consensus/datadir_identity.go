@@ -24,7 +24,7 @@ type identity struct {
 	Format   int               `json:"format"`
 	Cluster  string            `json:"cluster"`
 	Replica  uint64            `json:"replica"`
-	Hostname string            `json:"hostname"` // see disk.AdoptHostname
+	Hostname string            `json:"hostname"` // host name under which the log is stored; see disk.AdoptHostname
 	RaftAddr string            `json:"raft_addr"`
 	Members  map[uint64]string `json:"members,omitempty"` // initial members
 	Joined   bool              `json:"joined,omitempty"`
@@ -146,9 +146,9 @@ func (d *dataDir) readIdentity() (*identity, error) {
 	return id, nil
 }
 
-// check rejects a configuration that does not match the identity. A different member list is only a
-// warning, because membership may have changed since the first start. now holds the current
-// addresses.
+// check returns a refusal if the configuration does not match the stored identity. A different
+// member list causes only a warning, because the membership may have changed since the first start.
+// now holds the members' current addresses.
 func (id *identity) check(c Config, now map[uint64]string) error {
 	switch {
 	case id.Level > c.newestLevel():

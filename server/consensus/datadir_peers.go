@@ -64,7 +64,8 @@ func (d *dataDir) readAddresses(id *identity) (*addresses, error) {
 	if err == nil {
 		err = addressbook.Check(read.Servers)
 	}
-	// The name comes from the log, where old releases recorded the operator's spelling.
+	// Compare with raftaddr.Same, because the name comes from the log, where old releases recorded
+	// the address as the operator spelled it.
 	if err == nil && (!raftaddr.Same(context.Background(), read.Servers[id.Replica].Name, id.RaftAddr) || !raftaddr.Valid(read.RanAt)) {
 		err = fmt.Errorf("it does not belong to server %d, first known at %s", id.Replica, id.RaftAddr)
 	}
@@ -83,7 +84,8 @@ func (d *dataDir) writeAddresses(a *addresses) error {
 	return d.write(addressesName, append(text, '\n'))
 }
 
-// unmoved returns a new member's address book: the initial members and itself.
+// unmoved returns the addresses to use if no server has moved: those of the initial members, and
+// addr for this replica.
 func unmoved(members map[uint64]string, self uint64, addr string) *addresses {
 	servers := addressbook.Unmoved(members)
 	servers[self] = addressbook.Entry{Name: addr, Addr: addr}

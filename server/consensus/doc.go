@@ -62,22 +62,25 @@
 //
 // After [Restore], the first start also verifies that all members have the same initial state.
 //
-// Without --members or --join, a server with no data starts a new cluster unless a peer contacts it
-// within 2 s. Server 1 on a loopback address does not wait for that.
+// Without --members or --join, a server with no data waits 2 s and then starts a new cluster,
+// unless a peer has contacted it by then. Server 1 on a loopback address skips the wait.
 //
 // # Rollback detection
 //
-// An older copy of a data directory also lacks votes and entries. Two checks detect it (see
-// [peerquery.Past]). Boot numbers have random gaps, and the directory must contain the latest boot
-// that the machine recorded. It must also honor the latest promise (term, vote or acknowledged
-// entry) that each peer received.
+// An older copy of a data directory also lacks votes and entries. Two checks detect such a copy
+// (see [peerquery.Past]). First, every start gets a boot number, which increases by a random
+// amount, and the directory must list the latest boot number that the machine recorded. Second, the
+// stored log must be consistent with the latest promise (term, vote or acknowledged entry) that
+// each peer received from this replica.
 //
 // A replica queries its peers at startup, or, if they do not respond promptly, before sending them
-// any message. All servers may start at once, so each must respond before replaying its log. It
-// therefore persists a peer's boot on applying that boot's first entry, terms and votes within
-// [rosterTicks], and indexes every [pastsSaveEvery] and on close. A crash loses anything newer.
+// any message. All servers may start at once, so each must be able to respond before it has
+// replayed its log. Each therefore saves what it knows about its peers: a boot number when it
+// applies the first entry from that boot, terms and votes within [rosterTicks], and acknowledged
+// indexes every [pastsSaveEvery] and on close. A crash loses anything newer.
 //
-// After catching up, each replica also checks its own boots against the state.
+// After catching up, each replica also checks that its directory lists the latest boot number that
+// the replicated state records for it.
 //
 // # Addresses
 //
@@ -127,8 +130,9 @@
 // back to Dragonboat.
 //
 // A command is not sent after its Submit has failed, and [Config].Revise can change it between
-// copies. The transport checks both before it writes a queued copy, and resets the connections that
-// may hold one when the leader is lost. No replica forwards another's entry.
+// attempts. A copy may wait in the transport's queue, so the transport checks for both just before
+// writing it. When the leader is lost, the transport resets the connections that may still hold a
+// copy. No replica forwards another's entry.
 //
 // Before a large command is resent, [Config].NoOp is committed. If the first copy was only slow, or a
 // new leader has it, that copy is applied first and no other is sent. [Log.SubmitAside] has its own
@@ -140,11 +144,12 @@
 // # Snapshots
 //
 // A snapshot is due when the log has grown by the previous snapshot's size, and by at least 64 MiB.
-// These snapshots thus cost no more than the log. [Log] schedules them because Dragonboat counts only
-// entries, which can be a megabyte each. A quarter of the interval is retained for briefly
-// disconnected followers. The disk needs about four times the state size plus 200 MiB. A leader
-// retains up to [retainedIntervals] for connected followers that are catching up, or none if its
-// disk is nearly full.
+// Writing these snapshots thus costs no more than writing the log. [Log] schedules them because
+// Dragonboat counts only entries, which can be a megabyte each. The log growth between two
+// snapshots is called an interval. After a snapshot, a quarter of an interval stays in the log for
+// briefly disconnected followers. The disk needs about four times the state size plus 200 MiB. A
+// leader retains up to [retainedIntervals] intervals for connected followers that are catching up,
+// unless its disk is nearly full.
 //
 // Log size does not bound the replay time after a restart, because a small command can copy a whole
 // subtree. A snapshot is therefore also due once the replay would take at least eight seconds (see

@@ -15,7 +15,8 @@ import (
 // shardID is the ID of the only Raft group.
 const shardID = 1
 
-// hostConfig configures the NodeHost. The log must have a record of newestSnapshot.
+// hostConfig returns the configuration of Dragonboat's NodeHost. Opening the log with it fails
+// unless the log has a record of the snapshot file newestSnapshot.
 func (c Config) hostConfig(t *transport.Transport, l *Log, newestSnapshot string) config.NodeHostConfig {
 	host := c.storeConfig(disk.LogDBFactory(newestSnapshot, &l.durable), l.snapshots.fail)
 	host.RaftEventListener, host.SystemEventListener = raftEvents{l}, systemEvents{l}
@@ -105,9 +106,10 @@ func recoverStart(c Config, err *error) {
 	}
 }
 
-// Dragonboat reallocates its in-memory entry slice after nearly every commit. The default capacity
-// of 512 produces 45 KB of garbage, which doubles the latency of 1% of writes. Dragonboat reads
-// overrides only from files in the working directory, which the server rejects.
+// These two variables set the capacity of Dragonboat's in-memory entry slice, which it reallocates
+// after nearly every commit. The default of 512 produces 45 KB of garbage each time, which doubles
+// the latency of 1% of writes. They are set through linkname because Dragonboat reads overrides
+// only from files in the working directory, and the server refuses to start with such files.
 //
 //go:linkname newestEntriesRoom github.com/lni/dragonboat/v4/internal/raft.entrySliceSize
 var newestEntriesRoom uint64

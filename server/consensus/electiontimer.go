@@ -18,8 +18,9 @@ type electionTimer struct {
 	elapsed, timeout, randomized *uint64 // in ticks
 }
 
-// newElectionTimer fails if Dragonboat's fields are not those of the version in go.mod. It returns
-// nil if the replica has already stopped because it was removed.
+// newElectionTimer returns the election timer of the replica on host, or nil if the replica has
+// already stopped because it was removed. It fails if Dragonboat's private fields differ from those
+// of the version in go.mod.
 func newElectionTimer(host *dragonboat.NodeHost) (t *electionTimer, err error) {
 	defer func() {
 		if p := recover(); p != nil {

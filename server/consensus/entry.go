@@ -10,8 +10,8 @@ import (
 // entryFormat is the first byte of an entry. Packs start with [pack.Format].
 const entryFormat = 1
 
-// origin identifies the Submit that wrote an entry, so that any applied copy completes it.
-// Dragonboat reports only the outcome of the latest proposal.
+// origin identifies the Submit call that proposed an entry, so that the call can return when any
+// copy of the entry is applied. Dragonboat would report only the outcome of the latest copy.
 type origin struct {
 	replica, boot, seq uint64
 }

@@ -15,8 +15,8 @@ type env struct {
 	cfg        Config
 	founders   int    // number of initial members; 0 if this replica joined later
 	joins      bool   // this replica was not an initial member
-	beginning  uint64 // see identity.Beginning
-	recovered  bool   // see identity.Recovered
+	beginning  uint64 // index of the restored initial state, or 0 if the log began empty
+	recovered  bool   // the initial state came from a Survivor
 	leadership *leadership
 	pacer      *pacer
 	stats      *stats

@@ -2,9 +2,10 @@ package consensus
 
 import "time"
 
-// campaignAfterReplay saves a restarted replica from waiting for another election timeout.
-// Dragonboat skips every campaign until the log is replayed, and makes a sole voter wait although
-// it has no leader to hear from.
+// campaignAfterReplay starts an election as soon as a restarted replica has replayed its log, if no
+// leader is known and the replica is the only voter or the replay outlasted its election timeout.
+// Dragonboat skips campaigns during the replay, and would otherwise wait for another timeout, even
+// on a sole voter.
 func (l *Log) campaignAfterReplay() {
 	for began := time.Now(); l.raft.timer != nil; {
 		v := l.leadership.view()

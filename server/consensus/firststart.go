@@ -117,8 +117,9 @@ func describeMissing(missing, members map[uint64]string) string {
 	return strings.Join(parts, ", ")
 }
 
-// foundCluster waits until an initial member may safely start: no peer has seen it run before, and
-// all have persisted the same member list. It writes the identity if needed.
+// foundCluster waits until this initial member may safely start: no peer has seen it run before,
+// and all members have persisted the same member list. It writes id to disk unless recorded says
+// that it is already there.
 func (s *firstStart) foundCluster(id *identity, recorded bool) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -207,9 +208,9 @@ func (s *firstStart) disputed(f *peerquery.Founding, other *peerquery.Dispute) e
 	return &Refusal{Reason: ReasonMembers, Detail: detail}
 }
 
-// warnOthers returns err. For a member list conflict, it first waits until the peers have learned
-// of it, or they would wait for this server forever. A peer that has not responded may still be
-// starting.
+// warnOthers returns err. If err is a member list conflict, it first waits until the peers have
+// learned of the conflict, because they would otherwise wait for this server forever. It also waits
+// a while for peers that have never responded, which may still be starting.
 func (s *firstStart) warnOthers(ctx context.Context, f *peerquery.Founding, reached *sync.Map, err error) error {
 	if s.info.Load().Dispute == nil {
 		return err

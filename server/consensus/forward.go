@@ -5,10 +5,11 @@ import "github.com/lni/dragonboat/v4/raftpb"
 // encodingBytes is the size of the header that Dragonboat puts before an uncompressed entry.
 const encodingBytes = 1
 
-// mayForward implements [transport.Config].MayForward. A queued copy of an entry must not be sent
-// once its submission has ended or its command has been revised. Packs and other replicas' entries,
-// which reach Raft when a leader steps down, are never forwarded: only the originating replica
-// knows whether they are still wanted.
+// mayForward reports whether a queued proposal may still be forwarded to the leader; it implements
+// [transport.Config].MayForward. The proposal is dropped if its Submit has returned or its command
+// has been revised. Packs and other replicas' entries, which Raft tries to forward when this
+// replica stops leading, are always dropped, because only the originating replica knows whether
+// they are still wanted.
 func (s *submitter) mayForward(to uint64, e *raftpb.Entry) bool {
 	if to != s.leadership.view().leader {
 		return false

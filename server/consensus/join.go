@@ -39,9 +39,10 @@ func (s *firstStart) awaitAddition() error {
 	}
 }
 
-// checkCaller evaluates a sender's response, and returns a reason to keep waiting, a reason to
-// abort, or neither. Only a newly added non-voter may start: a replica that votes or has run before
-// has made promises that its empty data directory lacks.
+// checkCaller evaluates the response of a server that contacted this joining replica. It returns a
+// reason to keep waiting, a reason to abort, or neither. The replica may start only as a newly
+// added non-voter: if it is a voter or has run before, it may have cast votes or acknowledged
+// entries that its empty data directory lacks.
 func checkCaller(q peerquery.Question, c transport.Caller) (again string, refusal error) {
 	a := c.Answer
 	switch {

@@ -40,7 +40,8 @@ func (l *leadership) set(leader, term uint64) {
 	l.update()
 }
 
-// listen records whether the leader has timed out. Raft never clears a non-voter's leader.
+// listen calls gone to learn whether the leader has timed out, and if so publishes a view without a
+// leader. Non-voters need this, because Raft never clears their leader.
 func (l *leadership) listen(gone func(leader uint64) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

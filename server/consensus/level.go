@@ -15,7 +15,8 @@ func (l *Log) levels() peerquery.Levels {
 	return peerquery.Levels{Newest: l.cfg.newestLevel(), Marked: l.dir.level.Load(), State: l.cfg.Level()}
 }
 
-// admit is the [transport.Config].Admit of a replica.
+// admit implements [transport.Config].Admit. It rejects a peer whose feature level is incompatible,
+// and otherwise raises the level recorded in the data directory if needed.
 func (l *Log) admit(from, level uint64) error {
 	levels := l.levels()
 	mark, accept := levels.Receive(level)
@@ -32,8 +33,8 @@ func (l *Log) admit(from, level uint64) error {
 // Founded reports whether this start took part in bootstrapping the cluster.
 func (l *Log) Founded() bool { return l.founded }
 
-// levelRefusal returns the refusal for a release that supports feature levels only up to newest,
-// which is below the level that member reported.
+// levelRefusal returns the error for a server that supports feature levels only up to newest, after
+// member has reported that the cluster uses a higher one.
 func levelRefusal(newest, member uint64, of *peerquery.Info) *Refusal {
 	return &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("the cluster has feature level %d, and this release supports levels up to %d: "+
 		"run release %s, as server %d does, or a later one", of.Level, newest, of.Release, member)}

@@ -16,40 +16,43 @@ const (
 	// disk is nearly full.
 	snapshotGainMin = 1 << 20
 
-	// bandwidthMin is the lowest bandwidth, in bytes per second, that the timeout of an entry's
-	// first proposal allows for: 4 Mbit/s shared by four followers.
+	// bandwidthMin is the slowest link that timeouts allow for, in bytes per second: 4 Mbit/s
+	// shared by four followers. A proposal's first timeout includes the time to send it at this
+	// rate.
 	bandwidthMin = 125_000
 
 	// QueueBytesDefault is the default for Config.QueueBytes: several times what a fast network
-	// carries between two elections. It is also a backstop for Dragonboat's message queues, which
-	// the transport's window keeps far smaller.
+	// carries between two elections. It also limits Dragonboat's message queues, although the
+	// transport's flow control normally keeps those far smaller.
 	QueueBytesDefault = 256 << 20
 )
 
 // Counts.
 const (
-	// startGapMax bounds the random gap between boot numbers. Copies of a data directory collide
-	// about once in a million boots. Every entry carries the number, so it should stay small.
+	// startGapMax bounds the random gap between consecutive boot numbers. With this bound, two
+	// copies of a data directory choose the same next number about once in a million boots. Every
+	// entry carries the boot number, so it should stay small.
 	startGapMax = 1 << 20
 
 	// snapshotEntriesDefault is the number of log entries between two snapshots of a state that is
 	// not larger than snapshotBytesMin. An entry is a batch of many writes.
 	snapshotEntriesDefault = 20_000
 
-	// replayWorkPerSnapshot is the minimum ratio of replay time to the previous snapshot's working
-	// time at which replay time alone makes a snapshot due.
+	// A snapshot is due because of replay time only if replaying the log would take at least
+	// replayWorkPerSnapshot times as long as writing the previous snapshot did, excluding pauses.
 	replayWorkPerSnapshot = 4
 
-	// lateEntries is how many snapshot intervals' worth of entries may arrive before a snapshot
-	// stops being throttled. Such entries are mostly small: replaying 100,000 takes a second or
-	// two.
+	// The snapshot writer stops pausing once the log has grown, during the snapshot, by lateEntries
+	// times the usual number of entries between snapshots. The limit can be this generous because
+	// such entries are mostly small: replaying 100,000 takes a second or two.
 	lateEntries = 4
 
-	// roundsPerRTT is how many overlapping barrier rounds may begin per round trip. A read waits
-	// for the next one, so this adds at most 3 % to its latency.
+	// roundsPerRTT is how many overlapping read barrier rounds may begin per round trip. A read
+	// waits for the next round to begin, which adds at most 3% to its latency.
 	roundsPerRTT = 32
 
-	// retryDoublingsMax is how often the timeout of a proposal or ReadIndex doubles.
+	// retryDoublingsMax is the maximum number of times that retries double the timeout of a
+	// proposal or ReadIndex.
 	retryDoublingsMax = 2
 
 	// backlogShare limits a follower's backlog: it stops accepting entries above
@@ -66,7 +69,8 @@ const (
 	// quick rolling restart of five servers can cause five.
 	churnElections = 6
 
-	// compactionOverhead is the number of entries retained before a loaded snapshot; see also
+	// compactionOverhead is the number of entries that stay in the log below the index of a
+	// snapshot that the replica has loaded. For snapshots that it writes, see
 	// [snapshotSchedule.overhead].
 	compactionOverhead = 5_000
 )
@@ -86,14 +90,15 @@ const (
 	// barrierRetryTicks is the first ReadIndex timeout after a leader change. A new leader silently
 	// drops ReadIndex until its first commit, which takes one round trip and one fsync.
 	barrierRetryTicks = 1
-	// questionTicks is how long a barrier waits for peers, and then for the machine, before falling
-	// back to ReadIndex. Peers respond much sooner unless starved of CPU.
+	// questionTicks is how long a read barrier waits for the peers' responses, and then again for
+	// the machine to catch up, before it falls back to Raft's ReadIndex. Peers respond much sooner
+	// unless they are starved of CPU.
 	questionTicks = 2
-	// rosterTicks is how often the leader checks whether new members have caught up, and every
-	// member whether there is a leader.
+	// rosterTicks is the interval at which the leader checks whether new members have caught up,
+	// and at which every member checks whether it has a leader.
 	rosterTicks = 12
-	// leaderSilenceTicks is a non-voter's leader timeout. The leader skips some heartbeats to
-	// non-voters while reads are in progress.
+	// leaderSilenceTicks is how long a non-voter goes without messages before it considers the
+	// leader lost. It is long because the leader skips some heartbeats to non-voters during reads.
 	leaderSilenceTicks = 5 * electionTicks
 	// removalCheckTicks is how long a leaderless member waits before checking whether it was
 	// removed. It is far longer than an election.
@@ -110,10 +115,11 @@ const (
 
 	// electionTimeoutMax bounds Config.ElectionTimeout, to catch a wrong unit.
 	electionTimeoutMax = time.Minute
-	// adaptEvery is the interval between updates of the election timeout: half its minimum.
+	// adaptEvery is how often the election timeout is recomputed. It is half the minimum timeout.
 	adaptEvery = 100 * time.Millisecond
-	// reluctantFor is how long a server delays its campaigns after resigning. If no other server is
-	// elected, it campaigns reluctantBy after the others, whose timeouts may be longer than its own.
+	// reluctantFor is the period after giving up leadership during which a server delays its
+	// campaigns, so that another server wins. The delay includes a margin of reluctantBy, because
+	// the others' election timeouts may be longer than its own.
 	reluctantFor = 30 * time.Second
 	reluctantBy  = time.Second
 	// snapshotVerifiedFor is how long a successful check of a snapshot file is cached. A follower
@@ -128,10 +134,10 @@ const (
 	overlapRTTMin = 5 * time.Millisecond
 	// successionPoll is the shortest interval between two checks during a leadership transfer.
 	successionPoll = time.Millisecond
-	// queryLagMax caps the replica lag that a membership query's timeout allows for, and so the
-	// time wasted on a lost query.
+	// A membership query's timeout grows with this replica's measured lag. queryLagMax caps the lag
+	// that is taken into account, which limits the time wasted if the query is lost.
 	queryLagMax = 10 * time.Second
-	// retainFor is how long after its last message a follower keeps the log from being compacted.
+	// retainFor is how long the leader keeps log entries for a follower after its last message.
 	retainFor = 10 * time.Second
 	// churnWindow is the period over which elections are counted.
 	churnWindow = time.Minute
@@ -146,7 +152,8 @@ const (
 
 	// monitorEvery is the monitor's polling interval.
 	monitorEvery = time.Second
-	// sleepMin is the gap between observations that indicates a suspended process.
+	// If more than sleepMin passes between two polls, the monitor assumes that the process was
+	// suspended.
 	sleepMin = 3 * monitorEvery
 	// quorumReportAfter is the time without a leader before quorum loss is logged. It far exceeds
 	// an election, and exceeds the transport's two-second timeout so that the message can
@@ -173,21 +180,22 @@ const (
 	// The initial delay and the interval for logging missing members on first start.
 	firstStartReportAfter = time.Second
 	firstStartReportEvery = 3 * time.Second
-	// disputeTimeout bounds the wait for unreachable peers to learn of a member list conflict.
-	// disputeTimeoutMax applies to running peers, whose disks may be busy.
+	// After finding a member list conflict, a server stays up so that its peers can learn of it. It
+	// waits up to disputeTimeout for peers that it has never reached, and up to disputeTimeoutMax
+	// for running peers, whose disks may be busy.
 	disputeTimeout    = 3 * time.Second
 	disputeTimeoutMax = 10 * time.Second
 
-	// snapshotPauses is the snapshot writer's initial ratio of pause to work. snapshotPauseMax caps
-	// one pause.
+	// The snapshot writer initially pauses snapshotPauses times as long as it works. No single
+	// pause exceeds snapshotPauseMax.
 	snapshotPauses   = 5
 	snapshotPauseMax = 200 * time.Millisecond
 	// snapshotIdleAfter is the time without writes or linearizable reads after which the snapshot
 	// writer stops pausing.
 	snapshotIdleAfter = 50 * time.Millisecond
-	// replayWorkMin is the least replay time after which a snapshot is due. It is four times the
-	// replay time of snapshotBytesMin of ordinary writes, so those rarely reach it, even on a slow
-	// CPU.
+	// replayWorkMin is the minimum estimated replay time that makes a snapshot due. Ordinary writes
+	// reach snapshotBytesMin in a quarter of this time, so they rarely trigger this limit, even on
+	// a slow CPU.
 	replayWorkMin = 8 * time.Second
 	// snapshotCheckEvery is how often the disk space is checked.
 	snapshotCheckEvery = time.Second

@@ -7,10 +7,10 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// loggedMembers derives the possible members from a stopped replica's log. The log also holds
-// changes that Raft rejected or never committed. A server that wrongly appeared to be the only
-// member could neither start nor be recovered, so a removal counts only if it is known to have
-// taken effect.
+// loggedMembers works out from a stopped replica's log which servers may be members. The log also
+// holds changes that Raft rejected or never committed, so every addition counts, but a removal
+// counts only if it is known to have taken effect. Erring the other way could make a server appear
+// to be the only member, and it could then neither start nor be recovered.
 type loggedMembers struct {
 	current map[uint64]string // Raft addresses by replica
 	voters  map[uint64]bool

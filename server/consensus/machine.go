@@ -26,8 +26,8 @@ type Machine interface {
 	Apply(entries []Entry)
 	// Snapshot captures the current state. It must be fast, because it blocks Apply.
 	Snapshot() (Snapshot, error)
-	// Recover replaces the state by the one that a [Snapshot] wrote. r is not retained. After an
-	// error the process stops, see [Config.Fatal].
+	// Recover replaces the state with one that a [Snapshot] wrote. It must not retain r. An error
+	// stops the process; see [Config.Fatal].
 	Recover(r io.Reader) error
 	// NewestBoot returns a replica's latest recorded [Log.Boot], or 0 if it has never run. Members
 	// use it to detect lost or rolled-back data, so a server must not serve clients until its boot
@@ -38,8 +38,8 @@ type Machine interface {
 // Snapshot is a state captured at one point in time.
 //
 // If WriteTo shares a lock with Apply, the snapshot should also have a method LockWait()
-// time.Duration that returns its total wait so far. That time then does not count as the snapshot's
-// cost. The method is called during writes to w.
+// time.Duration that returns how long WriteTo has waited for that lock so far. The log calls it
+// during writes to w, and excludes that time when it measures the cost of the snapshot.
 type Snapshot interface {
 	// WriteTo writes the state, concurrently with Apply. When stop closes, the log is closing: it
 	// may return any error at once.

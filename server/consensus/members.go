@@ -183,12 +183,13 @@ func (l *Log) RemoveMember(ctx context.Context, id uint64) error {
 	}
 }
 
-// confirm waits until a majority of m's voters has synced a commit index that covers m. Until then,
-// they might fall back to the previous voters if the leader failed.
+// confirm waits until a majority of m's voters have saved to disk that m is committed. Until then,
+// they might fall back to the previous membership if the leader failed.
 //
-// It commits a membership change that has no effect. A leader accepts a change only after the
-// previous one is committed, and so replicates it with a commit index that covers m. A sole voter
-// syncs its commit index before m can be read.
+// To do so, it commits a membership change that has no effect. A leader accepts a change only after
+// the previous one is committed, so the followers that acknowledge the new change have also saved a
+// commit index that covers m. A sole voter needs no confirmation, because it syncs its commit index
+// before m can be read.
 func (l *Log) confirm(ctx context.Context, m *membership) error {
 	const nobody, outdated = math.MaxUint64, 0 // no change has the ID 0
 	for len(m.voters) > 1 {

@@ -17,7 +17,7 @@ type membership struct {
 	voters   map[uint64]string // Raft addresses by ID
 	learners map[uint64]string // non-voters
 	removed  map[uint64]struct{}
-	change   uint64 // ID of the last change, which the next must match
+	change   uint64 // ID of the last change; a proposed change must quote it
 }
 
 // has reports whether the replica is a member at addr.

@@ -91,7 +91,7 @@ func (l *Log) runMonitor() {
 	}
 }
 
-// task returns the named background work of this replica.
+// task returns the handle through which the named background task is monitored for stalls.
 func (c *Config) task(name string) *duty.Duty { return c.Problems.Task(c.ReplicaID, name) }
 
 // checkFiles returns an error if the data directory has been deleted, moved or unmounted. The
@@ -152,9 +152,9 @@ func (m *monitor) role(leader uint64) role {
 	return following
 }
 
-// reportQuorum diagnoses a missing leader once an election should have finished, and keeps that
-// diagnosis current. A member that has a leader ignores campaigns, so it counts as down only if it
-// does not answer probes either.
+// reportQuorum reports why there is no leader, once an election should have finished, and updates
+// the report on later calls. A silent member counts as down only if it does not answer probes
+// either, because a member that still has a leader ignores vote requests.
 func (m *monitor) reportQuorum(now time.Time, s observation) {
 	after := quorumReportAfter
 	if !m.led {
@@ -272,7 +272,8 @@ func (m *monitor) judgeElections(now time.Time, recent int) {
 	}, "leadership is stable again")
 }
 
-// judgeDisk reports a slow disk, with hysteresis, from the mean fsync time since the last call.
+// judgeDisk reports a slow disk if mean, the mean fsync time since the last call, reaches
+// slowSyncMin. To avoid flapping, it clears the report only when mean falls to half of that.
 func (m *monitor) judgeDisk(now time.Time, mean time.Duration) {
 	before := m.synced
 	m.synced = now
@@ -286,8 +287,8 @@ func (m *monitor) judgeDisk(now time.Time, mean time.Duration) {
 	}, "the disk is fast enough again")
 }
 
-// reason describes a connection error without its address. A nil error means connected but
-// unresponsive.
+// reason returns the cause of a connection failure, without the address. If failure is nil, it
+// returns an error saying that the peer is connected but does not respond.
 func reason(failure error) error {
 	if failure == nil {
 		return errors.New("connected, but received no response")

@@ -11,13 +11,15 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/transport"
 )
 
-// offerBacklogMax bounds the bytes that must still reach a follower before an offer is committed,
-// and so before a read completes. Sending that much takes 130 ms on the slowest supported link. The
-// limit does not grow with the measured bandwidth: if the bandwidth dropped, reads would stall for
-// long enough that clients with short session timeouts lose their locks.
+// offerBacklogMax is the most unacknowledged data that a follower may have in transit when the
+// leader makes an offer (see package offers). Reads wait for offered entries to commit, and so for
+// that data to arrive, which takes 130 ms on the slowest supported link. The limit does not grow
+// with the measured bandwidth: if the bandwidth then dropped, reads would stall for so long that
+// clients with short session timeouts would lose their locks.
 const offerBacklogMax = 64 << 10
 
-// offerer offers the entries that a leader has synced to the other voters; see package offers.
+// offerer tells the other voters which entries this leader has synced, so that they can commit them
+// without waiting for the leader's commit index. Such a message is an offer; see package offers.
 type offerer struct {
 	*env
 	replica   offers.Replica
@@ -35,7 +37,8 @@ type syncedEntry struct {
 	previous    uint64 // index of the entry that precedes those in the same sync
 }
 
-// adapt starts or stops offers. An observer cannot use them, and its reads would wait for them.
+// adapt enables or disables offers for the current conditions. They stay disabled while the cluster
+// has an observer, which cannot use them but whose reads would wait for the offered entries.
 func (o *offerer) adapt(c timing.Conditions, hasObserver bool) {
 	allowed := o.cfg.OfferLevel != 0 && o.cfg.Level() >= o.cfg.OfferLevel
 	useful := allowed && c.Leader == o.cfg.ReplicaID && c.Voters <= offers.VotersMax && c.OffersPay(o.cfg.OffersMinRTT)
@@ -46,7 +49,8 @@ func (o *offerer) adapt(c timing.Conditions, hasObserver bool) {
 // inUse reports whether a small write would be offered now.
 func (o *offerer) inUse() bool { return o.enabled.Load() && o.followersKeepUp(o.applied.Load()) }
 
-// noteSynced is called by the log store, and does not block.
+// noteSynced wakes run to offer entries that the log store has just synced, if they qualify. It is
+// called by the log store and does not block.
 func (o *offerer) noteSynced(entries []raftpb.Entry) {
 	last := &entries[len(entries)-1]
 	if !o.enabled.Load() || last.IsConfigChange() || len(last.Cmd) == 0 {
@@ -77,8 +81,9 @@ func (o *offerer) run() {
 	}
 }
 
-// followersKeepUp reports whether every follower will soon have the log up to index. One follower
-// is not enough: if it failed, reads would wait for the other to reach the offer.
+// followersKeepUp reports whether every responding follower has been sent the log up to index and
+// has little of it unacknowledged. One such follower is not enough: if it failed, reads would wait
+// until a slower one had received the offered entry.
 func (o *offerer) followersKeepUp(index uint64) bool {
 	for _, p := range o.pacer.conditions.Load().Peers {
 		progress, known := o.transport.Progress(p.ID)
@@ -89,8 +94,9 @@ func (o *offerer) followersKeepUp(index uint64) bool {
 	return true
 }
 
-// settle waits until a ReadIndex of this replica would include what it has offered so far. It polls,
-// because barriers rarely use ReadIndex.
+// settle waits until the entries that this replica has offered are applied or its term has ended.
+// Before that, Raft's ReadIndex could miss an entry that a follower has already committed. Polling
+// is good enough, because barriers rarely use ReadIndex.
 func (o *offerer) settle(ctx context.Context) error {
 	for latest := o.leader.Latest(); !latest.Settled(o.replica.Term(), o.applied.Load()); o.pause(ctx) {
 		if o.isClosing() {

@@ -85,8 +85,8 @@ func newLog(cfg Config, m Machine) *Log {
 	return l
 }
 
-// connect passes the data directory, the address book and the transport t to the components. They
-// must exist before t does, because its callbacks are their methods.
+// connect passes the data directory, the address book and the transport t to the components. This
+// is a separate step because the components must be created first: their methods are t's callbacks.
 func (l *Log) connect(t *transport.Transport) {
 	l.transport, l.adapter.transport, l.locator.transport = t, t, t
 	l.succession.transport, l.snapshotWriter.transport, l.offerer.transport = t, t, t
@@ -240,7 +240,8 @@ func (l *Log) beginStart(id *identity, given string) (err error) {
 	return err
 }
 
-// start runs the replica. If it has never run, it first asks the other members.
+// start runs the replica. If the replica has never run, start first waits for the other members to
+// confirm that it may.
 func (l *Log) start(id *identity, hostname string) (err error) {
 	defer recoverStart(l.cfg, &err)
 	if l.raft.host.HasNodeInfo(shardID, l.cfg.ReplicaID) {

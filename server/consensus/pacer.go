@@ -28,7 +28,7 @@ type pacer struct {
 	suspect      uint64      // the leader that this replica last timed out on, or 0
 	suspectedAt  time.Time   // when this replica timed out on suspect
 	elections    []time.Time // start times of the terms that began within churnWindow
-	fastAt       time.Time   // when commits were last too fast to overlap
+	fastAt       time.Time   // when commits were last too fast to be worth pipelining
 }
 
 func newPacer(self uint64, electionMin time.Duration) *pacer {
@@ -50,7 +50,8 @@ func (p *pacer) commitTimeout(entryBytes, retries int) time.Duration {
 	return (p.ticks(submitTicks) + transfer) << min(retries, retryDoublingsMax)
 }
 
-// leaderChanged records Raft's new view, and reports whether it shows a new election.
+// leaderChanged records the leader and term that Raft reported. It reports whether the term has
+// increased, which means that an election began.
 func (p *pacer) leaderChanged(now time.Time, leader, term uint64) (election bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -70,8 +71,9 @@ func (p *pacer) leaderChanged(now time.Time, leader, term uint64) (election bool
 	return election
 }
 
-// update records new measurements and returns the election timeout. survived reports whether a
-// suspected leader was in fact alive; see peers.survived.
+// update records new measurements and returns the resulting election timeout. It calls survived to
+// learn whether the leader that this replica last timed out on was in fact alive, which suggests
+// that the timeout was too short.
 func (p *pacer) update(now time.Time, c timing.Conditions, survived func(uint64, time.Time) bool) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

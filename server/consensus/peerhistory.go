@@ -43,8 +43,9 @@ func (h *peerHistory) of(replica uint64) peerquery.Past {
 	return past
 }
 
-// save persists the history. Boots, terms and votes change rarely and are saved immediately.
-// Indexes change with every write, so they are saved only periodically and at shutdown (last).
+// save persists the history if it has changed. Boot numbers, terms and votes change rarely, so any
+// change is saved. Indexes change with every write, so a change to them alone is saved only every
+// pastsSaveEvery, or if last is set at shutdown.
 func (h *peerHistory) save(last bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -93,7 +93,8 @@ func (p *peers) responding(now time.Time) (all []timing.Peer) {
 	return all
 }
 
-// survived reports whether a member responded after t on a connection opened before t.
+// survived reports whether a member stayed up through time t: it has answered a probe sent after t
+// on a connection that was opened before t.
 func (p *peers) survived(id uint64, t time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -16,7 +16,9 @@ import (
 type Window struct {
 	Entries  int           // maximum commands in flight; below 2, commands should not overlap
 	Interval time.Duration // minimum time between two commands
-	Near     bool          // disks and CPUs limit commits, so fewer commands give more throughput
+	// Near reports that the servers are so close that disks and CPUs limit commits. Fewer, larger
+	// commands then give more throughput.
+	Near bool
 }
 
 // Submission is a command whose retries the caller controls, so that it can keep several commands
@@ -25,15 +27,16 @@ type Submission interface {
 	// Send proposes a copy of the command. Copies usually enter the log in the order of their Send
 	// calls, but may be lost or reordered. Send may block while the network is congested.
 	Send()
-	// Wait must follow a Send. It returns nil once a copy has been applied locally or another Send
-	// is due; the caller learns which from the machine. It fails like [Log.Submit].
+	// Wait must follow a Send. It returns nil either when the command has been applied locally or
+	// when it is time to call Send again. The caller must check the machine to tell which. Wait
+	// returns the same errors as [Log.Submit].
 	Wait(ctx context.Context) error
 	// Close releases the submission, and may be called repeatedly. Copies that were sent may still
 	// be applied.
 	Close()
 }
 
-// Window returns the current window.
+// Window returns the current advice on how many commands to keep in flight with [Log.Pipeline].
 func (l *Log) Window() Window { return *l.pacer.window.Load() }
 
 // Pipeline returns an unsent submission of cmd, or [ErrCommandTooLarge]. It does not retain cmd.
@@ -60,12 +63,12 @@ type submission struct {
 	buffer    *[]byte                // from entryPool; nil after Close
 	via       *transport.EntrySender // sends the first copy to the leader; if nil, Raft forwards it
 	pipelined bool
-	large     bool // counted in [submissions].large
+	large     bool // the command is too large to pack, and is counted in submissions.large
 	timeouts  int  // number of proposals that timed out
 
 	// The remaining fields describe the latest copy.
 	applied    <-chan struct{}
-	loaded     <-chan struct{} // see [submissions.nextLoad]
+	loaded     <-chan struct{} // closed when this replica next loads a snapshot
 	sentIn     *view
 	handedOver bool
 	request    *dragonboat.RequestState
@@ -99,7 +102,9 @@ func (s *submission) Send() {
 	if revised := s.revise(s.seq, cmd); revised != nil {
 		s.entry = appendEntry(s.entry[:0], from, revised)
 	}
-	if first || s.pipelined { // the machine may have skipped a pipelined copy that was applied
+	// Wait anew for a pipelined command: the machine may have ignored an earlier copy because it
+	// arrived out of order.
+	if first || s.pipelined {
 		s.applied = s.submissions.await(s.seq)
 	}
 	s.loaded = s.submissions.nextLoad()
@@ -118,7 +123,7 @@ func (s *submission) Wait(ctx context.Context) error {
 	if err := s.awaitCopy(ctx); err != nil || s.done {
 		return err
 	}
-	// A pipelined command is resent with all those behind it.
+	// Resending a pipelined command also resends all later ones, which may include a large one.
 	resendsLarge := s.large || s.pipelined && s.submissions.large.Load() > 0
 	if !resendsLarge || s.cfg.NoOp == nil {
 		return nil
@@ -126,8 +131,8 @@ func (s *submission) Wait(ctx context.Context) error {
 	return s.confirmLoss(ctx)
 }
 
-// confirmLoss commits a no-op. If the latest copy was only slow, or a new leader has it, it is
-// applied first and need not cross the links again.
+// confirmLoss checks whether the latest copy was really lost, by committing a no-op. If the copy
+// was only slow, or a new leader has it, it is applied before the no-op and need not be resent.
 func (s *submission) confirmLoss(ctx context.Context) error {
 	if err := s.submit(ctx, s.cfg.NoOp, nil); err != nil {
 		return err

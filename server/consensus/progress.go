@@ -27,7 +27,8 @@ func (a *adapter) judgeProgress(now time.Time, term uint64, voters map[uint64]st
 	}
 }
 
-// work returns the progress of replication and of the apply loop on this replica, which leads term.
+// work collects the measurements that judgeProgress needs: how far replication to each follower and
+// the local apply loop have progressed. This replica must be the leader of term.
 func (a *adapter) work(now time.Time, term uint64, voters map[uint64]string) timing.Work {
 	w := timing.Work{
 		Term: term, Voters: len(voters), ElectionTimeout: a.pacer.electionTimeout(),
@@ -67,7 +68,8 @@ func (a *adapter) transferTime(now time.Time, id uint64, bytes int) time.Duratio
 	return 4 * time.Duration(bytes) * time.Second / bandwidthMin
 }
 
-// impairment returns why this replica can commit but cannot bring a member up to date, or "".
+// impairment describes a fault that lets this replica commit but would keep it from bringing a
+// lagging member up to date. It returns "" if there is none.
 func (a *adapter) impairment() string {
 	switch {
 	case a.damage.found.Load():
@@ -78,8 +80,8 @@ func (a *adapter) impairment() string {
 	return ""
 }
 
-// reluctant reports whether this replica has recently given up leadership, and so should delay its
-// campaigns. Its log is then the longest, so it would win any election that it starts.
+// reluctant reports whether this replica has recently given up leadership. If so, it should delay
+// its campaigns, because it has the longest log and would otherwise be elected again.
 func (a *adapter) reluctant(now time.Time) bool {
 	resigned := a.resignedAt.Load()
 	return resigned != nil && now.Sub(*resigned) < reluctantFor

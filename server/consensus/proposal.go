@@ -6,8 +6,9 @@ package consensus
 //	                 │ dropped                       ▲
 //	refused ─────────┴──────▶ resting ── a moment ───┘
 //
-// A new leader makes it due in any state, because the old one may have lost it. The same leader in
-// the same term does not prove that it arrived: a follower can lose its leader and find it again.
+// After a leader change, a retry is due in any state, because the old leader may have lost the
+// proposal. An unchanged leader and term do not prove that the proposal arrived, because a follower
+// can lose contact with its leader and regain it.
 type Proposal struct {
 	leader, term uint64 // the leader and term when the proposal was sent
 	state        proposalState
@@ -21,8 +22,9 @@ const (
 	proposalResting                       // rejected or dropped; awaiting the retry delay
 )
 
-// NewProposal describes a proposal that was made while leader was known in term. accepted is
-// whether Raft accepted it. Without a leader (0) it was not made.
+// NewProposal returns the state of a proposal that was made under the given leader and term.
+// accepted reports whether Raft accepted it. A leader of 0 means that none was known, so nothing
+// was proposed.
 func NewProposal(leader, term uint64, accepted bool) Proposal {
 	p := Proposal{leader: leader, term: term}
 	switch {

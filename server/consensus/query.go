@@ -54,7 +54,7 @@ func (l *Log) PeerWatchers(ctx context.Context) map[uint64][]byte {
 	return all
 }
 
-// question returns this replica's query about itself.
+// question returns the query that asks a peer what it knows about this replica.
 func (c *Config) question() peerquery.Question {
 	return peerquery.Question{Replica: c.ReplicaID, Cluster: c.Cluster}
 }

@@ -31,7 +31,8 @@ func (r *raftHost) open(host *dragonboat.NodeHost, log zerolog.Logger) {
 	r.host, r.session, r.log = host, host.GetNoOPSession(shardID), log
 }
 
-// close closes Dragonboat. That may panic, which is harmless by then.
+// close closes Dragonboat. A panic while closing is only logged, because the replica is stopping
+// anyway.
 func (r *raftHost) close() {
 	r.gate.Lock()
 	host := r.host
@@ -45,8 +46,9 @@ func (r *raftHost) close() {
 	host.Close()
 }
 
-// use calls f if the host is open. It does not wait for a concurrent close, which may itself be
-// waiting for a call that needs a lock held by use's caller.
+// use calls f if the host is open. If a close is pending, use skips f instead of waiting. Waiting
+// could deadlock, because close waits for calls in progress, and one of them may need a lock that
+// use's caller holds.
 func (r *raftHost) use(f func(*dragonboat.NodeHost)) {
 	if !r.gate.TryRLock() {
 		return

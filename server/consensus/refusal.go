@@ -14,7 +14,7 @@ const (
 	ReasonVersion                       // unsupported data directory format
 	ReasonCluster                       // the directory or a peer is from another cluster
 	ReasonReplica                       // the directory or a peer has an unexpected ID
-	ReasonHostname                      // the host name cannot name the log directory
+	ReasonHostname                      // the host name is unusable as a directory name
 	ReasonRaftAddr                      // peers expect a different Raft address
 	ReasonPort                          // the raft port cannot be opened
 	ReasonInsecure                      // the Raft port would be exposed without TLS

@@ -2,9 +2,9 @@ package consensus
 
 import "fmt"
 
-// damageRemedy returns advice for a data directory that is damaged. A cluster's only member cannot
-// be replaced, so it needs a backup. The log may be unreadable, but the address book names the
-// members too.
+// damageRemedy returns advice for a damaged data directory. A cluster's only member cannot be
+// replaced, so it is told to restore a backup. The members are counted from the stored addresses,
+// because the log may be unreadable.
 func (d *dataDir) damageRemedy() string {
 	const unknown = "if it is a cluster's only server, restore a backup with coxswain restore --replace; otherwise restore the " +
 		"data directory exactly as it was when the server last ran, never from an older copy or backup; or remove this " +

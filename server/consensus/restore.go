@@ -78,7 +78,8 @@ func (l *Log) compareRestored(id *identity) error {
 	return l.dir.endFirstStart()
 }
 
-// restoredAloneRefusal rejects a restored server whose peers have not been restored with it.
+// restoredAloneRefusal returns the error for a server that was restored from a backup while its
+// peers were not.
 func restoredAloneRefusal(self, id uint64, addr string) error {
 	return &Refusal{Reason: ReasonAmnesia, Detail: fmt.Sprintf("server %d was restored from a backup, but server %d at %s belongs to a cluster in which "+
 		"it has run before. To restore the cluster, stop all servers and restore each one. To repair only this server, %s", self, id, addr, restoreOrReplace(self, 0))}

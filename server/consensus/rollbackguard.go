@@ -27,7 +27,7 @@ type rollbackGuard struct {
 	held peerquery.Held // term, vote and last entry at startup; immutable afterwards
 
 	mu      sync.Mutex
-	met     map[uint64]bool // servers that may have been sent messages since startup
+	met     map[uint64]bool // peers that may have been sent Raft messages since startup
 	refusal error
 }
 
@@ -61,9 +61,10 @@ func (g *rollbackGuard) meet(a peerquery.Answer) error {
 	return err
 }
 
-// compare returns a refusal if a peer's response reveals a rollback. Promises are compared with the
-// log as of startup, and only before the first message to that peer, since messages make new
-// promises.
+// compare returns a refusal if a peer's response shows that this data directory is an older copy.
+// The votes and acknowledgements that the peer remembers are compared with the log as it was at
+// startup. That is valid only before the first message to the peer, because later messages carry
+// newer ones.
 func (g *rollbackGuard) compare(a peerquery.Answer) error {
 	if a.Info == nil || a.Info.Past == nil || !g.sameCluster(a) {
 		return nil
@@ -83,8 +84,9 @@ func (g *rollbackGuard) compare(a peerquery.Answer) error {
 	return g.refusal
 }
 
-// sameCluster reports whether a response concerns this replica. The same ID may exist in a
-// same-named cluster that took over a port, or in the cluster that this one was restored from.
+// sameCluster reports whether a response comes from this replica's own cluster. The cluster name is
+// not enough: another cluster with that name may have taken over the port, or the response may come
+// from the cluster that this one was restored from.
 func (g *rollbackGuard) sameCluster(a peerquery.Answer) bool {
 	self, _ := g.book.Entry(g.cfg.ReplicaID)
 	// Until a restarted peer has read the membership, it knows a server that joined later only from
@@ -94,15 +96,16 @@ func (g *rollbackGuard) sameCluster(a peerquery.Answer) bool {
 		(g.joins || len(a.Info.Founders) == 0 || a.Info.Beginning == g.beginning)
 }
 
-// checkOwnStart returns a refusal if the replicated state records a boot that the data directory
-// lacks. Peers may have responded before replaying their logs.
+// checkOwnStart returns a refusal if the replicated state records a boot of this replica that the
+// data directory lacks. It catches what the peers missed if they responded before replaying their
+// logs.
 func (g *rollbackGuard) checkOwnStart() error {
 	known := peerquery.Past{Start: g.machine.NewestBoot(g.cfg.ReplicaID)}
 	return checkPast(known, "the log of the cluster shows", g.cfg, g.dir.starts.Newest, g.held)
 }
 
-// checkPast returns a refusal if the data directory lacks a known boot or promise. source names the
-// evidence.
+// checkPast returns a refusal if the data directory lacks the boot number, term, vote or log entry
+// in known. source says where known came from, for the error message.
 func checkPast(known peerquery.Past, source string, c Config, starts peerquery.Starts, held peerquery.Held) error {
 	var what string
 	switch promise := known.Promise; {

@@ -38,7 +38,7 @@ type roster struct {
 	hasObserver atomic.Bool // cached, because Config.Observes waits for Apply
 }
 
-// noteChange requests a refresh without blocking.
+// noteChange asks run to reread the membership. It does not block.
 func (r *roster) noteChange() {
 	select {
 	case r.changed <- struct{}{}:
@@ -46,7 +46,7 @@ func (r *roster) noteChange() {
 	}
 }
 
-// note caches a membership unless it is outdated.
+// note caches m, unless a newer membership is already cached.
 func (r *roster) note(m *membership) {
 	for old := r.newest.Load(); old == nil || old.change <= m.change; old = r.newest.Load() {
 		if r.newest.CompareAndSwap(old, m) {
@@ -55,7 +55,8 @@ func (r *roster) note(m *membership) {
 	}
 }
 
-// noteEnd requests a stop without blocking. The first reason wins.
+// noteEnd asks awaitEnd to stop the replica with the given error. It does not block, and only the
+// first error is reported.
 func (r *roster) noteEnd(why error) {
 	select {
 	case r.ended <- why:
@@ -63,7 +64,7 @@ func (r *roster) noteEnd(why error) {
 	}
 }
 
-// awaitEnd stops the replica when noteEnd is called. It does not share run's goroutine, which can wait
+// awaitEnd stops the replica when noteEnd is called. It has its own goroutine because run can wait
 // for peers for many seconds, during which a replica with rolled-back data could vote.
 func (r *roster) awaitEnd() {
 	select {
@@ -141,7 +142,9 @@ var errChangeNotSynced = errors.New("the latest membership change is not synced 
 func (r *roster) query(ctx context.Context) (m *membership, err error) {
 	v, began := r.leadership.view(), time.Now()
 	err = r.withHostFor(ctx, r.queryTimeout(), func(ctx context.Context, host *dragonboat.NodeHost) error {
-		if err := r.offerer.settle(ctx); err != nil { // callers then read the state machine
+		// Callers go on to read the state machine, which must include any entries that followers
+		// have committed early.
+		if err := r.offerer.settle(ctx); err != nil {
 			return err
 		}
 		now, err := host.SyncGetShardMembership(ctx, shardID)
@@ -161,13 +164,15 @@ func (r *roster) query(ctx context.Context) (m *membership, err error) {
 	return m, err
 }
 
-// queryTimeout bounds a request that completes when this replica has applied the leader's log. It
-// grows until it covers the replica's lag.
+// queryTimeout returns the timeout for a request that completes only when this replica has caught
+// up with the leader. It grows with the duration of the last query, so retries eventually allow for
+// the replica's lag.
 func (r *roster) queryTimeout() time.Duration {
 	return r.pacer.commitTimeout(0, 0) + 3*time.Duration(r.lag.Load())/2
 }
 
-// refresh makes a local change visible in [Log.Status]. On failure, run retries.
+// refresh rereads the membership, so that [Log.Status] shows a change that this replica has just
+// made. If the read fails, run retries it later.
 func (r *roster) refresh(ctx context.Context) {
 	if m, err := r.query(ctx); err == nil {
 		r.note(m)

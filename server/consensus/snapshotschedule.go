@@ -16,13 +16,15 @@ type snapshotSchedule struct {
 
 	mu       sync.Mutex // guards all below
 	applied  position
-	captured position   // position of the snapshot in progress
-	newest   position   // position of the latest complete snapshot
-	recent   []position // samples of applied over the last retainedIntervals intervals
-	trimmed  uint64     // entries up to this index are older than the samples in recent
-	size     uint64     // file size of the latest snapshot
-	state    uint64     // Config.StateBytes at the latest snapshot
-	failure  error      // why the snapshot in progress failed
+	captured position // position of the snapshot in progress
+	newest   position // position of the latest complete snapshot
+	// recent holds samples of applied that cover the last retainedIntervals snapshot intervals. An
+	// interval is the log growth that makes a snapshot due; see bytesBetween.
+	recent  []position
+	trimmed uint64 // index of the oldest sample in recent, once older ones have been dropped
+	size    uint64 // file size of the latest snapshot
+	state   uint64 // Config.StateBytes at the latest snapshot
+	failure error  // why the snapshot in progress failed
 
 	took time.Duration // time to write or load the latest snapshot, excluding pauses and lock waits
 }
@@ -65,8 +67,8 @@ func (s *snapshotSchedule) dueLocked() bool {
 // grown returns the bytes that the log has gained since the latest snapshot.
 func (s *snapshotSchedule) grown() uint64 { return s.applied.bytes - s.newest.bytes }
 
-// urgency rises from 0 to 1 as the log grows during a snapshot. At 1, the snapshot is no longer
-// throttled.
+// urgency returns how urgent it is to finish the snapshot in progress, from 0 to 1. It rises as the
+// log grows. At 1, the snapshot is no longer throttled.
 func (s *snapshotSchedule) urgency() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,8 +97,9 @@ func (s *snapshotSchedule) entriesBetween() uint64 {
 	return snapshotEntriesDefault * (max(s.bytesBetween(), s.state) / snapshotBytesMin)
 }
 
-// overhead returns how many entries to retain before a snapshot: a quarter of the interval, so that
-// a briefly disconnected follower needs no snapshot.
+// overhead returns how many entries to keep in the log below a snapshot's index, so that a briefly
+// disconnected follower can catch up without a snapshot. That is at most a quarter of what the log
+// gains between two snapshots.
 func (s *snapshotSchedule) overhead() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,8 +110,9 @@ func (s *snapshotSchedule) overhead() uint64 {
 	return max(1, min(s.entriesBetween()/4, s.applied.index-s.recent[i].index))
 }
 
-// held returns the position of the follower that is furthest behind, if it needs more than overhead
-// entries, and otherwise 0. Followers that need more than retainedIntervals are disregarded.
+// held returns the log index that compaction must not pass for the sake of lagging followers, or 0
+// if keeping overhead entries is enough. positions holds the index that each follower has reached.
+// Followers that are more than retainedIntervals snapshot intervals behind are ignored.
 func (s *snapshotSchedule) held(positions []uint64, overhead uint64) (index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,7 +130,7 @@ func (s *snapshotSchedule) capture() {
 	s.captured, s.failure = s.applied, nil
 }
 
-// measure records the working time for writing or loading a snapshot.
+// measure records how long it took to write or load a snapshot, excluding pauses.
 func (s *snapshotSchedule) measure(took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +152,8 @@ func (s *snapshotSchedule) recover(index, size, state uint64) {
 	s.newest, s.size, s.state = position{index, s.applied.bytes, s.applied.work}, size, state
 }
 
-// cost estimates a snapshot's size from the previous compression ratio.
+// cost estimates the file size of a snapshot of state bytes, assuming that it compresses as well as
+// the previous one.
 func (s *snapshotSchedule) cost(state uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,7 +171,7 @@ func (s *snapshotSchedule) fail(err error) {
 	}
 }
 
-// takeFailure returns and clears the last error.
+// takeFailure returns and clears the error recorded by fail, if any.
 func (s *snapshotSchedule) takeFailure() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -62,7 +62,7 @@ func (w *snapshotWriter) run() {
 		}
 		reported = false
 		var current bool
-		_ = w.task().Run(snapshotStallLimit+duty.SyncTime(cost), func() (err error) { // reported by the task
+		_ = w.task().Run(snapshotStallLimit+duty.SyncTime(cost), func() (err error) { // the task reports any error
 			current, err = w.write(low)
 			return err
 		})
@@ -74,9 +74,10 @@ func (w *snapshotWriter) run() {
 	}
 }
 
-// pauseRatio returns the ratio of pause to work for the snapshot in progress. It falls as the log
-// grows, because a crash would replay all of that log and the previous interval's. It is 0 while
-// disk space or memory is low, or there are no clients yet.
+// pauseRatio returns how long the snapshot writer should pause per unit of working time. The ratio
+// falls as the log grows, because until the snapshot is complete, a restart must replay everything
+// since the previous one. It is 0 while disk space or memory is low, and before the log is ready to
+// serve clients.
 func (w *snapshotWriter) pauseRatio() float64 {
 	if !w.ready.Load() || w.cfg.DiskLow() || w.cfg.MemoryTight() {
 		return 0
@@ -103,9 +104,10 @@ func (b *backoff) later(cost uint64) {
 	b.at, b.cost = time.Now().Add(b.pause), cost
 }
 
-// compaction returns how far to compact the log after a snapshot. A leader keeps what followers
-// need to catch up: one whose snapshot is outdated on arrival would otherwise start over for ever.
-// While the disk is nearly full, nothing is kept.
+// compaction returns the snapshot option that sets how far the log is compacted afterwards. A
+// leader keeps the entries that lagging followers need. Otherwise a follower could receive a
+// snapshot, find the following entries already compacted, and start over forever. If the disk is
+// nearly full (low), only one entry is kept.
 func (w *snapshotWriter) compaction(low bool) dragonboat.SnapshotOption {
 	option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionOverhead: 1}
 	if low {
@@ -143,7 +145,7 @@ func (w *snapshotWriter) write(low bool) (bool, error) {
 		w.cfg.Log.Debug().Uint64("index", result.SnapshotIndex()).Msg("snapshot written")
 		return true, nil
 	}
-	// Dragonboat does not report all failures.
+	// The result does not show every failure, so also check for an error recorded during the write.
 	if err := w.snapshots.takeFailure(); err != nil || result.Aborted() {
 		w.stats.snapshotsFailed.Inc()
 		w.cfg.Log.Error().Err(err).
@@ -153,15 +155,16 @@ func (w *snapshotWriter) write(low bool) (bool, error) {
 	return true, nil // there is nothing new since the last one
 }
 
-// pacedWriter throttles a snapshot to protect client latency. Each pause is a multiple of the time
-// taken to produce the write, so it yields more on a busy server. An idle server finishes at full
-// speed, which shortens its next restart.
+// pacedWriter throttles the writing of a snapshot to protect client latency. After each write it
+// pauses for a multiple of the time that producing the data took, so the pauses grow when the
+// server is busy. It does not pause while the server is idle, because a finished snapshot shortens
+// the next restart.
 type pacedWriter struct {
 	io.Writer
 	stop     <-chan struct{}
 	ratio    func() float64       // returns the ratio of pause to work
 	activity func() uint64        // returns a counter that changes while clients are active
-	lockWait func() time.Duration // see [Snapshot]; may be nil
+	lockWait func() time.Duration // returns the total time spent waiting for locks; may be nil
 	task     *duty.Duty           // may be nil
 
 	worked time.Time     // when work on the next write began

@@ -14,8 +14,9 @@ import (
 // catch the cases in which that would split the servers of one configured cluster into several
 // clusters.
 
-// checkRestoredMembers refuses the first start of a restored directory if the settings describe a larger
-// cluster. The other servers were probably restored in the same way.
+// checkRestoredMembers refuses the first start of a restored directory if the configuration
+// describes a larger cluster than the one it was restored as. The other servers were probably
+// restored in the same way, and each would form a separate cluster.
 func (d *dataDir) checkRestoredMembers(id *identity, c Config) error {
 	starting, err := d.has(startingName)
 	if err != nil || !starting || id.Beginning == 0 {
@@ -35,8 +36,10 @@ func (d *dataDir) checkRestoredMembers(id *identity, c Config) error {
 	return nil
 }
 
-// CompareMembers returns an error if the given members include peers of server self, but none of the
-// members stored in its data directory. Either the directory is another cluster's, or the list is stale.
+// CompareMembers checks that the configured member list (given) and the list in the data directory
+// (stored) share at least one server other than self. If they do not, it returns an error: either
+// the directory belongs to another cluster, or the list is stale. A list with fewer than two
+// members is not checked.
 func CompareMembers(dataDirectory string, self uint64, stored, given map[uint64]string) error {
 	if len(given) < 2 {
 		return nil
@@ -50,10 +53,10 @@ func CompareMembers(dataDirectory string, self uint64, stored, given map[uint64]
 		dataDirectory, peerquery.FormatMembers(stored), peerquery.FormatMembers(given))
 }
 
-// checkNotSplit refuses to start at the address and ID of another cluster's member. It also refuses
-// to start a cluster that this server bootstrapped alone while another configured member runs a
-// cluster that it bootstrapped alone. Both servers listen before they query, so they cannot miss
-// each other.
+// checkNotSplit queries the configured members and refuses to start in two cases: a peer in another
+// cluster expects a different server with this ID and address, or this server and a peer have each
+// created a single-server cluster. Servers listen before they query, so two that start at the same
+// time cannot miss each other.
 func (l *Log) checkNotSplit(id *identity) (err error) {
 	sole := len(id.Members) == 1
 	mismatch := CompareMembers(l.cfg.DataDir, id.Replica, addrsOf(l.book.Entries()), l.cfg.Members)
@@ -95,10 +98,10 @@ type claim struct {
 	at   time.Time
 }
 
-// checkUnclaimed refuses to bootstrap a single-server cluster in place of a member that has lost
-// its data. The configuration lists no peer to query, so it waits up to claimWait for a message
-// from one. A server with the default ID on a loopback address is unlikely to have peers, and
-// starts at once.
+// checkUnclaimed keeps a member that has lost its data from creating a new single-server cluster.
+// Without a member list there is no peer to query, so it waits up to claimWait and returns a
+// refusal if a peer sends a message. A server with the default ID on a loopback address is unlikely
+// to have peers, and does not wait.
 func (l *Log) checkUnclaimed() error {
 	if !l.cfg.Unlisted || l.cfg.ReplicaID == 1 && raftaddr.Loopback(l.cfg.RaftAddr) {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/disk"
 )
 
-// strayFiles change Dragonboat's constants, without a log line, if they are in the working
-// directory.
+// strayFiles are settings files that Dragonboat silently loads from the working directory, and that
+// override its constants.
 var strayFiles = []string{"dragonboat-soft-settings.json", "dragonboat-hard-settings.json"}
 
 func checkStrayFiles() error {
@@ -32,8 +32,8 @@ func ownHostname() (string, error) {
 	return name, nil
 }
 
-// adoptLog moves an existing log to the current host name. It returns the latest snapshot, which
-// the log must have a record of; see [Config.checkNewestSnapshot].
+// adoptLog moves an existing log to the directory for the current host name. It first verifies the
+// newest snapshot, and returns the result of [Config.checkNewestSnapshot].
 func (c Config) adoptLog(hostname string) (newestSnapshot string, err error) {
 	if newestSnapshot, err = c.checkNewestSnapshot(); err != nil {
 		return "", err
@@ -64,7 +64,8 @@ func (c Config) checkStoredLog(dir *dataDir) error {
 	return nil
 }
 
-// checkNeverRan refuses a missing log, which is valid only after an interrupted first start.
+// checkNeverRan is called when there is no log. It returns a refusal unless the first start is
+// still incomplete, because otherwise the log has been lost.
 func (c Config) checkNeverRan(dir *dataDir) error {
 	starting, err := dir.has(startingName)
 	if err != nil || !starting {
@@ -74,8 +75,9 @@ func (c Config) checkNeverRan(dir *dataDir) error {
 	return nil
 }
 
-// checkNewestSnapshot refuses a start from a damaged snapshot. It returns the snapshot if it is
-// complete, else "". The log store checks an incomplete one if the log needs it.
+// checkNewestSnapshot verifies the newest snapshot and returns its path, or a refusal if it is
+// damaged. It returns "" if there is no snapshot or some of its files are missing. In the latter
+// case, the log store checks the snapshot later if the log depends on it.
 func (c Config) checkNewestSnapshot() (string, error) {
 	raftDir := c.raftDir()
 	found, err := disk.Survey(raftDir)

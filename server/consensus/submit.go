@@ -74,8 +74,9 @@ func (s *submissions) applied(seq uint64) {
 	}
 }
 
-// nextLoad returns a channel that closes when the machine next loads a snapshot. A copy that the
-// snapshot includes is never applied here, so its submission must send another.
+// nextLoad returns a channel that closes when the machine next loads a snapshot. An entry that
+// arrives as part of a snapshot never passes through Apply here, so a submission that waits for it
+// must send another copy.
 func (s *submissions) nextLoad() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,7 +107,8 @@ type submitter struct {
 	submissions submissions
 }
 
-// submit implements [Log.Submit]. See [submission] for via.
+// submit implements [Log.Submit]. It sends the first copy to the leader through via if possible. If
+// via is nil, Raft forwards it.
 func (s *submitter) submit(ctx context.Context, cmd []byte, via *transport.EntrySender) error {
 	sub, err := s.newSubmission(cmd, via)
 	if err != nil {
@@ -122,8 +124,9 @@ func (s *submitter) submit(ctx context.Context, cmd []byte, via *transport.Entry
 	return err
 }
 
-// propose returns nil if the proposal is rejected. A leader whose own removal is pending commits
-// nothing, and needs its log to stop growing so that a follower can take over.
+// propose proposes entry to Raft, and returns nil if the proposal is rejected. A leader whose own
+// removal is pending rejects all proposals: it can commit nothing, and its log must stop growing so
+// that a follower can catch up and take over.
 func (s *submitter) propose(entry []byte, timeout time.Duration) *dragonboat.RequestState {
 	if s.succession.OwnRemoval() != 0 && s.leads() {
 		return nil
@@ -173,7 +176,8 @@ func (s *submitter) take(from uint64, entry []byte, pipelined bool) bool {
 	return true
 }
 
-// startPack proposes a pack once, without waiting. If it is lost, its senders retry.
+// startPack proposes a pack once, without waiting for the result. If the pack is lost, the replicas
+// that sent its entries retry them.
 func (s *submitter) startPack(entry []byte) {
 	s.succession.AwaitTransfer()
 	if s.leads() {
@@ -181,11 +185,13 @@ func (s *submitter) startPack(entry []byte) {
 	}
 }
 
-// proposePack retries a pack until it is applied or leadership is lost. The senders then retry its
-// entries, and stale copies must not linger until a later term.
+// proposePack proposes a pack until it is applied or this replica loses leadership. It gives up
+// then because the replicas that sent the entries retry them, and a stale copy must not be proposed
+// in a later term.
 func (s *submitter) proposePack(entry []byte) {
 	for sentIn := s.leadership.view(); sentIn.leader == s.cfg.ReplicaID && sentIn == s.leadership.view(); {
-		// A leader cannot lose its own proposal, so another copy would only add to the backlog.
+		// Use the longest timeout: a leader cannot lose its own proposal, so another copy would
+		// only add to the backlog.
 		request := s.propose(entry, s.pacer.commitTimeout(len(entry), retryDoublingsMax))
 		if done, err := s.awaitApplied(s.ctx, sentIn.changed, nil, request, sentIn); done || err != nil {
 			return

@@ -38,8 +38,8 @@ func (s *succession) Campaign(leader, term uint64) {
 }
 func (s *succession) OwnRemoval() uint64 { return s.durable.OwnRemoval() }
 
-// Heir implements [transport.Leadership]. It rotates through the other voters, because asking all
-// of them to campaign would split the vote, and any one may be down.
+// Heir implements [transport.Leadership]. It picks a different voter every half election timeout,
+// because any one voter may be down, and asking all of them to campaign would split the vote.
 func (s *succession) Heir() uint64 {
 	others := s.raft.voters()
 	delete(others, s.cfg.ReplicaID)
@@ -64,7 +64,7 @@ func trySend[T any](c chan<- T, v T) {
 	}
 }
 
-// run serves the requests of other members until the log closes.
+// run handles other members' requests to transfer or take over leadership, until the log closes.
 func (s *succession) run() {
 	var campaigns sync.WaitGroup
 	defer campaigns.Wait()
@@ -106,8 +106,9 @@ func (s *succession) handOver(ctx context.Context, to uint64) error {
 	return err
 }
 
-// keepsUp reports whether a follower responds, acknowledges the current log and could apply it in the
-// time that Raft allows for a transfer.
+// keepsUp reports whether a follower is ready to take over: it responds, has acknowledged the
+// current end of the log, and applies entries within the time that Raft allows for a transfer. It
+// waits up to one election timeout for that.
 func (s *succession) keepsUp(ctx context.Context, v *view, follower uint64) (bool, error) {
 	began, last := time.Now(), s.durable.Load()
 	for time.Since(began) < s.pacer.electionTimeout() {
@@ -122,9 +123,10 @@ func (s *succession) keepsUp(ctx context.Context, v *view, follower uint64) (boo
 	return false, nil
 }
 
-// campaign repeats a leader's TimeoutNow until this replica has started an election, or the leader
-// has given up. Dragonboat ignores TimeoutNow while any committed entry is not applied. That is
-// usual under load, but ends soon because the leader has stopped proposing.
+// campaign passes a leader's TimeoutNow to Raft repeatedly, until this replica has started an
+// election or the leader has given up. Repeating is needed because Dragonboat ignores TimeoutNow
+// while any committed entry is unapplied. That is usual under load, but soon ends because the
+// leader has stopped proposing.
 func (s *succession) campaign(leader, term uint64) {
 	began := time.Now()
 	for pause := successionPoll; time.Since(began) < s.pacer.electionTimeout(); pause = min(2*pause, s.cfg.Tick) {
@@ -135,9 +137,9 @@ func (s *succession) campaign(leader, term uint64) {
 	}
 }
 
-// noteVoters starts a new term when the leader becomes the only voter. Dragonboat would never
-// confirm a ReadIndex that is pending at that point, and sends no heartbeats to non-voters while a
-// ReadIndex is pending.
+// noteVoters records the number of voters, and starts a new term if this leader has just become the
+// only one. Without a new term, a ReadIndex that is pending at that moment would never be
+// confirmed, and Dragonboat sends non-voters no heartbeats while one is pending.
 func (s *succession) noteVoters(voters int) {
 	if v := s.leadership.view(); voters == 1 && s.voters > 1 && v.leader == s.cfg.ReplicaID {
 		s.Campaign(0, v.term+1)

@@ -10,24 +10,27 @@ import (
 	"github.com/coxswain-io/coxswain/server/problem"
 )
 
-// supersedes reports whether a comes from a cluster that was recovered from a [Survivor] without
-// this replica.
+// supersedes reports whether the response a shows that the cluster was recovered from a [Survivor]
+// without this replica.
 func (e *env) supersedes(a peerquery.Answer) bool {
 	if a.Info == nil {
 		return false
 	}
-	// The survivor may never have heard of this replica, so compare indexes instead. Every member
-	// of the new cluster has a membership index at or after that cluster's first entry.
+	// The survivor may never have heard of this replica, so its member list proves nothing. Compare
+	// indexes instead: on a member of the new cluster, the last membership change is at or after
+	// that cluster's first entry.
 	if a.Info.Recovered {
 		if changed := e.raft.shardInfo().ConfigChangeIndex; changed > 0 {
 			return changed < a.Info.Beginning
 		}
 	}
-	// The membership has not been replayed yet, or the survivor's release does not mark a recovery.
+	// Fall back to the reported role if this replica has not replayed its membership yet, or if the
+	// peer's release does not set Recovered.
 	return a.Role == peerquery.RoleRemoved && a.Info.Beginning > e.beginning && !e.joins
 }
 
-// removedBy returns why this replica must stop, given a response that removes or supersedes it.
+// removedBy returns the error with which this replica stops after a peer's response shows that it
+// was removed, or that the cluster was recovered without it.
 func (e *env) removedBy(a peerquery.Answer) error {
 	refusal := removedRefusal(e.cfg.ReplicaID)
 	if e.supersedes(a) {

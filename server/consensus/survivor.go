@@ -25,7 +25,8 @@ const entriesBytesMax = 16 << 20
 type Survivor struct {
 	Replica uint64
 	Others  []uint64 // the other servers that may be members, according to the log
-	// The last log entry. The most complete survivor has the highest term, then the highest index.
+	// Index and Term identify the last log entry. Of several survivors, the most complete one has
+	// the highest term, then the highest index.
 	Index, Term uint64
 
 	cfg     Config

@@ -113,14 +113,15 @@ func (b *Book) Change(edit func(entries map[uint64]Entry)) error {
 	return nil
 }
 
-// Learn adopts the entries reported by server from that are newer than the book's. take selects the
-// entries that may change.
+// Learn merges the entries that the server with ID from has reported (said) into the book. It
+// adopts each entry that is newer than the book's and for which take returns true.
 func (b *Book) Learn(from uint64, said map[uint64]Entry, take func(id uint64, e Entry) bool) error {
 	news := func(entries map[uint64]Entry) map[uint64]Entry {
 		found := map[uint64]Entry{}
 		for id, e := range said {
 			known, ok := entries[id]
-			// Equal move counts mean conflicting moves. The moved server's own report wins.
+			// Two different entries with the same move count come from conflicting moves. In that
+			// case, trust the moved server's report about itself.
 			newer := !ok || e.Moves > known.Moves || e.Moves == known.Moves && e != known && id == from
 			if newer && (!ok || e.Name == known.Name) && take(id, e) {
 				found[id] = e

@@ -10,8 +10,9 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// backgroundLogDB saves plain appends in the background. Dragonboat saves in the loop that handles
-// messages, so each sync would otherwise delay the acknowledgements and commits of earlier entries.
+// backgroundLogDB saves updates that only append entries in the background. Dragonboat saves the
+// log in the loop that handles messages, so each sync would otherwise delay the acknowledgements
+// and commits of earlier entries.
 //
 // Raft then considers entries durable before they are. Nothing outside the process can observe
 // that:
@@ -36,7 +37,7 @@ type backgroundLogDB struct {
 	unsaved uint64       // index of the first entry that is queued or being saved, or 0
 
 	queue         raftpb.Update // the queued updates, merged into one record
-	queued, saved uint64        // update counts; the drain goroutine runs while they differ
+	queued, saved uint64        // numbers of updates queued and saved; drain runs while they differ
 	err           error         // error of a background save; never cleared
 }
 
@@ -58,7 +59,8 @@ func (l *backgroundLogDB) SaveRaftState(updates []raftpb.Update, worker uint64) 
 	return l.ILogDB.SaveRaftState(updates, worker)
 }
 
-// enqueue tracks the end of the log, and reports whether the updates need no synchronous save.
+// enqueue queues the updates for a background save if they qualify. It returns false if the caller
+// must save them synchronously. Either way, it records the new end of the log.
 func (l *backgroundLogDB) enqueue(updates []raftpb.Update, worker uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,7 +73,7 @@ func (l *backgroundLogDB) enqueue(updates []raftpb.Update, worker uint64) bool {
 	}
 	u, idle := &updates[0], l.queued == l.saved
 	if len(u.EntriesToSave) == 0 && idle {
-		return false // needs no I/O; see commitSkippingLogDB
+		return false // only the commit index changed, which commitSkippingLogDB handles without I/O
 	}
 	if l.unsaved == 0 {
 		l.unsaved = firstIndex(u)

@@ -33,8 +33,8 @@ func (l *backlogLogDB) SaveRaftState(updates []raftpb.Update, worker uint64) err
 	return l.ILogDB.SaveRaftState(updates, worker)
 }
 
-// track updates the backlog and the apply lag from u. Overwritten entries count until their index
-// is applied, which errs on the safe side.
+// track updates the backlog and the apply lag from u. Entries that Raft has overwritten still count
+// until their index is applied, so the backlog may be overestimated, which is safe.
 func (l *backlogLogDB) track(u *raftpb.Update) {
 	if n := len(u.EntriesToSave); n > 0 {
 		saved := savedEntries{u.EntriesToSave[n-1].Index, raftpb.GetEntrySliceInMemSize(u.EntriesToSave)}

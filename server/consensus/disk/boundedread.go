@@ -8,8 +8,9 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// boundedReadLogDB limits one read to replayBytesMax and replayTimeMax. Dragonboat asks for up
-// to 64 MiB, at a start and for a lagging follower, and commits nothing while it reads.
+// boundedReadLogDB limits one read of the log to replayBytesMax bytes and replayTimeMax. Dragonboat
+// asks for up to 64 MiB at startup and for a lagging follower, and commits nothing until the read
+// returns.
 type boundedReadLogDB struct{ raftio.ILogDB }
 
 // IterateEntries implements ILogDB. As in the underlying store, a size above bytesMax means that

@@ -91,8 +91,8 @@ func (l *commitSkippingLogDB) SaveSnapshots(updates []raftpb.Update) error {
 // may use at a time, which mu ensures.
 const snapshotWorker = 1
 
-// save saves l.saves. After an error the disk contents are unknown, so it clears the cached states
-// to force the next save.
+// save writes the updates in l.saves to the underlying store. After an error the disk contents are
+// unknown, so it clears the cached states, which keeps the next update from being skipped.
 func (l *commitSkippingLogDB) save(worker uint64) error {
 	if len(l.saves) == 0 {
 		return nil

@@ -43,19 +43,22 @@
 // The store is tan rather than Pebble because its write throughput is 35% higher with one client
 // and 30% higher with 1,024 callers, and it can be wrapped by the layers here.
 //
-// The commit index is saved alone only when it passes a membership change (see membershipLogDB).
-// Otherwise Raft requires only the term, vote and entries to be durable before it responds. A
-// follower relearns the commit index from the leader, and a leader by committing the first entry of
-// its term. Each write thus takes one sync per replica, which cuts a single client's latency by a
-// third. The index is saved with a snapshot, which must not be ahead of it. It is also saved with
-// entries: a membership change is proposed only once the previous one is known to be committed, and
-// a replica that had the new change without knowing that could hold an election with a membership
-// two changes old. After a crash, the last few entries are applied once a leader is known.
+// An update that changes only the commit index is not saved, unless it commits a membership change
+// (see membershipLogDB). Raft requires only the term, vote and entries to be durable before it
+// responds. A follower relearns the commit index from the leader, and a leader by committing the
+// first entry of its term. Each write thus takes one sync per replica, which cuts a single client's
+// latency by a third. After a crash, the last few entries are applied once a leader is known.
 //
-// Log files are zero-filled ahead of the records, so that a sync writes no metadata: 117 µs instead
-// of 158 µs for a 300-byte record. The writer adds 256 KiB of zeros at a time, which slows one sync
-// in hundreds. A last record that is corrupted later looks torn. A log file that lost all its
-// records is detected by its marker.
+// The commit index is saved with a snapshot, which must not be ahead of it. It is also saved with
+// entries. A membership change is proposed only once the previous one is known to be committed, and
+// a replica that had the new change without knowing that could hold an election with a membership
+// two changes old.
+//
+// Log files are zero-filled ahead of the records, so that a sync writes no metadata and takes 117
+// µs instead of 158 µs for a 300-byte record. The writer adds 256 KiB of zeros at a time, so only
+// one sync in several hundred has to write them. If the last record is corrupted later, it cannot
+// be told from a torn write. A log file that has lost all its records is detected because its .used
+// marker file exists.
 //
 // Each log file reserves its 64 MiB, so that writes continue if other programs fill the disk. btrfs
 // does not write in place, so it uses the spare file instead. ext2, ext3, ramfs, NFS, CephFS, ZFS

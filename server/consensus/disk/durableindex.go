@@ -22,20 +22,22 @@ type DurableIndex struct {
 	db       raftio.ILogDB             // the underlying log store, for ReadEnd
 
 	background *backgroundLogDB
-	synced     *func(entries []raftpb.Entry) // see OnSync; a pointer keeps the type comparable
-	readFailed *func(error)                  // see OnReadError; may be nil
+	// synced is the callback set by OnSync, and may be nil. It is a pointer so that DurableIndex
+	// stays comparable.
+	synced     *func(entries []raftpb.Entry)
+	readFailed *func(error) // set by OnReadError; may be nil
 }
 
-// OnSync makes the log store call f with the entries of each sync. It must precede the store's
-// creation, and f must neither block nor retain them.
+// OnSync makes the log store call f with the entries of each sync. OnSync must be called before the
+// store is created. f must neither block nor retain the entries.
 func (d *DurableIndex) OnSync(f func(entries []raftpb.Entry)) { d.synced = &f }
 
 // SaveInBackground sets whether Raft may continue while appended entries are synced. The log store
 // must have been created. The caller must use Await before it acts on an entry.
 func (d *DurableIndex) SaveInBackground(on bool) { d.background.enabled.Store(on) }
 
-// Await waits until the entries up to index that Raft has saved are on disk. After an error they
-// may never be.
+// Await waits until the entries up to index that Raft has passed to the log store are on disk. If
+// it returns an error, they may never reach the disk.
 func (d *DurableIndex) Await(index uint64) error {
 	if d.background == nil {
 		return nil
@@ -50,7 +52,9 @@ func (d *DurableIndex) Load() uint64 { return d.index.Load() }
 // before any entry that is not on disk, and before any membership change whose commit is not on
 // disk.
 func (d *DurableIndex) CommitLimit() uint64 {
-	limit := d.index.Load() // read before d.change, which is set before the change is saved
+	// Load index before change. change is set before its entry is saved, so in this order the limit
+	// cannot include a membership change that is missed below.
+	limit := d.index.Load()
 	if change := d.change.Load(); change != 0 {
 		return min(limit, change-1)
 	}
@@ -60,8 +64,9 @@ func (d *DurableIndex) CommitLimit() uint64 {
 // OwnRemoval returns the index of an uncommitted entry that removes this replica, or 0.
 func (d *DurableIndex) OwnRemoval() uint64 { return d.removal.Load() }
 
-// Backlog returns the bytes of entries that Raft holds in memory until they are applied. It is 0
-// while none of them is committed, since only further messages can then make progress.
+// Backlog returns the size in bytes of the entries that Raft holds in memory until they are
+// applied. It returns 0 while none of them is committed, because the replica must then keep
+// accepting messages in order to make progress.
 func (d *DurableIndex) Backlog() uint64 { return d.backlog.Load() }
 
 // ApplyLag returns how long committed entries currently wait to be applied.

@@ -32,8 +32,8 @@ func fileSystemOf(dir string) uint32 {
 	return uint32(st.Type)
 }
 
-// blockBytesOf returns the unit of the block counts in st. Bsize may be the preferred I/O size
-// instead.
+// blockBytesOf returns the size in bytes of the blocks that st counts. It prefers Frsize, because
+// Bsize may be the preferred I/O size instead.
 func blockBytesOf(st *unix.Statfs_t) uint64 {
 	if st.Frsize > 0 {
 		return uint64(st.Frsize)

@@ -13,11 +13,13 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// hostFiles identify the owner of Dragonboat's directory. Each holds half an MD5 sum followed by
-// the content. If one is corrupt, Dragonboat panics without naming it or dereferences nil.
+// hostFiles are the files in which Dragonboat records which host owns its directory. Each holds the
+// last 8 bytes of an MD5 sum, followed by the content. If one is corrupt, Dragonboat panics without
+// naming the file, or dereferences nil.
 var hostFiles = []string{"NODEHOST.ID", hostOwnerName}
 
-// hostOwnerName records the host name, the Raft address and the immutable settings.
+// hostOwnerName is the file that records the host name, the Raft address and the immutable
+// settings.
 const hostOwnerName = "dragonboat.ds"
 
 const hostFileSumBytes = 8

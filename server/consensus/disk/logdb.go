@@ -12,9 +12,11 @@ import (
 )
 
 // LogDBFactory returns the factory for a replica's log store: tan, wrapped in the layers that the
-// package comment lists, some of which update index. It keeps tan's name, which the data directory
-// records. newestSnapshot is the snapshot from [Survey] if it is complete and verified,
-// or empty. A log with no record of it is corrupt.
+// package comment lists, some of which update index. The factory reports tan's name, because the
+// data directory records it.
+//
+// newestSnapshot is the path from [Survey] if that snapshot is complete and verified, and otherwise
+// empty. Opening the store fails if the log has no record of that snapshot.
 func LogDBFactory(newestSnapshot string, index *DurableIndex) config.LogDBFactory {
 	return logDBFactory{tan.Factory, newestSnapshot, index}
 }
@@ -47,9 +49,10 @@ func (f logDBFactory) Create(host config.NodeHostConfig, busy config.LogDBCallba
 	return &backlogLogDB{ILogDB: &membershipLogDB{backgroundLogDB: f.index.background, durable: f.index}, durable: f.index}, nil
 }
 
-// checkKnowsSnapshot rejects a log that has no record of the newest snapshot, or whose own snapshot
-// is corrupt. [Survey] returns only recorded snapshots, so a log without that record has also lost
-// everything after it, and Dragonboat would delete the snapshot. home is the log store's directory.
+// checkKnowsSnapshot returns an error if the log has no record of the snapshot file newest, or if
+// the snapshot that it does record is corrupt. [Survey] returns only snapshots that were once
+// recorded, so a missing record means that the end of the log is lost, and Dragonboat would delete
+// the snapshot. home is the log store's directory.
 func checkKnowsSnapshot(db raftio.ILogDB, newest, home string) error {
 	replicas, err := db.ListNodeInfo()
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// OnReadError makes the log store call f when it cannot read its entries. It must precede the
-// store's creation, and f must not block.
+// OnReadError makes the log store call f when it cannot read its entries. OnReadError must be
+// called before the store is created. f must not block.
 func (d *DurableIndex) OnReadError(f func(error)) { d.readFailed = &f }
 
 // readErrorLogDB reports failed reads, which a leader would silently mistake for compacted entries.

@@ -19,9 +19,9 @@ const segmentSuffix = ".log"
 
 func isSegment(name string) bool { return strings.HasSuffix(name, segmentSuffix) }
 
-// segment is an active tan log file. It is zero-filled ahead of the records, so that a record
-// overwrites allocated blocks and its sync writes no file system metadata, which would double the
-// time.
+// segment is a tan log file that is open for writing. It is zero-filled ahead of the records, so
+// that a record overwrites blocks that are already allocated. Syncing the record then writes no
+// file system metadata, which would double the time of the sync.
 //
 //	[0, written)       records
 //	[written, zeroed)  zeros, cut off by Close, or after a crash by cutSegments
@@ -55,13 +55,13 @@ func (s *segment) Write(p []byte) (int, error) {
 }
 
 func (s *segment) zeroAhead(end int64) {
-	// Past the reserved space the zeros might not fit although the record did.
+	// Do not write zeros beyond the reserved space, where they might not fit on the disk.
 	to := min((end+segmentZeros+pageBytes-1)&^(pageBytes-1), segmentBytes)
 	if to <= end {
 		return
 	}
-	// Write one page at a time. Linux groups the pages of a larger write, so a record would dirty
-	// all of them.
+	// Write one page at a time. Linux caches the pages of a larger write as one unit, and a later
+	// record would then mark all of them dirty.
 	for at := end; at < to; {
 		next := min((at+pageBytes)&^(pageBytes-1), to)
 		if _, err := s.File.WriteAt(zeros[:next-at], at); err != nil {
@@ -113,7 +113,8 @@ func (s *segment) checkLinked() error {
 	if err != nil {
 		return err
 	}
-	// os.SameFile is false for all files of a simulated file system.
+	// Comparing open with itself skips the check on a simulated file system, where os.SameFile is
+	// always false.
 	if open, err := s.Stat(); err == nil && os.SameFile(open, open) && !os.SameFile(open, named) {
 		return fmt.Errorf("%s was replaced", s.Name())
 	}
@@ -123,8 +124,9 @@ func (s *segment) checkLinked() error {
 // markOf returns the path of a segment's marker.
 func markOf(segment string) string { return strings.TrimSuffix(segment, segmentSuffix) + ".used" }
 
-// Close truncates the file after its last record and syncs it. If tan rotates between a write and
-// its Sync, that Sync covers only the next segment.
+// Close truncates the file after its last record, syncs it and closes it. The sync is needed
+// because tan may switch to a new segment between a write and its Sync, which then covers only the
+// new segment.
 func (s *segment) Close() error {
 	err := errors.Join(s.Truncate(s.written.Load()), s.SyncData())
 	s.fs.forget(s)

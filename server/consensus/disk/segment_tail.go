@@ -84,9 +84,10 @@ func cutSegment(path string, files FileSystem) error {
 	return file.Sync()
 }
 
-// wasClosed reports whether a log file is known to end with its last record. tan writes the index when
-// it closes a file. If the process exited before truncating the file, its size is still a multiple of
-// the page size.
+// wasClosed reports whether a log file was closed cleanly, and so ends with its last record. That
+// requires the index file, which tan writes when it closes the log file. It also requires a size
+// that is not a multiple of the page size, because the process may have exited before it truncated
+// the zeros.
 func wasClosed(path string, size int64) bool {
 	_, err := os.Stat(strings.TrimSuffix(path, segmentSuffix) + indexSuffix)
 	return err == nil && size%pageBytes != 0

@@ -14,9 +14,9 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 )
 
-// clientSessions is the prefix that Dragonboat writes before the state: the limit and count of its
-// own client sessions, which are unused. It is constant because the data directory records the
-// limit.
+// clientSessions is the prefix that Dragonboat writes before the state in a snapshot: the maximum
+// and current number of its own client sessions, a feature that coxswain does not use. The maximum
+// cannot change, because the data directory records it.
 var clientSessions = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, 4096), 0)
 
 // WriteSnapshot writes a snapshot to a new directory in the form that Dragonboat's
@@ -63,7 +63,8 @@ func WriteSnapshot(dir string, record raftpb.Snapshot, write func(io.Writer) err
 	return os.WriteFile(filepath.Join(dir, snapshotMetadata), sealHostFile(content), 0o600)
 }
 
-// sealSnapshotHeader returns the first bytes of a snapshot file.
+// sealSnapshotHeader adds the checksum to header and returns it encoded, with its length, as the
+// first bytes of a snapshot file.
 func sealSnapshotHeader(header raftpb.SnapshotHeader) ([]byte, error) {
 	record, err := header.Marshal()
 	if err != nil {

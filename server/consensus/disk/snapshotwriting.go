@@ -142,8 +142,8 @@ func (f *unfinishedFile) Close() error {
 	return f.File.Close()
 }
 
-// fail closes the file, because Dragonboat may not, and a deleted file keeps its space while it is
-// open.
+// fail closes the file and returns err wrapped so that Dragonboat aborts the snapshot. Dragonboat
+// might not close the file itself, and a deleted file keeps its disk space while it is open.
 func (f *unfinishedFile) fail(err error) error {
 	f.failed = f.fs.abort(errors.Join(err, f.File.Close()))
 	return f.failed

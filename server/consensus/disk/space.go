@@ -25,8 +25,9 @@ func freeBytes(st *unix.Statfs_t) uint64 {
 	return uint64(st.Bavail) * blockBytesOf(st)
 }
 
-// LeavesSpace reports whether enough of the free bytes remain for the log after writing next more
-// bytes of a snapshot, which brings it to size bytes.
+// LeavesSpace reports whether the log still has enough disk space after next more bytes of a
+// snapshot are written. size is the snapshot's size after that write, and free is the free space
+// before it.
 func LeavesSpace(size, next, free uint64) bool {
 	return free >= next && free-next >= min(size, snapshotSpareBytes)
 }

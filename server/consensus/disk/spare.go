@@ -48,8 +48,9 @@ func (fs *RaftFS) growSpare(path string, space int64) error {
 	return errors.Join(err, file.Close())
 }
 
-// releaseSpare frees one step of the spare file after a write found the disk full, and reports
-// whether the write can be retried. It frees no more, because other programs could take the space.
+// releaseSpare frees spareStep bytes of the spare file after a write found the disk full, and
+// reports whether the write can be retried. It frees only that much because other programs could
+// take the space.
 func (fs *RaftFS) releaseSpare(dir string) bool {
 	file, err := fs.FileSystem.OpenFile(filepath.Join(dir, spareName), os.O_RDWR, 0)
 	if err != nil {

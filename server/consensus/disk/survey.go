@@ -36,8 +36,9 @@ func Survey(raftDir string) (Contents, error) {
 		}
 		name := entry.Name()
 		if entry.IsDir() {
-			// Names contain the log index in fixed-width hexadecimal. A flagged snapshot may not
-			// have been recorded before a crash, so Dragonboat decides whether to use it.
+			// Names contain the log index in fixed-width hexadecimal, so they sort by age. Skip a
+			// snapshot that still has its flag file: the log may not have recorded it before a
+			// crash, so Dragonboat decides whether to use it.
 			if snapshotDirName.MatchString(name) && name > newestSnapshot && !has(path, snapshotFlag) {
 				newestSnapshot = name
 				found.Snapshot, found.SnapshotBytes = filepath.Join(path, name+snapshotSuffix), 0

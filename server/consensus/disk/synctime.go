@@ -8,8 +8,9 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/internal/timing"
 )
 
-// syncTimes measures how long the log takes to make a record durable. A sync includes the writes
-// before it, which block instead on a frozen or throttled file system. It is safe for concurrent use.
+// syncTimes measures how long the log takes to make a record durable. The time of a sync includes
+// the writes before it, because on a frozen or throttled file system it is the writes that block.
+// It is safe for concurrent use.
 type syncTimes struct {
 	all histogram.Histogram // duration of each sync, excluding its writes
 
@@ -21,7 +22,7 @@ type syncTimes struct {
 	total     time.Duration // total duration of the syncs in count
 	writing   time.Duration // time spent in writes since the last sync
 	running   int           // writes and syncs under way
-	since     time.Time     // when running last became positive, moved back by writing
+	since     time.Time     // start of the running operations, minus the time in writing
 }
 
 // begin records the start of a write or sync. The caller passes its result to endWrite or endSync.
@@ -57,8 +58,8 @@ func (s *syncTimes) endSync(began time.Time) {
 	s.total += took
 }
 
-// mean returns the mean sync time since the last call, or 0 if there was no sync. If a running sync
-// is older than that, it returns its age.
+// mean returns the mean sync time since the last call, or 0 if there was no sync. If a sync in
+// progress has already taken longer than that, mean returns its duration so far.
 func (s *syncTimes) mean(now time.Time) (mean time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

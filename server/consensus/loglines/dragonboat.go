@@ -35,7 +35,7 @@ type receiver struct {
 
 	mu       sync.Mutex
 	attached []*zerolog.Logger
-	limiters map[string]*Limiter // by package and format string, of which there are finitely many
+	limiters map[string]*Limiter // keyed by package and format string, so the map stays small
 }
 
 func newReceiver() *receiver { return &receiver{limiters: make(map[string]*Limiter)} }
@@ -84,13 +84,13 @@ func newPackageLogger(r *receiver, pkg string) *packageLogger {
 	return &packageLogger{receiver: r, pkg: pkg, limited: pkg == "transport"}
 }
 
-// SetLevel does nothing: zerolog's level decides.
+// SetLevel does nothing, because the attached logger's level filters the lines.
 func (l *packageLogger) SetLevel(logger.LogLevel) {}
 
-// Debugf drops the line: Dragonboat writes one per message.
+// Debugf drops the line, because Dragonboat would log one for every Raft message.
 func (l *packageLogger) Debugf(string, ...any) {}
 
-// Infof writes at debug level: the lines are about Dragonboat's internals.
+// Infof logs at debug level, because these lines describe Dragonboat's internals.
 func (l *packageLogger) Infof(format string, args ...any) { l.write(zerolog.DebugLevel, format, args) }
 
 // Warningf logs a warning, or a debug line if the message needs no operator attention.
@@ -121,7 +121,7 @@ var harmless = []string{
 	"mutual TLS disabled",                   // about Dragonboat's unused transport
 	"ElectionRTT is not a magnitude larger", // intentional; see package consensus
 	"%s had %d LocalTick msgs in one batch", // the process got no CPU for some ticks
-	"%s rej out-of-order ConfChange",        // lost a race and is retried, or confirms a change
+	"%s rej out-of-order ConfChange",        // a membership change that is retried, or was a no-op
 	"dropped an incoming message",           // Raft sends it again
 }
 
@@ -151,7 +151,8 @@ const replaceServer = "remove this server from the cluster and add a new one wit
 // CheckDisk is the remedy for a failure to read or write a log file.
 const CheckDisk = "check the disk of the data directory before starting it again; if it is then refused, or stops in the same way, " + replaceServer
 
-// restoreSoleServer follows every remedy, because a panic does not show the size of the cluster.
+// restoreSoleServer is appended to the advice for every panic, because the logger cannot tell
+// whether the cluster has other servers.
 const restoreSoleServer = "; if it is the cluster's only server, restore a backup with coxswain restore --replace instead"
 
 // remedy returns advice for a Dragonboat panic.

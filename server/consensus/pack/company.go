@@ -5,25 +5,27 @@ import (
 	"time"
 )
 
-// Company decides how long a batch lingers for expected writers. Most writers in one batch write
-// again soon after their reply, and fewer batches cost less. The zero value expects no writers.
+// Company decides how long to delay a batch so that more writers can join it. Most writers in one
+// batch write again soon after their reply, and fewer, larger batches cost less. The zero value
+// expects no writers.
 //
-// The limit is the duration of the previous batch, doubled if all writers arrived during the last
-// wait, and at most [companyMax]. Late writers join the next batch, which splits them into two
-// alternating groups. Writers may also go idle, so each unsuccessful wait doubles the number of
-// batches that skip lingering.
+// The delay is at most the duration of the previous batch, doubled if all writers arrived during
+// the last wait, and never more than [companyMax]. Writers that arrive too late join the next
+// batch, so the writers can split into two groups that take turns. Writers may also go idle, so
+// after each wait in which most of them fail to arrive, twice as many batches start without
+// waiting.
 type Company struct {
 	expected int
 	until    time.Time
 	complete bool // all writers arrived during the last wait
-	vain     int  // current backoff, in batches that skip lingering
-	hasty    int  // batches that will still skip lingering
+	vain     int  // number of batches to start without waiting after the last failed wait
+	hasty    int  // how many of those batches remain
 }
 
 // companyMax bounds the wait after a slow batch, such as one delayed by quorum loss.
 const companyMax = 10 * time.Millisecond
 
-// hastyMax caps the backoff, in batches between two waits.
+// hastyMax is the maximum number of batches that start without waiting after a failed wait.
 const hastyMax = 63
 
 // Expect records that a batch started at began has finished, and how many writers to expect in the

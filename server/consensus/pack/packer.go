@@ -13,11 +13,12 @@ const (
 	// packing.
 	EntryBytesMax = 128 << 10
 
-	// packBytesMax bounds a pack of lockstep entries, whether open or in flight.
+	// packBytesMax is the size up to which [Packer.Add] fills a pack.
 	packBytesMax = 1 << 20
 
-	// pipelinedBytesMax bounds a pack with pipelined entries. Large ones must pass through it too,
-	// or they would overtake small ones.
+	// pipelinedBytesMax is the size up to which [Packer.AddPipelined] fills a pack. It is higher
+	// because even large pipelined entries must be packed, or they could overtake earlier small
+	// ones.
 	pipelinedBytesMax = 12 << 20
 )
 
@@ -26,15 +27,15 @@ type Packer struct {
 	// Serial reports whether even a single entry must be applied before the next pack starts. Set
 	// it before Run; nil means never.
 	Serial func() bool
-	// Start proposes a pack with pipelined entries, without waiting for it or retaining it. Set it
-	// before Run; if it is nil, such packs are serial.
+	// Start proposes a pack that contains pipelined entries, without waiting for it or retaining
+	// it. Set it before Run. If it is nil, Run waits for each such pack to be applied.
 	Start func(pack []byte)
 
 	mu sync.Mutex
 	// guarded by mu
 	open      []byte   // the pack being filled
 	count     int      // number of entries in open
-	from      []uint64 // distinct servers with a lockstep entry in open
+	from      []uint64 // distinct servers that have added an entry to open with Add
 	pipelined bool     // open contains a pipelined entry
 
 	wake chan struct{} // capacity 1: an entry was added
@@ -85,8 +86,9 @@ func (p *Packer) signal() {
 }
 
 // Run proposes packs until ctx is done, and returns after the last call to propose. propose must
-// block until the pack is applied or abandoned, and must not retain it. A lone entry is proposed
-// unpacked. Unless Serial is true, one such entry at a time may overlap later packs.
+// block until the pack is applied or abandoned, and must not retain it. A pack with a single entry
+// is proposed as a plain entry. Unless Serial returns true, Run does not wait for such an entry
+// before it proposes the next pack, provided that no earlier one is still in flight.
 func (p *Packer) Run(ctx context.Context, propose func(entry []byte)) {
 	var pack []byte
 	var from []uint64
@@ -147,7 +149,7 @@ func (p *Packer) await(ctx context.Context, company *Company) bool {
 }
 
 // servers returns how many servers have an entry in the open pack. If the pack contains a pipelined
-// entry, it returns a huge number so that the pack does not linger.
+// entry, it returns a huge number so that the pack is proposed without waiting for more servers.
 func (p *Packer) servers() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -157,7 +159,8 @@ func (p *Packer) servers() int {
 	return len(p.from)
 }
 
-// serversWith counts the servers that are in others or have a lockstep entry in the open pack.
+// serversWith returns the number of distinct servers that are in others or have added an entry to
+// the open pack with Add.
 func (p *Packer) serversWith(others []uint64) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -32,11 +32,11 @@
 // # Feature levels
 //
 // A server must not apply an entry of a feature level that it does not support, but releases
-// without levels would do so silently. A server that requests a higher level therefore marks its
-// data directory first, and the mark spreads with messages: a server marks its own directory before
-// accepting messages from a peer with a higher mark, and sends none to a peer that does not support
-// its mark. An entry of a level thus exists only in marked directories, which older releases refuse
-// to open. [Levels] implements the rule.
+// without levels would do so silently. A server that requests a higher level therefore first
+// records that level in its data directory; this is its marked level. The mark spreads with
+// messages: a server marks its own directory before accepting messages from a peer with a higher
+// mark, and sends none to a peer that does not support its mark. An entry of a level thus exists
+// only in marked directories, which older releases refuse to open. [Levels] implements the rule.
 //
 // # Formats
 //

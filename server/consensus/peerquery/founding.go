@@ -31,7 +31,7 @@ func (f *Founding) Compare(id uint64, info *Info) (again string, other *Dispute)
 	case len(info.Founders) == 0 && info.Stage < StageRunning:
 		return "it was started with --join, but is in this server's initial member list", nil
 	case len(info.Founders) == 0:
-		return "", nil // added to the running cluster later
+		return "", nil // the peer joined the running cluster later
 	case !maps.EqualFunc(f.Members, info.Founders, func(string, string) bool { return true }):
 		return "", &Dispute{Replica: id, Founders: info.Founders}
 	case info.Dispute != nil && maps.EqualFunc(f.Members, info.Dispute.Founders, f.Same):
@@ -50,8 +50,9 @@ func (f *Founding) Compare(id uint64, info *Info) (again string, other *Dispute)
 	return "", nil
 }
 
-// MayFollow reports whether this server may run because another initial member is running.
-// [Founding.Compare] must have found no conflict.
+// MayFollow reports whether this server may start without waiting for the remaining members,
+// because info shows that another initial member is already running. [Founding.Compare] must have
+// found no conflict.
 func (f *Founding) MayFollow(info *Info) bool {
 	return f.Stage == StageRecorded && info != nil && info.Stage == StageRunning && len(info.Founders) > 0
 }

@@ -24,12 +24,14 @@ type Info struct {
 	Stage    Stage             `json:"stage"`
 	// Dispute is a conflicting member list that prevents this server from starting.
 	Dispute *Dispute `json:"dispute,omitempty"`
-	// KnownAt is the server's address for the queried replica, or empty if it has none.
+	// KnownAt is the address at which this server expects the queried replica, or empty if it knows
+	// none.
 	KnownAt string `json:"known_at,omitempty"`
 	// Servers holds the server's addresses for all members. It is empty if the release does not
 	// support moves.
 	Servers map[uint64]addressbook.Entry `json:"servers,omitempty"`
-	// Past is the server's record of the queried replica. It is nil if the release keeps none.
+	// Past is what this server remembers of the queried replica's boots, votes and
+	// acknowledgements. It is nil if the release keeps no such record.
 	Past *Past `json:"past,omitempty"`
 	// Beginning is the index of the restored state that the log starts from, or 0 if it began
 	// empty.
@@ -37,7 +39,7 @@ type Info struct {
 	// Recovered is set if that state was recovered from the server's own data after a quorum loss.
 	Recovered bool `json:"recovered,omitempty"`
 	// Release names the server's release, and NewestLevel is the highest feature level that it
-	// supports. Level is its data directory's marked level.
+	// supports. Level is the feature level recorded in its data directory.
 	Release     string `json:"release,omitempty"`
 	NewestLevel uint64 `json:"newest_level,omitempty"`
 	Level       uint64 `json:"level,omitempty"`

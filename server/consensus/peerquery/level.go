@@ -8,12 +8,14 @@ type Levels struct {
 	State  uint64 // level of its replicated state
 }
 
-// MaySend reports whether messages may be sent to a peer that supports levels up to newest. They
-// may contain entries of this server's marked level.
+// MaySend reports whether messages may be sent to a peer that supports feature levels up to newest.
+// The peer must support the level in l.Marked, because the messages may contain entries of that
+// level.
 func (l Levels) MaySend(newest uint64) bool { return l.Marked <= max(newest, 1) }
 
-// Receive reports whether to accept messages from a peer with the given marked level (0 if not
-// reported), and returns the level that this server's directory must be marked with first.
+// Receive reports whether to accept messages from a peer whose data directory records the level
+// marked (0 if not reported). It also returns the level that this server must record in its own
+// directory before accepting them.
 func (l Levels) Receive(marked uint64) (mark uint64, accept bool) {
 	marked = max(marked, 1)
 	return max(l.Marked, marked), marked <= l.Newest && marked >= l.State

@@ -2,7 +2,8 @@ package peerquery
 
 import "slices"
 
-// Past is a server's record of the replica named in a [Question].
+// Past is what a server remembers of the replica named in a [Question]. That replica compares it
+// with its data directory to detect that the directory is an older copy.
 type Past struct {
 	// Start is the replica's latest boot number in the replicated state, or 0.
 	Start uint64 `json:"start,omitempty"`
@@ -18,8 +19,9 @@ type Promise struct {
 	// Index is the last entry of Term that it acknowledged, or 0. Entries of earlier terms do not
 	// count, because a leader commits nothing before an entry of its own term.
 	Index uint64 `json:"index,omitempty"`
-	// Committed is the last entry that it declared committed or offered as the leader of Term. A leader
-	// sends no acknowledgements, but counts toward the quorum.
+	// Committed is the last entry that the replica, as the leader of Term, declared committed or
+	// reported as synced. It takes the place of Index for a leader, which counts toward the quorum
+	// but sends no acknowledgements.
 	Committed uint64 `json:"committed,omitempty"`
 }
 
@@ -41,9 +43,9 @@ type Held struct {
 	LastTerm, LastIndex uint64 // term and index of the last entry
 }
 
-// KeptBy reports whether h is consistent with the promise. The durable term never decreases, and a
-// vote lasts for its term. Once a log contains an entry of a term, it only grows until the next
-// term; the leader's log only grows throughout its term.
+// KeptBy reports whether the log described by h is consistent with the promise. The checks rely on
+// three rules of Raft: the durable term never decreases, a vote lasts for its whole term, and a log
+// only grows during a term once it contains an entry of that term or belongs to that term's leader.
 func (p Promise) KeptBy(h Held) bool {
 	switch {
 	case h.Term != p.Term:
@@ -69,8 +71,8 @@ func (s Starts) Last() uint64 {
 	return s[len(s)-1]
 }
 
-// Include reports whether start may be a boot of this directory. Any number up to the oldest
-// recorded one qualifies.
+// Include reports whether the boot number start may belong to this data directory. Besides the
+// listed numbers, it accepts any number below the oldest one, which can no longer be checked.
 func (s Starts) Include(start uint64) bool {
 	return len(s) == 0 || start <= s[0] || slices.Contains(s, start)
 }

@@ -9,8 +9,8 @@ import (
 // ClusterNameMax bounds the name of a cluster, in bytes.
 const ClusterNameMax = 255
 
-// WatchersQuery, as the replica of a [Question], requests Info.Watchers. A release without that field
-// responds as for any replica that is not a member.
+// WatchersQuery is a special value of [Question].Replica that asks the server to fill in
+// [Info].Watchers. A release without that field responds as for any replica that is not a member.
 const WatchersQuery uint64 = math.MaxUint64
 
 // Question asks a server what it knows about a replica of a cluster.

@@ -7,7 +7,8 @@ type Answer struct {
 	// Leads is set if the server believes that it leads Term and has committed an entry in it. The
 	// remaining fields are valid only then.
 	Leads bool
-	// Index is the largest commit index that the server has applied or sent, or its latest offer.
+	// Index is the highest commit index that the server has applied or sent, or the index of the
+	// latest entry that it has allowed followers to commit early, if that is higher.
 	Index uint64
 	// Voters are the voters in the server's applied membership.
 	Voters []uint64

@@ -49,9 +49,9 @@ func (r *Record) Publish(index uint64) {
 // Answer responds to a query. term returns this server's latest durable term. members returns the
 // index of the last applied membership change and the resulting voters.
 //
-// The order of reads matters. An entry is applied only after its term is durable, so if the index
-// belongs to a later leader's entry, the term read afterwards exceeds the term led. The members are
-// read twice to ensure that they are consistent with the rest.
+// The order of the reads matters. The term is read again after the index: an entry is applied only
+// after its term is durable, so if the index belongs to a later leader's entry, that second read
+// shows the newer term. The members are read twice to detect a membership change in between.
 func (r *Record) Answer(term func() uint64, members func() (change uint64, voters map[uint64]string)) Answer {
 	a := Answer{Term: term()}
 	led, first := r.Led()

@@ -69,9 +69,10 @@ func MayRun(ctx context.Context, addr string, replica uint64, cluster string) bo
 	return errors.As(err, new(ResponseError)) || answer.Runs(replica, cluster)
 }
 
-// exchange sends q, followed by a query about replica 0. A release without [peerquery.Info] sends
-// its second response in place of the Info. Without the second query it would send nothing, which
-// is indistinguishable from a broken connection.
+// exchange sends q and returns the response. It also sends a second, dummy query, so that another
+// frame always follows the response: the [peerquery.Info], or the second response if the peer's
+// release has no Info. Without the dummy, waiting for the Info of such a peer would be
+// indistinguishable from a broken connection.
 func exchange(c io.Writer, frames *frameReader, q peerquery.Question) (peerquery.Answer, error) {
 	if _, err := c.Write(append(questionFrame(q), questionFrame(peerquery.Question{Cluster: q.Cluster})...)); err != nil {
 		return peerquery.Answer{}, err

@@ -48,8 +48,9 @@ func (c *contact) progress(term uint64) (acknowledged, snapshot uint64) {
 	return c.acknowledged, c.snapshot
 }
 
-// beginSnapshot records that a snapshot is being sent until finish is called. If one is being sent
-// already, it only returns a channel that is closed when that ends.
+// beginSnapshot records that a snapshot is being sent to the replica, and returns a function to
+// call when the transfer ends. If another transfer is in progress, it records nothing and instead
+// returns a channel that is closed when that transfer ends.
 func (c *contact) beginSnapshot(index uint64) (finish func(), earlier <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -75,8 +76,9 @@ func (c *contacts) of(replica uint64) *contact {
 	return c.byReplica[replica]
 }
 
-// sending records in c.reads the commit index in outgoing messages, and the term that this replica
-// leads. A leader's first messages contain the entry that begins its term.
+// sending updates c.reads from outgoing messages: it publishes their commit index, and records the
+// term that this replica leads and the first entry of that term. A new leader's first messages
+// contain that entry.
 func (c *contacts) sending(messages []raftpb.Message) {
 	for i := range messages {
 		m := &messages[i]
@@ -115,8 +117,10 @@ func (c *contacts) received(from *contact, self uint64, messages []raftpb.Messag
 	}
 }
 
-// promiseIn returns the promise that m makes, or the zero value. The sender has already persisted
-// it: only a leader's entries are sent before they are saved, and a PreVote's term is never saved.
+// promiseIn returns the term, vote or log index that m proves its sender to have on disk, or the
+// zero value. Raft saves these before sending them, with two exceptions that are ignored here: a
+// leader's entries, which are sent before they are saved, and a PreVote's term, which is never
+// saved.
 func (c *contacts) promiseIn(self uint64, m *raftpb.Message) peerquery.Promise {
 	switch {
 	case m.Type == raftpb.RequestVote:

@@ -15,7 +15,7 @@ import (
 // context, so it confirms no read.
 type controlLane struct {
 	wake     chan struct{}       // capacity 1: send a keep-alive
-	requests chan raftpb.Message // capacity 1: messages from request
+	requests chan raftpb.Message // capacity 1: a message queued by the request method
 	offers   chan raftpb.Message // capacity 1: the latest offer
 	overdue  *time.Timer
 
@@ -35,11 +35,12 @@ type ack struct {
 	at          time.Time
 }
 
-// repeats reports whether m repeats a within the given time, and otherwise records it.
+// repeats reports whether m is the same acknowledgement as a and follows it by less than within, so
+// that it need not be sent. Any other acknowledgement is recorded in a.
 //
-// A follower also acknowledges an append that carries only the commit index. The leader learns
-// nothing from that unless the first acknowledgement was lost, and then asks again after the next
-// heartbeat.
+// Duplicates arise because a follower also acknowledges an append that carries only the commit
+// index. The leader needs the duplicate only if the first acknowledgement was lost, and in that
+// case it sends another append after the next heartbeat.
 func (a *ack) repeats(m *raftpb.Message, now time.Time, within time.Duration) bool {
 	if m.Type != raftpb.ReplicateResp || m.Reject {
 		return false
@@ -91,8 +92,8 @@ func (c *controlLane) lastHeartbeat() time.Time {
 	return c.heartbeatAt
 }
 
-// redundant reports whether a heartbeat response neither follows a new heartbeat from Raft nor
-// confirms a new ReadIndex. See Transport.throttle.
+// redundant reports whether the heartbeat response m can be hidden from Raft: Raft has sent no
+// heartbeat since the previous response, and m confirms no new ReadIndex. See Transport.throttle.
 func (c *controlLane) redundant(m *raftpb.Message) bool {
 	confirms := m.Hint != 0 && c.confirmed.Swap(m.Hint) != m.Hint
 	return !c.responseDue.Swap(false) && !confirms

@@ -22,7 +22,7 @@ type dataLane struct {
 	forwards bool                // proposals have been written to conn
 	reset    bool                // discardProposals has closed conn; see enqueue
 	window   window
-	probed   time.Time // when congested last let an append pass as a probe
+	probed   time.Time // when congested last returned false to let an append through
 }
 
 // carriesEntries reports whether m belongs on the data lane.
@@ -30,8 +30,9 @@ func carriesEntries(m *raftpb.Message) bool {
 	return m.Type == raftpb.Replicate || m.Type == raftpb.Propose
 }
 
-// enqueue queues m, a message of batch, without blocking. For pause, see window.admit. delayed is
-// true for the first append that must wait for the reconnection after discardProposals.
+// enqueue queues m, a message of batch, without blocking. pause reports that the leader should stop
+// streaming entries to this member; see window.admit. delayed is true for the first append that has
+// to wait for a new connection because discardProposals closed the old one.
 func (d *dataLane) enqueue(batch raftpb.MessageBatch, m raftpb.Message, now time.Time) (pause, delayed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -65,9 +66,10 @@ func (d *dataLane) respond(m *raftpb.Message) {
 	}
 }
 
-// congested reports whether the window is closed or the lane is down, so that the leader would read
-// its log in vain. It returns false once per probeEvery: an append must still find out whether the
-// entries in flight were lost, or reconnect.
+// congested reports whether entries cannot be sent now, because the flow control window is full or
+// the lane is disconnected. The leader then need not read its log for this member. Once per
+// probeEvery it returns false anyway, so that an append can detect lost entries or reconnect the
+// lane.
 func (d *dataLane) congested() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -97,8 +99,9 @@ func (d *dataLane) setConn(conn net.Conn, _ error) {
 	}
 }
 
-// interrupt closes the connection. The data lane tolerates long stalls, so it relies on the
-// control lane to detect an outage, and on [Transport.Reconnect].
+// interrupt closes the connection. The data lane tolerates long stalls and so cannot detect an
+// outage itself. interrupt is therefore called when the control lane disconnects, and by
+// [Transport.Reconnect].
 func (d *dataLane) interrupt() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

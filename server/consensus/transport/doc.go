@@ -40,9 +40,9 @@
 //
 // # Design
 //
-// A lane reconnects within 0.2 seconds. Dragonboat would wait up to 1.5 seconds, which would delay
-// a restarted member's contact with its leader. Messages to a disconnected member are lost, and
-// Raft resends them.
+// A lane is a connection for Raft messages that reconnects by itself, within 0.2 seconds.
+// Dragonboat would wait up to 1.5 seconds, which would delay a restarted member's contact with its
+// leader. Messages to a disconnected member are lost, and Raft resends them.
 //
 // On Linux, control lanes have a TCP_USER_TIMEOUT of 2 seconds. Otherwise TCP's exponential backoff
 // would keep a connection silent after an outage for almost as long as the outage lasted. Data

@@ -63,9 +63,9 @@ func (f *messageFilter) message(m *raftpb.Message) bool {
 	return m.Type != raftpb.LeaderTransfer || m.Hint != 0
 }
 
-// source reports whether Dragonboat may learn b's source address, which requires that the senders
-// have responded there. Dragonboat needs this for members added in a part of the log that this
-// replica has not read yet.
+// source reports whether Dragonboat may learn b's source address. It may only if that is the known
+// or verified address of every sender in b. Dragonboat needs the address to reply to a member that
+// was added in a part of the log that this replica has not read yet.
 func (f *messageFilter) source(b *raftpb.MessageBatch) bool {
 	if b.SourceAddress == "" {
 		return false

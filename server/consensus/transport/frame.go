@@ -19,7 +19,7 @@ const (
 	frameQuestion frameKind = 3 // a query about a replica
 	frameAnswer   frameKind = 4 // the response to a frameQuestion, on the same connection
 	frameInfo     frameKind = 5 // the server's description, right after its response
-	frameLevel    frameKind = 6 // the marked feature level of the sender of later messages
+	frameLevel    frameKind = 6 // the feature level recorded in the sender's data directory
 	frameServers  frameKind = 7 // server addresses
 
 	frameReadQuestion frameKind = 8 // a read index query; requires Info.ReadIndex
@@ -76,8 +76,9 @@ func frameSum(head, payload []byte) uint32 {
 	return crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, payload)
 }
 
-// frameReader reads frames. Regardless of the declared length, it allocates at most growBytes plus
-// four times the bytes received, and holds half of that at any time.
+// frameReader reads frames. Its buffer grows with the bytes received rather than with the declared
+// length: it allocates at most growBytes plus four times the bytes received in total, and holds at
+// most half of that at any time.
 type frameReader struct {
 	r   *bufio.Reader
 	buf []byte

@@ -33,7 +33,7 @@ func decodeHandover(b []byte) (handover, error) {
 // EntrySender forwards entries to other servers, on one connection per server. There is no
 // response: the sender sees the entry in the log. It is safe for concurrent use.
 type EntrySender struct {
-	lost chan struct{} // unbuffered: aborts a blocked write, which holds mu
+	lost chan struct{} // unbuffered: tells a blocked write to abort and release mu
 
 	mu    ioLock
 	links sideLinks // guarded by mu
@@ -80,7 +80,9 @@ func (s *EntrySender) send(id, term uint64, name string, kind frameKind, entry [
 	l := &s.links
 	if term != s.term {
 		s.term = term
-		l.closeAll() // the member may have restarted, which would lose the first entry
+		// Reconnect in a new term. The member may have restarted, and the first entry written to a
+		// stale connection would be lost.
+		l.closeAll()
 	}
 	if !l.Ready(id, name) {
 		return false

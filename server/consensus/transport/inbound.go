@@ -115,7 +115,7 @@ type inboundConn struct {
 	t       *Transport
 	conn    net.Conn
 	from    *contact // the sender of the latest message
-	level   uint64   // the peer's marked feature level, or 0 if not reported
+	level   uint64   // feature level in the peer's data directory, or 0 if not reported
 	control bool     // the connection has carried messages other than entries
 
 	answer []byte // reused buffer for read index responses
@@ -224,8 +224,9 @@ func withholdCommits(messages []raftpb.Message) {
 	}
 }
 
-// awaitBacklog holds back entries while this replica is slow to apply the earlier ones. That fills
-// the leader's window for it, and affects commits only if the quorum needs this replica.
+// awaitBacklog blocks before messages with new entries are delivered, for as long as this replica
+// has too many unapplied entries. The leader's flow control then stops sending to this replica,
+// which delays commits only if the quorum needs it.
 func (t *Transport) awaitBacklog(messages []raftpb.Message) {
 	for t.cfg.Backlogged != nil && t.cfg.Backlogged() && slices.ContainsFunc(messages, appendsEntries) {
 		if sleep.For(t.context, backlogPoll) != nil {

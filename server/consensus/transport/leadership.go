@@ -76,9 +76,10 @@ func (c *inboundConn) divert(messages []raftpb.Message) []raftpb.Message {
 	return slices.DeleteFunc(messages, func(m raftpb.Message) bool { return m.Type == raftpb.LeaderTransfer })
 }
 
-// withoutUnguardedRemoval drops appends with an uncommitted entry that removes this replica, until
-// OwnRemoval reports that entry. Raft sends entries before it passes them to the log store, so an
-// acknowledgement could otherwise arrive too early to be withheld. Raft resends the append.
+// withoutUnguardedRemoval drops appends that contain an uncommitted removal of this replica, until
+// OwnRemoval reports that entry. Raft sends entries before it passes them to the log store, so a
+// follower's acknowledgement could otherwise arrive before withholdOwnRemoval knows to lower it.
+// Raft resends the dropped append.
 func (t *Transport) withoutUnguardedRemoval(messages []raftpb.Message) []raftpb.Message {
 	for i := len(messages) - 1; i >= 0; i-- {
 		removal := uncommittedRemoval(&messages[i])
@@ -108,11 +109,13 @@ func uncommittedRemoval(m *raftpb.Message) uint64 {
 	return 0
 }
 
-// withholdOwnRemoval keeps a leader from committing its own removal. It would exit as the only
-// server that knows of the commit, and the others might need its vote to find out. Instead it
-// lowers acknowledgements to just below that entry. It accepts no further proposals, and transfers
-// leadership to a follower that repeats an acknowledgement, which shows that the follower has
-// stopped receiving new entries.
+// withholdOwnRemoval keeps a leader from committing its own removal, by lowering the index in ack
+// to just below that entry. Otherwise the leader would exit as the only server that knows of the
+// commit, and the others might need its vote to find out.
+//
+// The leader accepts no further proposals meanwhile. A follower that repeats an acknowledgement has
+// therefore stopped receiving new entries, and is asked to take over if it is the current
+// [Leadership.Heir].
 func (t *Transport) withholdOwnRemoval(ack *raftpb.Message, removal uint64) {
 	if removal == 0 || ack.Reject || ack.LogIndex < removal {
 		return

@@ -11,8 +11,8 @@ import (
 )
 
 // introduce performs the handshake on a message connection. It queries the peer about this replica
-// every time, because another server may have taken over the address. Above the first level, it
-// fails if the peer does not support level, and announces level otherwise.
+// on every connection, because another server may have taken over the address. If level is above 1,
+// it fails unless the peer supports that feature level, and then announces the level to the peer.
 func (t *Transport) introduce(c net.Conn, level uint64) error {
 	if t.cfg.Meet == nil && level <= 1 {
 		return nil
@@ -61,8 +61,9 @@ func (t *Transport) meet(c net.Conn, level uint64) (peerquery.Answer, error) {
 	return answer, c.SetDeadline(time.Time{})
 }
 
-// admit applies [Config].Admit. A peer that supports this server's level may still be recording it
-// on a slow disk, so its rejection does not count as a protocol violation.
+// admit calls [Config].Admit, and reports a rejection as a protocol violation. The exception is a
+// peer that reports a lower feature level but supports this server's: it may still be writing the
+// new level to a slow disk, so the error is returned unchanged.
 func (t *Transport) admit(from, level uint64) error {
 	err := t.cfg.Admit(from, level)
 	if err == nil {

@@ -71,7 +71,8 @@ const (
 	// overall deadline, since that would assume a bandwidth.
 	frameTimeout = 5 * time.Second
 	// bulkStallMax replaces frameTimeout and unacknowledgedMax when sending entries and snapshots.
-	// The kernel wakes a writer only when a third of its send buffer, up to 4 MiB, is free.
+	// It is long because a write can block for many seconds on a slow link: the kernel wakes the
+	// writer only when a third of the send buffer, which holds up to 4 MiB, is free.
 	bulkStallMax = 30 * time.Second
 	// staleRejectionsFor is how long after entries are resent a follower's rejections may still
 	// refer to the entries sent before. If it is too short, some entries are sent twice.
@@ -100,12 +101,14 @@ const (
 	acceptPauseMin = 5 * time.Millisecond
 	acceptPauseMax = time.Second
 
-	// sidePauseMin is the pause after a side connection fails. It doubles up to sidePauseMax.
+	// sidePauseMin is the pause before reconnecting after one of the [sideLinks] fails. It doubles
+	// up to sidePauseMax.
 	sidePauseMin = 100 * time.Millisecond
 	sidePauseMax = 5 * time.Second
 	// abortAfter is how long the write of a pipelined entry blocks before it can be aborted.
 	abortAfter = 10 * time.Millisecond
-	// sideIdleMax is how long an idle side connection is kept. The peer allows idleTimeout.
+	// sideIdleMax is how long one of the [sideLinks] may be idle and still be reused. It is below
+	// idleTimeout, after which the peer closes the connection.
 	sideIdleMax = time.Minute
 
 	// askTimeout limits one query and its response.

@@ -22,7 +22,7 @@ import (
 type link struct {
 	conn   net.Conn
 	unhook func() bool   // stops watching the context with which it was opened
-	level  uint64        // this server's marked feature level when it connected
+	level  uint64        // feature level in this server's data directory when it connected
 	stall  time.Duration // how long a write may make no progress
 	buf    []byte
 	once   sync.Once
@@ -121,7 +121,8 @@ type snapshotLink struct {
 	*link
 	contacts *contacts
 	check    func(path string) error // may be nil
-	// finish ends the transfer. It is set once this link holds the member's only transfer.
+	// finish marks the snapshot transfer as ended. It is nil until this link has begun the
+	// transfer, and stays nil if another link was already sending to the member.
 	finish  func()
 	skipped bool
 }
@@ -130,9 +131,9 @@ type snapshotLink struct {
 // the peer to read everything and close. Raft would otherwise take the snapshot for delivered while
 // it is still in socket buffers, find the follower behind, and send another.
 //
-// Raft also mistakes a late report about one snapshot for the delivery of the next, and starts a
-// third while the second is still being sent. SendChunk silently drops the third. As for any lost
-// snapshot, Raft then probes the follower's log.
+// Raft can also mistake a late report about one snapshot for the delivery of the next, and then
+// start another transfer while that one is still running. SendChunk silently drops such a duplicate
+// transfer. As for any lost snapshot, Raft then probes the follower's log.
 func (l *snapshotLink) SendChunk(chunk raftpb.Chunk) error {
 	if l.finish == nil && !l.skipped {
 		var earlier <-chan struct{}
@@ -186,7 +187,7 @@ func (l *link) send(kind frameKind, payloadBytesMax int, m raftpb.Marshaler) err
 	return l.write(sealFrame(l.buf[:frameHeaderBytes+len(payload)], kind))
 }
 
-// write writes a frame, for as long as that makes progress.
+// write writes a frame. It times out only if the write stops making progress for l.stall.
 func (l *link) write(frame []byte) error {
 	for piece := range slices.Chunk(frame, writeStepBytes) {
 		l.conn.SetWriteDeadline(time.Now().Add(l.stall))

@@ -91,8 +91,8 @@ func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
 	return l.control.lane.ctx.Err()
 }
 
-// pause reports a follower as unreachable. Raft then stops streaming to it, and offers one append
-// per response, starting after the last acknowledged entry.
+// pause reports a follower to Raft as unreachable. Raft then stops streaming entries to it, and
+// instead sends one append per response, starting after the last acknowledged entry.
 func (l *messageLink) pause(follower uint64) {
 	l.t.deliver(raftpb.Message{Type: raftpb.Unreachable, From: follower})
 }

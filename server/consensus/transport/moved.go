@@ -13,8 +13,9 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
 )
 
-// movedTo separates a moved server's name from its address in a batch's source address. Valid
-// addresses contain no space, so releases without support for moves ignore the result.
+// movedTo is the separator in the source address that a moved server sends, which consists of its
+// original address and its current one. A valid address contains no space, so releases without
+// support for moves ignore such a source address.
 const movedTo = " "
 
 // sender rewrites b's source address to the name by which Dragonboat knows the sender, and returns
@@ -39,7 +40,8 @@ func (t *Transport) sender(b *raftpb.MessageBatch) (addr string, known bool, err
 	return b.SourceAddress, true, nil
 }
 
-// nameIn returns the name of the server that responded at addr.
+// nameIn returns the original address, by which Raft identifies it, of the server that sent the
+// response a from addr.
 func nameIn(a peerquery.Answer, addr string) string {
 	if a.Info != nil {
 		if entry, ok := a.Info.Servers[a.Replica]; ok {
@@ -49,8 +51,9 @@ func nameIn(a peerquery.Answer, addr string) string {
 	return addr
 }
 
-// learn adopts the new addresses in a response, except for a server that was just heard at its old
-// address. Two servers may then be running on copies of one data directory, and the first one wins.
+// learn copies the new addresses in a response to the address book. It skips a server that was just
+// heard at its old address, because two servers may then be running on copies of one data
+// directory, and the one that was running first keeps its place.
 func (t *Transport) learn(a peerquery.Answer) error {
 	if a.Info == nil || a.Cluster != t.cfg.Cluster {
 		return nil

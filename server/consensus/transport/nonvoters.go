@@ -30,9 +30,10 @@ func (t *Transport) noteReadHeartbeat(batch raftpb.MessageBatch, now time.Time) 
 	}
 }
 
-// supplyHeartbeat sends a member a heartbeat if Raft currently leaves it out. Raft sends non-voters
-// none while a ReadIndex is pending, yet only a heartbeat response makes it resend a lost append.
-// The heartbeat has no ReadIndex context, so its response confirms no read.
+// supplyHeartbeat sends a heartbeat to a member that Raft is currently skipping. Raft sends
+// non-voters no heartbeats while a ReadIndex is pending, but it resends a lost append only after a
+// heartbeat response, so they could stall. The extra heartbeat has no ReadIndex context, so its
+// response confirms no read.
 func (t *Transport) supplyHeartbeat(id uint64, probed *peer) {
 	latest := t.readHeartbeat.Load()
 	if latest == nil || time.Since(latest.at) >= t.cfg.HeartbeatOverdue {

@@ -8,7 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/internal/offers"
 )
 
-// An offer travels as a NoOP with a commit index, which Raft itself never sends.
+// isOffer reports whether m carries an [offers.Offer]. An offer is encoded as a NoOP with a commit
+// index, which Raft itself never sends.
 func isOffer(m *raftpb.Message) bool { return m.Type == raftpb.NoOP && m.Commit != 0 }
 
 // Offer sends a voter an offer without blocking. It may be lost, or replaced by a later one.
@@ -59,8 +60,9 @@ func (t *Transport) takeOffers(from *contact, messages []raftpb.Message) []raftp
 	return slices.DeleteFunc(messages, func(m raftpb.Message) bool { return isOffer(&m) })
 }
 
-// applyOffers matches outgoing acknowledgements with the leader's offer, and raises outgoing
-// ReadIndex responses to this replica's latest offer. Acknowledged entries must already be on disk.
+// applyOffers applies the rules of package offers to outgoing messages. On a follower, it commits
+// offered entries as they are acknowledged; those entries must already be on disk. On a leader, it
+// raises the index in ReadIndex responses to include the latest offer.
 func (t *Transport) applyOffers(messages []raftpb.Message) {
 	for i := range messages {
 		switch m := &messages[i]; {
@@ -72,8 +74,9 @@ func (t *Transport) applyOffers(messages []raftpb.Message) {
 	}
 }
 
-// commit tells Raft that an entry of the leader's term is committed, unless index is 0. Raft checks this
-// append like any other, and its response repeats an acknowledgement.
+// commit tells the local Raft that the entry at index is committed, by delivering an empty append
+// in the leader's name. It does nothing if index is 0. Raft checks the append like any other, and
+// its response merely repeats an earlier acknowledgement.
 func (t *Transport) commit(leader, term, index uint64) {
 	if index != 0 {
 		t.deliver(raftpb.Message{Type: raftpb.Replicate, From: leader, Term: term, LogIndex: index, LogTerm: term, Commit: index})

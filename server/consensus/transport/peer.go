@@ -18,7 +18,7 @@ type peer struct {
 	cancel   context.CancelFunc // closes both lanes
 	users    int                // guarded by t.mu
 	replica  atomic.Uint64      // recipient of Raft's messages; 0 before the first
-	withheld atomic.Uint64      // latest index lowered by withholdOwnRemoval
+	withheld atomic.Uint64      // index in the last acknowledgement that withholdOwnRemoval lowered
 	control  controlLane
 	data     dataLane
 }
@@ -125,13 +125,13 @@ func (t *Transport) peerOf(replica uint64) *peer {
 // throttle applies flow control to a member's responses before Raft sees them.
 //
 // Each heartbeat response from a lagging follower makes the leader read its log. Responses that
-// pile up during a slow read would cause more reads, and so on without end. So only one response
-// per heartbeat from Raft passes. The others become acknowledgements of index 0, which show that
-// the follower is alive and have no other effect. While the window is closed, what the leader reads
-// is discarded, so even fewer pass.
+// pile up during a slow read would cause more reads, without end. Raft therefore sees only one
+// response per heartbeat that it sent. The others are turned into acknowledgements of index 0,
+// which show that the follower is alive and have no other effect. While the flow control window is
+// full, the entries read would be discarded, so even fewer responses are let through.
 //
-// With a RateLimit message, any one member could make the leader stop all writes. Members limit
-// their own backlog instead; see Transport.awaitBacklog.
+// RateLimit messages are neutralized, because with them any one member could make the leader stop
+// all writes. Members limit their own backlog instead; see Transport.awaitBacklog.
 func (t *Transport) throttle(from uint64, messages []raftpb.Message) {
 	p := t.peerOf(from)
 	for i := range messages {

@@ -14,7 +14,8 @@ type Replication struct {
 	// Position changes whenever the follower acknowledges more entries, receives more of a large
 	// frame, or narrows the search for the end of its log.
 	Position uint64
-	// Annotated is false for releases up to 0.7.0, which report neither Electable nor partial frames.
+	// Annotated reports whether the follower's heartbeat responses carry its Electable state and
+	// its progress through large frames. Releases up to 0.7.0 send neither.
 	Annotated bool
 	InFlight  int // bytes of entries that it has not acknowledged
 }
@@ -29,8 +30,9 @@ type followerReport struct {
 	rejections uint64 // how many times rejected has decreased
 }
 
-// annotate adds this replica's state to a heartbeat response, in two fields that Raft ignores there.
-// A probe could not carry it, because the fault that stops entries may also stop probes.
+// annotate adds this replica's receive progress and whether it could win an election to a heartbeat
+// response, in two fields that Raft ignores there. Probes are not used for this, because a fault
+// that blocks entries may also block probes.
 func (t *Transport) annotate(response *raftpb.Message) {
 	response.LogIndex = 1 + t.bulkSteps.Load()
 	response.Reject = t.cfg.Electable != nil && !t.cfg.Electable()
@@ -86,12 +88,13 @@ func (t *Transport) Reconnect(follower uint64) {
 	}
 }
 
-// Resign drops all further outgoing messages of a term that this replica leads. To Raft that is a
-// partition: the followers elect another leader, and this one steps down for lack of responses.
-// Unlike a transfer, it does not need a successor that has the whole log.
+// Resign gives up leadership of term by dropping all further outgoing messages of that term. To
+// Raft this looks like a partition: the followers elect another leader, and this one steps down for
+// lack of responses. Unlike a transfer, it does not need a successor that has the whole log.
 func (t *Transport) Resign(term uint64) { t.resigned.Store(term) }
 
-// withoutResigned implements Resign. It does not modify messages.
+// withoutResigned returns messages without those of the term passed to Resign. It does not modify
+// the original slice.
 func (t *Transport) withoutResigned(messages []raftpb.Message) []raftpb.Message {
 	term := t.resigned.Load()
 	resigned := func(m raftpb.Message) bool { return m.Term == term }

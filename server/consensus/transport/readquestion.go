@@ -63,8 +63,9 @@ func decodeReadAnswer(b []byte) (number uint64, a readindex.Answer, err error) {
 	return at(0), a, nil
 }
 
-// admits reports whether Raft messages are currently accepted from a replica that has moved the
-// given number of times. It returns an error if the replica is rejected outright.
+// admits reports whether Raft messages from a replica are currently accepted. moves is the number
+// of address changes that the replica reports, which must match the address book. admits returns an
+// error if the connection should be closed.
 func (c *inboundConn) admits(from, moves uint64) (bool, error) {
 	t := c.t
 	sender, _ := t.cfg.Book.Entry(from)

@@ -55,12 +55,12 @@ type Config struct {
 	// Refuse returns an error if a replica's messages must not reach Dragonboat, or [ErrUndecided]
 	// if that is not known yet. If nil, all messages are accepted.
 	Refuse func(from uint64) error
-	// Level returns the data directory's marked feature level. Messages are sent only to servers
-	// that support it. If nil, the level is 1.
+	// Level returns the feature level recorded in the data directory. Messages are sent only to
+	// servers that support it. If nil, the level is 1.
 	Level func() uint64
-	// Admit returns an error if a replica's messages must not reach Dragonboat, given its marked
-	// level (0 if not reported). It first marks this server's directory if needed. If nil, all
-	// messages are accepted.
+	// Admit returns an error if a replica's messages must not reach Dragonboat, given the feature
+	// level recorded in that replica's data directory (0 if not reported). Before accepting them,
+	// it records a higher level in this server's directory. If nil, all messages are accepted.
 	Admit func(from, level uint64) error
 	// Meet checks a peer's response about this replica before the first message on each connection.
 	// An error prevents sending. It may be nil.
@@ -87,10 +87,11 @@ type Config struct {
 	// AwaitDurable waits until the saved entries up to index are on disk. It may be nil if saves
 	// are synchronous.
 	AwaitDurable func(index uint64) error
-	// Reads records the leadership and commit indexes in outgoing messages. It may be nil.
+	// Reads is updated with the term that this replica leads and the commit indexes that it sends.
+	// It may be nil.
 	Reads *readindex.Record
-	// Offers raises the index in outgoing responses to ReadIndex. It may be nil if this replica
-	// makes no offers.
+	// Offers holds this replica's latest offer, which outgoing ReadIndex responses must include;
+	// see package offers. It may be nil if this replica makes no offers.
 	Offers *offers.Leader
 	// ReadIndex handles read index queries. If nil, this replica confirms no reads for its peers.
 	ReadIndex func() readindex.Answer
@@ -272,8 +273,8 @@ func (t *Transport) HasHeard(replica uint64) bool { return !t.contacts.last(repl
 // LastHeard returns when a replica's latest message arrived, or the zero time.
 func (t *Transport) LastHeard(replica uint64) time.Time { return t.contacts.last(replica) }
 
-// Promised returns the latest promise that this process has received from a replica, or the zero
-// value.
+// Promised returns the latest term, vote and acknowledged index that this process has received from
+// a replica, or the zero value.
 func (t *Transport) Promised(replica uint64) peerquery.Promise { return t.contacts.promise(replica) }
 
 // Acknowledged returns the last entry that a replica has acknowledged in a term, or 0.
@@ -282,8 +283,9 @@ func (t *Transport) Acknowledged(replica, term uint64) uint64 {
 	return acknowledged
 }
 
-// Positions returns, for each connected follower in a term that was heard after since, the index
-// after which it needs entries. For one that is being sent a snapshot, that is the snapshot's index.
+// Positions returns how far the followers' logs have progressed in term: for each, the last index
+// that it has acknowledged, or the index of the snapshot sent to it if that is higher. It omits
+// followers that are disconnected or have sent no message after since.
 func (t *Transport) Positions(term uint64, since time.Time) (all []uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

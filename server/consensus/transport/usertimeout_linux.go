@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setUserTimeout sets TCP_USER_TIMEOUT. With 0 the kernel waits for a quarter of an hour.
+// setUserTimeout sets TCP_USER_TIMEOUT. A limit of 0 selects the kernel's default of about 15
+// minutes.
 func setUserTimeout(socket syscall.RawConn, limit time.Duration) {
 	_ = socket.Control(func(fd uintptr) { // after an error the option stays as it was
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds()))

@@ -10,10 +10,11 @@ import (
 // entries after every heartbeat response while it searches for the end of a follower's log, and
 // afterwards streams without a limit.
 //
-// The window tracks the contiguous run of entries sent on the current connection. It strips
-// entries from appends but never drops an append. An emptied append travels behind the data, so
-// the follower's response shows whether the data arrived and no retransmission timer is needed.
-// Every result is an append that the leader could have sent, so Raft's safety is unaffected.
+// The window tracks the run: the contiguous range of entries sent on the current connection. It
+// strips entries from appends but never drops an append. An emptied append travels behind the
+// entries already sent, so the follower's response to it shows whether they arrived, and no
+// retransmission timer is needed. A stripped append is still one that the leader could have sent,
+// so Raft's safety is unaffected.
 type window struct {
 	term       uint64 // the leader's term; 0 if there is no run
 	from, last uint64 // the run contains the entries (from, last]
@@ -67,7 +68,8 @@ func (w *window) admit(m *raftpb.Message, now time.Time) (pause bool) {
 	return false
 }
 
-// respond records the follower's response to an append. It reports whether the run was lost.
+// respond records the follower's response to an append. It reports whether the entries in flight
+// were lost or discarded, and so must be sent again.
 func (w *window) respond(m *raftpb.Message, now time.Time) (lost bool) {
 	if m.Term != w.term {
 		return false
@@ -83,8 +85,9 @@ func (w *window) respond(m *raftpb.Message, now time.Time) (lost bool) {
 		return true
 	}
 	if m.Reject {
-		// One gap makes the follower reject every append behind it, and those rejections keep
-		// arriving after the next run has begun.
+		// One missing append makes the follower reject every later one, and those rejections keep
+		// arriving after the entries have been resent. Ignore them until the follower has
+		// acknowledged a resent entry or staleRejectionsFor has passed.
 		lost = w.confirmed || now.Sub(w.began) >= staleRejectionsFor
 		if lost {
 			*w = window{}

@@ -2,8 +2,9 @@ package offers
 
 import "sync"
 
-// A Follower matches one leader's offers with the replica's acknowledgements to that leader. Either may
-// come first. The zero value is ready to use, and safe for concurrent use.
+// A Follower decides which entries a follower may commit: those that one leader has offered and
+// that the follower has acknowledged to that leader, in either order. The zero value is ready to
+// use, and safe for concurrent use.
 type Follower struct {
 	mu                sync.Mutex
 	offer             Offer

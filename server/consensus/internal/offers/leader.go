@@ -14,8 +14,9 @@ const VotersMax = 3
 // are from that term.
 type Offer struct{ Term, First, Index uint64 }
 
-// Settled reports whether Raft's own ReadIndex covers the offer from now on. term is the replica's
-// durable term, and applied the last entry that it has applied.
+// Settled reports whether Raft's own ReadIndex can no longer miss the offered entry, because the
+// entry has been applied or the offer's term has ended. term is the replica's durable term, and
+// applied is the index of the last entry that it has applied.
 func (o Offer) Settled(term, applied uint64) bool { return applied >= o.Index || term > o.Term }
 
 // A Replica gives a [Leader] the current state of its replica.
@@ -37,9 +38,10 @@ type Leader struct {
 	latest atomic.Pointer[Offer]
 }
 
-// Make returns the offer that follows a sync, and its recipients, if any. index and term identify the
-// last entry of that sync, which must be a command: [Offer.Settled] never sees Raft's own entries applied.
-// The order of the steps is that of the package's rules.
+// Make returns the offer to send after a sync, and the voters to send it to. It returns no voters
+// if no offer may be made. index and term identify the last entry of that sync. The entry must be a
+// command, because Raft's internal entries are never reported as applied, so the offer would not
+// become [Offer.Settled]. The checks must stay in the order of the rules in the package comment.
 func (l *Leader) Make(r *Replica, term, index uint64) (_ Offer, to []uint64) {
 	led, first := r.Led()
 	o := Offer{Term: term, First: first, Index: index}
@@ -66,9 +68,10 @@ func (l *Leader) Latest() Offer {
 	return Offer{}
 }
 
-// Raise returns the index that a read must reach, given the commit index of this replica as the leader
-// of term. An offer from a later term follows all that was committed before it. One from an earlier
-// term is either below the commit index or lost.
+// Raise returns the index that a read must wait for, given this replica's commit index as the
+// leader of term: the higher of commit and the latest offer's index. An offer from a later term
+// counts too, because it follows everything committed before it. An offer from an earlier term is
+// ignored, because its entry is either below the commit index or lost.
 func (l *Leader) Raise(term, commit uint64) uint64 {
 	if o := l.Latest(); o.Term >= term {
 		return max(commit, o.Index)

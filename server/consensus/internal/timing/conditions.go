@@ -20,7 +20,7 @@ type Peer struct {
 	Sync time.Duration // 0 if the peer does not report it
 
 	BaseRTT time.Duration // the shortest recent RTT, which excludes queueing and scheduling
-	Floor   time.Duration // see [Floor]
+	Floor   time.Duration // the shortest RTT that the connection ever had; see [Floor]
 
 	// Rank is the peer's position among the preferred leaders, from 1. It is 0 if the peer is not
 	// preferred or not fit to lead.
@@ -28,7 +28,7 @@ type Peer struct {
 	// QuorumRTT is the peer's RTT to a majority. It is 0 if the peer has preferred leaders, is not
 	// fit to lead or runs an older release.
 	QuorumRTT time.Duration
-	Unwilling bool // the peer is impaired, or has just given up leadership
+	Unwilling bool // the peer is unfit to lead, or has just given up leadership
 }
 
 // Conditions is what one server has measured.
@@ -41,9 +41,10 @@ type Conditions struct {
 
 func (c Conditions) quorum() int { return c.Voters/2 + 1 }
 
-// Round estimates how long this server needs to collect votes or acknowledgements: its own sync,
-// a round trip and the peer's sync. A slow minority does not count. Neither does the leader's
-// disk, or a hung leader would postpone its own replacement.
+// Round estimates how long this server needs to collect a majority of votes or acknowledgements:
+// its own sync, plus a round trip and a sync on the slowest peer that the majority needs. The
+// leader's sync time is left out, because a leader with a hung disk would otherwise raise the
+// election timeout and postpone its own replacement.
 func (c Conditions) Round() time.Duration {
 	var round time.Duration
 	var costs []time.Duration

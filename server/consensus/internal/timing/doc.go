@@ -15,27 +15,30 @@
 //
 // # Stuck work
 //
-// Work is stuck if it has not advanced for much longer than the other servers' measurements explain.
-// Duration alone proves nothing: every 32 KiB that reaches a follower counts as progress. A leader
-// with stuck work resigns if a follower reports that it reaches a majority without it. [Progress]
-// judges replication and the apply loop. A stuck save blocks Raft and its heartbeats, so there it is
-// enough to stop repeating them; see [Conditions.Stalled].
+// Work is stuck if it has not advanced for much longer than the other servers' measurements
+// explain. A long transfer is not stuck, because every 32 KiB that reaches a follower counts as
+// progress. A leader with stuck work resigns if a follower reports that it can reach a majority
+// without that leader. [Progress] watches replication and the apply loop. A stuck save of the log
+// needs no resignation: it blocks Raft's heartbeats, so the transport only has to stop repeating
+// them; see [Conditions.Stalled].
 //
 // # Leadership transfers
 //
-// A leader whose disk has been four times slower than a majority's for 5 s steps aside, if that
-// saves at least 20 ms per commit. The pause between its transfers doubles from a minute to an
+// A leader whose disk has been four times slower than a majority's for 5 s transfers leadership, if
+// that saves at least 20 ms per commit. The pause between its transfers doubles from a minute to an
 // hour, in case leading is what makes a disk slow. A transfer that fails is retried within seconds.
-// An impaired leader does the same; see [Relief].
+// A leader that has damaged data or cannot accept connections also transfers leadership; see
+// [Relief].
 //
 // A leader also steps aside for a preferred server that has been ready and caught up for 5 s. That
 // pause doubles from 10 s to 10 minutes, in case the preferred server keeps failing. Each server
 // uses only its own position in its own list of preferred leaders, so lists that differ cause no
 // flapping.
 //
-// Without preferred leaders, the same applies to a server whose RTT to a majority is less than half
-// the leader's, and 5 ms lower. The candidate is judged by its recent RTTs and the leader by the
-// shortest that its connections ever had, so load and noise can only prevent such a transfer.
+// If no preferred leaders are configured, a leader likewise steps aside for a server whose RTT to a
+// majority is less than half its own, and at least 5 ms lower. The candidate is judged by its
+// recent RTTs and the leader by the shortest that its connections ever had, so load and noise can
+// prevent such a transfer but not cause one.
 //
 // For example, if two servers share a region and the third wins an election, it hands over after 5
 // to 15 s.

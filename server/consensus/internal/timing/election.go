@@ -19,8 +19,9 @@ const (
 	quietPeriod = 30 * time.Second
 )
 
-// Election computes the election timeout. It follows the measured round, and backs off when the
-// timeout keeps expiring for reasons that the measurements miss, such as CPU starvation.
+// Election computes the election timeout from the measured time of a vote; see [Conditions.Round].
+// It also raises the timeout if that keeps expiring for reasons that the measurements miss, such as
+// CPU starvation.
 type Election struct {
 	Min time.Duration
 
@@ -28,7 +29,7 @@ type Election struct {
 	// halfLife.
 	measured time.Duration
 	updated  time.Time
-	floor    time.Duration // lower bound of the timeout, raised by misfires
+	floor    time.Duration // lower bound of the timeout, raised by Misfire
 	misfired time.Time     // time of the last misfire
 	calmFrom time.Time     // time of the last misfire or reduction of floor
 }

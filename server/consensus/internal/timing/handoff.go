@@ -5,9 +5,9 @@ import "time"
 const (
 	// handoffGainMin is how much faster a commit must become to justify an election.
 	handoffGainMin = 20 * time.Millisecond
-	// A leader transfers leadership only after its disk has been the outlier for handoffAfter and
-	// for handoffSyncs syncs. The count is needed because an idle leader's last measurement may be
-	// stale.
+	// A leader transfers leadership only after its disk has been much slower than the others' for
+	// handoffAfter and for handoffSyncs syncs. The count is needed because an idle leader's last
+	// measurement may be stale.
 	handoffAfter = 5 * time.Second
 	handoffSyncs = 8
 	// The pause between two handoffs by one server doubles from handoffPauseMin to
@@ -20,7 +20,7 @@ const (
 
 // Handoff decides when a leader with a slow disk transfers leadership. The zero value is ready.
 type Handoff struct {
-	slowSince time.Time // zero while the leader is not the outlier
+	slowSince time.Time // when the leader's disk became much slower than the others', or zero
 	slowFrom  uint64    // sync count at slowSince
 	backoff   backoff
 }
@@ -28,12 +28,13 @@ type Handoff struct {
 // backoff spaces leadership transfers.
 type backoff struct {
 	last          time.Time
-	pause, before time.Duration // the pause after the latest transfer, and the one before it
+	pause, before time.Duration // the current pause between transfers, and its previous value
 	retry         time.Duration // replaces pause if the latest transfer failed
 	failed        bool
 }
 
-// allow reports whether the pause has elapsed, and if so begins one that is twice as long.
+// allow reports whether a transfer may start now. If so, it records the transfer and doubles the
+// pause before the next one, keeping it between least and most.
 func (b *backoff) allow(now time.Time, least, most time.Duration) bool {
 	wait := b.pause
 	if b.failed {
@@ -79,7 +80,8 @@ func (h *Handoff) Successor(now time.Time, self uint64, c Conditions, syncs uint
 }
 
 // betterLeader returns the peer that would commit clearly faster than this server, or 0. A leader
-// syncs while its entries travel, so a sync shorter than the round trip costs nothing.
+// syncs its log while the entries travel to the followers, so its sync slows a commit only if it
+// outlasts the round trip and the follower's sync.
 func betterLeader(c Conditions) (best uint64) {
 	if others, ok := c.othersSync(); !ok || c.Sync < slowFactor*others {
 		return 0

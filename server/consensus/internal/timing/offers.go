@@ -9,10 +9,10 @@ import (
 // made. Below it they speed up writes too little to justify slowing down reads.
 const offersRTTMin = 5 * time.Millisecond
 
-// OffersPay reports whether a leader should make offers. Each saves a write at a follower one round
-// trip, and makes reads wait for a follower's sync. Since either follower can fail, both must respond,
-// and neither's sync may be slower than the leader's by more than the round trip.
-// A zero rttMin selects the default.
+// OffersPay reports whether offers (see package offers) are worthwhile for a leader. An offer saves
+// one round trip for a write at a follower, but makes reads wait for a follower's sync. Since any
+// follower can fail, all must respond, be at least rttMin away, and sync no more than one round
+// trip slower than the leader. A zero rttMin selects the default.
 func (c Conditions) OffersPay(rttMin time.Duration) bool {
 	for _, p := range c.Peers {
 		if p.BaseRTT < cmp.Or(rttMin, offersRTTMin) || p.Sync > c.Sync+p.BaseRTT {

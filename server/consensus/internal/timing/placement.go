@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// placeAfter is how long a better server must be fit before it is made the leader.
+	// placeAfter is how long a server must remain the best choice before it is made the leader.
 	placeAfter = 5 * time.Second
 	// The pause between two transfers by one server doubles from placePauseMin to placePauseMax,
 	// so that a preferred server that keeps failing costs few elections.
@@ -39,10 +39,11 @@ func (p *Placement) Failed() { p.backoff.fail() }
 // much nearer to a majority.
 func (p *Placement) Successor(now time.Time, self uint64, rank uint, byDistance bool, c Conditions) uint64 {
 	var preferred, nearest uint64
-	// Use the RTT floor, because the load of leading inflates the leader's recent RTTs.
+	// Use the shortest RTTs ever measured, because the load of leading inflates the recent ones.
 	distance := c.nearestMajority(func(p Peer) time.Duration { return p.Floor })
 	for _, peer := range c.Peers {
-		// A server that would hand off because of its disk must not get the leadership back.
+		// Skip a peer with a much slower disk, because it would soon transfer leadership away
+		// again.
 		slow := peer.Sync >= slowFactor*c.Sync && peer.Sync > c.Sync+peer.RTT+handoffGainMin
 		switch {
 		case c.Leader != self || slow:
@@ -77,7 +78,8 @@ func (f *Floor) Add(rtt time.Duration) {
 	f.samples++
 }
 
-// Value returns the shortest RTT, or 0 while there are too few samples to call the peer distant.
+// Value returns the shortest RTT, or 0 until there are floorSamples samples, so that a few slow
+// samples do not make a peer look distant.
 func (f *Floor) Value() time.Duration {
 	if f.samples < floorSamples {
 		return 0

@@ -6,20 +6,22 @@ import (
 )
 
 const (
-	// patienceMin is how long work may make no progress on a fast cluster. An election must still
-	// fit into the server lease afterwards.
+	// patienceMin is the minimum time that work may make no progress before the leader acts. It is
+	// short enough that the resulting election finishes before the servers' leases expire.
 	patienceMin = 1500 * time.Millisecond
-	// applyPatience is added for the leader's own apply loop. A large transaction takes longest on
-	// the server with the most watchers, and the followers keep serving meanwhile.
+	// applyPatience is the extra time allowed when it is the leader's apply loop that makes no
+	// progress. A large transaction takes longest on the server with the most watchers, and the
+	// followers keep serving meanwhile.
 	applyPatience = 2 * time.Second
-	// hearsayPatience is added if the followers that respond to the leader do not form a majority
-	// by themselves. A follower that claims to reach the others may not have noticed their failure
-	// yet.
+	// hearsayPatience is the extra time that a leader waits before resigning if the followers that
+	// respond to it are not a majority by themselves. A follower may report that it reaches the
+	// others only because it has not noticed their failure yet.
 	hearsayPatience = time.Second
-	// doublingsMax bounds how often a remedy doubles its patience.
+	// doublingsMax is the maximum number of times that a [remedy] doubles its waiting time.
 	doublingsMax = 3
-	// stepMax bounds the time that one observation counts for. A leader that is short of CPU time
-	// has not read its followers' responses either.
+	// stepMax caps how much waiting time one observation adds to a stall. A longer gap between
+	// observations means that the leader was short of CPU time, and so has not read its followers'
+	// responses either.
 	stepMax = 200 * time.Millisecond
 )
 
@@ -50,7 +52,7 @@ type Work struct {
 
 // Verdict is what a leader should do about work that is stuck. The zero value means nothing.
 type Verdict struct {
-	Reconnect []uint64 // followers that commits wait for, and that receive nothing
+	Reconnect []uint64 // followers whose stalled replication is holding up commits
 	Resign    bool
 }
 
@@ -71,7 +73,8 @@ type remedy struct {
 	used      time.Time
 }
 
-// due reports whether to use the remedy for work that is overdue by the given time.
+// due reports whether to use the remedy now, and if so records the use. The work must be overdue,
+// and the remedy unused, for longer than patience, which doubles with each recent use.
 func (r *remedy) due(now time.Time, overdue, patience time.Duration) bool {
 	if now.Sub(r.used) > quietPeriod {
 		r.doublings = 0
@@ -88,7 +91,7 @@ func (r *remedy) due(now time.Time, overdue, patience time.Duration) bool {
 type stall struct {
 	position uint64
 	waited   time.Duration
-	excused  time.Duration // the longest wait that any measurement during the stall would explain
+	excused  time.Duration // the part of the wait that measured round trips, syncs and lag can explain
 }
 
 func (s stall) observe(t Task, step, excused time.Duration) stall {
@@ -100,7 +103,8 @@ func (s stall) observe(t Task, step, excused time.Duration) stall {
 
 func (s stall) overdue() time.Duration { return s.waited - s.excused }
 
-// Judge records an observation. The leader calls it several times per second.
+// Judge records an observation and returns what the leader should do about it. The leader calls it
+// several times per second.
 func (p *Progress) Judge(now time.Time, w Work) (v Verdict) {
 	p.observe(now, w)
 	patience := max(patienceMin, 2*w.ElectionTimeout)
@@ -123,8 +127,9 @@ func (p *Progress) Judge(now time.Time, w Work) (v Verdict) {
 	return v
 }
 
-// commitOverdue returns how long replication to the slowest follower of the fastest majority is
-// overdue. Without a majority it returns 0, because Raft steps down by itself.
+// commitOverdue returns how long commits have been stalled beyond what the measurements explain.
+// That is the delay of the slowest follower that a majority needs. If too few followers respond, it
+// returns 0, because Raft then steps down by itself.
 func (p *Progress) commitOverdue(w Work) time.Duration {
 	needed := w.Voters / 2
 	if needed == 0 || len(w.Followers) < needed {

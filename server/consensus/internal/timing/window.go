@@ -6,17 +6,17 @@ import (
 )
 
 const (
-	// pipelineMin is the shortest commit that is worth overlapping. Faster commits are dominated
-	// by CPU time, which batching saves.
+	// pipelineMin is the shortest commit time at which entries are pipelined. Faster commits are
+	// dominated by CPU time, so batching entries helps more than overlapping them.
 	pipelineMin = 3 * time.Millisecond
-	// backgroundSyncMax is the sync time at and above which syncs block Raft again instead of
-	// running in the background. The detection of slow and hung disks relies on that.
+	// backgroundSyncMax is the sync time from which the log is no longer synced in the background.
+	// Such slow syncs must block Raft, because that is how slow and hung disks are detected.
 	backgroundSyncMax = 50 * time.Millisecond
 	// nearRTTMax is the round-trip time that distinguishes servers in one region from servers in
 	// different regions.
 	nearRTTMax = 5 * time.Millisecond
 	// entriesPerCommit is how many entries a server may send in the time of one commit. A write
-	// waits for the next one, which adds at most 2 % to its latency.
+	// waits until the next entry may be sent, which adds at most 2% to its latency.
 	entriesPerCommit = 48
 	// intervalMin bounds the entry rate of a server, and so the CPU time spent per entry.
 	intervalMin = 500 * time.Microsecond
@@ -45,9 +45,9 @@ func (c Conditions) SyncInBackground() bool {
 	return c.Voters > 1 && c.Sync >= pipelineMin && c.Sync < backgroundSyncMax
 }
 
-// DiskBound reports whether a leader should commit one group of entries at a time. Raft handles no
-// acknowledgement during a slow sync, so starting another to save less than a round trip would
-// delay the previous entries by more than that.
+// DiskBound reports whether syncs are so slow that a leader should commit one group of entries at a
+// time. Raft handles no acknowledgements during such a sync. Starting the next group early would
+// save it at most a round trip, but delay the previous group by a whole sync, which is longer.
 func (c Conditions) DiskBound() bool { return c.Sync >= backgroundSyncMax && c.Sync > c.QuorumRTT() }
 
 // Window returns how many entries this server may have in flight and the interval between them.
@@ -65,6 +65,7 @@ func (c Conditions) Window() (entries int, interval time.Duration, near bool) {
 		return 1, 0, true
 	}
 	interval = max(commit/entriesPerCommit, intervalMin)
-	// The window fills only if commits take twice as long as expected. Batches then grow instead.
+	// Allow enough entries for twice the expected commit time. If commits take even longer, the
+	// window fills and writes are batched into larger entries.
 	return int(2 * commit / interval), interval, rtt < max(nearRTTMax, c.Sync)
 }
