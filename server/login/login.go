@@ -74,7 +74,7 @@ type Attempt struct {
 	Principal   string            // already verified by SASL; empty if there is none
 	Addr        netip.Addr        // the client's address; invalid if it has none
 
-	staleTicket bool // Secret is known to be wrong, and is not a guess
+	staleTicket bool // Secret comes from an invalid ticket, so it is wrong but not a guess
 }
 
 // Cluster provides the cluster's replicated login settings and users.
@@ -91,7 +91,8 @@ func (d *Door) Identify(a Attempt, cluster Cluster) (access.Identity, error) {
 	return proof.Identity, err
 }
 
-// Authenticate is like Identify, but its result can be verified again later.
+// Authenticate is like Identify, but returns a [Proof], with which [Door.Verify] can later check
+// that the login is still valid.
 func (d *Door) Authenticate(a Attempt, cluster Cluster) (Proof, error) {
 	var who Proof
 	if a.Addr.IsValid() {
@@ -150,8 +151,9 @@ func (d *Door) checkSecret(a Attempt, cluster Cluster, proof *Proof) error {
 	if a.staleTicket {
 		return refused("the password of user %s was changed, or the token was revoked", a.User)
 	}
-	// Tokens cannot be guessed, so they bypass the backoff. They do not reset it either, or a busy
-	// program would lift the limit on password guesses from its address.
+	// Valid tokens bypass the backoff, because tokens cannot be guessed. They do not reset it
+	// either, or a program that often logs in with a token would lift the limit on password guesses
+	// from its address.
 	record, known := cluster.User(a.User)
 	if token := tokenOf(record, a.Secret); token != nil {
 		proof.Credential = token.Credential()
@@ -159,7 +161,8 @@ func (d *Door) checkSecret(a Attempt, cluster Cluster, proof *Proof) error {
 	}
 	who := d.passwords.visitor(a)
 	if wait := d.passwords.mustWait(who); wait > 0 {
-		// a client tries its next token only after AuthFailed, not after Busy.
+		// Reject a wrong token with AuthFailed, because a client does not try its next token after
+		// Busy.
 		if tokentext.Matches(a.User, string(a.Secret)) {
 			return wrongSecret(a.User)
 		}

@@ -50,8 +50,8 @@ type passwords struct {
 
 	mu    sync.Mutex
 	right map[sum]sum  // each user's last accepted password, keyed by user
-	wrong map[sum]bool // passwords known to be wrong, keyed like checking
-	// checking holds the checks in progress, keyed by the sum of user, stored hash and password.
+	wrong map[sum]bool // passwords known to be wrong, with the same keys as checking
+	// checking holds the checks in progress, keyed by the HMAC of user, stored hash and password.
 	checking map[sum]*check
 	slow     slowdown
 }
@@ -84,8 +84,8 @@ func (p *passwords) sumOf(parts ...string) (s sum) {
 	return s
 }
 
-// A visitor identifies the source of a login attempt. user is the sum of the user name, which need
-// not exist, and place is the sum of that name and the client's address.
+// A visitor identifies the source of a login attempt. user is the HMAC of the user name, which need
+// not exist, and place is the HMAC of that name and the client's address.
 type visitor struct{ user, place sum }
 
 // visitor returns the source of a. All addresses in an IPv6 /64 network count as one, because a
@@ -96,7 +96,8 @@ func (p *passwords) visitor(a Attempt) visitor {
 		network, _ := a.Addr.Prefix(64) // cannot fail for an IPv6 address
 		place = network.String()
 	}
-	if tokentext.Matches(a.User, string(a.Secret)) { // revoked tokens must not delay the user's password
+	// Count failed tokens separately, so that a revoked token does not delay password logins.
+	if tokentext.Matches(a.User, string(a.Secret)) {
 		place += " token"
 	}
 	return visitor{user: p.sumOf(a.User), place: p.sumOf(a.User, place)}
@@ -127,7 +128,9 @@ func (p *passwords) check(ctx context.Context, v visitor, phc string, password w
 		p.mu.Unlock()
 		return true, nil
 	}
-	if p.wrong[s] { // a program with an old password is not guessing, so it counts once
+	// Repeating a wrong password counts as only one failure, because a program with an outdated
+	// password is not guessing.
+	if p.wrong[s] {
 		p.mu.Unlock()
 		return false, nil
 	}
@@ -137,8 +140,8 @@ func (p *passwords) check(ctx context.Context, v visitor, phc string, password w
 		return c.right, c.err
 	}
 	// Count the attempt as a failure until it succeeds, so that concurrent attempts cannot bypass
-	// the backoff. Attempts rejected for overload count too, because they were compared with the
-	// cached password above.
+	// the backoff. An attempt that is rejected for overload counts too: it was compared with the
+	// cached password above, so the client has learned that it does not match.
 	p.slow.attempted(v.place, s)
 	if len(p.checking) >= queueMax {
 		p.mu.Unlock()

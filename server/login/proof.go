@@ -11,12 +11,13 @@ import (
 type Proof struct {
 	access.Identity
 
-	superLine         sum       // sum of the super user file's line, if Super
+	superLine         sum       // HMAC of the super user file's line; set only if Super is true
 	certificateExpiry time.Time // zero without a client certificate
 }
 
 // Verify returns an AuthFailed refusal if the user, password, token or certificate behind p has
-// been deleted, replaced or has expired. It does no I/O; see [Door.SuperUserVerifier].
+// been deleted, replaced or has expired. It does no I/O, and so does not check the super user file;
+// use [Door.SuperUserVerifier] for that.
 func (d *Door) Verify(p *Proof, cluster Cluster) error {
 	if !p.certificateExpiry.IsZero() && d.now().After(p.certificateExpiry) {
 		return refused("the client certificate expired at %s", p.certificateExpiry.UTC().Format(time.RFC3339))

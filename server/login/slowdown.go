@@ -8,7 +8,7 @@ import (
 const (
 	freeFailures = 5                // failures allowed without a delay, since people mistype
 	firstWait    = time.Second      // delay after the next failure; each further one doubles it
-	longestWait  = time.Minute      //
+	longestWait  = time.Minute      // maximum delay
 	forgetAfter  = 10 * time.Minute // time without a failure after which the count resets
 	slowedMax    = 10_000           // maximum tracked (user, address) pairs; the oldest are evicted
 )
@@ -23,7 +23,7 @@ type slowdown struct {
 type failures struct {
 	place  sum
 	number int
-	latest sum // sum of the password in the last attempt
+	latest sum // HMAC of the password in the last attempt
 	last   time.Time
 }
 

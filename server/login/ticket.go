@@ -11,10 +11,11 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// A ticket is a login that a client presents with each request, to any server. It holds the secret,
-// encrypted with a key derived from what the servers store to verify that secret. It needs no state.
-// Neither a ticket nor a hash from a backup reveals the secret, but the two together do. The super
-// user's key is its password, so its ticket allows guessing offline.
+// A ticket is a login credential that a client presents with each request, and that any server can
+// check without keeping state. It contains the password or token, encrypted with a key derived from
+// the hash that the servers store for it. Neither a ticket nor a hash from a backup reveals the
+// secret, but the two together do. The super user's key is derived from the password itself, so
+// that ticket allows offline password guessing.
 
 // Ticket returns the ticket for a user and secret that have passed [Door.Authenticate].
 func (d *Door) Ticket(user string, secret wire.Secret, cluster Cluster) string {
@@ -35,13 +36,14 @@ func seal(user, secret, verifier string) string {
 	return user + "." + base64.RawURLEncoding.EncodeToString(aead.Seal(nonce, nonce, []byte(secret), []byte(user)))
 }
 
-// OpenTicket returns the credentials in a ticket, for [Door.Authenticate]. A ticket that is
-// malformed, forged or revoked yields a wrong secret. Only the super user's ticket can be derived
-// from a guessed password, so only it counts towards the login backoff, once however often it is sent.
+// OpenTicket decrypts a ticket and returns its credentials, to be passed to [Door.Authenticate]. A
+// ticket that is malformed, forged or revoked yields a wrong secret. Only a wrong ticket for the
+// super user counts toward the login backoff, because only that ticket can be built from a guessed
+// password. Sending the same ticket again does not count again.
 //
-// If ok is false, the caller may wait for its replica to catch up on user changes and open the
-// ticket again. ok is always true for the super user's name, because that wait would reveal a wrong
-// guess without counting it.
+// If ok is false, the ticket matched no stored credential. The caller may then wait for its replica
+// to catch up on user changes, and open the ticket again. ok is always true for the super user's
+// name, because that wait would reveal a wrong guess without counting it.
 func (d *Door) OpenTicket(ticket string, cluster Cluster) (a Attempt, ok bool) {
 	dot := strings.LastIndexByte(ticket, '.')
 	wrong := d.passwords.sumOf("ticket", ticket)

@@ -9,7 +9,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 )
 
-// TokenUseFor is how long a use is remembered. It covers a daily job.
+// TokenUseFor is how long the last use of a token is remembered. It is just over a day, so that a
+// token used by a daily job stays listed.
 const TokenUseFor = 25 * time.Hour
 
 // A TokenUse is the latest time at which a client presented a token, or was connected with it.
@@ -34,7 +35,8 @@ func (u *tokenUses) note(user string, token *access.Token, now time.Time) {
 	u.byHash[token.Hash] = TokenUse{User: user, Hash: token.Hash, Last: now, Name: token.Name}
 }
 
-// TokenUses returns the uses within [TokenUseFor], and forgets older ones.
+// TokenUses returns the latest use of each token that was used within [TokenUseFor], and forgets
+// older uses.
 func (d *Door) TokenUses() []TokenUse {
 	u, now := &d.uses, d.now()
 	u.mu.Lock()
