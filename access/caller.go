@@ -13,8 +13,9 @@ type Identity struct {
 	Super bool   // administrator regardless of roles, such as the bootstrap user
 	IDs   []ID   // identities in other schemes: address, certificate, digests
 
-	// Credential identifies the password or token that User logged in with, so that revoking it
-	// takes effect in log order. It is empty for other logins. See [UserRecord.HasCredential].
+	// Credential identifies the password or token that User logged in with. Replicas check it when
+	// they apply a write, so a revocation takes effect at the same point in the log everywhere. It
+	// is empty for other logins. See [UserRecord.HasCredential].
 	Credential string
 
 	// Pooled marks a session that a gateway keeps for User's requests. It does not count against
@@ -46,17 +47,19 @@ func Reader(pattern string) *Caller {
 // Administrator reports whether c has every permission.
 func (c *Caller) Administrator() bool { return c == nil || c.admin }
 
-// MayAsk reports whether c may learn that there is no node at path.
+// MayAsk reports whether c may be told that there is no node at path.
 func (c *Caller) MayAsk(path string) bool {
 	return c.Administrator() || c.readsRecord(path) || !Reserved(path) && !c.LacksLogin() && !c.Excluded(path)
 }
 
-// LacksLogin reports whether c is a [Table.StrictCaller] that must log in before doing anything.
+// LacksLogin reports whether c must log in before doing anything. It can be true only for a caller
+// that [Table.StrictCaller] returned.
 func (c *Caller) LacksLogin() bool { return !c.Administrator() && c.users != nil && c.turnedAway() }
 
-// GrantCreates reports whether a role lets c create the node at path regardless of its parent,
-// either because path is target or because it is a missing ancestor of target. A create grant
-// includes its own top node, and the ancestors that its pattern names without a wildcard.
+// GrantCreates reports whether one of c's roles lets it create the node at path, whatever the
+// permissions on the parent. target is the node that c has asked to create, and path is either
+// target or a missing ancestor of it. A grant of Create covers the node that its pattern names, and
+// also the ancestors that the pattern names without a wildcard.
 func (c *Caller) GrantCreates(path, target string) bool {
 	return c != nil && !Reserved(path) && slices.ContainsFunc(c.grants, func(g Grant) bool {
 		return g.Perms&Create != 0 && g.Covers(target) && (g.Covers(path) || nodepath.Within(g.Pattern, path))
@@ -185,8 +188,8 @@ func (c *Caller) is(id ID) bool {
 	return false
 }
 
-// proven returns the identities that "auth" expands to. It excludes the address, which is not
-// authenticated.
+// proven returns c's authenticated identities, which replace the "auth" scheme in an ACL that c
+// sets. It excludes the IP address, which is not authenticated.
 func (c *Caller) proven() (ids []ID) {
 	if c == nil {
 		return nil
@@ -202,8 +205,9 @@ func (c *Caller) proven() (ids []ID) {
 	return ids
 }
 
-// isLoginDigest reports whether id is the by-product of a login over the ZooKeeper protocol. In an
-// ACL it would expose an unsalted password hash and keep working after the user is deleted.
+// isLoginDigest reports whether id is the digest identity that results from a cluster user logging
+// in over the ZooKeeper protocol. Such an identity must stay out of ACLs, where it would expose an
+// unsalted password hash and keep working after the user is deleted.
 func (c *Caller) isLoginDigest(id ID) bool {
 	if c.users == nil || c.User == "" || id.Scheme != Digest {
 		return false

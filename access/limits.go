@@ -27,7 +27,8 @@ var (
 		schemes: []string{World, Auth, User, Digest, IP, X509}, idBytesMax: 256, entriesMax: 128,
 		resolvedEntriesMax: math.MaxInt, resolvedBytesMax: math.MaxInt,
 	}
-	// Released clients decode at most 1,024 entries.
+	// currentRules apply since feature level 7. Their entry limits stay below the 1,024 entries
+	// that released clients can decode.
 	currentRules = listRules{
 		schemes: []string{World, Auth, User, Digest, IP, X509, SASL}, idBytesMax: 1024, entriesMax: 1000,
 		emptyDigestUser: true, resolvedEntriesMax: 1000, resolvedBytesMax: 64 << 10,

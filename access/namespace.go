@@ -12,14 +12,16 @@ import (
 )
 
 const (
-	// NamespaceRoot has a child for each namespace: see [ParseNamespace].
+	// NamespaceRoot is the parent of the namespace records, one per namespace; see
+	// [ParseNamespace].
 	NamespaceRoot = Root + "/namespaces"
 
 	// NamespaceParent is the parent of the namespaces' subtrees. A child without a record under
 	// [NamespaceRoot] is an ordinary node.
 	NamespaceParent = "/namespaces"
 
-	// readerSuffix contains a dot, which no namespace name does.
+	// readerSuffix is appended to a namespace's name to form its read-only role. Namespace names
+	// cannot contain a dot, so that role never has the name of another namespace.
 	readerSuffix = ".read"
 
 	namespaceBytesMax = 63 // a DNS label
@@ -196,8 +198,8 @@ func (c *Caller) Namespaces() (names []string) {
 	return slices.Compact(names)
 }
 
-// Strays reports whether c works in a namespace, and path is outside the namespaces and unrelated
-// to c's grants. That suggests that the client has not selected its namespace.
+// Strays reports whether c has grants in a namespace, while path is outside all namespaces and
+// unrelated to c's grants. That suggests that the client has forgotten to select its namespace.
 func (c *Caller) Strays(path string) bool {
 	if c.Administrator() || c.open || c.reader || nodepath.Within(path, NamespaceParent) {
 		return false

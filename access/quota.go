@@ -28,8 +28,9 @@ const (
 	allowanceDefault = 64 << 20 // same as the allowance of a namespace's default quota
 )
 
-// Allowance returns the bytes of memory that q grants besides data, for each kind of overhead. It
-// is a quarter of the hard byte limit and at least 4 MiB, or 64 MiB if there is no such limit.
+// Allowance returns how many bytes of memory the subtree may use besides its data for each kind of
+// overhead, such as long paths and ACLs. That is a quarter of q's hard byte limit and at least 4
+// MiB, or 64 MiB if there is no such limit.
 func (q Quota) Allowance() int64 {
 	if q.Bytes.Hard == 0 {
 		return allowanceDefault

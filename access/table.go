@@ -45,8 +45,9 @@ type Table struct {
 	holders    map[string][]string // users by role
 }
 
-// Concerns reports whether path is a reserved node that administrators may write. Its data must
-// pass [Check], and changes to it must be tracked.
+// Concerns reports whether path is in the subtree of access control records or of quota records.
+// These are the reserved nodes that administrators may write. Their data must pass [Check], and
+// changes to them must be tracked.
 func Concerns(path string) bool {
 	return nodepath.Within(path, Root) || nodepath.Within(path, QuotaRoot)
 }
@@ -143,8 +144,8 @@ func (t *Table) removeUser(name string) {
 	delete(t.users, name)
 }
 
-// Version returns a number that changes whenever t does. Callers obtained at an earlier version are
-// stale.
+// Version returns a number that changes whenever t does. A [Caller] that was obtained at an earlier
+// version is stale.
 func (t *Table) Version() uint64 { return t.version }
 
 // Replace advances t's version past that of before, the table that it replaces.
@@ -180,8 +181,9 @@ func (t *Table) Caller(i Identity) *Caller {
 	return c
 }
 
-// StrictCaller is like Caller, with the rules added in feature level 7: a revoked credential or a
-// missing required login denies everything, and "auth" in an ACL omits the digest of a login.
+// StrictCaller is like Caller, with the rules added in feature level 7. The caller is denied
+// everything if its password or token was revoked, or if it lacks a required login. When it sets an
+// ACL, "auth" does not expand to the digest identity that a user's login produces.
 func (t *Table) StrictCaller(i Identity) *Caller {
 	if i.Credential != "" && !t.users[i.User].HasCredential(i.Credential) {
 		return &Caller{users: t}
