@@ -18,8 +18,8 @@ type Cluster struct {
 	Asked uint64 `json:"asked"`      // ID of the server that queried the others
 	ID    string `json:"cluster_id"` // empty at the first feature level
 	Level uint64 `json:"level"`
-	// Leader is the leader that a majority follows, or else the one that server Asked knows. It is
-	// 0 if there is none.
+	// Leader is the ID of the leader that a majority of the voters follows, or otherwise of the
+	// leader known to the server in Asked. It is 0 if there is none.
 	Leader   uint64    `json:"leader"`
 	Problems []Problem `json:"problems"` // all servers' problems, in the order of [Codes]
 	Servers  []Server  `json:"servers"`  // sorted by ID
@@ -39,8 +39,8 @@ type Server struct {
 	Starting bool `json:"starting,omitempty"`
 	// SilentSince is when an unresponsive member was last heard from, if that is known.
 	SilentSince *time.Time `json:"silent_since,omitempty"`
-	// Error says why the query failed. If Answers is also set, the member responds only on existing
-	// connections.
+	// Error says why the status query to this member failed. If Answers is also set, the member
+	// responds on existing connections but accepts no new ones.
 	Error   string `json:"error,omitempty"`
 	Release string `json:"release,omitempty"`
 	// Behind is the number of log entries by which the server trails the most up-to-date one.
@@ -59,7 +59,8 @@ type Report struct {
 	Connections int       `json:"connections"`
 	Problems    []Problem `json:"problems,omitempty"`
 	Timing      *Timing   `json:"timing,omitempty"` // nil if the server's release predates it
-	// EtcdURL has an empty host if the port listens on all addresses.
+	// EtcdURL is the URL of the server's etcd port. Its host is empty if the port listens on all
+	// addresses.
 	EtcdURL string `json:"etcd_url,omitempty"`
 
 	// ClientBytes is the memory used by the server's connections, watches and streams. SpareBytes
@@ -73,19 +74,20 @@ type Report struct {
 	DataBytes   int64  `json:"data_memory_bytes,omitempty"`
 	MemoryLimit uint64 `json:"memory_limit_bytes,omitempty"`
 
-	// Notices concern one team and not the cluster. They are separate from Problems, because scripts
-	// and older clients treat any problem as a failure.
+	// Notices are problems that affect only some users, such as a full quota, and not the cluster
+	// as a whole. They are separate from Problems, because scripts and older clients treat any
+	// problem as a failure.
 	Notices []Problem `json:"notices,omitempty"`
 
-	// Credentials holds the notices about individual users, keyed by user name. Only servers
-	// exchange it. A client finds the ones that it may see in Notices.
+	// Credentials holds the notices about individual users, keyed by user name. It is sent only
+	// between servers. A client gets the ones that it may see in Notices.
 	Credentials map[string][]Problem `json:"credentials,omitempty"`
 
 	// BrokenLinks lists the broken links that the server knows of, including those between other
 	// servers.
 	BrokenLinks []BrokenLink `json:"broken_links,omitempty"`
-	// Relayed holds the reports of peers with a broken link, for the servers that cannot reach
-	// them. Only servers exchange it.
+	// Relayed holds the reports of peers that have a broken link, so that the servers which cannot
+	// reach those peers still get them. It is sent only between servers.
 	Relayed []Server `json:"-"`
 }
 
@@ -122,8 +124,8 @@ func UnmarshalReport(text []byte) (*Report, error) {
 }
 
 // Complete fills in the fields derived from the servers' reports: the cluster's problems, how far
-// each server lags, and when each silent member was first reported. The result is the same through
-// all servers that are connected, directly or through one other.
+// each server lags, and when each silent member was first reported. Any two servers that can reach
+// each other, directly or through one other server, produce the same result.
 func (c *Cluster) Complete() {
 	c.Problems, c.Notices = []Problem{}, nil
 	c.adoptRelayed()
@@ -188,8 +190,8 @@ func (c *Cluster) addSilent(now time.Time) {
 	}
 }
 
-// addNotReady adds the servers that do not serve clients, unless a critical problem or a
-// migration explains it.
+// addNotReady adds a problem for each server that does not serve clients, unless a critical problem
+// or a migration from ZooKeeper already explains that.
 func (c *Cluster) addNotReady(now time.Time) {
 	for _, s := range c.Servers {
 		why := "it is starting, catching up or shutting down"
@@ -210,7 +212,8 @@ func (c *Cluster) addNotReady(now time.Time) {
 	}
 }
 
-// addFailoverRisk adds the servers whose clients would not fit into the memory of the others.
+// addFailoverRisk adds a problem for each server whose clients would not fit into the other
+// servers' spare memory if it failed.
 func (c *Cluster) addFailoverRisk(now time.Time) {
 	var ready []Server
 	var spare int64

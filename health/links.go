@@ -18,8 +18,9 @@ type BrokenLink struct {
 
 func (l BrokenLink) touches(server uint64) bool { return l.From == server || l.To == server }
 
-// LinkProblem describes the links that begin or end at server, and reports whether there are any.
-// It ignores their direction, because Raft needs both.
+// LinkProblem returns a problem that describes the broken links from or to server, and reports
+// whether there are any. It ignores the direction of each link, because Raft needs both directions
+// to work.
 func LinkProblem(server uint64, links []BrokenLink) (p Problem, broken bool) {
 	p = Problem{Code: LinkBroken, Server: server}
 	peers := peersOf(server, links)
@@ -60,8 +61,8 @@ func (c *Cluster) brokenLinks() (links []BrokenLink) {
 
 func (c *Cluster) hasBrokenLink(server uint64) bool { return len(peersOf(server, c.brokenLinks())) > 0 }
 
-// addBrokenLinks reports each link once. It starts with the server that has the most broken links,
-// which is their likeliest cause.
+// addBrokenLinks adds problems for the broken links, mentioning each link only once. It starts with
+// the server that has the most broken links, because that server is their likeliest cause.
 func (c *Cluster) addBrokenLinks() {
 	links := c.brokenLinks()
 	slices.SortFunc(links, func(a, b BrokenLink) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })

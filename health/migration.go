@@ -2,7 +2,8 @@ package health
 
 import "fmt"
 
-// Migration is the progress of a take-over from ZooKeeper, or of a hand-back.
+// Migration describes the progress of a migration from ZooKeeper to this cluster, or back to
+// ZooKeeper.
 type Migration struct {
 	// Phase is waiting, copying, following, armed, serving, frozen, handed-back or aborted.
 	Phase string `json:"phase"`

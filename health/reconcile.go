@@ -35,7 +35,8 @@ func (s *Server) has(code Code) bool {
 	return s.Report != nil && slices.ContainsFunc(s.Report.Problems, func(p Problem) bool { return p.Code == code })
 }
 
-// adoptRelayed fills in the servers that responded only to others.
+// adoptRelayed fills in the reports of servers that did not answer the query, using the copies that
+// other servers have relayed.
 func (c *Cluster) adoptRelayed() {
 	for _, r := range c.reports() {
 		for _, relayed := range r.Relayed {
@@ -86,14 +87,15 @@ func (c *Cluster) responded(id uint64) bool {
 func (c *Cluster) reconcile(from uint64, p Problem) (Problem, bool) {
 	switch p.Code {
 	case LinkBroken:
-		return p, false // see addBrokenLinks
+		return p, false // addBrokenLinks reports these from all servers' lists
 	case MemberSilent:
 		if c.responded(p.Server) && (from != c.Leader || c.server(from).has(DiskStalled)) {
 			return p, false
 		}
 		return c.reconcileSilence(from, p)
 	case NoQuorum:
-		// All releases name unreachable servers in this form, and use it for nothing else.
+		// Every release's advice names an unreachable server as "server N at ADDRESS", and uses
+		// that phrase for nothing else.
 		misjudged := func(s Server) bool {
 			return strings.Contains(p.Do, fmt.Sprintf("server %d at ", s.ID)) && c.responded(s.ID)
 		}
@@ -105,7 +107,8 @@ func (c *Cluster) reconcile(from uint64, p Problem) (Problem, bool) {
 	return p, true
 }
 
-// reconcileSilence is reconcile for a member that does not answer server from.
+// reconcileSilence is the part of reconcile that handles a MemberSilent problem: p.Server does not
+// respond to the server whose ID is from.
 func (c *Cluster) reconcileSilence(from uint64, p Problem) (Problem, bool) {
 	s := c.server(p.Server)
 	if c.hasBrokenLink(p.Server) || s.has(DiskStalled) {

@@ -19,9 +19,11 @@ type Timing struct {
 	ElectionTimeoutSeconds float64 `json:"election_timeout_seconds"`
 	// RecentElections counts the elections in the last minute.
 	RecentElections int `json:"recent_elections"`
-	// Offers is set on a leader that lets its followers commit after one round trip.
+	// Offers is set on a leader that uses offers, an optimization that lets followers commit their
+	// clients' writes after one round trip.
 	Offers bool `json:"offers,omitempty"`
-	// OffersWithheld is set on a leader that would make offers if the cluster had no observer.
+	// OffersWithheld is set on a leader that does not use offers only because the cluster has an
+	// observer.
 	OffersWithheld bool `json:"offers_withheld,omitempty"`
 }
 
