@@ -67,7 +67,7 @@ func ParseList(s string) ([]string, error) {
 // is "" if there is none.
 func ParseCluster(s string) (servers []string, path string, err error) {
 	addresses, path, ok := strings.Cut(s, "/")
-	// s has no path, is a URL, or names no server.
+	// If s has no path, is a URL, or names no server, parse all of it as a list of addresses.
 	if !ok || strings.HasPrefix(path, "/") || strings.TrimFunc(addresses, around) == "" {
 		servers, err = ParseList(s)
 		return servers, "", err
