@@ -82,6 +82,6 @@
 // tree; see [Holder.Borrow].
 //
 // Usage below [Quantum] is not tracked, because a holder's fixed charge covers it. Small requests
-// therefore neither wait nor take a lock. All methods are safe for concurrent use. No other lock is
-// acquired while the pool's lock is held.
+// therefore neither wait nor take a lock. All methods are safe for concurrent use. The pool's lock
+// comes last in any lock order, so callers may hold their own locks.
 package budget

@@ -47,8 +47,8 @@ const (
 
 	// These are limits on an account's Output, as multiples of the free memory. If the Output above
 	// the normal limit belongs to stalled readers, responses are still admitted up to
-	// generousShare. Above reclaimShare, holders are evicted at once. An account just reaches that
-	// multiple if it fills up to generousShare and a second account then does the same.
+	// generousShare. Above reclaimShare, holders are evicted at once. That threshold is high enough
+	// that two accounts which fill up one after the other only just reach it.
 	generousShare = 3
 	reclaimShare  = 15
 
