@@ -100,7 +100,8 @@ func isDisconnect(err error) bool {
 }
 
 // CloseIfExpired closes the connection of r if its certificate has expired, and reports whether it
-// did. The connection's timer can be late, and misses changes of the system clock.
+// did. The connection's expiry timer is not enough, because it can fire late and does not notice
+// changes of the system clock.
 func CloseIfExpired(r *http.Request) bool {
 	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 || !time.Now().After(r.TLS.VerifiedChains[0][0].NotAfter) {
 		return false
@@ -112,5 +113,6 @@ func CloseIfExpired(r *http.Request) bool {
 	return ok
 }
 
-// abort closes the socket, because sending the TLS close alert could block.
+// abort closes the socket beneath conn. Closing conn itself would send a TLS alert, which could
+// block.
 func abort(conn *tls.Conn) { _ = conn.NetConn().Close() }

@@ -16,11 +16,12 @@ import (
 )
 
 const (
-	// rememberMax is how long a certificate without connections is remembered. It covers a daily job.
+	// rememberMax is how long a certificate is remembered after its last connection has closed. It
+	// is long enough for a job that connects once a day.
 	rememberMax = 25 * time.Hour
 
-	// holdersMax is the number of holders beyond which certificates without open connections are
-	// forgotten. That many holders take about 5 MB.
+	// holdersMax is the number of holders (pairs of certificate subject and client host) beyond
+	// which certificates without open connections are forgotten. That many holders take about 5 MB.
 	holdersMax = 10_000
 
 	// Any client can cause unlimited handshake failures, so each port logs at most logBurst of them
@@ -107,7 +108,8 @@ func (t *Tracker) Opened(from net.Addr, chains [][]*x509.Certificate) (closed fu
 	}
 }
 
-// useOf describes the longest-lived chain, since any one of them suffices for a handshake.
+// useOf returns the [Use] for a connection's verified chains. It describes the chain that expires
+// last, since any one of them suffices for a handshake.
 func useOf(from net.Addr, chains [][]*x509.Certificate) Use {
 	chain := slices.MaxFunc(chains, func(a, b []*x509.Certificate) int {
 		return tlsfiles.FirstToExpire(a).NotAfter.Compare(tlsfiles.FirstToExpire(b).NotAfter)
