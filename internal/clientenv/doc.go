@@ -1,3 +1,4 @@
-// Package clientenv reports namespace variables that a Go program or cox ignores although other
-// clients read them. Obeying them instead would move the data of existing programs.
+// Package clientenv warns about environment variables that select a namespace for other clients,
+// but that a Go program or cox ignores. Obeying those variables instead would make existing
+// programs look for their data in another place.
 package clientenv
