@@ -18,13 +18,14 @@ const (
 	// locks.js.
 	Stall = 5 * time.Second
 
-	// pollEvery is the interval between checks, and so the minimum delay that a cycle adds to a
-	// report.
+	// pollEvery is the interval at which [Confirm] checks the cycles. Even a harmless cycle
+	// therefore delays a report by this long.
 	pollEvery = 250 * time.Millisecond
 )
 
-// Suspects returns the wait cycles, which are deadlocks unless they make progress. Each claim's
-// WaitsFor names a holder that belongs to the next claim's session.
+// Suspects returns the cycles of sessions that wait for each other. A cycle is a deadlock only if
+// it persists; see [Confirm]. Each claim's WaitsFor names a holder that belongs to the next claim's
+// session.
 func Suspects(all []recipes.Explanation) [][]recipes.Claim { return cycles(waitsIn(all)) }
 
 // Confirm returns the cycles among the waiters and holders in all that last for [Stall]. It returns
@@ -41,7 +42,8 @@ func Confirm(ctx context.Context, c *client.Client, all []recipes.Explanation, t
 		if err != nil {
 			return nil, err
 		}
-		// Drop claims rather than cycles: a busy lock may connect the same sessions as a stuck one.
+		// Drop only the claims that have changed, not their whole cycles. The same sessions may be
+		// waiting for each other through both a busy lock and a stuck one.
 		changed := func(claim recipes.Claim) bool { return written[claim.Path] != claim.Stat.Mzxid }
 		for r := range resourcesOf(waits) {
 			r.holders = slices.DeleteFunc(r.holders, changed)

@@ -23,8 +23,8 @@ type resource struct {
 	election bool
 }
 
-// A wait is a request that cannot be granted while a resource's holders keep more than spare
-// permits. Each holder of a lock counts as one permit, and none is spare.
+// A wait is a request that cannot be granted while the holders of the resource have more than spare
+// permits in total. For a lock, each holder counts as one permit and spare is 0.
 type wait struct {
 	recipes.Claim
 	on    *resource
@@ -89,13 +89,13 @@ func (q queues) first(path string) string {
 	if !waits {
 		return path
 	}
-	delete(q, path) // separate snapshots of a queue could form a loop
+	delete(q, path) // prevent endless recursion: reads made at different times could form a loop
 	q[path] = q.first(next)
 	return q[path]
 }
 
-// prune removes the waits that can end, and the holders that can release because their owners do not
-// wait. Every remaining wait is on a cycle or leads to one.
+// prune repeatedly removes the holders whose owners are not waiting, since they can release, and
+// the waits that could then end. Every remaining wait is on a cycle or leads to one.
 func prune(waits []wait) []wait {
 	for {
 		waiting := map[owner]bool{}
@@ -103,7 +103,7 @@ func prune(waits []wait) []wait {
 			waiting[ownerOf(w.Claim)] = ownerOf(w.Claim) != owner{}
 		}
 		kept := map[*resource]int{}           // permits that waiting owners hold
-		oldestLock := map[owner]client.Zxid{} // among locks that have waiters
+		oldestLock := map[owner]client.Zxid{} // czxid of each owner's oldest held lock that has waiters
 		for r := range resourcesOf(waits) {
 			r.holders = slices.DeleteFunc(r.holders, func(h recipes.Claim) bool { return !waiting[ownerOf(h)] })
 			for _, h := range r.holders {
@@ -149,7 +149,8 @@ func cycles(waits []wait) [][]recipes.Claim {
 		}
 		seen[e] = true
 		forLock[w.Path] = !w.on.election
-		// Prefer another owner's claim, so that two readers that both upgrade are both named.
+		// Prefer a holder with another owner, so that if two readers both try to upgrade, the cycle
+		// names both.
 		other := slices.IndexFunc(w.on.holders, func(h recipes.Claim) bool { return ownerOf(h) != e.from })
 		holder := w.on.holders[max(other, 0)]
 		w.WaitsFor = holder.Path
