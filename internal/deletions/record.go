@@ -25,7 +25,8 @@ const (
 const terminator = "\x00"
 
 // An Entry holds the zxids of the two newest transactions that deleted a path with the given
-// prefix, or 0. Previous lets a watch resume if Newest is still in the history.
+// prefix, or 0. Previous can show that a watch has missed no evicted deletion, even though Newest
+// is after the watch's revision, so that the watch can resume from the history.
 type Entry struct {
 	Prefix           string
 	Newest, Previous znode.Zxid
@@ -87,8 +88,9 @@ func (r *Record) AddWhole(path string, zxid znode.Zxid) {
 	r.limit()
 }
 
-// AddMany records the deletions among the changes of transaction zxid if there are thousands, and
-// reports whether it did. It merges them first, so they do not displace the other entries.
+// AddMany records the deletions among the changes of transaction zxid, but only if there are more
+// than 2,048, and reports whether it did. It merges them into fewer entries first, so that they do
+// not displace the record's other entries.
 func (r *Record) AddMany(changes []znode.Change, zxid znode.Zxid) bool {
 	const many, merged = entriesMax / 4, entriesMax / 16
 	if len(changes) <= many {
@@ -112,7 +114,8 @@ func (r *Record) AddMany(changes []znode.Change, zxid znode.Zxid) bool {
 	return true
 }
 
-// Forget makes the record report a deletion throughout the subtree at root, at each zxid up to now.
+// Forget marks the history of the subtree at root as unknown: the record then reports a possible
+// deletion for every path in it, at every zxid up to now.
 func (r *Record) Forget(root string, now znode.Zxid) {
 	r.add(Entry{root + terminator, now, now})
 	r.add(Entry{nodepath.Join(root, ""), now, now})
