@@ -19,8 +19,9 @@ const (
 // until it is complete.
 func SyncTime(bytes uint64) time.Duration { return time.Duration(bytes/syncRateMin) * time.Second }
 
-// A Duty is failing from the moment that an attempt returns an error or stalls, until an attempt
-// succeeds. Its methods are safe for concurrent use, but it times only one attempt at a time.
+// A Duty tracks the health of a recurring task. It counts as failing from the moment that an
+// attempt returns an error or stalls, until an attempt succeeds. Its methods are safe for
+// concurrent use, but it times only one attempt at a time.
 type Duty struct {
 	report func(error)
 
@@ -34,8 +35,8 @@ type Duty struct {
 // do not overlap, and must not use the duty.
 func New(report func(error)) *Duty { return &Duty{report: report} }
 
-// Run calls attempt and returns its error. The attempt stalls unless it returns or calls
-// [Duty.Progress] within limit.
+// Run calls attempt and returns its error. The attempt is reported as stalled unless it returns or
+// calls [Duty.Progress] within limit.
 func (d *Duty) Run(limit time.Duration, attempt func() error) error {
 	d.begin(limit)
 	err := attempt()
