@@ -15,5 +15,5 @@ type Orphan struct {
 	Remote bool
 }
 
-// An OrphanLister is a server that lists the orphans that it must check.
+// An OrphanLister is a server that can list the orphans whose health checks its gateway must run.
 type OrphanLister interface{ OrphanedInstances() []Orphan }
