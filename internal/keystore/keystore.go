@@ -52,7 +52,8 @@ func KeyPair(certFile, keyFile, password string) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// Trusted reads at least one trusted certificate. The issuers of a stored key are not trusted.
+// Trusted reads the trusted certificates in a PEM, PKCS #12 or JKS file, and fails if there are
+// none. In a key store, the chain that is stored with a private key does not count as trusted.
 func Trusted(file, password string) ([]*x509.Certificate, error) {
 	s, err := read(file, password)
 	switch {
