@@ -17,7 +17,7 @@ const (
 	TurnPrefix      = "turn-" // waiter at a counter or legacy rate limiter
 )
 
-// LockPrefixes are the native prefixes in locks and elections.
+// LockPrefixes lists the name prefixes that this project's own recipes use in locks and elections.
 var LockPrefixes = []string{LockPrefix, ReadPrefix, CandidatePrefix}
 
 // ZooKeeper libraries, by the naming scheme of their lock nodes.
@@ -66,7 +66,8 @@ func SplitSequence(name string) (prefix, sequence string) {
 // That is the number of children created so far; cversion counts both creates and deletes.
 func NextSequence(cversion, numChildren int64) int64 { return (cversion + numChildren) / 2 }
 
-// ParseContender parses the name of a native or foreign contender. It rejects aliases.
+// ParseContender parses the name of a node that package recipes or a ZooKeeper library has put in a
+// wait queue. It returns false for an alias; see [IsAlias].
 func ParseContender(name string) (c Contender, ok bool) {
 	c.Prefix, c.Sequence = SplitSequence(name)
 	if c.Sequence == "" {
@@ -89,7 +90,8 @@ func ParseContender(name string) (c Contender, ok bool) {
 	return Contender{}, false
 }
 
-// IsAlias reports whether name is the name of an alias.
+// IsAlias reports whether name is the name of an alias: an extra node that makes a native contender
+// visible to a ZooKeeper library.
 func IsAlias(name string) bool {
 	if !strings.HasPrefix(name, aliasID) {
 		return false
@@ -126,9 +128,9 @@ func (c Contender) Alias(library string) string {
 	return fmt.Sprintf("%s%0*d", prefix, SequenceDigits, n+1)
 }
 
-// IgnoredBy checks the sibling nodes in names for an unsafe mix of contenders. It returns a library
-// that has a contender among them but by default ignores one of the native contenders, or "" if the
-// mix is safe.
+// IgnoredBy checks whether the sibling nodes in names mix native contenders with those of a
+// ZooKeeper library that cannot see them, so that both could hold the lock. It returns that
+// library, or "" if the mix is safe.
 func IgnoredBy(names []string) string {
 	exists, contends := map[string]bool{}, map[string]bool{}
 	var all []Contender

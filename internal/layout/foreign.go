@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// This file names the nodes of ZooKeeper recipes that native recipes do not wait for.
+// This file recognizes the nodes of ZooKeeper recipes that the native recipes do not wait for.
 
-// Curator's and kazoo's semaphore waiters queue in an ordinary lock, whose holder is next to get a
-// lease.
+// In Curator's and kazoo's semaphores, waiters queue for an ordinary lock, and the holder of that
+// lock is the next to get a lease. These are the names of the nodes involved.
 const (
 	// CuratorLeasesName and CuratorQueueName are the children of an InterProcessSemaphoreV2 or
 	// InterProcessSemaphoreMutex.
@@ -20,7 +20,8 @@ const (
 // IsForeignSemaphorePart reports whether name is a child of a Curator or kazoo semaphore.
 func IsForeignSemaphorePart(name string) bool { return name == CuratorLeasesName || IsKazooLease(name) }
 
-// IsKazooLease reports whether name is a UUID in hexadecimal. Group members may have such names too.
+// IsKazooLease reports whether name has the form of a kazoo semaphore's lease, which is a UUID in
+// hexadecimal. The members of a group may have such names too.
 func IsKazooLease(name string) bool {
 	return len(name) == 32 && strings.Trim(name, "0123456789abcdef") == ""
 }

@@ -6,16 +6,17 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// This file is frozen. Apply depends on everything in it, so a change would make servers reject
-// their own logs. Do not add to it either: the tree must not come to depend on further recipes.
-// Package znode also depends on the names of etcd's leases and lock keys, and on the JSON and
-// [TurnPrefix] of a rate limiter.
+// Do not change this file. The state machine uses everything in it to apply log entries, so a
+// change would make servers reject their own logs. Do not add to it either: the tree must not come
+// to depend on further recipes. Package znode also depends on the names of etcd's leases and lock
+// keys, and on the JSON and [TurnPrefix] of a rate limiter.
 
-// SequenceDigits is the minimum width of a sequence number (rule M-4). Longer numbers do not sort in
-// name order.
+// SequenceDigits is the width to which sequence numbers are zero-padded (rule M-4 in
+// docs/semantics.md). Larger numbers get more digits, so their names do not sort in numeric order.
 const SequenceDigits = 10
 
-// MarkName is the child that the holder of a lock with a lock-delay creates.
+// MarkName is the name of the child node that the holder of a lock creates if the lock has a
+// lock-delay.
 const MarkName = "held"
 
 // A Once has the nodes PATH/locks/key-KEY and PATH/results/key-KEY.
@@ -25,7 +26,8 @@ const (
 	OnceKeyPrefix   = "key-"
 )
 
-// A queue item is QUEUE/items/PRIORITY-SEQUENCE. If it was delayed, an infix and a number follow.
+// The path of a queue item is QUEUE/items/PRIORITY-SEQUENCE. For a delayed or retried item,
+// DelayedInfix or RetryInfix and a number follow.
 const (
 	ItemsName      = "items"
 	PriorityDigits = 3
@@ -55,8 +57,8 @@ func WithoutDelay(path string) string {
 	return path[:len(path)-len(name)+len(kept)]
 }
 
-// IsDeliverable reports whether consumers treat the node at path as an item. Other programs may
-// choose their own names, which only need a sequence number.
+// IsDeliverable reports whether queue consumers treat the node at path as an item. Other programs
+// may name items as they like, as long as the name ends with a hyphen and a sequence number.
 func IsDeliverable(path string) bool {
 	slash := strings.LastIndexByte(path, '/')
 	if !strings.HasSuffix(path[:slash], "/"+ItemsName) {

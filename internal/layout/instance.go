@@ -10,9 +10,9 @@ const (
 	// NoteBytesMax limits the health note of a service instance.
 	NoteBytesMax = 1 << 10
 
-	// InstanceBytesMax limits an instance record without its note. A node holds 1 MiB, and escaping
-	// can make a note six times as long. Without that reserve, marking a large instance as critical
-	// could fail.
+	// InstanceBytesMax limits the size of an instance record without its note. It leaves 8 KiB of a
+	// node's 1 MiB for the note, which JSON escaping can make six times as long. Otherwise, marking
+	// a large instance as critical could fail.
 	InstanceBytesMax = 1<<20 - 8<<10
 )
 
