@@ -83,7 +83,8 @@ func (h Host) Dial(ctx context.Context, network, address string) (net.Conn, erro
 	}
 }
 
-// connect returns neither a connection nor an error if the path is stalled.
+// connect makes one attempt to connect to address. If the path is stalled, it returns neither a
+// connection nor an error so that Dial retries, unless [Config].InstantDial is set.
 func (h Host) connect(address string) (net.Conn, error) {
 	n := h.net
 	n.mu.Lock()

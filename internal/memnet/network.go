@@ -142,7 +142,7 @@ func (n *Network) Close() {
 	n.Cut(func(Path) bool { return true })
 }
 
-// The caller of the remaining methods holds mu.
+// The remaining methods in this file must be called with mu held.
 
 func (n *Network) route(p Path) *route {
 	if n.routes[p] == nil {

@@ -55,7 +55,8 @@ func (s *stream) send(c chunk) {
 	s.transmit()
 }
 
-// discardPending drops the chunks that the sender would have to send or retransmit.
+// discardPending drops the chunks that a real sender would still hold in its buffer: those that are
+// unsent and, on a stalled path, those in flight.
 func (s *stream) discardPending() {
 	s.unsent = nil
 	if s.route.stalled {
