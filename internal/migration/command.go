@@ -28,8 +28,8 @@ const (
 	Release                   // make the hand-back irrevocable
 )
 
-// versioned reports whether op checks and increments [State].Version. The frequent operations do
-// not, because they would keep outdating the others.
+// versioned reports whether op checks and increments [State].Version. Copy and Ready do not,
+// because they are so frequent that other commands would keep failing the check.
 func (op Op) versioned() bool { return op != Copy && op != Ready }
 
 // Command is a step of a migration. Applying it a second time has no effect.

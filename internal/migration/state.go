@@ -33,7 +33,8 @@ func (p Phase) BeforeSwitch() bool {
 // Final reports whether the cluster will never serve again.
 func (p Phase) Final() bool { return p == HandedBack || p == Aborted }
 
-// Condition is what a server observes of the ZooKeeper member on its machine.
+// A Condition is the state of a ZooKeeper member, as observed by the coxswain server on the same
+// machine.
 type Condition string
 
 // The conditions.
@@ -50,12 +51,12 @@ type Member struct {
 	Voter     bool
 	Condition Condition
 	Server    uint64 // the server that reported the condition, or 0
-	// Verified is set once the member has been Active, which proves that its server watches the
-	// right port.
+	// Verified is set once the member has been reported as Active, which proves that the coxswain
+	// server beside it is probing the right port.
 	Verified bool
 	Retired  bool   // the operator may stop the member
 	Dead     bool   // the operator has promised that the member will not run
-	Ready    uint64 // heartbeat counter of its hand-back command
+	Ready    uint64 // heartbeat counter of the hand-back command on the member's machine
 	Staged   bool   // its snapshot of the frozen state is on disk
 }
 
@@ -108,7 +109,8 @@ func (s *State) SameEnsemble(members []Member) bool {
 	return slices.EqualFunc(s.Members, members, func(a, b Member) bool { return a.ID == b.ID && a.Voter == b.Voter })
 }
 
-// Lost reports whether ZooKeeper issued zxid after the last transaction that was taken over.
+// Lost reports whether zxid belongs to a ZooKeeper transaction that the migration missed, because
+// it came after the last one that was copied.
 func (s *State) Lost(zxid znode.Zxid) bool { return s.Zxid < zxid && zxid < s.FirstZxid }
 
 func (s *State) all(match func(Member) bool) bool {
@@ -139,7 +141,8 @@ func (s *State) Paused() bool {
 		(!s.quorum(mayServe) || s.Member(s.Source).Condition == Fenced || s.Phase == Armed && s.Member(s.Source).Dead)
 }
 
-// needsSource reports whether ZooKeeper can commit nothing without the source.
+// needsSource reports whether every remaining ZooKeeper quorum includes the source, so that nothing
+// can be committed without it.
 func (s *State) needsSource() bool {
 	return !s.quorum(func(m Member) bool { return m.ID != s.Source && !m.Gone() })
 }
@@ -223,8 +226,9 @@ func (s *State) report(m *Member, observed Condition, nowMS int64) {
 	}
 }
 
-// Restored returns the state of a cluster that is restored from s. Restoring closes all sessions,
-// and the original cluster may have gone on to a later phase.
+// Restored returns the migration state for a cluster that is restored from a backup with state s. s
+// cannot be used as it is, because restoring closes all sessions, and the original cluster may have
+// gone on to a later phase.
 func (s State) Restored() State {
 	switch {
 	case s.Phase.BeforeSwitch():
