@@ -10,9 +10,11 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Access mirrors users, roles, quotas and namespaces, which belong to no subtree.
+// Access copies users, roles, quotas and namespaces to a standby. They need separate handling
+// because they are not part of any mirrored subtree.
 type Access interface {
-	// Check fails if the first Copy would delete a record of the target, or change the caller's own.
+	// Check fails if the first Copy would delete one of the target's records, or change the record
+	// of the calling user.
 	Check(source, target *client.Client) error
 
 	// Differences returns how many of the target's records Copy would create, change or delete.
@@ -22,14 +24,16 @@ type Access interface {
 	Copy(source, target *client.Client, root string) error
 }
 
-// ErrPendingRevocation means that the source has a user or right that was revoked in the standby. A
-// revocation records only a name, so the source's entry of that name may be a valid replacement.
+// ErrPendingRevocation means that the source still has a user or right that was revoked in the
+// standby. A switch-over does not delete it unasked, because a revocation records only a name, and
+// the source's entry with that name may be a valid replacement.
 var ErrPendingRevocation = errors.New("a switch-over would delete from the source what was revoked only in the standby")
 
 var errAccessNeeded = errors.New("this mirror also copies the users, so the command needs an administrator outside any namespace")
 
-// sharesAccess reports whether users have been mirrored between the two clusters, in either direction.
-// Either record suffices, because a failover changes only one.
+// sharesAccess reports whether users have been mirrored between the two clusters, in either
+// direction. It is enough that one cluster's mirror record says so, because a failover updates only
+// one of the records.
 func (s *switchOver) sharesAccess() bool {
 	return s.from.record.Access && s.from.pairedWith(s.to) || s.to.record.Access && s.to.pairedWith(s.from)
 }
@@ -42,12 +46,13 @@ func (s *switchOver) syncAccess(ctx context.Context) error {
 	case s.Access == nil:
 		return errAccessNeeded
 	case !s.sharesAccess():
-		// The target is a new cluster, and the source is about to follow its users.
+		// The target is a new cluster, and after the switch-over the source will copy its users
+		// from the target.
 		if err := s.checkFirstCopy(ctx); err != nil {
 			return err
 		}
 	case !s.to.record.Access && !s.accessFirst:
-		// Only a reset may discard the target's changes.
+		// Fail if the target's users have changed, because only a reset may discard such changes.
 		if err := s.checkDiverged(ctx); err != nil {
 			return err
 		}
@@ -75,7 +80,8 @@ func (s *switchOver) checkRevocations(ctx context.Context) error {
 	return nil
 }
 
-// freezeAccess makes the users of a read-only source a copy of the target's, if they are mirrored.
+// freezeAccess marks the users of a read-only source as a copy of the target's users. It does
+// nothing unless users are mirrored between the clusters.
 func (s *switchOver) freezeAccess(ctx context.Context) error {
 	if !s.to.record.Access || s.from.record.Access {
 		return nil
@@ -87,7 +93,8 @@ func (s *switchOver) freezeAccess(ctx context.Context) error {
 	return err
 }
 
-// followAccess copies the source's records, unless the link has copied them since they last changed.
+// followAccess copies the source's users, roles, quotas and namespaces to the target, unless they
+// have not changed since this link last copied them.
 func (l *link) followAccess(ctx context.Context) error {
 	if l.Access == nil {
 		return nil
@@ -118,7 +125,8 @@ func (l *link) followAccess(ctx context.Context) error {
 	return nil
 }
 
-// claimAccess checks the target before its users are first replaced, and lets the link replace them.
+// claimAccess records in the target that this mirror copies its users. The first time, it checks
+// that doing so would not discard changes to the target's own users.
 func (l *link) claimAccess(ctx context.Context) error {
 	record, err := l.record(ctx, l.target, l.Target.Path)
 	if err == nil && !record.Access {
@@ -130,7 +138,8 @@ func (l *link) claimAccess(ctx context.Context) error {
 	return l.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})
 }
 
-// checkFirstCopy fails if making the target's users a copy would discard changes to them.
+// checkFirstCopy fails if replacing the target's users with the source's would discard changes that
+// were made in the target.
 func (l *link) checkFirstCopy(ctx context.Context) error {
 	if err := l.checkDiverged(ctx); err != nil {
 		return err
@@ -138,9 +147,9 @@ func (l *link) checkFirstCopy(ctx context.Context) error {
 	return l.Access.Check(l.source, l.target)
 }
 
-// checkDiverged fails if the source's users were copied from the target and now differ from the
-// target's. A writable cluster does not record its revocations, so any right that the target lacks
-// may have been revoked.
+// checkDiverged fails if the source's users were once copied from the target, and now differ from
+// the target's. Copying them back could undo a revocation: a writable cluster does not record
+// revocations, so any right that the target lacks may have been revoked there.
 func (l *link) checkDiverged(ctx context.Context) error {
 	copied, err := l.accessRecord(ctx, l.source)
 	if err != nil {
@@ -184,5 +193,6 @@ func (l *link) copyAccess() error {
 	return nil
 }
 
-// accessError does not wrap err, so that Run retries every failure.
+// accessError describes a failure to copy users. It does not wrap err, so that Run never mistakes
+// it for a permanent error and always retries.
 func accessError(err error) error { return fmt.Errorf("cannot copy users and quotas: %v", err) }

@@ -32,7 +32,8 @@ func (m *Mirror) RunBothWays(ctx context.Context) error {
 	return err
 }
 
-// awaitStandby returns a mirror in the direction that has a standby, or nil once ctx is done.
+// awaitStandby waits until one cluster is a standby of the other, and returns a mirror that copies
+// to the standby. It returns nil once ctx is done.
 func (m *Mirror) awaitStandby(ctx context.Context) (next *Mirror) {
 	for {
 		err := m.connected(ctx, func(l *link, ctx context.Context) error {
@@ -57,7 +58,8 @@ func (m *Mirror) awaitStandby(ctx context.Context) (next *Mirror) {
 	}
 }
 
-// findStandby returns a mirror if one side is a standby of the other.
+// findStandby returns a mirror that copies to whichever side is a standby of the other, or nil if
+// neither is.
 func (s *switchOver) findStandby(ctx context.Context) (next *Mirror, _ error) {
 	if err := s.read(ctx); err != nil {
 		return nil, err
@@ -85,7 +87,8 @@ func (s *switchOver) findStandby(ctx context.Context) (next *Mirror, _ error) {
 	return next, nil
 }
 
-// reportSplit sets or clears the problem in the record of a promoted target.
+// reportSplit sets or clears, in a promoted target's mirror record, the problem that both clusters
+// accept writes.
 func (s *switchOver) reportSplit(ctx context.Context, split bool) error {
 	if !s.to.is(wire.MirrorPromoted) || split == (s.to.record.Problem != "") {
 		return nil

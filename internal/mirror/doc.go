@@ -13,26 +13,30 @@
 // The target's state machine enforces these, and TestMirrorModel in server/internal/native checks
 // them:
 //
-//   - The nodes before the checkpoint's Next equal the source's as of the checkpoint's zxid, apart
-//     from ephemeral nodes and zxids. If Next is empty, that is the whole subtree.
+//   - The checkpoint has a zxid and a path, Next. The nodes that sort before Next equal the
+//     source's as of that zxid, apart from ephemeral nodes and the nodes' zxids. If Next is empty,
+//     that holds for the whole subtree.
 //   - A batch applies only at the checkpoint where it starts, and so at most once.
 //   - Nothing else changes the subtree until it is promoted, and no batch applies afterwards.
-//   - A standby that has its source's limits catches up, if necessary by shrinking first.
+//   - A standby with the same quotas and limits as its source can always catch up, if necessary by
+//     first deleting what the source no longer holds.
 //   - Zxids after a promotion exceed the source's, under the same conditions as after a restore.
 //
 // # Resynchronization
 //
-// A resynchronization resumes after a restart, finishes however long it takes, and never lowers a
-// sequence counter. If old and new nodes do not fit at once, the mirror reports that and first
-// deletes what the source no longer holds. A recursive delete always fits in one batch.
+// A resynchronization compares the subtrees and rewrites the nodes that differ. The mirror starts
+// one if it has fallen behind the source's change history, if the source was promoted, if a
+// transaction exceeds about 1.9 MiB, or after an unreadable node is fixed.
 //
-// The mirror resynchronizes, rewriting the nodes that differ, after it falls behind the source's
-// history, the source is promoted, a transaction exceeds about 1.9 MiB, or an unreadable node is
-// fixed.
+// A resynchronization resumes after a restart, finishes however long it takes, and never lowers a
+// sequence counter. If the old and new nodes do not fit in the standby at once, the mirror reports
+// that and first deletes what the source no longer holds. A recursive delete always fits in one
+// batch.
 //
 // # Switch-over
 //
-// [Mirror.Switch] has no state either. It reads both clusters' records and takes the next step:
+// A switch-over makes the standby writable and the source its standby. [Mirror.Switch] keeps no
+// state either. It reads both clusters' mirror records and takes the next of these steps:
 //
 //	step       source       target
 //	           writable     standby
@@ -42,13 +46,15 @@
 //	promote    superseded   writable
 //	reverse    standby      writable
 //
-// Supersede is the commit point. The source accepts either a supersede or a thaw, and the target is
-// promoted only after a supersede, so the two are never writable at the same time. Each step names
-// the record for which it was planned, and so has no effect if it arrives late. TestSwitchModel
-// checks that. Undoing a committed switch-over means finishing it and switching back.
+// Holders are the sessions and leases that still own ephemeral nodes in the source. Supersede is
+// the commit point. The source accepts either a supersede or a thaw, and the target is promoted
+// only after a supersede, so the two are never writable at the same time. Each step names the
+// record for which it was planned, and so has no effect if it arrives late. TestSwitchModel checks
+// that. Undoing a committed switch-over means finishing it and switching back.
 //
-// The promote step reads the zxids of all source nodes and ranks them, and the target assigns new ones in
-// that order. It also carries the ages of TTL nodes, measured on the source's cluster clock.
+// The promote step preserves the order of the nodes' zxids: it reads the zxids of all source nodes
+// and sorts them, and the target assigns new ones in that order. It also transfers the ages of TTL
+// nodes, measured on the source's cluster clock.
 //
 // # Limits
 //

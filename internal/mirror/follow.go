@@ -31,7 +31,7 @@ type batch struct {
 	requested time.Time // the batch is at least as recent as this time
 }
 
-// follow applies the batches after state's checkpoint until one fails.
+// follow fetches and applies the batches after state's checkpoint, until an error occurs.
 func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 	if state.SourcePath != l.Source.Path {
 		return fmt.Errorf("%w: it mirrors %s, not %s", ErrOtherSource, state.SourcePath, l.Source.Path)
@@ -61,7 +61,8 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 			return err
 		}
 		l.announceResync(&b.MirrorBatch)
-		// Only the record shows that the copy is complete, because the target may apply part of a batch.
+		// The target may apply only part of a batch, so read its mirror record to confirm that the
+		// copy is complete.
 		caughtUp := b.To.Complete() && l.last.Kind != string(standby.Following)
 		if !caughtUp && time.Since(checked) < heartbeatInterval {
 			continue
@@ -114,7 +115,7 @@ func (l *link) fetch(ctx context.Context, source wire.Cluster, from wire.Checkpo
 	b.MirrorBatch, err = l.source.MirrorBatch(ctx, l.Source.Path, source, from)
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == wire.CodeMismatch {
 		return b, fmt.Errorf("%w: it follows cluster %v, and %s", ErrOtherSource, source, e.Detail)
-	} else if errors.Is(err, client.ErrUnimplemented) { // the client's own error omits the upgrade
+	} else if errors.Is(err, client.ErrUnimplemented) { // replace the client's error, which does not advise an upgrade
 		return b, &SourceError{errors.New("it cannot be mirrored; upgrade the source's servers, which also need feature level 2 or higher")}
 	} else if err != nil {
 		return b, &SourceError{err}

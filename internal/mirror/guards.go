@@ -97,7 +97,8 @@ func (s *switchOver) awaitMirror(ctx context.Context) error {
 	return nil
 }
 
-// targetIsCurrent reports whether a mirror would find neither nodes nor users to copy.
+// targetIsCurrent reports whether the target is up to date, so that a mirror would find neither
+// nodes nor users to copy.
 func (s *switchOver) targetIsCurrent(ctx context.Context) (bool, error) {
 	b, err := s.fetch(ctx, s.from.cluster, s.to.record.Checkpoint)
 	if err != nil || !b.Current || !b.To.Complete() || b.Listed != "" || len(b.Deltas) > 0 {

@@ -37,8 +37,8 @@ var (
 type Side struct {
 	Path string
 	Dial func(context.Context) (*client.Client, error) // returns a new client without a chroot
-	// Address is reported to the clients that the other side rejects after their data has moved
-	// here.
+	// Address is this cluster's address for clients. After the subtree has moved here, the other
+	// cluster reports it to the clients that it rejects.
 	Address string
 }
 
@@ -51,7 +51,7 @@ type Mirror struct {
 
 	started  bool  // the target is known to be a standby
 	last     Event // latest state event, to suppress repeats
-	rejected int64 // direct writes reported so far
+	rejected int64 // number of rejected writes to the standby that have been reported
 
 	nextShrink time.Time       // earliest time for the next shrink
 	shrunkAt   wire.Checkpoint // start of the batch that caused the last complete shrink
@@ -112,8 +112,8 @@ func (m *Mirror) announce(e Event) {
 	}
 }
 
-// A link is a Mirror with open sessions. Each attempt has its own, because a client cannot follow a
-// cluster that was restored or replaced.
+// A link is a Mirror together with its open sessions. Each attempt opens new sessions, because a
+// client cannot reconnect to a cluster that was restored or replaced.
 type link struct {
 	*Mirror
 	target *client.Client
@@ -152,8 +152,9 @@ func (l *link) run(ctx context.Context) error {
 		}
 		state, err = l.standby(ctx)
 		if failed != nil && err != nil {
-			// Both failed, so no other mirror has started the standby first. The report is
-			// rejected, but the servers note the problem.
+			// Starting failed, and no other mirror has started the standby either. The target
+			// rejects this report because it has no such standby, but its servers still note the
+			// problem.
 			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: failed.Error()})
 			return failed
 		}
@@ -182,7 +183,8 @@ func (l *link) run(ctx context.Context) error {
 	return err
 }
 
-// start sends the first batch. For settled, see [wire.MirrorCommand].
+// start sends the first batch to the target with the given action, which makes the target a
+// standby. settled is passed on as [wire.MirrorCommand].Settled.
 func (l *link) start(ctx context.Context, action wire.MirrorAction, settled client.Zxid) error {
 	b, err := l.fetch(ctx, wire.Cluster{}, wire.Checkpoint{Next: "/"})
 	if err != nil {
@@ -200,7 +202,8 @@ func (l *link) start(ctx context.Context, action wire.MirrorAction, settled clie
 		if err := l.checkFirstCopy(ctx); err != nil {
 			return err
 		}
-		// Start without nodes: they may need namespaces and quotas, which only a standby gets.
+		// Start with an empty batch. The nodes may need the source's namespaces and quotas, which
+		// can be copied only once the target is a standby.
 		return l.send(ctx, empty)
 	case len(b.Deltas) > 0 && l.accessFirst:
 		return l.send(ctx, empty)
@@ -216,13 +219,15 @@ func (l *link) start(ctx context.Context, action wire.MirrorAction, settled clie
 	return fmt.Errorf("%s in the source is a standby that is resynchronizing; retry when it is following", l.Source.Path)
 }
 
-// standby returns the target's record, and announces any newly rejected direct writes.
+// standby returns the target's mirror record. It also sends a warning if the standby has rejected
+// more writes from clients since the last call.
 func (l *link) standby(ctx context.Context) (wire.MirrorState, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
 	state, err := Find(ctx, l.target, l.Target.Path)
 	if l.started && errors.Is(err, ErrNoMirror) {
-		// Only a command reveals that the standby was promoted and forgotten.
+		// The record may be missing because the standby was promoted and its record then forgotten.
+		// Only sending a command reveals that.
 		if errors.Is(l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}), client.ErrMismatch) {
 			return state, ErrPromoted
 		}
@@ -252,8 +257,8 @@ func Find(ctx context.Context, c *client.Client, path string) (wire.MirrorState,
 	return all[0], nil
 }
 
-// record returns the record at path in c's cluster. A subtree without one counts as promoted, because
-// it is writable too.
+// record returns the mirror record at path in c's cluster. If there is none, it returns a record in
+// the promoted phase, because such a subtree is writable too.
 func (l *link) record(ctx context.Context, c *client.Client, path string) (wire.MirrorState, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()

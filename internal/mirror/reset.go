@@ -36,7 +36,8 @@ func (l *link) reset(ctx context.Context) error {
 	}
 	err = s.carry(ctx)
 	if errors.Is(err, client.ErrMismatch) || lacksSpace(err) {
-		// Run has applied the batch first, or must shrink the old nodes.
+		// Either a concurrent Run has applied the batch first, or the batch does not fit and Run
+		// will make room for it.
 		return nil
 	}
 	return err

@@ -13,7 +13,8 @@ import (
 // whole source, and achieves nothing if the standby is simply too small.
 const shrinkRest = 5
 
-// A crowdedError means that part of a copy does not fit beside the nodes that it has yet to replace.
+// A crowdedError means that a batch of a resynchronization does not fit in the standby, which still
+// holds old nodes that later batches would replace or delete.
 type crowdedError struct {
 	error
 	from, to wire.Checkpoint // the batch's checkpoints
@@ -23,9 +24,9 @@ func lacksSpace(err error) bool {
 	return errors.Is(err, client.ErrQuotaExceeded) || errors.Is(err, client.ErrNoSpace)
 }
 
-// shrink removes whatever the source no longer holds from the target's nodes that follow a batch.
-// No node is then larger than its counterpart in the source, so the rest of the copy fits within
-// the source's limits.
+// shrink makes room in the target after a batch did not fit. From the target's nodes that sort
+// after that batch, it removes whatever the source no longer holds. No node is then larger than its
+// counterpart in the source, so the rest of the copy fits within the source's limits.
 func (l *link) shrink(ctx context.Context, source wire.Cluster, crowded *crowdedError) error {
 	began := time.Now()
 	if began.Before(l.nextShrink) {

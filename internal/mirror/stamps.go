@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// stampsLevel equals state.LevelProgress.
+	// stampsLevel is the feature level since which a switch-over transfers the order of zxids and
+	// the ages of TTL nodes. It equals state.LevelProgress.
 	stampsLevel = 13
 
 	// stampsMax is how many nodes the target promotes in one step.
@@ -24,8 +25,9 @@ const (
 	stampBytes = 48
 )
 
-// A ranking holds what batches do not carry: the order of a superseded source's zxids, and the ages of
-// its TTL nodes.
+// A ranking holds what a switch-over transfers in addition to the mirrored batches: the order of
+// the source nodes' zxids, and the ages of its TTL nodes. The zxids and age of one node are called
+// its stamp.
 type ranking struct {
 	stamps []stamp      // in the order of [nodepath.Compare]
 	zxids  []znode.Zxid // distinct and ascending
@@ -39,10 +41,11 @@ type stamp struct {
 	ageMS               int64
 }
 
-// hasStamps reports whether the feature levels of both clusters allow for stamps.
+// hasStamps reports whether both clusters are at a feature level that supports transferring a
+// [ranking].
 func (s *switchOver) hasStamps() bool { return min(s.from.level, s.to.level) >= stampsLevel }
 
-// addStamps adds the next stamps to a promotion step.
+// addStamps adds the next page of the source's [ranking] to the promotion command c.
 func (s *switchOver) addStamps(ctx context.Context, c *wire.MirrorCommand) (err error) {
 	record, begun := &s.to.record, s.to.is(wire.MirrorPromoting)
 	if !s.hasStamps() || begun && !record.Drained {
@@ -69,7 +72,8 @@ func (s *switchOver) addStamps(ctx context.Context, c *wire.MirrorCommand) (err 
 	return nil
 }
 
-// rank reads the stamps of the superseded source, in which only expiry can still change anything.
+// rank reads the zxids and ages of all nodes in the source, and sorts the zxids. The source is
+// read-only by now, so only expiry can still change its nodes.
 func (s *switchOver) rank(ctx context.Context) (*ranking, error) {
 	r := new(ranking)
 	for next := "/"; next != ""; {
@@ -99,7 +103,8 @@ func (s *switchOver) rank(ctx context.Context) (*ranking, error) {
 	return r, nil
 }
 
-// page returns the stamps from a path onward that fit in one step.
+// page returns as many stamps as fit in one promotion command, starting at the path from. Each zxid
+// is replaced by its rank.
 func (r *ranking) page(from string) wire.MirrorBatch {
 	rank := func(z znode.Zxid) znode.Zxid {
 		i, _ := slices.BinarySearch(r.zxids, z)

@@ -10,8 +10,9 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// SequenceGapDefault makes [Promote] skip defaultSequences sequence numbers and no versions, which
-// programs may store as data. Any other gap applies to both.
+// SequenceGapDefault is a special gap for [Promote]. It skips defaultSequences sequence numbers but
+// leaves versions unchanged, because programs may store versions as data. Any other gap applies to
+// both.
 const SequenceGapDefault = -1
 
 // defaultSequences is enough to skip the sequence numbers that the source issued under a node after

@@ -11,10 +11,12 @@ import (
 )
 
 const (
-	// WaitDefault covers the session timeouts and lease TTLs that programs usually choose.
+	// WaitDefault is the default for [Patience].Wait. It is at least as long as the session
+	// timeouts and lease TTLs that programs usually choose.
 	WaitDefault = time.Minute
 
-	// switchLevel equals state.LevelSwitch, whose package is too large to link into cox.
+	// switchLevel is the feature level that a switch-over needs. It repeats state.LevelSwitch,
+	// because that package is too large to link into cox.
 	switchLevel = 12
 )
 
@@ -27,9 +29,10 @@ type Patience struct {
 	Force bool          // proceed rather than fail with [ErrHolders] or [ErrPendingRevocation]
 }
 
-// Switch makes the target writable and the source its standby, without losing a write. It starts from
-// whatever an interrupted switch-over has left, in either direction, so the reversed mirror's Switch
-// undoes it. After a failure it makes the source writable again, if that is still possible.
+// Switch makes the target writable and the source its standby, without losing a write. It continues
+// from whatever state an interrupted switch-over in either direction has left, so calling Switch on
+// the reversed mirror undoes an interrupted one. After a failure it makes the source writable
+// again, if that is still possible.
 func (m *Mirror) Switch(ctx context.Context, p Patience) error {
 	return m.connected(ctx, func(l *link, ctx context.Context) error {
 		s, err := newSwitchOver(ctx, l, p)
@@ -46,8 +49,9 @@ func (m *Mirror) Switch(ctx context.Context, p Patience) error {
 // ErrPromotedLater means that the source has been promoted again after its standby.
 var ErrPromotedLater = errors.New("the source was promoted later, and may have the newer data")
 
-// Supersede makes the source of a promoted standby read-only, and disconnects its holders. The source
-// may have been restored from a backup since. force overrides [ErrPromotedLater].
+// Supersede makes the source of a promoted standby read-only, and disconnects the clients that hold
+// ephemeral nodes or leases there. It works even if the source has since been restored from a
+// backup. force overrides [ErrPromotedLater].
 func (m *Mirror) Supersede(ctx context.Context, force bool) error {
 	return m.connected(ctx, func(l *link, ctx context.Context) error {
 		s, err := newSwitchOver(ctx, l, Patience{Force: true})
@@ -105,7 +109,7 @@ func newSwitchOver(ctx context.Context, l *link, p Patience) (*switchOver, error
 	return s, nil
 }
 
-// probe returns a batch that describes the source's cluster, and usually has no nodes.
+// probe fetches a batch only to learn about the source's cluster. The batch usually has no nodes.
 func (s *switchOver) probe(ctx context.Context) (batch, error) {
 	b, err := s.fetch(ctx, wire.Cluster{}, wire.Checkpoint{Zxid: s.source.LastZxid()})
 	if failed, ok := errors.AsType[*SourceError](err); ok {
@@ -114,7 +118,8 @@ func (s *switchOver) probe(ctx context.Context) (batch, error) {
 	return b, err
 }
 
-// read refreshes both records, repeating until they form a consistent snapshot.
+// read reads the mirror records of both clusters. It repeats until the target's record has not
+// changed in between, so that the two describe the same instant.
 func (s *switchOver) read(ctx context.Context) error {
 	for {
 		before := s.to.record
@@ -160,9 +165,9 @@ func (s *switchOver) run(ctx context.Context) error {
 	}
 }
 
-// abandon tries to thaw the source after a failure. It wraps the failure in an [UnfinishedError] if
-// both sides may still be read-only. The target may be unreachable, but a switch-over cannot have
-// promoted it while the source is only frozen.
+// abandon tries to make the source writable again after a failure. It wraps the failure in an
+// [UnfinishedError] if both sides may still be read-only. It need not reach the target, because a
+// switch-over cannot have promoted the target while the source is only frozen.
 func (s *switchOver) abandon(ctx context.Context, failure error) error {
 	err := s.readSource(ctx)
 	if err == nil && s.from.is(wire.MirrorFrozen) && s.from.yieldsTo(s.to) && s.to.is(wire.MirrorStandby) {

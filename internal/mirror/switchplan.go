@@ -28,13 +28,14 @@ func (s *site) followsLineageOf(other *site) bool {
 	return s.record.Source.Related(other.cluster) && s.record.SourcePath == other.Path
 }
 
-// pairedWith reports whether s's record names other, or a cluster from whose backup other was restored.
+// pairedWith reports whether s's mirror record names other as its source or its successor. A
+// cluster that was restored from a backup of the named one also counts.
 func (s *site) pairedWith(other *site) bool {
 	r := &s.record
 	return s.followsLineageOf(other) || r.Successor.Cluster.Related(other.cluster) && r.Successor.Path == other.Path
 }
 
-// yieldsTo reports whether s was frozen in favor of other.
+// yieldsTo reports whether s was made read-only in order to hand its subtree over to other.
 func (s *site) yieldsTo(other *site) bool {
 	return s.record.Outgoing() && s.record.Successor.Cluster == other.cluster && s.record.Successor.Path == other.Path
 }
@@ -44,7 +45,7 @@ func (s *site) holds(zxid znode.Zxid) bool {
 	return s.record.Checkpoint.Complete() && s.record.Checkpoint.Zxid >= zxid
 }
 
-// A step moves a subtree from a source to a target.
+// A step is one stage of a switch-over, which moves a subtree from a source to a target.
 type step int
 
 const (

@@ -92,9 +92,9 @@ func sample(paths []string) string {
 	return strings.Join(paths, ", ")
 }
 
-// checkReversible fails if the source would reject the target's nodes because it protects them less
-// than the target does. That depends on the clusters' logins and namespaces, so it is enough to
-// compare the first batch of nodes.
+// checkReversible fails if mirroring back after the switch-over would not work, because the source
+// would give the nodes weaker access protection than the target does. That depends only on the
+// clusters' logins and namespaces, so it is enough to compare the first batch of nodes.
 func (s *switchOver) checkReversible(ctx context.Context) error {
 	var listings [2]batch
 	for i, direction := range []*switchOver{s, s.back} {

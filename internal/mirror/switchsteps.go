@@ -13,15 +13,18 @@ import (
 )
 
 const (
-	// releaseGrace is how long holders may release their nodes before they are disconnected, which
-	// costs a session timeout.
+	// releaseGrace is how long the source's clients get to release their ephemeral nodes before
+	// they are disconnected. After a disconnect, the switch-over must wait for their sessions to
+	// time out.
 	releaseGrace = time.Second
 
-	// A switch-over gives up after twice the holders' timeout, because elections can double a
-	// lease's TTL, plus expiryMargin, which allows for the loss of a server.
+	// A switch-over waits for the source's sessions and leases for at most twice [Patience].Wait
+	// plus expiryMargin. The factor is needed because elections can double a lease's TTL, and the
+	// margin allows for the loss of a server.
 	expiryMargin = 30 * time.Second
 
-	// holdersPoll is the interval between checks for holders. Each is a write to the source.
+	// holdersPoll is the interval between checks for sessions and leases that still own nodes in
+	// the source. Each check is a write to the source.
 	holdersPoll = 100 * time.Millisecond
 )
 
@@ -121,13 +124,15 @@ func (s *switchOver) freeze(ctx context.Context) error {
 	return err
 }
 
-// supersede fails with [client.ErrNotEmpty] while the source has holders that s waits for. With evict,
-// it disconnects all holders.
+// supersede makes the source give up the subtree permanently. It fails with [client.ErrNotEmpty]
+// while sessions or leases that s must wait for still own nodes there. If evict is set, it
+// disconnects all such owners.
 func (s *switchOver) supersede(ctx context.Context, evict bool) error {
 	return s.tellSource(ctx, wire.MirrorCommand{Action: wire.MirrorSupersede, Force: evict})
 }
 
-// awaitHolders supersedes the source, or pauses if it still has holders.
+// awaitHolders tries to supersede the source. If sessions or leases still own nodes there, it
+// pauses so that the caller can try again.
 func (s *switchOver) awaitHolders(ctx context.Context) error {
 	if s.frozenAt.IsZero() {
 		s.frozenAt = time.Now()
