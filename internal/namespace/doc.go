@@ -1,5 +1,6 @@
 // Package namespace resolves the namespace that a cox command or an HTTP request selects.
 //
-// Paths are resolved by the client view that [Scope.Enter] returns. [Scope] also covers what has no
-// path, such as sessions and roles. A command that can use neither must reject the namespace.
+// A command resolves paths through the client view that [Scope.Enter] returns. For things that have
+// no path, such as sessions and roles, it uses the other methods of [Scope]. A command that can do
+// neither must fail if a namespace is selected.
 package namespace

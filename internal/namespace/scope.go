@@ -86,8 +86,9 @@ func (s Scope) CheckSession(ctx context.Context, view *client.Client, id client.
 	return nil
 }
 
-// Hint returns advice for a confined user whose request for path failed outside any namespace, or
-// "". option is the syntax for selecting a namespace, up to the name, such as "?namespace=".
+// Hint returns advice on selecting a namespace, for a namespace's user whose request failed because
+// path is outside all namespaces. It returns "" if there is no advice. option is the syntax for
+// selecting a namespace, up to the name, such as "?namespace=".
 func Hint(ctx context.Context, c *client.Client, path, option string) string {
 	if nodepath.Within(path, access.NamespaceParent) || access.Reserved(path) {
 		return ""
