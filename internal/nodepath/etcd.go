@@ -17,8 +17,8 @@ func DataLimit(path string) int {
 	return ValueBytesMax
 }
 
-// IsEtcdKey reports whether path is among the keys of an etcd keyspace. The keyspace may be anywhere,
-// so that the result is the same inside and outside a namespace.
+// IsEtcdKey reports whether path is a child of a node whose path ends in /etcd/keys. Any prefix is
+// accepted, so that the result is the same whether or not path is relative to a namespace.
 func IsEtcdKey(path string) bool {
 	return strings.HasSuffix(path[:strings.LastIndexByte(path, '/')+1], "/etcd/keys/")
 }
