@@ -12,16 +12,18 @@ type Patience struct {
 	retryFor time.Duration
 	set      bool // retryFor overrides the client's RetryFor
 
-	// Endless calls wait for a server until their context is done.
+	// Endless makes calls wait for a server until their context is done.
 	Endless bool
 
-	// Droppable writes are not queued during an outage, so they are never sent if their context ends first.
+	// Droppable keeps writes out of the client's send queue during an outage, so a write is never
+	// sent if its context ends before a server is available.
 	Droppable bool
 
-	// Revocable writes are not resent once their caller has stopped waiting.
+	// Revocable keeps writes from being resent once their caller has stopped waiting.
 	Revocable bool
 
-	// Caller, if set, cancels the calls that have no sequence number yet. See [Committed].
+	// Caller, if set, is the caller's original context. It cancels a write only until the write has
+	// been given a sequence number, after which it may take effect. See [Committed].
 	Caller context.Context
 }
 
