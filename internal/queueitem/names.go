@@ -49,8 +49,8 @@ func Attempt(path string, item client.Stat) int64 {
 	return earlier + children
 }
 
-// Interruptions returns how many deliveries in a row, before the given one, have ended without a
-// retry, as after a crash.
+// Interruptions returns how many consecutive deliveries before the given attempt ended without the
+// consumer requesting a retry, for example because it crashed.
 func Interruptions(path string, attempt int64) int64 {
 	_, beforeRetry := Split(path)
 	return attempt - 1 - beforeRetry

@@ -17,8 +17,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// SuspectInterruptions is the number of [Interruptions] from which any job is suspected of crashing
-// its worker. Workers do not distinguish higher counts.
+// SuspectInterruptions is the number of [Interruptions] at which a job is suspected of crashing its
+// worker. Workers treat all higher counts the same way.
 const SuspectInterruptions = 2
 
 // PutOps returns the operations that add an item to queue. The name of a delayed item is derived
@@ -67,7 +67,7 @@ func Read(ctx context.Context, c *client.Client, path string) (Item, error) {
 	if errors.Is(err, client.ErrUnimplemented) { // the cluster has no ACLs
 		return item, nil
 	}
-	// With nil, a protected client would apply its default ACL to the copy.
+	// Keep the ACL non-nil. With nil, a client that has a default ACL would apply it to the copy.
 	item.acl = append(access.List{}, acl...)
 	return item, err
 }
@@ -109,8 +109,8 @@ func (i Item) RefundOps() []client.Op {
 	interruptions := min(Interruptions(i.path, attempt), SuspectInterruptions)
 	path := retryPath(id, attempt-1-interruptions)
 	ops := i.replaceOps(path)
-	// Create and delete one child for the delay node that the name implies, and one per
-	// interruption.
+	// [Attempt] derives the delivery count from the number of children ever created. So create and
+	// delete one child for the delay node that the name implies, and one per interruption.
 	for range 1 + interruptions {
 		ops = append(ops, delayOp(path, time.Millisecond, i.acl), client.DeleteOp(nodepath.Join(path, NotDueName)))
 	}
