@@ -21,7 +21,8 @@ var ErrOvertaken = fmt.Errorf("another address responded first: %w", context.Dea
 // DialFunc opens a connection, as [net.Dialer.DialContext] does.
 type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// A Dialer remembers lookups and failed addresses between races.
+// A Dialer connects to the first of several addresses that responds; see [Race]. Between calls it
+// remembers the results of lookups, and which addresses have failed.
 type Dialer struct {
 	// Dial connects to one address.
 	Dial DialFunc
@@ -53,8 +54,8 @@ type Race struct {
 	// Targets are started in order. One without an Addr stands for all addresses of its server.
 	Targets   []Target
 	HeadStart time.Duration
-	// Greet, if set, must also succeed for a connection to win. The connection is closed if another
-	// one wins first.
+	// Greet, if set, runs a handshake on each new connection, which wins the race only if Greet
+	// succeeds. The connection is closed if another one wins first.
 	Greet func(net.Conn, Target) error
 	// Failed, if set, is called on the goroutine of [Dialer.Run] for each failed lookup or address.
 	Failed func(Target, error)

@@ -94,7 +94,7 @@ func (d *Dialer) refresh(host string) *name {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if dns, ok := errors.AsType[*net.DNSError](err); err == nil || ok && dns.IsNotFound {
-			n.known = ips // the addresses of a deleted name may be reassigned
+			n.known = ips // forget a deleted name, whose addresses may be reassigned
 		}
 		n.lookup, l.err = nil, err
 		close(l.done)

@@ -12,9 +12,10 @@ import (
 // nameServersMax is the number of name servers that resolv.conf can list.
 const nameServersMax = 3
 
-// LookupHost is like [net.LookupHost] but does not wait for a silent name server, which costs the
-// system resolver five seconds per query. While that resolver is slow, LookupHost also queries each
-// name server on its own. Only the system resolver can fail the lookup.
+// LookupHost is like [net.LookupHost], but is not delayed by an unresponsive name server, for which
+// the system resolver waits five seconds per query. If the system resolver is slow, LookupHost also
+// queries each name server separately. Errors from those extra queries are ignored, so the lookup
+// fails only if the system resolver does.
 func LookupHost(ctx context.Context, host string) ([]string, error) {
 	return lookupHost(ctx, net.DefaultResolver, host)
 }
