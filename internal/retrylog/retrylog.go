@@ -10,7 +10,8 @@ const (
 	// which need no attention.
 	quietFor = 5 * time.Second
 
-	// repeatEvery matches how often servers log a limit.
+	// repeatEvery is the interval between warnings. Servers repeat their own warnings about a limit
+	// at the same interval.
 	repeatEvery = time.Minute
 )
 
