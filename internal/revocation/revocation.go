@@ -8,7 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// nameBytesMax bounds a name. Grants that differ only beyond it are revoked together.
+// nameBytesMax is the length at which the name of a right is truncated. Grants whose names differ
+// only after that length are revoked together.
 const nameBytesMax = 256
 
 // A right is the smallest part of a record that can be revoked.
@@ -17,7 +18,8 @@ type right struct {
 	line string // a record line that grants only this right
 }
 
-// OfRecord returns the revocation that deletes the user or role at path, or "" for any other path.
+// OfRecord returns the name under which deleting the user or role at path is recorded as a
+// revocation, such as "user web". It returns "" for any other path.
 func OfRecord(path string) string {
 	switch nodepath.Parent(path) {
 	case access.UserRoot:
@@ -52,8 +54,9 @@ func rightsOf(path, line string) (rights []right) {
 	return rights
 }
 
-// Between returns the revocations that lead from one version of a user or role to the next, and whether
-// the next grants anything new.
+// Between compares two versions of the user or role record at path. If next has a right that old
+// lacks, it returns nil and true. Otherwise it returns the names of the rights that next has
+// revoked.
 func Between(path string, old, next []byte) (revoked []string, grants bool) {
 	kept := map[right]bool{}
 	for line := range strings.Lines(string(old)) {
