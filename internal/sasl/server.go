@@ -16,7 +16,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
-// tokenBytesMax accommodates Active Directory tickets, which can reach 48,000 bytes.
+// tokenBytesMax limits the size of a client's SASL token. It is large enough for Active Directory
+// tickets, which can reach 48,000 bytes.
 const tokenBytesMax = 64 << 10
 
 // ErrUnavailable means that the server could not check the credentials. The client should retry.

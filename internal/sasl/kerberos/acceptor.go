@@ -106,7 +106,8 @@ func (a *Acceptor) acceptTicket(token []byte) ([]byte, error) {
 	if err := a.replays.add(request.EncryptedAuthenticator.Cipher, time.Now()); err != nil {
 		return nil, err
 	}
-	// The KDC vouches only for the ticket. The client chooses the authenticator's realm.
+	// Take the client's realm from the ticket, which the KDC vouches for. The client can put any
+	// realm in the authenticator.
 	a.client = &Principal{ticket.CName.NameString, ticket.CRealm, ticket.CRealm == request.Ticket.Realm}
 	if types.IsFlagSet(&request.APOptions, flags.APOptionMutualRequired) {
 		return a.mutualReply(authenticator, ticket.Key)

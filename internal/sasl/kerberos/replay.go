@@ -8,11 +8,13 @@ import (
 )
 
 const (
-	// clockSkewMax is the default of MIT Kerberos and Java.
+	// clockSkewMax is how far a client's clock may differ from the server's. It is the default of
+	// MIT Kerberos and Java.
 	clockSkewMax = 5 * time.Minute
 	// replayWindow is how long one authenticator can pass the clock check.
 	replayWindow = 2 * clockSkewMax
-	// generationMax bounds the cache at about 40 MB, and allows 660 logins a second indefinitely.
+	// generationMax is the most entries in each of the cache's two generations. It limits the cache
+	// to about 40 MB, and allows a sustained 660 logins per second.
 	generationMax = 400_000
 )
 
