@@ -6,8 +6,8 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// StalledAfter is the lag beyond which a standby no longer counts as following. It exceeds a leader
-// election on either side.
+// StalledAfter is the lag beyond which a standby counts as stalled rather than following. It is
+// longer than a leader election in either cluster takes.
 const StalledAfter = 15 * time.Second
 
 // State summarizes a mirror's record.
