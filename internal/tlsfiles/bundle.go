@@ -94,7 +94,8 @@ func (b *bundle) describe(cert *x509.Certificate) string {
 	return fmt.Sprintf("CA certificate %q in %s", cert.Subject.CommonName, file)
 }
 
-// validate returns why handshakes would fail. peerHost is empty except for the raft port.
+// validate returns the reason why handshakes with b would fail, or nil. peerHost is the host that
+// the certificate must name on the Raft port, and is empty for other ports.
 func (b *bundle) validate(peerHost string, commonNameSuffices bool) error {
 	now, leaf := time.Now(), b.cert.Leaf
 	for _, cert := range b.required {
@@ -126,8 +127,9 @@ func (b *bundle) validate(peerHost string, commonNameSuffices bool) error {
 	return nil
 }
 
-// checkSuccessor returns why clients that accept b would reject next. A server knows neither its
-// clients' roots nor all its own names, so it compares the two chains and the hosts in use.
+// checkSuccessor returns the reason why clients that accept b would reject next, or nil. A server
+// knows neither which CAs its clients trust nor all the names by which they reach it. It therefore
+// compares the two chains, and checks the host names that clients have used.
 func (b *bundle) checkSuccessor(next *bundle, hostsInUse []string) error {
 	leaf := next.cert.Leaf
 	covers := func(host string) bool { return leaf.VerifyHostname(host) == nil }

@@ -28,13 +28,14 @@ const (
 	// retryInterval is how often rejected files are tried again. They may become valid or readable
 	// without being modified.
 	retryInterval = time.Minute
-	// hostsMax bounds the remembered host names, of which a wildcard certificate allows any number.
+	// hostsMax limits how many host names are remembered. With a wildcard certificate, clients
+	// could use any number of them.
 	hostsMax = 64
 	// refreshWait is how long a handshake waits for the files before it uses their previous content.
 	refreshWait = time.Second
 )
 
-// Credentials are the loaded files of a port.
+// Credentials hold the certificate, key and CAs of a port, and reload them when their files change.
 type Credentials struct {
 	files    Files
 	port     string // name for log messages, such as "raft port"
@@ -101,7 +102,8 @@ func (c *Credentials) validate(b *bundle) error {
 	return b.validate(c.peerHost, c.port == zooKeeperPort)
 }
 
-// LegacyWarnings describes certificates that work between Java programs, but not with all others.
+// LegacyWarnings returns warnings about certificates that Java programs accept but other programs
+// may reject.
 func (c *Credentials) LegacyWarnings() (warnings []string) {
 	b := c.current()
 	if len(hosts(b.cert.Leaf)) == 0 {
@@ -196,7 +198,8 @@ func (c *Credentials) noteHost(hello *tls.ClientHelloInfo) {
 	}
 }
 
-// current returns the newest usable content, or the previous one while the file system hangs.
+// current reloads the files if they have changed, and returns the newest usable content. If the
+// file system hangs, it returns the content that was loaded before.
 func (c *Credentials) current() *bundle {
 	if c.overdue.Load() == 0 {
 		c.refreshBriefly()
@@ -259,8 +262,8 @@ func (c *Credentials) checkReplacement(fresh *bundle) error {
 	err := c.validate(fresh)
 	switch {
 	case c.validate(c.loaded) != nil:
-		// The current files are already invalid, so accept the new ones even if they are too.
-		// Lenient clients still need renewed certificates.
+		// The current files are already invalid, so accept the new ones even if they are invalid
+		// too. Clients that tolerate the fault still need a renewed certificate.
 		if err != nil {
 			c.log.Error().Err(err).Msgf("TLS handshakes on the %s will fail", c.port)
 		}
