@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// bytesMax is more than a bucket with the longest numbers needs.
+// bytesMax limits the encoded size of a bucket. It is more than the largest valid bucket needs.
 const bytesMax = 24 << 10
 
 // A Bucket is the data of a rate limiter's node. It is stored as JSON that older clients can read,
@@ -17,7 +17,7 @@ const bytesMax = 24 << 10
 type Bucket struct {
 	Rate    float64 // tokens added per second
 	Burst   int64   // the highest level
-	Limit   int64   // when it changes, older clients forget the refill that they have counted
+	Limit   int64   // changed to make older clients discard the refill that they have counted
 	DrawsMS int64   // the timestamp of the latest Yield; older clients preserve it
 	Level   float64 // the tokens available
 	Taken   int64   // the tokens ever reserved
@@ -28,7 +28,7 @@ type Bucket struct {
 	Cluster    int64  // the [Time].Cluster of the latest refill, or 0 if clients refill the bucket
 	RefilledMS int64  // the latest refill, on that cluster's clock
 	Yielding   bool   // an older client is waiting for the debt to be paid
-	Free       []Span // canceled tokens that later reservations follow, in ascending order
+	Free       []Span // canceled token numbers that can be reserved again, in ascending order
 	Reused     int64  // the end of the tokens that the latest request took from Free, or 0
 }
 
@@ -99,8 +99,9 @@ func isAmount(x float64) bool { return x >= 0 && x <= math.MaxFloat64 }
 
 func isLimit(rate float64, burst int64) bool { return isAmount(rate) && rate > 0 && burst > 0 }
 
-// Encode returns the stored form of b. The fields that older clients drop precede "tokens", where a
-// difference makes their draws fail.
+// Encode returns the stored form of b. The fields that older clients drop are placed before
+// "tokens", because a difference in that part of the data makes those clients' attempts to take
+// tokens fail.
 func (b Bucket) Encode() []byte {
 	data := fmt.Appendf(nil, `{"rate":%s,"burst":%d,"limit":%d,"draws_ms":%d`, decimal(b.Rate), b.Burst, b.Limit, b.DrawsMS)
 	if b.Cluster != 0 {
@@ -123,7 +124,7 @@ func (b Bucket) Encode() []byte {
 
 func decimal(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
 
-// End returns the number after the last token that the latest request reserved.
+// End returns the token number that follows the last token reserved by the latest request.
 func (b Bucket) End() int64 { return cmp.Or(b.Reused, b.Taken) }
 
 // Reserves reports whether b accepted reservations when it was stored.

@@ -1,14 +1,16 @@
-// Package tokenbucket is the token bucket that the cluster refills for recipes.RateLimiter. It is
-// part of Apply since feature level 14, so any change to its results needs a new level.
+// Package tokenbucket is the token bucket that the cluster refills for recipes.RateLimiter. Since
+// feature level 14 it runs in the replicated state machine, so any change to its results needs a
+// new level.
 //
-// A reservation subtracts its tokens at once. A negative level is debt, and the caller sleeps until
-// the refill has paid its part, as in golang.org/x/time/rate. Callers are thus served in log order,
-// and one that hangs delays nobody.
+// A reservation subtracts its tokens from the bucket's level at once. A negative level is debt, and
+// the caller sleeps until the refill has paid off the debt up to its own tokens, as in
+// golang.org/x/time/rate. Callers are thus served in log order, and one that hangs delays nobody.
 //
 // # Cancellation
 //
-// Tokens are numbered in the order in which they refill, so those below Taken + Level are due. The
-// limit holds because each number is used once, when it is due but at most a burst old.
+// Tokens are numbered in the order in which they refill. A token is due, and may be used, once its
+// number is below Taken + Level. The rate limit holds because each number is used only once, after
+// it is due and before another Burst tokens have refilled.
 //
 // A canceled reservation frees its numbers, and a new one gets the earliest that fit. Without that,
 // callers that keep giving up would leave ever more debt, and nobody would be served.
@@ -16,12 +18,13 @@
 // # Time
 //
 // The cluster clock is reliable, but moves in steps of half a second. The timestamps of log entries
-// are precise, but a server's wall clock may be wrong. A bucket therefore follows the timestamps
-// while that keeps it within the cluster clock's slack, and the cluster clock otherwise. Like a
-// TTL, it does not count the time for which the cluster is down.
+// are precise, but a server's wall clock may be wrong. A bucket therefore measures time by the
+// timestamps as long as they agree with the cluster clock to within [Time].SlackMS, and by the
+// cluster clock otherwise. Like a TTL, it does not count the time for which the cluster is down.
 //
-// The cluster clock says nothing about a bucket that another cluster or a client refilled last. Its
-// first refill relies on timestamps alone, so a wrong clock can fill it once.
+// If a bucket was last refilled by another cluster or by a client, this cluster's clock cannot tell
+// how long ago that was. Its first refill here relies on timestamps alone, so a wrong wall clock
+// can fill it once.
 //
 // # Older clients
 //
@@ -34,9 +37,10 @@
 //	yielding                                            clients refill from now on
 //	clients            fails with ErrClientsRefill      succeeds
 //
-// An older client that never sees enough tokens does not write, but queues below the bucket. A
-// reservation yields to that too.
+// An older client that never sees enough tokens does not write to the bucket, but waits by creating
+// a child node. A reservation also makes the bucket yield if it finds such a waiter.
 //
-// Five minutes after the latest Yield, a reservation takes the bucket over again, unless an older
-// client is queued. One that is still active makes it yield again.
+// Five minutes after the latest Yield, the next reservation makes the cluster refill the bucket
+// again, unless an older client is waiting. If an older client is still active, its next write
+// makes the bucket yield again.
 package tokenbucket

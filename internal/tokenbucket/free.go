@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// freeMax is the most spans that a bucket stores. The tokens of further ones go unused. It suffices
-// for about 2,000 reservations that are canceled in random order.
+// freeMax is the most spans of canceled tokens that a bucket stores. The tokens of further spans go
+// unused. It suffices for about 2,000 reservations that are canceled in random order.
 const freeMax = 512
 
 // A Span is the tokens with numbers in [From, To).
@@ -28,7 +28,8 @@ func (b Bucket) place(n int64) (from int64, index int) {
 	return b.Taken, -1
 }
 
-// unexpired returns the part of s that would not have overflowed the bucket by now.
+// unexpired returns the part of s that can still be used. A canceled token expires once it would
+// have overflowed the bucket, which is when Burst later tokens have refilled.
 func (b Bucket) unexpired(s Span) Span {
 	if most := math.Floor(float64(b.Burst) - b.Level); most < float64(b.Taken-s.From) {
 		s.From = b.Taken - int64(most)
@@ -87,8 +88,9 @@ func formatSpans(spans []Span) string {
 	return `"` + strings.Join(texts, " ") + `"`
 }
 
-// parseSpans is the inverse of formatSpans. It returns nil unless the spans are ascending, apart and
-// below taken, so an edit by hand can only lose tokens.
+// parseSpans is the inverse of formatSpans. It returns nil unless the spans are ascending,
+// separated by gaps and below taken, so that editing the node by hand can lose tokens but never
+// create any.
 func parseSpans(text string, taken int64) (spans []Span) {
 	previous := int64(-1)
 	for span := range strings.SplitSeq(strings.Trim(text, `"`), " ") {

@@ -1,14 +1,15 @@
 package tokenbucket
 
 const (
-	// skewMS is the difference between wall clocks that a refill by timestamps alone allows for.
+	// skewMS is subtracted from the elapsed time when a refill relies on timestamps alone, to allow
+	// for differences between wall clocks.
 	skewMS = 100
 
 	// foreverMS, about 35 years, bounds durations so that they can be added to a clock.
 	foreverMS = 1 << 40
 )
 
-// Time is when a request is applied.
+// Time holds the clock readings at which a request is applied.
 type Time struct {
 	Cluster int64 // identifies the cluster, and so its clock; never 0
 	ClockMS int64 // the cluster clock
@@ -29,14 +30,16 @@ func (b *Bucket) refill(now Time, mtimeMS int64) {
 		b.advance(max(byWall, byClock-now.SlackMS))
 		b.WallMS = max(b.WallMS, now.WallMS) // a distant server's entries arrive late
 	case abs(byWall) > now.SlackMS && byClock <= 0:
-		// This server disagrees with one whose timestamps keep the bucket up to date.
+		// Refill nothing. This entry's timestamp disagrees with those of another server, which have
+		// already brought the bucket up to date.
 	default:
 		b.advance(byClock)
 		b.WallMS = now.WallMS
 	}
 }
 
-// adopt refills a bucket whose time is not on this cluster's clock.
+// adopt refills a bucket whose last refill was not measured on this cluster's clock, using
+// timestamps instead, and switches it to this cluster's clock.
 func (b *Bucket) adopt(now Time, mtimeMS int64) {
 	sinceMS := b.WallMS
 	if b.Cluster == 0 && !b.Idle {

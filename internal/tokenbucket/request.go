@@ -39,8 +39,10 @@ const (
 // A Call asks for tokens that are available within PatienceMS.
 type Call struct{ Tokens, PatienceMS int64 }
 
-// Reserve returns a request that reserves tokens for calls in order, up to the first one that
-// exceeds the burst, its patience or the free span. Its count is the number of calls granted.
+// Reserve returns a request that reserves tokens for calls in order. It stops at the first call
+// that asks for more than the burst, would wait longer than its patience, or does not fit in the
+// span of canceled tokens that is being reused. [Apply] returns the number of calls granted as the
+// count.
 func Reserve(calls ...Call) []byte {
 	request := []byte{actionReserve}
 	for _, c := range calls {
@@ -57,15 +59,16 @@ func SetLimit(rate float64, burst int64) []byte {
 	return appendPair([]byte{actionSetLimit}, int64(math.Float64bits(rate)), burst)
 }
 
-// Yield returns a request that stops reservations, and leaves the refill to clients if there is no
-// debt.
+// Yield returns a request that hands the bucket over to older clients. It stops further
+// reservations and, if the bucket has no debt, lets clients refill it from then on.
 func Yield() []byte { return []byte{actionYield} }
 
 func appendPair(request []byte, a, b int64) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(request, uint64(a)), uint64(b))
 }
 
-// decodeRequest returns the action 0 for a malformed request.
+// decodeRequest splits a request into its action and arguments. It returns action 0 if the request
+// is malformed.
 func decodeRequest(request []byte) (action byte, args []int64) {
 	if len(request) == 0 {
 		return 0, nil
@@ -92,7 +95,8 @@ type Node struct {
 // request's count.
 func Apply(n Node, request []byte, now Time) (b Bucket, count int64, err error) {
 	b, valid := Parse(n.Data)
-	// Clients before 0.7.0 drop DrawsMS, so its absence dates their latest write.
+	// Clients before 0.7.0 drop DrawsMS when they write. If it is missing, the node's mtime is
+	// therefore the time of such a client's latest write.
 	yielded := n.OlderWaiter || now.WallMS-cmp.Or(b.DrawsMS, n.MtimeMS) < yieldMS
 	if !valid || b.Cluster == 0 && yielded {
 		return Bucket{}, 0, ErrClientsRefill
