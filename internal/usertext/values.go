@@ -106,8 +106,8 @@ var (
 	}
 )
 
-// Size parses a number of bytes: 536870912, 512MiB, 512 MB, 0.5G. Units are those of dd and df: MB is 1,000,000 bytes, M and MiB are
-// 1,048,576, in any letter case.
+// Size parses a number of bytes, such as 536870912, 512MiB, 512 MB or 0.5G. Units are those of dd
+// and df, in any letter case: MB is 1,000,000 bytes, and M and MiB are 1,048,576.
 func Size(s string) (uint64, error) {
 	const want = "a number of bytes or a size such as 512MB or 1.5GiB"
 	if n, err := Uint(s); err == nil {
