@@ -21,7 +21,7 @@ func WithSequence(ctx context.Context, n uint64) context.Context {
 	return context.WithValue(ctx, sequenceKey{}, n)
 }
 
-// Of returns the key of ctx, and whether it has one.
+// Of returns the idempotency key that ctx carries, and whether it has one.
 func Of(ctx context.Context) (id wire.Idempotency, ok bool) {
 	id, ok = ctx.Value(idKey{}).(wire.Idempotency)
 	if ok {
