@@ -31,7 +31,8 @@ func accessCopyOptions() []parse.Option {
 type accessState struct {
 	nodes    map[string]client.Entry // by path
 	required bool
-	own      string // the path of the caller's user record, if the login depends on one
+	// own is the path of the logged-in user's record, if the caller's login depends on one.
+	own string
 }
 
 // under returns the sorted paths of the records under root.
@@ -63,7 +64,7 @@ func (c *call) readAccess(cl *client.Client) (*accessState, error) {
 	return s, nil
 }
 
-// readSourceAccess returns the records and the cluster ID of source.
+// readSourceAccess connects to the source cluster and returns its access records and cluster ID.
 func (c *call) readSourceAccess(source *shell) (*accessState, string, error) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
@@ -71,7 +72,8 @@ func (c *call) readSourceAccess(source *shell) (*accessState, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
-	defer cl.Close(ctx) // the session holds nothing, and expires if this fails
+	// The error can be ignored: the session holds nothing, and expires by itself.
+	defer cl.Close(ctx)
 	cluster, err := client.Health(ctx, source.config())
 	if err != nil {
 		return nil, "", err
@@ -80,8 +82,9 @@ func (c *call) readSourceAccess(source *shell) (*accessState, string, error) {
 	return s, cluster.ID, err
 }
 
-// checkFollows fails if cl's cluster has mirrors, but is not a standby of source. A scheduled copy
-// must not overwrite a promoted cluster, or copy the empty replacement of a lost source.
+// checkFollows fails if cl's cluster has mirrors but is not a standby of the cluster whose ID is
+// source. This keeps a scheduled copy from overwriting a cluster that has been promoted, or from
+// copying an empty cluster that has replaced a lost source.
 func (c *call) checkFollows(cl *client.Client, source string) error {
 	ctx, cancel := c.requestContext()
 	defer cancel()
@@ -111,7 +114,8 @@ func (c *call) copyAccess() error {
 	from, id, err := c.readSourceAccess(source)
 	if err != nil {
 		c.shell.hint = "check the --from options"
-		return fmt.Errorf("source: %v", err) // not wrapped: the usual hints would concern the wrong cluster
+		// Use %v, not %w: the hints printed for a wrapped error would refer to the wrong cluster.
+		return fmt.Errorf("source: %v", err)
 	}
 	to, err := c.readAccess(cl)
 	if err == nil && !c.Has("force") {
@@ -138,7 +142,8 @@ func (c *call) copyAccess() error {
 	return c.print(p)
 }
 
-// commitAccessCopy returns how many of p's transactions have succeeded.
+// commitAccessCopy commits the transactions of p in order until one fails, and returns how many
+// succeeded.
 func (c *call) commitAccessCopy(cl *client.Client, p *accessCopy) (done int, err error) {
 	for i, batch := range p.batches {
 		if _, err := c.commitOn(cl, batch); err != nil {
@@ -148,7 +153,7 @@ func (c *call) commitAccessCopy(cl *client.Client, p *accessCopy) (done int, err
 	return len(p.batches), nil
 }
 
-// accessCopy is the plan and the result of access copy.
+// accessCopy holds the changes that "cox access copy" plans, and is also printed as its result.
 type accessCopy struct {
 	Created   int      `json:"created"`
 	Set       int      `json:"set"`
@@ -159,13 +164,15 @@ type accessCopy struct {
 	deletes  bool   // whether to delete records that the source lacks
 	spared   string // a record that is neither changed nor deleted
 	from, to *accessState
-	batches  [][]client.Op // one transaction each
+	batches  [][]client.Op // each batch is committed as one transaction
 	ops      int           // operations that still fit in the last batch
 	bytes    int           // bytes that still fit in the last batch
 }
 
-// planAccessCopy orders the changes so that restrictions come first, and users follow the limits that
-// apply to them. Namespace roots are left to the mirror, whose target must be empty.
+// planAccessCopy plans the changes that make the records in to match those in from. Changes that
+// restrict access come first, and users are written after the limits that apply to them. It does
+// not create the root nodes of namespaces, because the mirror copies those and needs an empty
+// target.
 func planAccessCopy(from, to *accessState, spared string, deletes bool) *accessCopy {
 	p := &accessCopy{from: from, to: to, spared: spared, deletes: deletes, Kept: []string{}}
 	if p.from.required && !p.to.required {
@@ -177,7 +184,8 @@ func planAccessCopy(from, to *accessState, spared string, deletes bool) *accessC
 			p.put(path)
 		}
 	}
-	p.ops = 0 // start a new transaction: a namespace's members must be removed first
+	// Start a new transaction, because a namespace can be deleted only after its members are gone.
+	p.ops = 0
 	for _, root := range []string{access.NamespaceRoot, access.RoleRoot, access.QuotaRoot} {
 		p.prune(root)
 	}
@@ -202,7 +210,8 @@ func (p *accessCopy) put(path string) {
 	}
 }
 
-// prune handles the records under root that the source lacks.
+// prune plans to delete the records under root that the source lacks. It lists a record in p.Kept
+// instead if p.deletes is false or the record is p.spared.
 func (p *accessCopy) prune(root string) {
 	for _, path := range p.to.under(root) {
 		switch _, shared := p.from.nodes[path]; {

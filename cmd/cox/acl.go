@@ -22,7 +22,7 @@ denied and 2 on error.
 }
 
 type permissionRecord struct {
-	User    string `json:"user,omitempty"` // absent for the caller itself
+	User    string `json:"user,omitempty"` // absent when callers check themselves
 	Path    string `json:"path"`
 	Verb    string `json:"verb"`
 	Allowed bool   `json:"allowed"`

@@ -40,7 +40,7 @@ func (c *call) library() (recipes.Library, error) {
 	return library, nil
 }
 
-// An acquisition describes what a lock, semaphore or elect command requests.
+// An acquisition describes what a lock, semaphore or elect command wants to acquire, and how.
 type acquisition struct {
 	path    string
 	acquire func(ctx context.Context, cl *client.Client, try bool) (*recipes.Hold, error)
@@ -50,14 +50,15 @@ type acquisition struct {
 
 	done  string // word printed on success, such as "Locked"
 	value string // an election candidate's value
-	term  bool   // the fence is an election term
+	term  bool   // the fencing token is an election term
 
 	shared bool // acquire as a reader
 	take   int  // semaphore permits to take
 }
 
-// acquire waits until the session is granted a. It then holds the grant while the program runs or,
-// without a program, until Ctrl-C. With --lease it returns at once.
+// acquire waits until the session holds the lock, permits or leadership that a describes. It keeps
+// holding while the user's program runs or, without a program, until Ctrl-C. With --lease it
+// returns as soon as it has acquired, and the session keeps holding.
 func (c *call) acquire(a acquisition) error {
 	status, err := c.Number(conflictOption.Long, statusMax, exitFailed)
 	if err != nil {
@@ -116,14 +117,14 @@ func (c *call) acquire(a acquisition) error {
 	return c.hold(holding, program, variables, record)
 }
 
-// holdVariables returns the environment of a program that runs under h.
+// holdVariables returns the environment variables that describe h to the user's program.
 func holdVariables(h *recipes.Hold) []string {
 	return []string{"COXSWAIN_FENCE=" + strconv.FormatUint(uint64(h.Fence()), 10), "COXSWAIN_LOCK=" + h.Path()}
 }
 
-// leased returns the claim that an earlier --lease command acquired in this session, or nil. If the
-// new request could only wait for the session's own claims, leased returns an error instead. status
-// is the exit status for a semaphore in that case.
+// leased returns the claim on a.path that an earlier --lease command acquired in this session, or
+// nil. If the new request could never succeed because it conflicts with the session's own claims,
+// leased returns an error instead. For a semaphore, status is the exit status of that error.
 func (c *call) leased(cl *client.Client, a acquisition, status int) (*recipes.Claim, error) {
 	if len(c.shell.leases) == 0 && c.shell.shared == nil {
 		return nil, nil // no earlier command can hold anything
@@ -173,8 +174,9 @@ func ownClaims(e recipes.Explanation, session client.SessionID) (own []recipes.C
 	return slices.DeleteFunc(e.Holders(), func(h recipes.Claim) bool { return h.Session.ID != session })
 }
 
-// resume returns the hold for a claim that this session already has. All commands in a run share
-// that hold, because it watches the claim's node until the node is deleted.
+// resume returns the Hold for a claim that this session already has. It reuses the Hold of an
+// earlier command if possible, because each Hold keeps watching the claim's node until the node is
+// deleted.
 func (c *call) resume(ctx context.Context, cl *client.Client, a acquisition, claim *recipes.Claim) (*recipes.Hold, error) {
 	for _, h := range c.shell.leases {
 		if h.Fence() == claim.Stat.Czxid && h.Context().Err() == nil {
@@ -193,7 +195,7 @@ func (s *shell) addLease(h *recipes.Hold) {
 	s.leases = append(slices.DeleteFunc(s.leases, func(old *recipes.Hold) bool { return old == h || old.Context().Err() != nil }), h)
 }
 
-// heldRecord is printed after a grant if there is no program to run.
+// heldRecord is printed once the resource is acquired, if there is no program to run.
 type heldRecord struct {
 	Path  string `json:"path"`
 	Node  string `json:"node"`
@@ -223,7 +225,8 @@ func (c *call) waitContext() (context.Context, context.CancelFunc, error) {
 	return ctx, cancel, nil
 }
 
-// heldBySession is the heldError text for a session that would wait for itself.
+// heldBySession is the heldError text for a request that conflicts with a lock or permits that the
+// same session already holds.
 const heldBySession = "held by this session itself, until unlock"
 
 // errWaitTimeout is the context's cause when --wait expires.

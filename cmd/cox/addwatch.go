@@ -76,7 +76,8 @@ func runAddWatch(c *call) error {
 	earlier := slices.IndexFunc(*list, func(w watch) bool { return w.persistent() && w.path == path })
 	if earlier >= 0 {
 		if old, ok := (*list)[earlier].eventSource.(*client.PersistentWatch); ok && !c.Has(sinceOption.Long) {
-			options = append(options, client.Since(old.Zxid())) // so that no event is lost between the two
+			// Continue where the old watch stopped, so that no event is lost.
+			options = append(options, client.Since(old.Zxid()))
 		}
 	} else if err := c.shell.watches.checkRoom(); err != nil {
 		return err
@@ -95,7 +96,7 @@ func runAddWatch(c *call) error {
 	return c.print(&addedWatchRecord{path, mode})
 }
 
-// watchOptions returns the options of a persistent watch.
+// watchOptions returns the client options for a persistent watch, including --since if given.
 func (c *call) watchOptions(recursive, data bool) ([]client.WatchOption, error) {
 	var options []client.WatchOption
 	if recursive {

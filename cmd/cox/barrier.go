@@ -113,7 +113,8 @@ func setBarrier(ctx context.Context, cl *client.Client, path, action string) err
 		return err
 	}
 	err := barrier.Lift(ctx)
-	if errors.Is(err, client.ErrNotEmpty) { // a child was created after the check
+	// A child was created after the check. Check again to report that it is not a barrier.
+	if errors.Is(err, client.ErrNotEmpty) {
 		return checkBarrier(ctx, cl, path)
 	}
 	return err

@@ -7,14 +7,16 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
-// batchOps returns the number of operations per transaction for a command that needs several. Under
-// a namespace's write rate that is half a second's worth, so that no batch locks out the rest of
-// the team. It is at least two, for a node and its ACL.
+// batchOps returns how many operations to put in each transaction when a command needs several. If
+// the user's namespace has a write rate limit, a batch uses at most half a second's allowance, so
+// that it does not block the namespace's other users. The result is at least two, so that a node
+// and its ACL fit in one batch.
 func (c *call) batchOps() int {
 	ctx, cancel := c.requestContext()
 	defer cancel()
 	ops := importOpsMax
-	// The rate is only a hint: a narrow role cannot read it, and an older server has none.
+	// Errors are ignored because the rate is only a hint: a user with a restricted role cannot read
+	// it, and an older server has no rate limits.
 	who, _ := c.shell.cluster.WhoAmI(ctx)
 	if len(who.Namespaces) == 0 {
 		return ops
@@ -28,8 +30,9 @@ func (c *call) batchOps() int {
 	return ops
 }
 
-// commitBatch commits one of a command's transactions. Unless the user has set a timeout, it waits
-// for as long as the write is throttled, because the previous batch may have used up the rate.
+// commitBatch commits one of a command's transactions. Unless the user has set --timeout, it
+// retries for as long as the write is throttled, because the previous batch may have used up the
+// write rate limit.
 func (c *call) commitBatch(ops []client.Op) ([]client.Result, error) {
 	return c.commitOn(c.shell.client, ops)
 }

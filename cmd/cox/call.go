@@ -20,7 +20,8 @@ type call struct {
 	words   []parse.Word // the operations of a transaction
 	timeout time.Duration
 	limited bool // the user set --timeout
-	// ctx is canceled by Ctrl-C, and by the timeout unless verb.timeoutPerRequest is set.
+	// ctx is canceled by Ctrl-C. It also expires after the timeout, unless verb.timeoutPerRequest
+	// is set.
 	ctx context.Context
 
 	shell *shell
@@ -96,12 +97,14 @@ func (c *call) run(ctx context.Context) error {
 		defer cancel()
 	}
 	if editor, ok := c.shell.lines.(*lineEditor); ok && c.Program != nil {
-		editor.state.suspendPaste() // the program may read /dev/tty, as sudo does
+		// Turn off bracketed paste, because the program may read /dev/tty, as sudo does.
+		editor.state.suspendPaste()
 	}
 	return c.finish(c.verb.run(c))
 }
 
-// finish prepares a hint for err, and closes the client of --level stale.
+// finish cleans up after a command that returned err. It prepares a hint for the error. If the
+// command used --level stale, it closes the extra client and, on success, notes the data's age.
 func (c *call) finish(err error) error {
 	c.shell.hint = cmp.Or(c.shell.hint, c.namespaceHint(err))
 	if c.stale == nil {
@@ -123,13 +126,13 @@ func (c *call) noteAge() {
 	c.out.Note("this is at most %v old", age)
 }
 
-// requestContext returns the context of one request; see verb.timeoutPerRequest.
+// requestContext returns a context that limits a single request to the command's timeout.
 func (c *call) requestContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(c.ctx, c.timeout)
 }
 
-// client returns the client of the shell's session. It opens the session if there is none yet. With --level stale it returns a client
-// without a session, for this command.
+// client returns the client of the shell's session, opening the session if necessary. With --level
+// stale it instead returns a sessionless client that lasts only for this command.
 func (c *call) client() (cl *client.Client, err error) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
@@ -152,7 +155,7 @@ func (c *call) client() (cl *client.Client, err error) {
 	return c.shell.view(ctx, c.stale)
 }
 
-// freshness returns the options for --level and --at-least.
+// freshness returns the read options that --level and --at-least select.
 func (c *call) freshness() ([]client.ReadOption, error) {
 	options, err := c.Level()
 	if c.Stale() {

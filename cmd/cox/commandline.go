@@ -42,7 +42,8 @@ func globalFlags() []cli.Flag {
 		switch {
 		case o.Value == "":
 			flags = append(flags, &cli.BoolFlag{Name: o.Long, Aliases: aliasesOf(o)})
-		case o.Env == namespaceVariable: // see configureNamespace
+		case o.Env == namespaceVariable:
+			// configureNamespace reads this option's environment variable itself.
 			flags = append(flags, &cli.StringFlag{Name: o.Long, Aliases: aliasesOf(o)})
 		default:
 			flags = append(flags, &cli.StringFlag{Name: o.Long, Aliases: aliasesOf(o), Value: o.Default, EnvVars: strings.Fields(o.Env)})
@@ -95,8 +96,9 @@ func (s *shell) configure(c *cli.Context) error {
 	return nil
 }
 
-// configureNamespace applies --namespace or its variable. The parser cannot tell them apart, but an
-// empty variable is unset, whereas an empty option is a mistake.
+// configureNamespace applies --namespace or its environment variable. It reads the variable itself
+// because the flag parser cannot tell the two apart: an empty variable means no namespace, whereas
+// an empty option is an error.
 func (s *shell) configureNamespace(c *cli.Context) error {
 	switch name := os.Getenv(namespaceVariable); {
 	case c.IsSet("namespace"):
@@ -110,7 +112,8 @@ func (s *shell) configureNamespace(c *cli.Context) error {
 	}
 }
 
-// ignoredNamespace returns a warning if the environment selects another namespace for other clients.
+// ignoredNamespace returns a warning if an environment variable that cox ignores would make other
+// coxswain clients use a different namespace than cox does. Otherwise it returns "".
 func (s *shell) ignoredNamespace(c *cli.Context) string {
 	ownServers := c.String("servers") != os.Getenv(clientenv.Servers)
 	if c.IsSet("namespace") || ownServers && s.root != "" && s.namespace == "" {
@@ -120,7 +123,7 @@ func (s *shell) ignoredNamespace(c *cli.Context) string {
 		clientenv.Namespace, clientenv.Servers, clientenv.HTTPServers)
 }
 
-// reconfigure applies the global options of a command line that is being completed.
+// reconfigure applies the global options of a partly typed command line during tab completion.
 func (s *shell) reconfigure(options []parse.Word) error {
 	if len(options) == 0 {
 		return nil

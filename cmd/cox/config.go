@@ -180,7 +180,8 @@ func (c *call) configGet(path string) error {
 	if err != nil {
 		return err
 	}
-	if !chosen && c.Has("version") { // -1 could be mistaken for the previous version
+	// Reject -v -1, which a user might expect to mean the previous version.
+	if !chosen && c.Has("version") {
 		return c.Misuse("-v takes a version from config history; omit it for the latest")
 	}
 	config, _, err := c.config(path)
@@ -295,7 +296,8 @@ func (c *call) configWatch(path string) error {
 		err := w.Err()
 		select {
 		case <-w.Done():
-			return nil, w.Err() // err may predate the end of the watch
+			// Call Err again, because err may have been read before the watch ended.
+			return nil, w.Err()
 		default:
 		}
 		if v.Version > 0 && v.Zxid != shown {

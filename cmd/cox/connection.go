@@ -70,7 +70,8 @@ func (s *shell) openSession(ctx context.Context) error {
 	case err == nil:
 		s.client, s.cluster, s.closed, s.reported = view, c, false, client.Connected
 	case shared.IsZero():
-		_ = c.Close(ctx) // the unused session expires if this fails
+		// The error can be ignored: an unclosed session expires by itself.
+		_ = c.Close(ctx)
 	default:
 		c.Detach()
 	}
@@ -126,8 +127,8 @@ func (s *shell) config() client.Config {
 	}
 }
 
-// closeSession closes the session. When it returns nil, the servers have deleted its ephemeral nodes. It does not use the context of a
-// command, which may have been cancelled.
+// closeSession closes the session. When it returns nil, the servers have deleted the session's
+// ephemeral nodes. It uses its own context, because the command's may have been canceled.
 func (s *shell) closeSession() error {
 	if s.client == nil {
 		return nil

@@ -40,7 +40,7 @@ a bare number means milliseconds, as in zkCli. You cannot combine -c with -e or 
 type createdRecord struct {
 	Path    string           `json:"path"`
 	Stat    *render.StatJSON `json:"stat"`
-	Existed bool             `json:"existed,omitempty"` // --if-absent found the node
+	Existed bool             `json:"existed,omitempty"` // set if --if-absent found an existing node
 }
 
 func (r *createdRecord) PrintText(o *render.Output) {

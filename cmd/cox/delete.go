@@ -26,7 +26,8 @@ type deletedRecord struct {
 }
 
 func (r *deletedRecord) PrintText(o *render.Output) {
-	if o.Terminal { // for scripts the exit status is enough
+	// Print only on a terminal. For scripts, the exit status is enough.
+	if o.Terminal {
 		o.Printf("Deleted %s\n", r.Path)
 	}
 }

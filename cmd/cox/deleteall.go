@@ -118,15 +118,15 @@ func (d *deletion) deleteInParts(path string) error {
 		if errors.Is(err, client.ErrNoNode) {
 			return nil // deleted by another session
 		}
-		// On ErrTooMany, other sessions have refilled the subtree.
+		// ErrTooMany means that other sessions have added nodes meanwhile, so go around again.
 		if !errors.Is(err, client.ErrTooMany) {
 			return err
 		}
 	}
 }
 
-// deleteBelow deletes a node's descendants. It always reads the first page of children, because it
-// has deleted the previous one.
+// deleteBelow deletes a node's descendants, one page of children at a time. It needs no cursor:
+// once a page is deleted, the remaining children start at the first page again.
 func (d *deletion) deleteBelow(path string) error {
 	for {
 		page, err := d.readPage(path)

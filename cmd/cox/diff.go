@@ -60,7 +60,8 @@ func runDiff(c *call) error {
 		defer file.Close()
 		sides[i] = file.Nodes()
 	}
-	unknown := "" // the latest node that an export marks as unreadable
+	// unknown is the most recent path that an export marks as unreadable.
+	unknown := ""
 	for p, err := range export.Compare(sides[0], sides[1]) {
 		if err != nil {
 			return err
@@ -78,13 +79,15 @@ func runDiff(c *call) error {
 		}
 	}
 	if all := slices.Concat(unreadable[:]...); len(all) > 0 {
-		_ = c.out.Flush() // the command returns an error
+		// A flush error is ignored because the command fails anyway.
+		_ = c.out.Flush()
 		return notReadable(all, "everything else was compared")
 	}
 	return c.out.Flush()
 }
 
-// withoutEphemerals filters out the transient nodes, which exports omit too.
+// withoutEphemerals filters out the nodes that exports also omit, such as ephemeral ones; see
+// [keyspace.Transient].
 func withoutEphemerals(root string, nodes iter.Seq2[export.Node, error]) iter.Seq2[export.Node, error] {
 	return func(yield func(export.Node, error) bool) {
 		for n, err := range nodes {

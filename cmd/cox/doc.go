@@ -7,14 +7,15 @@
 //	    │                                                       ▼
 //	    └────────────── events of watches ────────────▶ package render ──▶ stdout, stderr
 //
-// Each verb has a file that contains its syntax, help, implementation and output format. "cox help"
-// lists the verbs and "cox help COMMAND" explains one; testdata/help.txt contains all of that text.
+// Each command, called a verb in the code, has a file that contains its syntax, help,
+// implementation and output format. "cox help" lists the verbs and "cox help COMMAND" explains one;
+// testdata/help.txt contains all of that text.
 //
 // # Invariants
 //
 //   - Single commands, scripts and the interactive shell share one verb table and one parser.
-//   - A run has one session. It is opened on first use and closed at the end of the run, which
-//     deletes its ephemeral nodes. With --session-file it stays open for the next run.
+//   - Each cox process uses one session. It is opened on first use and closed when cox exits, which
+//     deletes its ephemeral nodes. With --session-file it stays open for the next cox process.
 //   - After the session expires, only connect opens another. The exceptions are single commands
 //     that hold nothing (watch, observe) or that can register again (group join, service register),
 //     which continue in a new session.
@@ -163,7 +164,7 @@
 //
 // # What it does not do
 //
-// Watches do not outlive a run, but watch --since resumes an earlier one. cox stores only the
+// Watches end when cox exits, but watch --since resumes an earlier one. cox stores only the
 // interactive history (mode 0600, under XDG_STATE_HOME or ~/.local/state), the session token in
 // --session-file, and a temporary copy of standard input during an import. help and version open no
 // connection.

@@ -30,7 +30,7 @@ come from one consistent snapshot, and the last line is the total. PATH defaults
 	}
 }
 
-// usage is the size of a subtree.
+// usage is the node count and size of a subtree, as du prints it.
 type usage struct {
 	Path   string `json:"path"`
 	Nodes  int64  `json:"nodes"`
@@ -80,7 +80,8 @@ func runDu(c *call) error {
 		case c.Has("summary"):
 			return nil
 		}
-		// The nodes of a subtree are listed consecutively.
+		// Each child is listed together with its descendants, so a path outside the current child
+		// starts the next one.
 		if child.Nodes == 0 || !nodepath.Within(e.Path, child.Path) {
 			print(child)
 			child = usage{Path: e.Path}

@@ -6,8 +6,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// etcdNote returns the text that follows a node's name to show the etcd key that it encodes, or "".
-// Scripts pass the names to other commands, so they get the note only on request.
+// etcdNote returns a suffix that shows the etcd key encoded in the name of the node at path, or ""
+// if there is nothing to add. Unless stdout is a terminal it needs --etcd-names, because scripts
+// pass the printed names to other commands.
 func etcdNote(o *render.Output, path string) string {
 	if !o.Terminal && !o.EtcdNames || !nodepath.IsEtcdKey(path) {
 		return ""

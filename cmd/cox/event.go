@@ -10,16 +10,17 @@ import (
 // eventTime is RFC 3339 with milliseconds, for times in UTC.
 const eventTime = "2006-01-02T15:04:05.000Z"
 
-// eventRecord is an event of a watch, or the end of a watch.
+// eventRecord is the printed form of a watch event, or of the end of a watch.
 type eventRecord struct {
 	Event  eventFields `json:"event"`
 	Reason string      `json:"reason,omitempty"` // why the watch ended
 
-	bare   bool // printed by watch, which prints nothing but events
+	// bare omits the "WATCHER::" prefix. The watch command sets it, since it prints only events.
+	bare   bool
 	values bool // print the node's data
 	times  bool // the text has a time column
 	event  client.Event
-	before []byte // Event.Before
+	before []byte // the raw data of Event.Before
 }
 
 type eventFields struct {
@@ -27,7 +28,7 @@ type eventFields struct {
 	Path   string `json:"path,omitempty"`
 	Zxid   string `json:"zxid,omitempty"`
 	From   string `json:"from,omitempty"`    // set only for a Gap
-	TimeMS int64  `json:"time_ms,omitempty"` // with --times, if the event has a stat
+	TimeMS int64  `json:"time_ms,omitempty"` // set with --times if the event has a stat
 	*render.DataJSON
 	Stat   *render.StatJSON `json:"stat,omitempty"`
 	Before *render.DataJSON `json:"before,omitempty"` // the data before the change

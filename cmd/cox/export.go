@@ -62,7 +62,7 @@ func runExport(c *call) error {
 		if err != nil {
 			if begun { // mark the output, so that a reader cannot mistake it for a full export
 				_ = c.out.PrintJSON(export.Incomplete{Reason: err.Error()})
-				_ = c.out.Flush() // the command returns err
+				_ = c.out.Flush() // a flush error is ignored in favor of err
 			}
 			return err
 		}
@@ -92,7 +92,7 @@ func runExport(c *call) error {
 	if len(unreadable) > 0 && !c.Has("skip-unreadable") {
 		err := notReadable(unreadable, "--skip-unreadable exports the others")
 		_ = c.out.PrintJSON(export.Incomplete{Reason: err.Error()})
-		_ = c.out.Flush() // the command returns err
+		_ = c.out.Flush() // a flush error is ignored in favor of err
 		return err
 	}
 	for _, path := range unreadable {
@@ -109,8 +109,8 @@ func runExport(c *call) error {
 	return c.out.Flush()
 }
 
-// notReadable returns the error for a command that needs a whole subtree but may not read paths.
-// advice is appended to the message.
+// notReadable returns the error for a command that needs a whole subtree when the user lacks
+// permission to read the given paths. advice is appended to the message.
 func notReadable(paths []string, advice string) error {
 	detail := "this needs permission to read it"
 	if more := paths[1:]; len(more) > 0 {
@@ -128,7 +128,7 @@ func some(paths []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(paths[:shown], ", "), len(paths)-shown)
 }
 
-// errStopped ends a walk whose caller needs no more nodes.
+// errStopped is returned by a visit function to end a subtree walk early.
 var errStopped = errors.New("stopped")
 
 // nodes iterates over a consistent snapshot of the subtree at root, in path order. It omits the

@@ -16,14 +16,15 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// Exit statuses. A command that runs a program exits with the program's status; see package run.
+// Exit statuses. A command that runs a program exits with the program's status instead; see package
+// run.
 const (
 	exitDone   = 0
 	exitFailed = 1
 	exitUsage  = 2 // invalid command line
 
-	// exitNoAnswer reports an error in a command whose status 1 means a negative result, as in
-	// grep, diff and test.
+	// exitNoAnswer is the status for an error in a command that uses status 1 for a negative
+	// result, as grep, diff and test do.
 	exitNoAnswer = 2
 )
 
@@ -33,7 +34,7 @@ const heldName = "Held"
 // An operationError reports that the server rejected one operation of a transaction.
 type operationError struct {
 	cause     *client.Error
-	operation string // its number and its text
+	operation string // the operation's number and text
 }
 
 func (e *operationError) Error() string { return e.cause.Error() }
@@ -86,7 +87,8 @@ func (s *shell) describe(err error) render.Failure {
 		return s.describeWaitError(waited)
 	case errors.Is(err, client.ErrAuthFailed):
 		return s.describeFailedLogin(err)
-	case errors.Is(err, client.ErrSessionExpired): // a bare error, from a watch or the session
+	case errors.Is(err, client.ErrSessionExpired):
+		// Watches and the session report expiry without wrapping it in a *client.Error.
 		return s.describeServerError(&client.Error{Code: client.ErrSessionExpired.(client.Code)})
 	case errors.Is(err, errClosed), errors.Is(err, client.ErrClosed):
 		f.Name = "Closed"
@@ -98,8 +100,9 @@ func (s *shell) describe(err error) render.Failure {
 	return f
 }
 
-// withRecipePath names the lock, queue or counter that err is about, if its whole subtree is
-// read-only. The server names the first internal node that the recipe tried.
+// withRecipePath returns rejected with its path replaced by that of the lock, queue or counter that
+// err is about, if the request failed because the subtree is read-only. The server reports the
+// first internal node that the recipe tried, which means little to the user.
 func withRecipePath(rejected *client.Error, err error) *client.Error {
 	recipe, ok := errors.AsType[*recipes.Error](err)
 	if !ok || !wire.IsReadOnly(rejected.Detail) || !nodepath.Within(rejected.Path, recipe.Path) {
@@ -156,7 +159,8 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 	switch {
 	case wire.IsReadOnly(e.Detail) && errors.Is(e, client.ErrNotReached):
 		f.Hint = "cox --stale reads this cluster's outdated copy"
-	case wire.IsReadOnly(e.Detail): // the detail says what to do
+	case wire.IsReadOnly(e.Detail):
+		// No hint is needed, because e.Detail already says what to do.
 	case errors.Is(e, client.ErrBadArguments):
 		f.Exit = exitUsage
 	case errors.Is(e, client.ErrNoNode) && e.Path == "/":

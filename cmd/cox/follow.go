@@ -2,8 +2,9 @@ package main
 
 import "github.com/coxswain-io/coxswain/client"
 
-// follow calls show at the start and after each change, until Ctrl-C, which is not an error. show
-// returns a channel that is closed at the next change, or an error to stop.
+// follow calls show once at the start and again after each change. It returns nil on Ctrl-C. show
+// returns a channel that is closed at the next change, or an error that ends follow. what names the
+// activity in notes about the connection.
 func (c *call) follow(cl *client.Client, what string, show func() (<-chan struct{}, error)) error {
 	status := c.report(cl, what)
 	for {
@@ -23,8 +24,9 @@ func (c *call) follow(cl *client.Client, what string, show func() (<-chan struct
 	}
 }
 
-// renewingClient returns a client that, in a single command, replaces an expired session. It is for
-// commands that hold nothing, or only registrations that are recreated automatically.
+// renewingClient returns a client that opens a new session if its session expires, provided that
+// cox is running a single command. It is for commands that hold no locks, and at most registrations
+// that are recreated automatically.
 func (c *call) renewingClient() (*client.Client, error) {
 	c.shell.renew = c.shell.mode == oneShot
 	return c.client()

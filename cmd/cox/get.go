@@ -131,14 +131,14 @@ func runGetRecursive(c *call) error {
 	return err
 }
 
-// valueRecord is a node with its data in a list.
+// valueRecord is the JSON output for one node of get -R or find --values.
 type valueRecord struct {
 	Path string `json:"path"`
 	render.DataJSON
 	Stat *render.StatJSON `json:"stat"`
 }
 
-// printValue prints a node's path and data as two words, or as an object.
+// printValue prints a node's path and data on one line, quoted as needed, or as a JSON object.
 func (c *call) printValue(e client.Entry) error {
 	if !c.out.JSON {
 		c.out.Printf("%s %s\n", parse.Quote(e.Path), parse.Quote(string(e.Data)))

@@ -30,7 +30,7 @@ type aclRecord struct {
 	ACL  []string         `json:"acl"`
 	Stat *render.StatJSON `json:"stat"`
 
-	stat *client.Stat // with -s
+	stat *client.Stat // printed after the ACL; nil without -s
 }
 
 func newACLRecord(path string, list access.List, stat client.Stat) *aclRecord {

@@ -38,7 +38,7 @@ PATTERN is a Go (RE2) regular expression and should be quoted.
 	}
 }
 
-// matchRecord is a node that matches.
+// matchRecord is grep's output for a node whose name or data matches.
 type matchRecord struct {
 	Path   string      `json:"path"`
 	Name   bool        `json:"name"`             // its name matches

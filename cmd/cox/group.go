@@ -60,7 +60,7 @@ func (r *membersRecord) PrintText(o *render.Output) {
 	o.PrintTable("", rows)
 }
 
-// memberChangeRecord is a change of a member: it has Joined, Changed or Left.
+// memberChangeRecord is one event of "group watch". Event is Joined, Changed or Left.
 type memberChangeRecord struct {
 	Event  string       `json:"event"`
 	Member memberRecord `json:"member"`
@@ -145,7 +145,7 @@ type joinedRecord struct {
 
 func (r *joinedRecord) PrintText(o *render.Output) { o.Printf("Joined %s as %s\n", r.Path, r.Member) }
 
-// watchMembers prints the members, and each change.
+// watchMembers prints the group's current members, and then every change until Ctrl-C.
 func (c *call) watchMembers(cl *client.Client, members *recipes.Members) error {
 	var before []recipes.Member
 	return c.follow(cl, "the watch", func() (<-chan struct{}, error) {

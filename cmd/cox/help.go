@@ -32,7 +32,7 @@ type helpRecord struct {
 
 func (r *helpRecord) PrintText(o *render.Output) { o.PrintBytes([]byte(r.Help)) }
 
-// helpWidth returns the width of help on an output.
+// helpWidth returns the number of columns at which help text is wrapped on o.
 func helpWidth(o *render.Output) int { return cmp.Or(o.Width(), render.WidthDefault) }
 
 func runHelp(c *call) error {
@@ -87,7 +87,7 @@ Examples:
 	return b.String()
 }
 
-// summaries is the text of cox help all.
+// summaries returns the text of "cox help all".
 func summaries(verbs []*verb, width int) string {
 	var b strings.Builder
 	longest := slices.MaxFunc(verbs, func(a, b *verb) int { return cmp.Compare(len(a.Name), len(b.Name)) })
@@ -113,7 +113,7 @@ exists, grep, diff, acl check and lock --try use 1 for a negative result and 2 f
 	return b.String()
 }
 
-// explain is the text of cox help COMMAND.
+// explain returns the text of "cox help COMMAND" for v.
 func (v *verb) explain(width int) string {
 	const indent = "  "
 	var b strings.Builder
@@ -133,7 +133,7 @@ func (v *verb) explain(width int) string {
 	return b.String()
 }
 
-// explainOption returns an option's line in help.
+// explainOption returns the help text for one option, wrapped at width.
 func explainOption(o parse.Option, width int) string {
 	name := "    --" + o.Long
 	if o.Short != "" {

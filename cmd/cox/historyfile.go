@@ -30,7 +30,7 @@ func historyPath(env func(string) string) string {
 	return ""
 }
 
-// openHistory reads the file. If it cannot be read, the shell works without it.
+// openHistory loads the history file at path. If it cannot be read, the history starts empty.
 func openHistory(path string) *history {
 	h := &history{path: path}
 	if path != "" {
@@ -54,12 +54,12 @@ func readHistory(path string) []string {
 	return lines[max(0, len(lines)-historyLines):]
 }
 
-// keepable reports whether a line can be kept in the file and shown again unchanged.
+// keepable reports whether line can be saved in the history file and later recalled unchanged.
 func keepable(line string) bool {
 	return line != "" && len(line) <= historyLineMax && utf8.ValidString(line) && parse.Printable(line)
 }
 
-// add adds a command.
+// add records a command typed in this shell.
 func (h *history) add(line string) { h.commands = append(h.commands, line) }
 
 // save appends this shell's commands to the file, keeping those that other shells have saved in the

@@ -13,8 +13,9 @@ import (
 
 var sessionOption = parse.Setting("", "session", "DURATION", "session timeout, 1s to 10m (default 10s)")
 
-// holder returns the client for a verb that holds something, and the program to run while it is
-// held, or nil.
+// holder prepares a command that will hold a lock or similar resource. It applies --session,
+// connects, and returns the client along with the program to run while holding, or nil if there is
+// none.
 func (c *call) holder(ctx context.Context) (*client.Client, *run.Program, error) {
 	program, err := c.findProgram()
 	if err != nil {
@@ -35,7 +36,7 @@ func (c *call) holder(ctx context.Context) (*client.Client, *run.Program, error)
 	return cl, program, err
 }
 
-// findProgram returns the program of the command line, nil if there is none.
+// findProgram looks up the program given after "--". It returns nil if none was given.
 func (c *call) findProgram() (*run.Program, error) {
 	if c.Program == nil {
 		return nil, nil
@@ -48,8 +49,8 @@ func (c *call) findProgram() (*run.Program, error) {
 }
 
 // clientWithin returns the client for a command that will wait for other sessions until ctx is
-// done. Reaching a server is limited by the request timeout and by ctx's deadline, but the deadline
-// never leaves it less than connectMin.
+// done. It gives up connecting after the request timeout or at ctx's deadline, whichever is sooner,
+// but treats the deadline as at least connectMin away.
 func (c *call) clientWithin(ctx context.Context) (*client.Client, error) {
 	most := c.timeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -68,8 +69,8 @@ func (c *call) session(cl *client.Client) run.Session {
 	return run.Session{Client: cl, Server: c.shell.server, Out: c.out}
 }
 
-// report returns a status reporter for an activity that runs until the user stops it. If --timeout
-// is set, it notes that the option does not limit the activity.
+// report returns a reporter of connection problems for an activity, named by what, that runs until
+// the user stops it. If --timeout is set, it notes that the option does not limit the activity.
 func (c *call) report(cl *client.Client, what string) *run.StatusReporter {
 	if c.limited {
 		c.out.Note("%s has no time limit: --timeout limits each request", what)
@@ -77,8 +78,8 @@ func (c *call) report(cl *client.Client, what string) *run.StatusReporter {
 	return c.session(cl).Report(what)
 }
 
-// hold runs p while h is held. If p is nil, it prints held and waits for Ctrl-C. It then releases
-// h.
+// hold runs the program p while h is held or, if p is nil, prints held and waits for Ctrl-C. It
+// then releases h. variables are added to the program's environment.
 func (c *call) hold(h *run.Holding, p *run.Program, variables []string, held render.Answer) error {
 	var err error
 	if p != nil {
@@ -101,12 +102,13 @@ func (c *call) hold(h *run.Holding, p *run.Program, variables []string, held ren
 	if p == nil {
 		return releaseErr
 	}
-	c.out.Note("%v", releaseErr) // the exit status is the program's
+	// Only print the error, so that cox still exits with the program's status.
+	c.out.Note("%v", releaseErr)
 	return nil
 }
 
-// programExited records the program's exit status as that of a single command. In the shell or a
-// script, it returns an error if the program failed.
+// programExited handles the exit of the user's program. When cox runs a single command, it adopts
+// the program's exit status. In the shell or a script, it returns an error if the program failed.
 func (c *call) programExited(exit run.Exit) error {
 	single := c.shell.mode == oneShot
 	c.shell.programRan = single

@@ -157,8 +157,9 @@ func runImport(c *call) error {
 	return c.print(&importRecord{file.Root, p.created, p.set, p.deleted, p.unchanged, atomic, c.Has("dry-run")})
 }
 
-// confirmTrailingDeletes guards against an export that was cut at a line boundary. The format has no
-// end marker, but it is sorted, so the lost nodes all follow the last one in the file.
+// confirmTrailingDeletes warns, and on a terminal asks for confirmation, if --delete would remove
+// nodes that sort after the last one in the file. An export is sorted and has no end marker, so
+// that is the only sign that it was truncated at a line boundary.
 func (p *importPlan) confirmTrailingDeletes() error {
 	c := p.call
 	if len(p.trailing) == 0 || p.file.Foreign != "" || c.Has("yes") {

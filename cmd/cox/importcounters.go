@@ -16,15 +16,15 @@ func countersOf(s client.Stat) znode.Counters {
 	return znode.Counters{Sequence: layout.NextSequence(s.Cversion, s.NumChildren), Version: s.Version}
 }
 
-// importParent is a node of the file whose children are still being planned.
+// importParent tracks a node's sequence counter while the import of its children is being planned.
 type importParent struct {
 	path      string
-	step      int // index of the step that writes its data, or -1
+	step      int // index of the step that writes the node's data, or -1
 	isNew     bool
 	container bool
 	had       int64 // its sequence counter before the import
-	creates   int64 // the children that the import creates
-	named     int64 // the smallest counter above the numbers in its children's names
+	creates   int64 // number of children that the import creates
+	named     int64 // one more than the highest sequence number in a child's name
 	recorded  int64 // the counter in the file
 
 	prefix     string // name prefix of the latest child that matched paddedName
@@ -33,21 +33,25 @@ type importParent struct {
 }
 
 var (
-	// Numbers with more digits could exceed what a counter can be raised to.
+	// queueItemName accepts at most 14 digits, because a longer number could exceed the highest
+	// value that a sequence counter can be set to.
 	queueItemName = regexp.MustCompile(`/` + layout.ItemsName + `/\d{3}-(\d{10,14})(-(delayed|retry)-\d+)?$`)
 	paddedName    = regexp.MustCompile(`^(.*)0\d{9}$`)
 )
 
-// sequenceOf returns the sequence number in the path of the parent's next child. From 100 million, a
-// number might be a timestamp or telephone number, so it needs more evidence: it is that of a queue
-// item, or it has a leading zero and two siblings are consecutive.
+// sequenceOf returns the sequence number at the end of path, if it appears to have one. It must be
+// called for p's children in order. A number of 100 million or more might be a timestamp or
+// telephone number, so it counts only if path is a queue item, or if it has a leading zero and two
+// siblings have consecutive numbers.
 func (p *importParent) sequenceOf(path string) (sequence int64, ok bool) {
 	if m := queueItemName.FindStringSubmatch(path); m != nil {
 		sequence, err := strconv.ParseInt(m[1], 10, 64)
 		return sequence, err == nil
 	}
 	if layout.IsItem(path) {
-		return 0, false // a longer number comes from the cluster, not from the parent
+		// A queue item with a longer number was numbered by the cluster, not by the parent's
+		// counter.
+		return 0, false
 	}
 	sequence, ok = znode.SequenceOf(path)
 	if m := paddedName.FindStringSubmatch(path); m != nil {
@@ -58,9 +62,9 @@ func (p *importParent) sequenceOf(path string) (sequence int64, ok bool) {
 	return sequence, ok
 }
 
-// planCounters updates the counter plan for a node in the file. Unless the node is unchanged, step
-// must be the next one appended to p.steps. A parent's sequence continues after both the file's
-// counter and every child name that looks sequential.
+// planCounters plans the version and sequence counters for one node in the file. Unless the node is
+// unchanged, step must be the next one appended to p.steps. A parent's sequence counter is planned
+// to continue after both the counter in the file and every child name that looks sequential.
 func (p *importPlan) planCounters(pair export.Pair, step *importStep) {
 	p.finishParents(step.path)
 	if n := len(p.parents); n > 0 && p.parents[n-1].path == nodepath.Parent(step.path) {
@@ -84,10 +88,10 @@ func (p *importPlan) planCounters(pair export.Pair, step *importStep) {
 	p.parents = append(p.parents, node)
 }
 
-// finishParents plans the sequence counters of the parents that do not contain next; "" finishes all.
-//
-// A node that is written anyway gets its counter then. A container gets it only after its children, or it
-// could expire between two batches.
+// finishParents pops the nodes that are not ancestors of the path next from p.parents, and plans
+// how to raise their sequence counters. If next is "", it pops them all. A node that the import
+// writes anyway gets its counter in that write. A container gets it only after its children are
+// created, because it could otherwise expire between two batches.
 func (p *importPlan) finishParents(next string) {
 	for len(p.parents) > 0 {
 		parent := p.parents[len(p.parents)-1]
@@ -106,8 +110,9 @@ func (p *importPlan) finishParents(next string) {
 }
 
 // needs reports whether the parent's counter must be raised to sequence. An existing node's counter
-// is raised only if the import adds children and a later create would repeat a name. A queue must
-// not repeat the IDs of finished items either.
+// is raised only if the import adds children and a later sequential create would repeat a name. A
+// queue's counter is always raised if it is lower, so that the IDs of finished items are not reused
+// either.
 func (p importParent) needs(sequence int64) bool {
 	has := p.had + p.creates
 	if p.container && layout.MayHoldItems(p.path) {
@@ -119,7 +124,8 @@ func (p importParent) needs(sequence int64) bool {
 	return has < p.named && p.creates > 0
 }
 
-// raiseCounters applies p.raises. The nodes are already imported, so a rejection is only a note.
+// raiseCounters raises the sequence counters listed in p.raises. If permission is denied or a node
+// changes concurrently, it prints a note instead of failing, since the nodes are already imported.
 func (p *importPlan) raiseCounters() error {
 	for _, step := range p.raises {
 		err := p.raise(step)

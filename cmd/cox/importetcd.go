@@ -12,8 +12,9 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// etcdRevisionGap skips the revisions that the source issues after the export, for example when the
-// leases of its stopped writers expire. Its clients may resume their watches from those.
+// etcdRevisionGap is added to the export's revision on import. The source may issue more revisions
+// after the export, for example when the leases of its stopped writers expire, and its clients may
+// resume watches from those. The gap keeps this cluster from reusing them.
 const etcdRevisionGap = 1_000_000_000
 
 // checkEtcdImport rejects an import with --etcd that would hide or lose keys.
@@ -40,8 +41,9 @@ func (p *importPlan) checkEtcdImport(space keyspace.Space) error {
 	return err
 }
 
-// carryOutForEtcd writes the keys at revisions above those of their source. It compacts all earlier
-// revisions, because a watch that resumed from one would miss the keys that were not imported.
+// carryOutForEtcd applies the plan for an import with --etcd. It first raises the cluster's
+// revision above those of the source, and marks all earlier revisions as compacted, because a watch
+// that resumed from one would miss the keys that were not imported.
 func (p *importPlan) carryOutForEtcd(space keyspace.Space) error {
 	cl, err := p.call.client()
 	if err != nil {
@@ -51,12 +53,13 @@ func (p *importPlan) carryOutForEtcd(space keyspace.Space) error {
 	defer cancel()
 	err = cl.ImportPart(ctx, &wire.ImportPart{Zxid: p.file.Revision + etcdRevisionGap})
 	if errors.Is(err, client.ErrBadArguments) || errors.Is(err, client.ErrUnimplemented) {
-		// A wrapped error would be printed alone.
+		// Use %v, not %w: cox would print only the wrapped server error and drop this advice.
 		return fmt.Errorf("--etcd needs feature level 10; see coxswain members level (%v)", err)
 	} else if err != nil {
 		return err
 	}
-	// While this node is empty, revisions before its last change count as compacted.
+	// Touch the compaction marker. While its data is empty, all revisions before its last change
+	// count as compacted.
 	if _, err := cl.Multi(ctx, client.CreateOp(space.Compacted(), nil, client.Parents(), client.IfAbsent()), client.SetOp(space.Compacted(), nil)); err != nil {
 		return err
 	}

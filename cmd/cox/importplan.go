@@ -34,10 +34,10 @@ type importPlan struct {
 	// ancestors.
 	kept         map[string]bool
 	unreadable   map[string]bool // existing nodes that the user may not read
-	unknown      string          // the latest node that the file marks as unreadable
+	unknown      string          // most recent path that the file marks as unreadable
 	conflicts    []string        // messages for the first importConflictsShown conflicts
 	conflict     int             // total number of conflicts
-	parents      []importParent  // the ancestors of the current node, and itself
+	parents      []importParent  // stack of the current node and its ancestors
 	raises       []importStep    // sequence counters to raise after the steps
 	lostCounters bool            // the cluster is too old to raise counters
 	otherKind    int64           // count of nodes whose kind or TTL differs from the file's
@@ -162,8 +162,9 @@ func (p *importPlan) change(pair export.Pair) change {
 	return set
 }
 
-// otherACL reports whether an existing node needs a different ACL. By default a node without an ACL
-// in the file keeps its own, because foreign and older exports have none.
+// otherACL reports whether the import must change an existing node's ACL. Without --delete-acls, a
+// node that has no ACL in the file keeps its current one, because etcd, Consul and older cox
+// exports contain no ACLs.
 func (p *importPlan) otherACL(pair export.Pair) bool {
 	return pair.Old != nil && pair.New != nil && (pair.New.ACL != nil || p.deleteACLs) &&
 		!slices.Equal(pair.Old.ACL, pair.New.ACL)

@@ -55,7 +55,7 @@ func (p *importPlan) nextPart(first, opsMax int) int {
 	return n
 }
 
-// write makes changes in one transaction.
+// write commits steps in one transaction.
 func (p *importPlan) write(steps []importStep) error {
 	ops := make([]client.Op, 0, len(steps))
 	for i := range steps {
@@ -80,7 +80,7 @@ func (p *importPlan) write(steps []importStep) error {
 	return err
 }
 
-// ops returns the number of a step's operations.
+// ops returns the number of operations that s needs.
 func (s *importStep) ops() int {
 	if s.acl {
 		return 2
@@ -88,7 +88,7 @@ func (s *importStep) ops() int {
 	return 1
 }
 
-// operations returns the operations of a step.
+// operations returns the client operations that carry out s.
 func (p *importPlan) operations(s *importStep) ([]client.Op, error) {
 	if s.change == deleted {
 		return []client.Op{client.DeleteOp(s.path, client.IfMzxid(s.mzxid))}, nil
@@ -120,7 +120,7 @@ func (p *importPlan) operations(s *importStep) ([]client.Op, error) {
 	return []client.Op{s.withCounters(data(&n, client.CreateOp(s.path, n.Data, options...)))}, nil
 }
 
-// data marks op as writing null data if n's data is null.
+// data returns op, changed to write null instead of empty data if n's data is null.
 func data(n *export.Node, op client.Op) client.Op {
 	if n.Null {
 		return client.NullData(op)

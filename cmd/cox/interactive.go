@@ -20,7 +20,8 @@ func (s *shell) runInteractive(ctx context.Context) int {
 	s.mode = interactive
 	ctx, stop := run.WithSignals(ctx, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGQUIT)
 	defer stop()
-	// A Ctrl-C that arrives after its command must not kill the shell.
+	// Catch SIGINT, so that a Ctrl-C that arrives just after a command ends does not kill the
+	// shell.
 	run.Notify(make(chan os.Signal, 1), os.Interrupt)
 	s.history = openHistory(historyPath(os.Getenv))
 	editor := newLineEditor(s)
@@ -52,7 +53,8 @@ func (s *shell) runInteractive(ctx context.Context) int {
 		s.out.Note("the history is not saved: %v", err)
 	}
 	status := s.finish(run.InterruptedStatus(ctx, exitDone))
-	// Close the editor last, because a pending read changes the terminal mode when a line arrives.
+	// Close the editor last, because a read that is still pending would change the terminal mode
+	// again when a line arrives.
 	if err := editor.state.Close(); err != nil {
 		s.out.Note("restoring the terminal: %v", err)
 	}
@@ -66,10 +68,12 @@ func (s *shell) runInterruptible(ctx context.Context, line string) error {
 	return s.runLine(ctx, line)
 }
 
-// greet opens the session and prints the first hints for a newcomer. If it fails, the next command tries again. Stale reads need no
-// session, and there may be no quorum for one.
+// greet opens the session and prints a welcome line. If opening fails, the next command tries
+// again. With --stale it opens no session, because stale reads need none and opening one requires a
+// quorum.
 func (s *shell) greet(ctx context.Context) {
-	defer func() { _ = s.out.Flush() }() // if the terminal is gone, reading the next line returns the error
+	// Ignore a flush error. If the terminal is gone, reading the next line reports it.
+	defer func() { _ = s.out.Flush() }()
 	if s.stale {
 		s.out.PrintSentence("reads do not need a quorum and may be stale; help lists the commands, Ctrl-D exits")
 		return
@@ -86,7 +90,7 @@ func (s *shell) greet(ctx context.Context) {
 		s.server(), s.client.Session().ID.String())
 }
 
-// prompt shows the server to which the session is connected, or that there is no session.
+// prompt returns the shell's prompt, which shows the connected server or the lack of a session.
 func (s *shell) prompt() string {
 	if s.client == nil && !s.stale {
 		return "cox (not connected)> "

@@ -3,29 +3,31 @@ package main
 import "time"
 
 const (
-	// timeoutDefault bounds a command, or each request of one that makes many. It is several times as long as an election.
+	// timeoutDefault is the default of --timeout. It bounds a command, or each request of a command
+	// that makes many, and is several times as long as a leader election.
 	timeoutDefault = 5 * time.Second
 
-	// reachMax is how long cox retries while every server refuses the connection. A server that is just starting is found, and a
-	// wrong port is reported within a second.
+	// reachMax is how long cox keeps retrying while every server refuses the connection. It is long
+	// enough to reach a server that is just starting, yet reports a wrong port within a second.
 	reachMax = 750 * time.Millisecond
 
 	// connectMin is the minimum time allowed for connecting, even with a shorter --wait. A busy
 	// machine needs more than a second.
 	connectMin = 2 * time.Second
 
-	// closeMax bounds closing the session at the end of a run. closeSoon replaces it if the servers
-	// have just failed to respond.
+	// closeMax bounds the time for closing the session when cox exits. closeSoon is used instead if
+	// the servers have just failed to respond.
 	closeMax  = 5 * time.Second
 	closeSoon = 250 * time.Millisecond
 
-	// identityMax bounds the identity lookup after a permission error, and explainMax the holder
-	// lookup after a wait times out. They allow for busy servers, because the user needs the
-	// results.
+	// identityMax bounds looking up the user's identity after a permission error, and explainMax
+	// bounds looking up who holds a resource after a wait times out. Both are long enough for a
+	// busy server, because the user needs that information in the error message.
 	identityMax = 2 * time.Second
 	explainMax  = 2 * time.Second
 
-	// reportWaitAfter is how long a command waits for something before it reports who holds it, and which option limits the wait.
+	// reportWaitAfter is how long a command waits for a lock or similar resource before it prints
+	// who holds it and that --wait limits the wait.
 	reportWaitAfter = time.Second
 
 	// statusMax is the largest exit status that -E accepts.
@@ -89,13 +91,13 @@ const (
 	// watchesMax limits the number of watches, because selecting over them takes linear time.
 	watchesMax = 10_000
 
-	// newestZxidMax bounds the request for the server's latest zxid, which is made when a watch's
-	// channel is full.
+	// newestZxidMax is the timeout for asking the server for its latest zxid, which cox does when a
+	// watch's channel is full.
 	newestZxidMax = 300 * time.Millisecond
 
-	// burstPoll is the interval between checks for the end of a burst of events, and burstMax
-	// bounds the whole burst. The client delivers a few hundred thousand events per second, and
-	// buffers at most a few thousand.
+	// burstPoll is how often cox checks whether a burst of watch events has ended, and burstMax is
+	// the longest it waits for that. The client delivers a few hundred thousand events per second,
+	// and buffers at most a few thousand.
 	burstPoll = time.Millisecond
 	burstMax  = time.Second
 )

@@ -38,7 +38,9 @@ func newLineEditor(s *shell) *lineEditor {
 	e.state.SetWordCompleter(func(line string, pos int) (string, []string, string) {
 		runes := []rune(line)
 		left, right := string(runes[:pos]), string(runes[pos:])
-		if parse.OpenQuote(e.quote, paste.Decode(left)) != 0 { // not every terminal marks a paste
+		// Inside quotes, Tab inserts a tab instead of completing. It may be part of pasted text,
+		// which not every terminal marks as such.
+		if parse.OpenQuote(e.quote, paste.Decode(left)) != 0 {
 			return left, []string{paste.Encode("\t")}, right
 		}
 		return s.complete(line, pos)
@@ -73,7 +75,8 @@ func (e *lineEditor) next(ctx context.Context, prompt string) (string, error) {
 		case <-ctx.Done():
 			return "", ctx.Err()
 		case <-interrupts:
-			if !liner.TerminalSupported() { // the terminal has dropped the typed line
+			// Ctrl-C made the terminal discard the typed line, so print a fresh prompt.
+			if !liner.TerminalSupported() {
 				fmt.Fprint(os.Stdout, "\n"+prompt)
 			}
 		}
@@ -120,7 +123,8 @@ func (e *lineEditor) printAbove(print func()) {
 	if !liner.TerminalSupported() {
 		clear = "\n"
 	}
-	_, _ = os.Stdout.WriteString(clear) // if the terminal is gone, reading the next line returns the error
+	// Ignore a write error. If the terminal is gone, reading the next line reports it.
+	_, _ = os.Stdout.WriteString(clear)
 	print()
 	redraw()
 }

@@ -2,7 +2,7 @@ package main
 
 import "context"
 
-// lineSource returns the next line of a script or a terminal, and io.EOF after the last one.
+// A lineSource reads lines from a script or a terminal. next returns io.EOF after the last line.
 type lineSource interface {
 	next(ctx context.Context, prompt string) (string, error)
 }

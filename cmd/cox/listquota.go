@@ -93,7 +93,7 @@ func (r *quotasRecord) PrintText(o *render.Output) {
 	o.PrintTable("", rows)
 }
 
-// listQuotas prints the quotas that apply to the path of the command.
+// listQuotas prints the quotas that apply to the command's PATH argument.
 func (c *call) listQuotas(cl *client.Client) error {
 	all, err := cl.Quotas(c.ctx, c.Args[0])
 	if err != nil {
@@ -135,7 +135,8 @@ func (c *call) listReadableQuotas() error {
 	}
 	var all []client.QuotaUse
 	for _, q := range usage.Quotas {
-		above, err := cl.Quotas(c.ctx, q.Path) // adds the overhead
+		// Unlike Usage, Quotas also returns the overhead, such as the bytes of paths and ACLs.
+		above, err := cl.Quotas(c.ctx, q.Path)
 		if err != nil {
 			return err
 		}

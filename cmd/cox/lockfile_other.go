@@ -7,7 +7,8 @@ import (
 	"os"
 )
 
-// lockFile fails, because two commands must not use one session at the same time.
+// lockFile always fails on this platform. Without a lock, two commands could use the same shared
+// session at once.
 func lockFile(*os.File) (bool, error) {
 	return false, errors.New("shared sessions need file locking, which this system does not support")
 }

@@ -22,7 +22,7 @@ single command or when starting the shell.
 }
 
 func runLogin(c *call) error {
-	if c.Args[0] == "digest" { // addauth digest bob:PASSWORD
+	if c.Args[0] == "digest" { // zkCli's syntax: addauth digest bob:PASSWORD
 		return c.Misuse("login USER asks for the password of a cluster user; nodes with digest ACLs require an administrator")
 	}
 	if len(c.Args) > 1 {

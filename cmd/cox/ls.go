@@ -61,7 +61,7 @@ func runLs(c *call) error {
 		return err
 	}
 	if c.Has("long") {
-		// The -w option must stay last.
+		// Prepend, because listing.run expects the watch option to be last.
 		options = append([]client.ReadOption{client.WithStats()}, options...)
 	}
 	l := listing{call: c, path: c.Args[0], limit: limit, long: c.Has("long"), object: c.out.NewObject()}
@@ -88,7 +88,7 @@ type listing struct {
 	width  int            // width of the current terminal line
 }
 
-// entryRecord is one line of a table in JSON.
+// entryRecord is the JSON form of one line of ls -l.
 type entryRecord struct {
 	Name string           `json:"name"`
 	Stat *render.StatJSON `json:"stat"` // nil if the user may not read the node

@@ -18,7 +18,7 @@ import (
 )
 
 func main() {
-	clientenv.Silence() // see shell.namespaceWarning
+	clientenv.Silence() // cox prints the namespace warning itself; see shell.namespaceWarning
 	os.Exit(runCommandLine(os.Args, os.Stdin, os.Stdout, os.Stderr))
 }
 
@@ -33,7 +33,7 @@ func runCommandLine(args []string, stdin io.Reader, stdout, stderr io.Writer) in
 		Writer: stdout, ErrWriter: io.Discard,
 		Flags: globalFlags(),
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			s.out.JSON = slices.Contains(args, "--json") // the options could not be parsed
+			s.out.JSON = slices.Contains(args, "--json") // parsing failed, so check directly
 			hint := "cox help lists the options"
 			if strings.HasSuffix(err.Error(), ": -client-configuration") { // a zkCli option
 				hint = "--ca, --cert and --key are for TLS, --user logs in"
@@ -68,7 +68,7 @@ func (s *shell) start(c *cli.Context, terminal bool) (int, error) {
 	if len(words) == 0 && terminal && s.out.Terminal {
 		return s.runInteractive(context.Background()), nil
 	}
-	// Survive a closed stdout, so that the session is still closed.
+	// Catch SIGPIPE, so that cox still closes its session if stdout is closed early.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	ctx, stop := run.WithSignals(context.Background(), run.TerminationSignals...)
 	defer stop()

@@ -158,7 +158,8 @@ func (c *call) explainMirror(err error) error {
 	default:
 		return err
 	}
-	return errors.New(err.Error()) // the usual hints would concern the wrong cluster or command
+	// Drop the error's type: the hints printed for it would refer to the wrong cluster or command.
+	return errors.New(err.Error())
 }
 
 func (c *call) newMirror(path string) (*mirror.Mirror, error) {
@@ -182,7 +183,8 @@ func (c *call) newMirror(path string) (*mirror.Mirror, error) {
 	case c.Has("access") && !whole:
 		return nil, c.Misuse("--access applies to whole clusters; remove the namespace, and the path from the server addresses")
 	case c.Has("access"), c.Args[0] != "run" && whole:
-		// Other actions copy access records if the mirror does.
+		// Actions other than run have no --access option. They copy users and quotas only if the
+		// mirror was set up to do so.
 		m.Access = accessMirror{c, m.Notify}
 	}
 	return m, nil
@@ -192,7 +194,7 @@ func (c *call) hasSourceOption() bool {
 	return slices.ContainsFunc(c.verb.Options, func(o parse.Option) bool { return strings.HasPrefix(o.Long, "from") && c.Has(o.Long) })
 }
 
-// mirrorSource returns a shell that is configured by the --from options.
+// mirrorSource returns a shell for the source cluster, configured by the --from options.
 func (c *call) mirrorSource() (_ *shell, err error) {
 	from := func(option string) string { return c.Values["from-"+option] }
 	if c.Values["from"] == "" {
@@ -224,15 +226,17 @@ func (c *call) mirrorSource() (_ *shell, err error) {
 	return s, nil
 }
 
-// mirrorSide returns the subtree at path in s's cluster. Its sessions are separate from s's.
+// mirrorSide describes the subtree at path in s's cluster as one side of a mirror. Its Dial opens a
+// new session instead of using the shell's.
 func (s *shell) mirrorSide(path string) mirror.Side {
 	return mirror.Side{Path: s.wholePath(path), Address: strings.Join(s.servers, ","), Dial: func(ctx context.Context) (*client.Client, error) {
 		cl, err := s.dial(ctx, s.config())
 		if err != nil {
 			return nil, err
 		}
-		if _, err := s.view(ctx, cl); err != nil { // the namespace must exist
-			_ = cl.Close(ctx) // the unused session expires if this fails
+		if _, err := s.view(ctx, cl); err != nil { // fails if the selected namespace does not exist
+			// The error can be ignored: an unclosed session expires by itself.
+			_ = cl.Close(ctx)
 			return nil, err
 		}
 		return cl, nil

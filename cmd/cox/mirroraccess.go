@@ -13,8 +13,9 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// accessMirror implements [mirror.Access] like access copy --delete. It does not spare the caller's own
-// user, because a spare mirror or a switch-over may log in as another.
+// accessMirror implements [mirror.Access] by doing what "cox access copy --delete" does. Unlike
+// that command, it does not exempt the caller's own user record, because a second mirror process or
+// a switch-over may log in as a different user.
 type accessMirror struct {
 	call   *call
 	notify func(mirror.Event)
@@ -42,8 +43,9 @@ func (a accessMirror) Differences(source, target *client.Client) (int, error) {
 	return planAccessCopy(from, to, "", true).changes(), nil
 }
 
-// Copy retries as long as fewer changes remain, because a spare mirror or a switch-over may be making the
-// same ones.
+// Copy copies the access records from source to target. After a failure it retries as long as the
+// number of remaining changes keeps falling, because a second mirror process or a switch-over may
+// be making the same changes.
 func (a accessMirror) Copy(source, target *client.Client, root string) error {
 	var failure error
 	for remaining := math.MaxInt; ; {
@@ -67,14 +69,15 @@ func (a accessMirror) Copy(source, target *client.Client, root string) error {
 	}
 }
 
-// plan returns the changes needed in target. It is empty if root is no longer a standby.
+// plan returns the changes that make target's access records match source's. The plan is empty if
+// the subtree at root is no longer a standby.
 func (a accessMirror) plan(source, target *client.Client, root string) (*accessCopy, error) {
 	from, to, err := a.read(source, target)
 	if err != nil {
 		return nil, err
 	}
-	// If the target is still a standby after the read, the plan contains no record written after a
-	// promotion, and its guards fail for any record that changes later.
+	// Check the phase after reading the records. If the target is still a standby, none of them was
+	// written after a promotion, and the plan's preconditions fail for any that change later.
 	ctx, cancel := a.call.requestContext()
 	defer cancel()
 	m, err := mirror.Find(ctx, target, root)
@@ -87,8 +90,9 @@ func (a accessMirror) plan(source, target *client.Client, root string) (*accessC
 	return planAccessCopy(from, to, "", true), nil
 }
 
-// keepRevocations removes from the source's records what was revoked in the standby m. It confirms the
-// revocations that the source has made too.
+// keepRevocations removes from the records in from whatever was revoked in the standby m, so that
+// copying them does not undo those revocations. If the source has made a revocation too, it tells
+// target that the revocation no longer needs to be tracked.
 func (c *call) keepRevocations(from *accessState, target *client.Client, m *wire.MirrorState) error {
 	pending := map[string]bool{}
 	revoked := func(name string) bool {
@@ -120,8 +124,9 @@ func (c *call) keepRevocations(from *accessState, target *client.Client, m *wire
 	return nil
 }
 
-// actAsMirror returns a session that may update target's users, or nil unless they are mirrored from the
-// cluster with the ID source. The shell's own session would keep that right for its later commands.
+// actAsMirror opens a separate session with the mirror's right to update target's users. It returns
+// nil if those users are not mirrored from the cluster whose ID is source. It does not use the
+// shell's session, which would keep that right for later commands.
 func (c *call) actAsMirror(from *accessState, target *client.Client, source string) (*client.Client, error) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
@@ -152,25 +157,29 @@ func (c *call) actAsMirror(from *accessState, target *client.Client, source stri
 func (c *call) closeCopier(copier *client.Client) {
 	ctx, cancel := c.shell.closeContext()
 	defer cancel()
-	_ = copier.Close(ctx) // the session holds nothing, and expires if this fails
+	// The error can be ignored: the session holds nothing, and expires by itself.
+	_ = copier.Close(ctx)
 }
 
 func (a accessMirror) read(source, target *client.Client) (from, to *accessState, err error) {
 	if from, err = a.call.readAccess(source); err != nil {
-		return nil, nil, fmt.Errorf("source: %v", err) // not wrapped: the usual hints would concern the wrong cluster
+		// Use %v, not %w: the hints printed for a wrapped error would refer to the wrong cluster.
+		return nil, nil, fmt.Errorf("source: %v", err)
 	}
 	to, err = a.call.readAccess(target)
 	return from, to, err
 }
 
-// warnOfMirroredAccess warns once that the command does not reach the writable cluster. The server
-// accepts revocations, and below feature level 13 any change.
+// warnOfMirroredAccess warns, once per command, if the command changes users or quotas that a
+// mirror copies from another cluster, where the change should be made instead. The server does not
+// reject all such changes: it accepts revocations and, below feature level 13, any change.
 func (c *call) warnOfMirroredAccess(ctx context.Context) {
 	if !c.verb.changesAccess || c.verb.readOnly != nil && c.verb.readOnly(c) || c.mirrorsChecked {
 		return
 	}
 	c.mirrorsChecked = true
-	mirrors, _ := c.shell.cluster.Mirrors(ctx, "/", client.AtLevel(client.Session)) // older servers have none
+	// Ignore errors, because older servers do not support mirrors.
+	mirrors, _ := c.shell.cluster.Mirrors(ctx, "/", client.AtLevel(client.Session))
 	for _, m := range mirrors {
 		if m.Access && m.Phase != wire.MirrorPromoted {
 			c.out.Note("warning: the mirror at %s copies users and quotas from another cluster; make this change there", m.Path)

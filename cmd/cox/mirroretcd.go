@@ -13,11 +13,12 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// keyspacesPerRead is how many keyspaces one MultiRead checks.
+// keyspacesPerRead is how many namespaces are checked for etcd keys in one MultiRead.
 const keyspacesPerRead = 100
 
-// warnOfOmittedKeyspaces makes a mirror of /etcd warn about the etcd keys of namespaces, which are
-// stored elsewhere. It checks when m first reaches the source, which may be down at the start.
+// warnOfOmittedKeyspaces arranges for a mirror of /etcd to warn that it omits the etcd keys of
+// namespaces, which are stored elsewhere. The check runs when m first connects to the source,
+// because the source may be down at the start.
 func (c *call) warnOfOmittedKeyspaces(m *mirror.Mirror) {
 	path := m.Source.Path
 	if c.Args[0] != "run" || !nodepath.Within(path, keyspace.Root("")) {
@@ -45,7 +46,8 @@ func (c *call) warnOfOmittedKeyspaces(m *mirror.Mirror) {
 
 // namespacesWithKeys returns the names of the namespaces in which cl can see etcd keys.
 func namespacesWithKeys(ctx context.Context, cl *client.Client) (names []string) {
-	all, _ := cl.Namespaces(ctx) // older servers have none
+	// Ignore errors, because older servers do not support namespaces.
+	all, _ := cl.Namespaces(ctx)
 	for batch := range slices.Chunk(all, keyspacesPerRead) {
 		var reads []client.ReadOp
 		for _, n := range batch {
@@ -61,8 +63,8 @@ func namespacesWithKeys(ctx context.Context, cl *client.Client) (names []string)
 	return names
 }
 
-// withoutMirrored returns the paths of the namespaces whose etcd keys are not known to have a mirror
-// in the standby.
+// withoutMirrored returns the paths of those namespaces whose etcd keys are not covered by any
+// mirror in the standby cluster. If the standby cannot be queried, it returns all of them.
 func (c *call) withoutMirrored(ctx context.Context, namespaces []string) (paths []string) {
 	if len(namespaces) == 0 {
 		return nil
@@ -70,7 +72,8 @@ func (c *call) withoutMirrored(ctx context.Context, namespaces []string) (paths 
 	var mirrors []wire.MirrorState
 	if standby, err := c.shell.dial(ctx, c.shell.config()); err == nil {
 		mirrors, _ = standby.Mirrors(ctx, "/")
-		_ = standby.Close(ctx) // the session expires if this fails
+		// The error can be ignored: an unclosed session expires by itself.
+		_ = standby.Close(ctx)
 	}
 	for _, name := range namespaces {
 		keys := keyspace.At(keyspace.Root(name)).Keys

@@ -125,7 +125,8 @@ func (r *mirrorRecord) lastCurrent() string {
 	return when + "; later writes to the source are lost"
 }
 
-// mirrorStatus prints the mirrors that overlap path, and applies --max-lag.
+// mirrorStatus prints the mirrors that overlap path. With --max-lag, it fails unless there is a
+// standby and every standby is following within that lag.
 func (c *call) mirrorStatus(path string) error {
 	var maxLag time.Duration
 	text, checked := c.Values["max-lag"]
@@ -145,7 +146,8 @@ func (c *call) mirrorStatus(path string) error {
 	if err != nil {
 		return err
 	}
-	if len(mirrors) == 0 && path == "/" { // the only path that needs no permission
+	// Listing "/" needs no permission, so an empty result may only mean that mirrors are hidden.
+	if len(mirrors) == 0 && path == "/" {
 		if _, _, err := cl.Exists(ctx, path); err != nil {
 			c.out.Note("mirrors whose root you cannot read are not shown")
 		}

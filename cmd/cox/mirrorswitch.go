@@ -36,7 +36,9 @@ func (c *call) switchMirror(m *mirror.Mirror) (err error) {
 		c.shell.hint = "revoke that in the source too, and issue any replacement under another name; mirror switch --force revokes it in both clusters"
 	}
 	if err != nil {
-		return errors.New(err.Error()) // the usual hints would concern the wrong cluster or command
+		// Drop the error's type: the hints printed for it would refer to the wrong cluster or
+		// command.
+		return errors.New(err.Error())
 	}
 	m.Notify(mirror.Event{Kind: "switched", Message: fmt.Sprintf("point the clients at %s; %s is its standby", m.Target.Address, m.Source.Address)})
 	if !c.Has("undo") {
@@ -70,11 +72,13 @@ func (c *call) promoteMirror(path string) (err error) {
 	if before.Outgoing() {
 		hint = takeBackHint
 	}
-	// A successor has newer writes, so --force alone does not overrule one that responds.
+	// If this cluster has handed over to a successor, the successor has newer writes. In that case
+	// --force does not skip the check of whether the other cluster responds.
 	forced := c.Has("force") && known && !before.Outgoing()
 	if withSource != nil && forced && before.Phase == wire.MirrorStandby && withSource.Source.Path != before.SourcePath {
 		mismatch := fmt.Sprintf("%s is a standby of %s, not of %s", before.Path, before.SourcePath, withSource.Source.Path)
-		// A source that responds would stay writable. A lost one must not hold up the failover.
+		// Fail if the source responds, because with the wrong --from-path its real subtree would
+		// stay writable. If the source is unusable, only warn, so that the failover is not delayed.
 		_, err := withSource.CanSwitch(c.ctx)
 		if _, unusable := errors.AsType[*mirror.SourceError](err); !unusable {
 			c.shell.hint = "check --from-path"
@@ -117,13 +121,15 @@ func (c *call) promoteMirror(path string) (err error) {
 	if withSource != nil && sourceErr == nil {
 		sourceErr = withSource.Supersede(c.ctx, c.Has("force"))
 		if after, known := c.mirrorRecord(cl, c.shell.wholePath(path)); known {
-			m.Problem = after.Problem // superseding ends a split
+			// Superseding the source may have cleared the problem that both clusters accept writes.
+			m.Problem = after.Problem
 		}
 	}
 	if err := c.print(newMirrorsRecord(m)); err != nil {
 		return err
 	}
-	skippedVersions := m.PromotedMS != 0 && !m.KeepVersions // levels below 12 record no time
+	// PromotedMS is 0 below feature level 12, where a promotion skips no versions.
+	skippedVersions := m.PromotedMS != 0 && !m.KeepVersions
 	c.out.Note("%s", mirror.Skipped(m.SequenceGap, skippedVersions))
 	if before.Outgoing() {
 		c.out.Note("warning: this cluster had handed over to %s, and lacks every write made there since", before.Successor.Address)
@@ -162,7 +168,7 @@ func isSourceDown(err error) bool {
 	return ofSource && ok && failed.ended != nil && !errors.Is(err, wire.CodeTooMany) && !errors.Is(err, wire.CodeBusy)
 }
 
-// mirrorRecord returns the record at path, and whether it could be read.
+// mirrorRecord returns the state of the mirror at path, and whether it could be read.
 func (c *call) mirrorRecord(cl *client.Client, path string) (wire.MirrorState, bool) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
@@ -170,7 +176,8 @@ func (c *call) mirrorRecord(cl *client.Client, path string) (wire.MirrorState, b
 	return m, err == nil
 }
 
-// promoteBySwitch promotes a standby whose source responds.
+// promoteBySwitch promotes a standby whose source still responds, by performing a switch-over
+// instead. Unlike a plain promotion, that loses no writes.
 func (c *call) promoteBySwitch(m *mirror.Mirror) error {
 	c.out.Note("the source responds, so this is a switch-over, which loses no write and skips no numbers")
 	m.Notify = func(e mirror.Event) { c.out.Note("%s: %s", e.Kind, e.Message) }

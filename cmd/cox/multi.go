@@ -123,7 +123,7 @@ func (c *call) readOperations() ([]parse.Operation, error) {
 	return parse.OperationLines(lines)
 }
 
-// clientOps returns the operations for the client.
+// clientOps extracts the client.Op of each parsed operation.
 func clientOps(operations []parse.Operation) []client.Op {
 	all := make([]client.Op, len(operations))
 	for i, o := range operations {

@@ -122,7 +122,7 @@ func runNamespace(c *call) error {
 	return c.print(r)
 }
 
-// applyLimits stores the given options in s.
+// applyLimits copies the limit and --dns options from the command line into s.
 func (c *call) applyLimits(s *admin.NamespaceSpec) error {
 	for _, l := range []struct {
 		option string
@@ -150,8 +150,8 @@ func (c *call) applyLimits(s *admin.NamespaceSpec) error {
 	return nil
 }
 
-// clusterFor returns the client for a command about the named namespace, which must be the selected
-// one, if any.
+// clusterFor returns the cluster-wide client for a command about the named namespace. It fails if
+// the user has selected a different namespace.
 func (c *call) clusterFor(name string) (*client.Client, error) {
 	cl, scope, err := c.scopedCluster()
 	if err == nil && scope != "" && name != "" && name != string(scope) {

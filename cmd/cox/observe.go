@@ -107,7 +107,8 @@ func runObserve(c *call) error {
 	return c.printTerms(cl, observation, count)
 }
 
-// printStaleTerm prints the term that one server knows, for cox -r.
+// printStaleTerm prints the election's current term using a stale read, which works without a
+// quorum. It is used for cox -r.
 func (c *call) printStaleTerm(path string) (term recipes.Term, printed bool, err error) {
 	read := *c
 	read.Values = map[string]string{}

@@ -61,7 +61,9 @@ func runOnce(c *call) error {
 	switch err := cmp.Or(pathErr, keepErr); {
 	case err != nil:
 		return err
-	case c.Args[1] == "": // probably an unset variable, which would suppress all later runs
+	case c.Args[1] == "":
+		// An empty KEY is probably an unset shell variable. Recording it would make all later calls
+		// skip the program.
 		return c.Misuse("once: KEY is empty")
 	case c.Program == nil:
 		return c.Misuse("once: -- PROGRAM is missing")
@@ -79,7 +81,8 @@ func runOnce(c *call) error {
 }
 
 func (c *call) runProgramOnce(waiting context.Context, cl *client.Client, program *run.Program, path string, keep time.Duration) error {
-	// Neither --wait nor a later signal may prevent recording that the program has finished.
+	// Use a separate context that follows waiting only until the program starts. After that,
+	// neither --wait nor a signal may prevent recording that the program has finished.
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(waiting))
 	defer cancel(nil)
 	endWait := context.AfterFunc(waiting, func() { cancel(context.Cause(waiting)) })
@@ -99,7 +102,7 @@ func (c *call) runProgramOnce(waiting context.Context, cl *client.Client, progra
 		}
 		exited = err == nil
 		time.AfterFunc(c.timeout, func() { cancel(context.DeadlineExceeded) })
-		host, _ := os.Hostname() // only informative
+		host, _ := os.Hostname() // the host name is only informational
 		return fmt.Appendf(nil, "%s at %s", host, time.Now().UTC().Format(time.RFC3339)), nil, cmp.Or(err, exit.Err)
 	}
 	record, _, err := recipes.NewOnce(cl, path, keep).Do(ctx, c.Args[1], step)
@@ -111,7 +114,8 @@ func (c *call) runProgramOnce(waiting context.Context, cl *client.Client, progra
 		return c.programExited(exit)
 	case errors.Is(err, errWaitTimeout):
 		return &waitTimeoutError{path, "no run is known to have finished", exitFailed}
-	case err == nil && c.out.Interactive: // under cron, any output would be mailed
+	case err == nil && c.out.Interactive:
+		// Print this only on a terminal, because cron would email any output.
 		c.out.Note("already done: %q", record)
 	}
 	return err

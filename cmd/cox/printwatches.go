@@ -28,7 +28,8 @@ func (r *printwatchesRecord) PrintText(o *render.Output) {
 
 func runPrintwatches(c *call) error {
 	silent := &c.shell.watches.silent
-	c.shell.printEvents() // the old setting applies to earlier events
+	// Handle the pending events under the old setting before changing it.
+	c.shell.printEvents()
 	if len(c.Args) > 0 {
 		on, err := usertext.Bool(c.Args[0])
 		if err != nil {

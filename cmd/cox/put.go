@@ -29,20 +29,21 @@ standard input. If the data starts with -, quote it or put -- before it.
 	}
 }
 
-// writtenRecord is a node that was created or set.
+// writtenRecord is the output of put and touch.
 type writtenRecord struct {
 	Path    string           `json:"path"`
 	Created bool             `json:"created"`
 	Stat    *render.StatJSON `json:"stat"`
 
-	stat *client.Stat // with -s
+	stat *client.Stat // printed instead of the message; nil without -s
 }
 
 func (r *writtenRecord) PrintText(o *render.Output) {
 	switch {
 	case r.stat != nil:
 		o.PrintStat(*r.stat)
-	case !o.Terminal: // for scripts the exit status is enough
+	case !o.Terminal:
+		// Print nothing, because for scripts the exit status is enough.
 	case r.Created:
 		o.Printf("Created %s\n", r.Path)
 	default:
@@ -63,8 +64,8 @@ func runPut(c *call) error {
 		return err
 	}
 	path := c.Args[0]
-	// A single transaction with both branches would contain the data twice, and large values would
-	// not fit.
+	// Try set and create in turn until one succeeds. A conditional transaction would have to
+	// contain the data twice, once per branch, so large values would not fit.
 	for {
 		stat, err := cl.Set(c.ctx, path, data)
 		if err == nil {

@@ -40,8 +40,8 @@ type movedRecord struct {
 
 func (r *movedRecord) PrintText(o *render.Output) { o.Printf("Moved %s to %s\n", r.ID, r.NewID) }
 
-// queueItems returns a snapshot of a queue's items by priority and age. After [client.ErrNoAuth] it
-// also returns those that are readable.
+// queueItems returns a snapshot of a queue's items, sorted by priority and age. If some items are
+// unreadable, it returns the readable ones along with [client.ErrNoAuth].
 func (c *call) queueItems(queue *recipes.Queue) (items []recipes.ItemInfo, err error) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
@@ -96,7 +96,7 @@ func newListedItemRecord(item recipes.ItemInfo, data []byte) *listedItemRecord {
 	return r
 }
 
-// preview quotes the start of data, so that it stays text on one line.
+// preview returns the start of data as a quoted string that fits on one line.
 func preview(data []byte) string {
 	start := fmt.Sprintf("%.*s", itemPreviewRunes, data)
 	if len(start) < len(data) {
@@ -145,12 +145,13 @@ func (c *call) moveItems(from string) error {
 	if !all {
 		return c.moveItem(queue, from, c.Args[2], to)
 	}
-	// Items that arrive later stay, so the command ends even if workers keep moving them back.
+	// Move only the items that exist now, so that the command ends even if workers keep moving
+	// items back.
 	items, listErr := c.queueItems(queue)
 	var stayed int64
 	for _, item := range items {
 		switch err := c.moveItem(queue, from, item.ID(), to); {
-		case err == nil, errors.Is(err, client.ErrNoNode): // a consumer has finished it
+		case err == nil, errors.Is(err, client.ErrNoNode): // ErrNoNode: a consumer finished it
 		case errors.Is(err, recipes.ErrHeld), errors.Is(err, client.ErrNotEmpty):
 			stayed++
 		default:

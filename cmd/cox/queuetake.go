@@ -20,7 +20,8 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// unmovedItemDelay keeps an item that the failed queue has rejected from blocking the others.
+// unmovedItemDelay is how long an item is delayed if it cannot be moved to --failed-queue and
+// --retry-after is not set. The delay keeps it from blocking the other items.
 const unmovedItemDelay = time.Minute
 
 type itemRecord struct {
@@ -45,7 +46,7 @@ func (r *itemRecord) PrintText(o *render.Output) {
 type failurePolicy struct {
 	retryAfter  time.Duration
 	maxAttempts int64
-	failedQueue string // a path
+	failedQueue string // path of --failed-queue; empty if not set
 }
 
 func (c *call) failurePolicy(path string) (p failurePolicy, err error) {
@@ -92,8 +93,9 @@ func (c *call) takeItem(path string) error {
 		return err
 	}
 	if policy.failedQueue != "" {
-		// Only a take that is canceled before the program starts uses no attempt. A later signal may
-		// come from timeout(1), and a job that hangs must reach the failed queue.
+		// Never refund an attempt once the item has been delivered, even if a signal interrupts
+		// cox. The signal may come from timeout(1), and a job that always hangs must eventually
+		// reach the failed queue.
 		ctx = queueitem.WithRefunds(ctx, func() bool { return false })
 	}
 	take := recipes.NewQueue(cl, path).Take
@@ -149,7 +151,8 @@ func (c *call) processItem(cl *client.Client, item *recipes.Delivery, program *r
 		return nil
 	})
 	if endErr != nil {
-		c.shell.programRan = false // the exit status must report this
+		// Exit with the status of endErr instead of the program's.
+		c.shell.programRan = false
 		return endErr
 	}
 	return err
@@ -159,16 +162,18 @@ func (c *call) processItem(cl *client.Client, item *recipes.Delivery, program *r
 func (c *call) endItem(item *recipes.Delivery, end func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), max(c.timeout, closeMax))
 	defer cancel()
-	defer item.Release(ctx) // if this fails, closing the session requeues the item
+	// If the release fails, closing the session returns the item to the queue.
+	defer item.Release(ctx)
 	return end(ctx)
 }
 
-// putBack moves or delays an item that was not processed, if the policy says so.
+// putBack handles an item that was not processed. If its attempts are used up, it moves the item to
+// the failed queue. Otherwise it applies --retry-after, if set.
 func (c *call) putBack(ctx context.Context, item *recipes.Delivery, policy failurePolicy) error {
 	if item.Attempt() >= policy.maxAttempts {
 		moved, err := item.Move(ctx, policy.failedQueue)
 		if err != nil {
-			// If this fails, the item is released instead.
+			// If delaying the item fails too, the caller releases it for immediate redelivery.
 			_ = item.Retry(ctx, cmp.Or(policy.retryAfter, unmovedItemDelay))
 			return fmt.Errorf("cannot move %s to %s: %w", item.ID(), policy.failedQueue, err)
 		}

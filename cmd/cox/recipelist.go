@@ -18,7 +18,8 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// recipePath returns the path of the NAME that follows an action. Only list may omit it, for root.
+// recipePath resolves the NAME argument that follows a subcommand, relative to root. Only the list
+// subcommand may omit NAME, in which case the path is root itself.
 func (c *call) recipePath(root string) (string, error) {
 	switch {
 	case len(c.Args) > 1:
@@ -102,7 +103,8 @@ func (r *configListRecord) PrintText(o *render.Output) {
 	o.PrintTable("", rows)
 }
 
-// configList lists the nodes that have a value, including those written directly.
+// configList lists the configurations under folder. Any node with data counts, even if cox config
+// did not write it, except for version nodes.
 func (c *call) configList(folder string) error {
 	r := &configListRecord{Configs: []configSummary{}}
 	_, err := c.subtree(folder, func(e client.Entry) error {

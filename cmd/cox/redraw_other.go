@@ -5,5 +5,5 @@ package main
 // redraw does nothing, because this system has no SIGWINCH. The editor redraws at the next key.
 func redraw() {}
 
-// giveColumns does nothing: here every terminal knows its width.
+// giveColumns does nothing, because terminals on this platform always report their width.
 func giveColumns() {}

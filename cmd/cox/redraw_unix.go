@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// redraw makes the line editor draw its line again, as it does when the size of the window has changed.
+// redraw makes the line editor redraw the input line, by sending this process the signal for a
+// window resize.
 func redraw() {
 	_ = syscall.Kill(syscall.Getpid(), syscall.SIGWINCH) // a process may always signal itself
 }

@@ -63,7 +63,7 @@ func (r *rolesRecord) PrintText(o *render.Output) {
 	o.PrintTable("", rows)
 }
 
-// deletedAccountRecord is a user or role that was deleted.
+// deletedAccountRecord is the output of "user delete" and "role delete".
 type deletedAccountRecord struct {
 	User    string `json:"user,omitempty"`
 	Role    string `json:"role,omitempty"`
@@ -118,7 +118,8 @@ func runRole(c *call) error {
 	}
 	resolved := slices.Clone(grants)
 	for i, g := range grants {
-		if strings.HasPrefix(g.Pattern, "/") { // Put rejects relative patterns
+		// Leave relative patterns unchanged, so that Put rejects them.
+		if strings.HasPrefix(g.Pattern, "/") {
 			resolved[i].Pattern = c.shell.wholePath(g.Pattern)
 		}
 	}

@@ -31,8 +31,9 @@ func (s *shell) selectNamespace(name string) error {
 	return nil
 }
 
-// view returns c as seen from the shell's root, and sets the scope. A root in the server address
-// selects the namespace that contains it, if any, and may otherwise be an ordinary node.
+// view returns a client for c's session that is chrooted to the shell's root, and sets s.scope to
+// the namespace that contains the root. A root given in the server address need not be in a
+// namespace; it is then an ordinary chroot.
 func (s *shell) view(ctx context.Context, c *client.Client) (*client.Client, error) {
 	if s.namespaceWarning != "" {
 		s.out.Note("%s", s.namespaceWarning)
@@ -65,13 +66,15 @@ func (c *call) cluster() (*client.Client, error) {
 	return cl, err
 }
 
-// scopedCluster is like cluster, for a command that confines itself to the returned scope.
+// scopedCluster is like [call.cluster], but returns the selected namespace instead of failing. The
+// caller must restrict itself to that namespace.
 func (c *call) scopedCluster() (*client.Client, namespace.Scope, error) {
 	_, err := c.client()
 	return cmp.Or(c.stale, c.shell.cluster), c.shell.scope, err
 }
 
-// outside rejects a command because its subject is not confined to the selected namespace.
+// outside returns the usage error for a command whose subject reaches beyond the selected
+// namespace.
 func (c *call) outside(subject string) error {
 	return &parse.UsageError{Text: fmt.Sprintf("%s is not confined to namespace %s; run the command without selecting a namespace", subject, c.shell.scope)}
 }
@@ -83,7 +86,7 @@ type accounts struct {
 	users admin.Users
 	roles admin.Roles
 
-	grants map[string][]access.Grant // by role; nil for the whole cluster
+	grants map[string][]access.Grant // grants by role name; nil if no namespace is selected
 }
 
 func (c *call) accounts() (*accounts, error) {
@@ -117,9 +120,10 @@ func (a *accounts) checkRoles(roles ...string) error {
 	return nil
 }
 
-// usersFor returns the users for a command that changes one and gives it the roles. It fails if
-// the user has, or would get, a role beyond the namespace. An existing user without roles may be
-// named by ACLs anywhere, so it can only be given a role.
+// usersFor returns the user API for a command that changes the named user and assigns roles to it.
+// If a namespace is selected, it fails if the user has, or would get, a role that reaches beyond
+// the namespace. It also fails for an existing user without roles, unless the command assigns one,
+// because ACLs outside the namespace may name that user.
 func (c *call) usersFor(name string, roles ...string) (admin.Users, error) {
 	a, err := c.accounts()
 	if err != nil {
@@ -138,7 +142,8 @@ func (c *call) usersFor(name string, roles ...string) (admin.Users, error) {
 	return a.users, a.checkRoles(roles...)
 }
 
-// namespaceHint returns advice for a confined user whose request failed without --namespace, or "".
+// namespaceHint suggests --namespace if err may be due to a user who is restricted to a namespace
+// not having selected it. Otherwise it returns "".
 func (c *call) namespaceHint(err error) string {
 	e, rejected := errors.AsType[*client.Error](err)
 	cl := cmp.Or(c.stale, c.shell.client)

@@ -23,7 +23,7 @@ type login struct {
 	user                    string
 	password, token         client.Secret
 	passwordFile, tokenFile string
-	doubt                   string   // a likely mistake in passwordFile
+	doubt                   string   // describes a likely mistake in passwordFile, if any
 	prefix                  string   // prefix of the options that set it: "--" or "--from-"
 	insecure                bool     // a password may be sent in plaintext to another machine
 	variables               []string // environment variables for programs that cox runs
@@ -52,8 +52,9 @@ func newLogin(prefix, user, passwordFile, tokenFile string) (login, error) {
 	if err != nil {
 		return l, &parse.UsageError{Text: err.Error()}
 	}
-	if info, err := os.Stat(passwordFile); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
-		content, _ := os.ReadFile(passwordFile) // it only refines an error message
+	// Reread only regular files, because a pipe can be read only once.
+	if info, err := os.Stat(passwordFile); err == nil && info.Mode().IsRegular() {
+		content, _ := os.ReadFile(passwordFile) // errors are ignored: this is only for a hint
 		l.doubt = usertext.PasswordDoubt(content)
 	}
 	if user != "" || tokenFile != "" {
@@ -62,17 +63,20 @@ func newLogin(prefix, user, passwordFile, tokenFile string) (login, error) {
 	return l, nil
 }
 
-// variables returns the environment variables with which a program that cox runs connects as cox does.
+// variables returns the environment variables that let a program run by cox connect with the same
+// TLS files, login and namespace.
 func (s *shell) variables() []string {
 	variables := slices.Concat(s.tlsVariables, s.login.variables)
 	if name := cmp.Or(string(s.namespace), os.Getenv(namespaceVariable)); name != "" {
 		if s.root != access.NamespacePath(name) {
-			name = "" // it would conflict with the path in COXSWAIN_SERVERS
+			// Clear the namespace, which would conflict with the chroot in COXSWAIN_SERVERS.
+			name = ""
 		}
 		variables = append(variables, namespaceVariable+"="+name)
 	}
 	if s.shared != nil {
-		// The session stays locked by cox while the program runs.
+		// Hide the session file from the program, because cox keeps it locked while the program
+		// runs.
 		variables = append(variables, "COX_SESSION_FILE=")
 	}
 	return variables

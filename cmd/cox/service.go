@@ -96,7 +96,7 @@ func (r *instancesRecord) PrintText(o *render.Output) {
 	o.PrintTable("", rows)
 }
 
-// instanceChangeRecord is a change of an instance: it is now passing, critical, or gone.
+// instanceChangeRecord is one event of "service watch". Event is passing, critical or gone.
 type instanceChangeRecord struct {
 	Event    string         `json:"event"`
 	Instance instanceRecord `json:"instance"`
@@ -173,7 +173,7 @@ func runService(c *call) error {
 	return c.print(r)
 }
 
-// watchInstances prints the instances, and each change.
+// watchInstances prints a service's current instances, and then every change until Ctrl-C.
 func (c *call) watchInstances(cl *client.Client, found *recipes.Discovery) error {
 	before := map[string]recipes.ServiceInstance{}
 	var order []string
@@ -249,7 +249,7 @@ func (c *call) registerService() error {
 	return c.hold(c.session(cl).HoldRegistration(path, instance, instance.Close), program, nil, record)
 }
 
-// splitTags reads the value of --tags.
+// splitTags splits the comma-separated value of --tags, dropping empty tags.
 func splitTags(text string) (tags []string) {
 	for tag := range strings.SplitSeq(text, ",") {
 		tag = strings.TrimSpace(tag)

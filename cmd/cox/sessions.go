@@ -10,7 +10,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodejson"
 )
 
-// usersOption is opt-in for pipes, because scripts depend on the existing columns.
+// usersOption adds a user column. It is off by default unless stdout is a terminal, because scripts
+// depend on the existing columns.
 var usersOption = parse.Flag("", "users", "add a user column (default on a terminal)")
 
 func (c *call) showsUsers() bool { return c.out.Terminal || c.Has(usersOption.Long) }
@@ -39,7 +40,8 @@ are "unknown", or null in JSON.
 	}
 }
 
-// runSessions prints the sessions while it reads them, because there may be many, unless it must sort them.
+// runSessions lists the sessions. Because there may be many, it prints them page by page as they
+// arrive, except with --watches, which sorts them first.
 func runSessions(c *call) error {
 	cl, options, err := c.read(nil)
 	if err != nil {
@@ -62,7 +64,8 @@ func runSessions(c *call) error {
 	var clients []listedClient
 	for e, err := range cl.Sessions(c.ctx, options...) {
 		if err != nil {
-			_ = p.print(clients) // what was listed so far; the command returns err
+			// Print the sessions listed so far. A print error is ignored in favor of err.
+			_ = p.print(clients)
 			return err
 		}
 		if e.ID == p.own || c.shell.scope.Lists(e, user) {

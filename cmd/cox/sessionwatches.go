@@ -11,7 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodejson"
 )
 
-// listedClient is a session, or an etcd client that has watches. The latter has ID 0.
+// listedClient is a row of the session list: either a session, or an etcd client that has watches
+// but no session, in which case its ID is 0.
 type listedClient struct {
 	client.SessionEntry
 	usage *health.Watcher // nil if unknown

@@ -32,13 +32,14 @@ type setRecord struct {
 	Path string           `json:"path"`
 	Stat *render.StatJSON `json:"stat"`
 
-	stat *client.Stat // with -s
+	stat *client.Stat // printed instead of the message; nil without -s
 }
 
 func (r *setRecord) PrintText(o *render.Output) {
 	if r.stat != nil {
 		o.PrintStat(*r.stat)
-	} else if o.Terminal { // for scripts the exit status is enough
+	} else if o.Terminal {
+		// Print only on a terminal. For scripts, the exit status is enough.
 		o.Printf("Set %s (version %d)\n", r.Path, r.Stat.Version)
 	}
 }

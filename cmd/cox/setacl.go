@@ -47,7 +47,8 @@ type setACLRecord struct {
 func (r *setACLRecord) PrintText(o *render.Output) {
 	if r.stat != nil {
 		o.PrintStat(*r.stat)
-	} else if o.Terminal { // for scripts the exit status is enough
+	} else if o.Terminal {
+		// Print only on a terminal. For scripts, the exit status is enough.
 		o.Printf("Set the access control list of %s", r.Path)
 		if r.Nodes > 0 {
 			o.Printf(" (%s)", render.Count(int64(r.Nodes), "node"))

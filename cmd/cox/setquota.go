@@ -41,7 +41,7 @@ func quotaOptions(q *access.Quota) map[string]*int64 {
 	}
 }
 
-// newLimit returns the value of an option of setquota.
+// newLimit parses the value of one of setquota's limit options.
 func newLimit(c *call, option string) (int64, error) {
 	n, err := usertext.Size(c.Values[option])
 	if err != nil || n < 1 || n > math.MaxInt64 {

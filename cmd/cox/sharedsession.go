@@ -15,9 +15,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
-// sharedSession is the file of a session that several commands use in turn. It is locked while a
-// command runs. Between commands it contains an exact handover token. During a command it contains a
-// lasting token, which stays valid if the command is killed or loses its server.
+// sharedSession is the file through which successive cox commands share one session. It is locked
+// while a command runs. Between commands it holds the token that the last command exported. During
+// a command it holds a lasting token (see [client.Handover.Lasting]), which stays valid even if the
+// command is killed or loses its server.
 type sharedSession struct {
 	path   string
 	create bool     // the command creates the session
@@ -86,7 +87,8 @@ func (s *sharedSession) unlock() {
 	}
 }
 
-// token returns the session in the file, the zero value if there is none.
+// token reads the session's handover token from the file. It returns the zero value if the file is
+// empty.
 func (s *sharedSession) token() (client.Handover, error) {
 	text, err := io.ReadAll(io.NewSectionReader(s.file, 0, sharedSessionBytesMax))
 	if err != nil || len(text) == 0 {
@@ -99,7 +101,7 @@ func (s *sharedSession) token() (client.Handover, error) {
 	return h, nil
 }
 
-// save writes the token for the next command. The zero value is no session.
+// save writes the token for the next command. The zero value empties the file.
 func (s *sharedSession) save(h client.Handover) error {
 	if h.IsZero() {
 		return s.file.Truncate(0)
@@ -108,7 +110,8 @@ func (s *sharedSession) save(h client.Handover) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.file.WriteAt(append(text, '\n'), 0) // all tokens have the same length
+	// All tokens have the same length, so the file need not be truncated.
+	_, err = s.file.WriteAt(append(text, '\n'), 0)
 	return err
 }
 
@@ -128,8 +131,9 @@ func (s *shell) takeOver(ctx context.Context) (client.Handover, error) {
 	return h, err
 }
 
-// recoverToken exchanges the lasting token of an interrupted command for an exact token. A command
-// cannot run on the lasting token itself, because such a client sends no heartbeats.
+// recoverToken returns a token on which a command can run. If h is the lasting token left by an
+// interrupted command, it resumes the session and exports a fresh token, because a client that uses
+// a lasting token sends no heartbeats. Any other token is returned unchanged.
 func (s *shell) recoverToken(ctx context.Context, h client.Handover) (client.Handover, error) {
 	if h.IsZero() || h != h.Lasting() {
 		return h, nil
@@ -143,7 +147,8 @@ func (s *shell) recoverToken(ctx context.Context, h client.Handover) (client.Han
 	defer cl.Detach()
 	switch _, err := cl.WhoAmI(ctx); {
 	case errors.Is(err, client.ErrUnimplemented):
-		// Below feature level 3 a late write of the interrupted command could be mistaken for ours.
+		// Give up the session: below feature level 3, a delayed write from the interrupted command
+		// could be mistaken for one of this command's.
 		return h, cmp.Or(cl.Close(ctx), client.ErrSessionExpired)
 	case err != nil:
 		return h, err
@@ -151,7 +156,8 @@ func (s *shell) recoverToken(ctx context.Context, h client.Handover) (client.Han
 	return cl.Export(ctx)
 }
 
-// claimSession returns the token with which this command attaches the shared session, if any.
+// claimSession locks the session file and returns the token with which this command resumes the
+// shared session. It returns the zero value if a new session must be opened.
 func (s *shell) claimSession(ctx context.Context) (client.Handover, error) {
 	h, err := s.takeOver(ctx)
 	if err != nil {
@@ -160,8 +166,8 @@ func (s *shell) claimSession(ctx context.Context) (client.Handover, error) {
 	return s.recoverToken(ctx, h)
 }
 
-// leaveSession releases the session at the end of a run. A shared session stays open, and any other
-// is closed.
+// leaveSession gives up the session when a command is done with it. A session shared through
+// --session-file stays open for the next command; any other is closed.
 func (s *shell) leaveSession() error {
 	if s.shared == nil {
 		return s.closeSession()
@@ -176,7 +182,8 @@ func (s *shell) leaveSession() error {
 	if err == nil {
 		err = s.shared.save(h)
 	} else {
-		s.client.Detach() // the next command recovers the session from the lasting token
+		// The file still holds the lasting token, from which the next command recovers the session.
+		s.client.Detach()
 	}
 	s.client = nil
 	s.watches.list = nil
@@ -243,7 +250,7 @@ func (c *call) keepSession() error {
 		case err != nil && (pause == 0 || errors.Is(err, client.ErrSessionExpired)):
 			return err
 		case err != nil:
-			c.out.Note("%v", err) // the servers may answer next time
+			c.out.Note("%v", err) // keep going; the next renewal may succeed
 		}
 		if sleep.For(c.ctx, pause) != nil {
 			return nil

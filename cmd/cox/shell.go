@@ -23,13 +23,13 @@ import (
 type mode uint8
 
 const (
-	oneShot     mode = iota // cox COMMAND
+	oneShot     mode = iota // a single command given as arguments
 	script                  // commands from standard input
-	interactive             // a terminal
+	interactive             // the interactive shell on a terminal
 )
 
-// shell is the state that the commands of one run share. One goroutine uses it at a time; see
-// doc.go.
+// shell holds the state that all commands in one cox process share. One goroutine uses it at a
+// time; see doc.go.
 type shell struct {
 	// How cox was started.
 	mode         mode
@@ -51,18 +51,20 @@ type shell struct {
 	out          *render.Output
 
 	// The session.
-	client         *client.Client  // chrooted; nil before first use and after close
-	cluster        *client.Client  // without the chroot, for users, roles and quotas
-	closed         bool            // the close command ran, so only connect opens another session
-	renew          bool            // replace the session if it expires; see [call.renewingClient]
-	shared         *sharedSession  // nil if the session ends with the run
-	sessionName    string          // name for the next session; empty for the default
-	sessionTimeout time.Duration   // timeout for the next session; 0 for the client's default
-	address        atomic.Value    // string: the server that was dialed last
-	leases         []*recipes.Hold // holds acquired with --lease or resumed by a later command
-	unanswered     bool            // the servers just failed to respond, so closing uses closeSoon
-	reported       client.State    // the session state last shown at the prompt
-	watches        watches
+	client         *client.Client // chrooted; nil before first use and after close
+	cluster        *client.Client // without the chroot, for users, roles and quotas
+	closed         bool           // the close command ran, so only connect opens another session
+	renew          bool           // replace the session if it expires; see [call.renewingClient]
+	shared         *sharedSession // from --session-file; nil if the session ends when cox exits
+	sessionName    string         // name for the next session; empty for the default
+	sessionTimeout time.Duration  // timeout for the next session; 0 for the client's default
+	address        atomic.Value   // string: the server that was dialed last
+	// leases are the locks and similar holds that were acquired with --lease or resumed later.
+	leases []*recipes.Hold
+	// unanswered is set if the servers just failed to respond. It shortens the close timeout.
+	unanswered bool
+	reported   client.State // the session state last shown at the prompt
+	watches    watches
 
 	// The input.
 	lines   lineSource // nil for a single command
@@ -70,14 +72,16 @@ type shell struct {
 	quit    bool
 
 	// The last command.
-	commandOut  *render.Output // out, or out with --json
-	bareTimeout string         // its timeout, if that was written without a unit
-	hint        string         // see [call.namespaceHint]
-	asks        bool           // its exit status 1 means a negative result; see verb.asks
-	status      int            // the exit status of a single command that has not failed
-	programRan  bool           // status is the exit status of the command's program
+	commandOut  *render.Output // the command's output: out, or its JSON copy
+	bareTimeout string         // the command's timeout, if written without a unit
+	hint        string         // extra advice to print if the command fails
+	// asks is set if the command's exit status 1 means a negative result; see verb.asks.
+	asks       bool
+	status     int  // the exit status of a single command that has not failed
+	programRan bool // status is the exit status of the command's program
 
-	namespaceWarning string // about ignored variables; printed at the first connection
+	// namespaceWarning reports ignored namespace variables. It is printed on first connecting.
+	namespaceWarning string
 }
 
 // execute runs one command. words contains its name and arguments.
@@ -124,7 +128,7 @@ func (s *shell) failed(err error, line int) int {
 	return f.Exit
 }
 
-// errorStatus returns the exit status of an error of the last command.
+// errorStatus returns the exit status to use when the last command failed with an error.
 func (s *shell) errorStatus() int {
 	if s.asks && s.mode == oneShot {
 		return exitNoAnswer
@@ -137,7 +141,9 @@ func (s *shell) finish(status int) int {
 	s.printEvents()
 	if err := s.leaveSession(); err != nil {
 		s.out.Note("%v", err)
-		if !s.programRan && !errors.Is(err, client.ErrAuthFailed) { // the command may have revoked its own login
+		// A failed close changes the exit status, unless the status is that of the user's program
+		// or the command may have just revoked its own login.
+		if !s.programRan && !errors.Is(err, client.ErrAuthFailed) {
 			return max(status, s.errorStatus())
 		}
 	}

@@ -55,7 +55,7 @@ func runStat(c *call) error {
 	return err
 }
 
-// absent returns the error of a read of an absent node.
+// absent returns the ErrNoNode error for path.
 func absent(path string) error {
 	return &client.Error{Code: client.ErrNoNode.(client.Code), Path: path}
 }

@@ -31,7 +31,8 @@ cox status exits with status 1 if there are problems.
 	}
 }
 
-// statusRetry is the delay between attempts with --waitforconnection.
+// statusRetry is the delay between the status command's attempts to connect when
+// --waitforconnection is set.
 const statusRetry = 200 * time.Millisecond
 
 func runStatus(c *call) error {
@@ -55,7 +56,7 @@ func runStatus(c *call) error {
 	return c.print(&clusterAnswer{cluster, c.Has("timing")})
 }
 
-// onlyRefused reports whether no server has accepted a connection.
+// onlyRefused reports whether err is a dial error in which no server accepted a connection.
 func onlyRefused(err error) bool {
 	dial, ok := errors.AsType[*client.DialError](err)
 	return ok && !slices.ContainsFunc(dial.Attempts, func(a client.Attempt) bool { return !isDialError(a.Err) })
@@ -106,7 +107,8 @@ func (a *clusterAnswer) PrintText(o *render.Output) {
 	}
 	o.Printf("\n")
 	for _, s := range a.Servers {
-		if o.Terminal && s.Report != nil && s.Report.DataBytes > 0 { // scripts expect one line for each server
+		// Show memory only on a terminal, because scripts expect one line per server here.
+		if o.Terminal && s.Report != nil && s.Report.DataBytes > 0 {
 			o.PrintSentence("server %d: %s", s.ID, memoryText(s.Report))
 		}
 	}
@@ -136,7 +138,7 @@ func serverState(s *health.Server) string {
 	case s.Starting:
 		return "not ready"
 	case s.Report == nil:
-		return "answers" // an older release, which sends no report
+		return "answers" // an older release, which responds but sends no report
 	case !s.Report.Ready:
 		return "not ready"
 	}

@@ -58,7 +58,9 @@ func (c *call) listSubtree(root string, visit func(client.Entry) error, with ...
 			return 0, err
 		}
 		if after == "" {
-			c.shell.printEvents() // the later pages show nothing newer
+			// Later pages read the same snapshot, so only the events received by now must precede
+			// the output.
+			c.shell.printEvents()
 		}
 		for _, entry := range page.Entries {
 			if err := visit(entry); err != nil {
@@ -69,8 +71,8 @@ func (c *call) listSubtree(root string, visit func(client.Entry) error, with ...
 		if err := c.out.Flush(); err != nil || !page.More {
 			return page.Zxid, err
 		}
-		// This server has already applied the first page's zxid, so later pages need no quorum
-		// read.
+		// Read the remaining pages as of the first page's zxid. The server has already applied that
+		// transaction, so these reads need no quorum.
 		options = append([]client.ReadOption{client.AsOf(page.Zxid), client.AtLevel(later)}, with...)
 	}
 }
@@ -89,7 +91,8 @@ func (c *call) nodeAsOf(cl *client.Client, path string, z client.Zxid, options .
 	return c.readEntry(cl, path, append(options, client.AsOf(z))...)
 }
 
-// readEntry returns a node with its data and stat. Unlike Get, it reports null data and can read the past.
+// readEntry returns a node with its data and stat. Unlike [client.Client.Get], it distinguishes
+// null from empty data, and can read a node as of an earlier transaction.
 func (c *call) readEntry(cl *client.Client, path string, options ...client.ReadOption) (client.Entry, error) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
@@ -97,7 +100,8 @@ func (c *call) readEntry(cl *client.Client, path string, options ...client.ReadO
 	if err != nil {
 		return client.Entry{}, err
 	}
-	if len(page.Entries) == 0 || page.Entries[0].Path != path { // the user may read only nodes below it
+	// The listing omits the node itself if the user may read only its descendants.
+	if len(page.Entries) == 0 || page.Entries[0].Path != path {
 		return client.Entry{}, &client.Error{Code: client.ErrNoAuth.(client.Code), Op: "get", Path: path}
 	}
 	return page.Entries[0], nil
@@ -134,8 +138,8 @@ func (c *call) readableSubtree(root string, visit func(client.Entry) error, with
 	return slices.DeleteFunc(unreadable, func(path string) bool { return root == "/" && c.shell.reserved(path) }), nil
 }
 
-// findUnreadable adds parent's unreadable children to gaps. A child listing has their names but no
-// stats.
+// findUnreadable adds parent's unreadable children to gaps. It finds them by listing the children,
+// which returns unreadable ones by name but with a zero stat.
 func (c *call) findUnreadable(parent counted, gaps *gapFinder) error {
 	cl, err := c.client()
 	if err != nil {

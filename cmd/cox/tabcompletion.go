@@ -15,8 +15,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/nodepath"
 )
 
-// complete returns the completions of the word at the cursor, which is pos characters into the line: commands, options, values or
-// paths. head and tail are what stays before and after the word.
+// complete returns the completions of the word at the cursor, which is pos characters into line.
+// They may be commands, options, values or paths. head and tail are the unchanged text before and
+// after the word.
 func (s *shell) complete(line string, pos int) (head string, candidates []string, tail string) {
 	runes := []rune(line)
 	pos = min(max(pos, 0), len(runes))
@@ -30,7 +31,7 @@ func (s *shell) complete(line string, pos int) (head string, candidates []string
 	head, partial := left[:begin], left[begin:]
 	before, err := parse.Split(head)
 	if err != nil {
-		return left, nil, tail // inside quotes
+		return left, nil, tail // head cannot be parsed, as inside an open quote
 	}
 	return head, s.candidates(before, partial), tail
 }
@@ -165,7 +166,7 @@ func ended(path string, more bool) string {
 	return path + "/"
 }
 
-// sessionIDs returns the ids of the first sessions.
+// sessionIDs returns up to completionNames session IDs for tab completion.
 func (s *shell) sessionIDs() (ids []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), completionMax)
 	defer cancel()
@@ -191,8 +192,8 @@ func (s *shell) canComplete(ctx context.Context) bool {
 	return s.client != nil
 }
 
-// paths returns the paths that begin with partial. It reads one page of the parent's children and does not wait long, because no server
-// may be reachable.
+// paths returns the node paths that begin with partial. It reads only one page of the parent's
+// children, and gives up after completionMax in case no server is reachable.
 func (s *shell) paths(partial string) []string {
 	if partial == "" {
 		return []string{"/"}
@@ -215,7 +216,7 @@ func (s *shell) paths(partial string) []string {
 	return found
 }
 
-// childrenFrom returns the first children of parent whose names begin with prefix.
+// childrenFrom returns up to one page of the children of parent whose names begin with prefix.
 func (s *shell) childrenFrom(ctx context.Context, parent, prefix string) []client.Child {
 	options := []client.ReadOption{client.AtLevel(client.Session), client.WithStats()}
 	page, err := s.client.ChildrenPage(ctx, parent, prefix, completionNames, options...)
@@ -226,7 +227,7 @@ func (s *shell) childrenFrom(ctx context.Context, parent, prefix string) []clien
 	if prefix == "" {
 		return children
 	}
-	// A page begins after the given name, which may be a child itself.
+	// The page starts after prefix, so check separately for a child named exactly prefix.
 	stat, there, err := s.client.Exists(ctx, nodepath.Join(parent, prefix), client.AtLevel(client.Session))
 	if err == nil && there {
 		children = append([]client.Child{{Name: prefix, Stat: stat}}, children...)

@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
-// terminal is a liner that preserves pasted text.
+// terminal wraps the liner line editor so that control characters in pasted text are preserved.
 type terminal struct {
 	*liner.State
 	relay *paste.Relay // nil if bracketed paste is unavailable
@@ -19,10 +19,12 @@ func newTerminal() *terminal {
 	giveColumns()
 	t := &terminal{}
 	if liner.TerminalSupported() && render.IsTerminal(os.Stdout) {
-		t.relay, _ = paste.NewRelay() // without one, tabs in quotes are still preserved
+		// If this fails, continue without a relay. Tabs inside quotes are still preserved.
+		t.relay, _ = paste.NewRelay()
 	}
 	if t.relay != nil {
-		// liner has no input option: it keeps the os.Stdin that it finds at its creation.
+		// liner cannot be given an input, but it keeps the value that os.Stdin has when it is
+		// created. Replace os.Stdin until then.
 		stdin := os.Stdin
 		os.Stdin = t.relay.Input
 		defer func() { os.Stdin = stdin }()

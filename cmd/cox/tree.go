@@ -26,7 +26,7 @@ func treeVerb() *verb {
 	}
 }
 
-// treeNode is a node and what is below it, in JSON.
+// treeNode is the JSON form of a node and its descendants.
 type treeNode struct {
 	Name     string      `json:"name"`
 	Kind     string      `json:"kind"`
@@ -38,7 +38,7 @@ type treeRecord struct {
 	Tree *treeNode `json:"tree"`
 }
 
-func (*treeRecord) PrintText(*render.Output) {} // the walk prints each line
+func (*treeRecord) PrintText(*render.Output) {} // runTree has already printed the text
 
 func runTree(c *call) error {
 	root := cmp.Or(c.Arg(0), "/")
@@ -107,8 +107,9 @@ type visitedNode struct {
 
 func (v *visitedNode) isUnreadable() bool { return v.depth > 0 && !isReadable(v.stat) }
 
-// treeWalk visits a subtree: a node before its children, siblings in the order of their names. It reads a page of children at a time, so
-// that memory does not grow with the tree. Nodes that are created or deleted during the walk may be visited or not.
+// treeWalk visits a subtree, parents before children and siblings in name order. It reads one page
+// of children at a time, so that memory use does not grow with the tree. It may or may not visit
+// nodes that are created or deleted during the walk.
 type treeWalk struct {
 	call    *call
 	client  *client.Client

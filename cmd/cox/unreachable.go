@@ -11,7 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
-// describeWaitError describes a command that has timed out, or was interrupted, before the answer came.
+// describeWaitError describes a request that timed out or was interrupted before its response
+// arrived.
 func (s *shell) describeWaitError(e *client.WaitError) render.Failure {
 	f := render.Failure{Name: "Timeout", Exit: exitFailed, TimedOut: true}
 	switch {
@@ -34,7 +35,7 @@ func (s *shell) describeWaitError(e *client.WaitError) render.Failure {
 	return f
 }
 
-// describeOpenError explains why there is no session.
+// describeOpenError describes a failure to open a session, with a hint about the likely cause.
 func (s *shell) describeOpenError(e *openError) render.Failure {
 	if errors.Is(e.ended, context.Canceled) {
 		return s.describeInterruption()
@@ -42,7 +43,8 @@ func (s *shell) describeOpenError(e *openError) render.Failure {
 	if errors.Is(e.cause, client.ErrAuthFailed) {
 		return s.describeFailedLogin(e.cause)
 	}
-	if errors.Is(e.cause, client.ErrSessionExpired) { // the session in --session-file
+	// The session stored in --session-file has expired.
+	if errors.Is(e.cause, client.ErrSessionExpired) {
 		f := s.describeServerError(&client.Error{Code: client.ErrSessionExpired.(client.Code)})
 		f.Hint = "cox session create opens another"
 		return f

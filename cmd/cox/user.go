@@ -101,7 +101,7 @@ type newTokenRecord struct {
 
 func (r *newTokenRecord) PrintText(o *render.Output) { o.Printf("%s\n", r.Token) }
 
-// userOptions are the options of user, each with the actions that take it.
+// userOptions maps each option of the user command to the subcommands that accept it.
 var userOptions = map[string][]string{
 	newPasswordOption.Long: {"add", "password"}, "no-password": {"add"}, "no-roles": {"role"},
 	"name": {"token", "rotate"}, "lifetime": {"token", "rotate"}, "grace": {"rotate"}, "revoke": {"token"},
@@ -186,7 +186,7 @@ func (c *call) listUsers() error {
 	return c.print(r)
 }
 
-// showUser prints a user as [call.listUsers] prints all.
+// showUser prints one user, in the same table format as [call.listUsers].
 func (c *call) showUser(name string) error {
 	a, err := c.accounts()
 	if err != nil {

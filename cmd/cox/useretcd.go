@@ -11,8 +11,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
 )
 
-// warnOfKeyspaceMove warns if a role change took a user away from an etcd keyspace that is in use.
-// The change has succeeded, so a failed read only suppresses the warning.
+// warnOfKeyspaceMove warns if a change of roles means that the user's etcd clients lose access to
+// their current keyspace, and that keyspace is in use. The change has already succeeded, so a
+// failed read only suppresses the warning.
 func (c *call) warnOfKeyspaceMove(before, after access.UserRecord) {
 	if before.Name == "" || slices.Equal(before.Roles, after.Roles) {
 		return
@@ -21,7 +22,8 @@ func (c *call) warnOfKeyspaceMove(before, after access.UserRecord) {
 	defer cancel()
 	cl := c.shell.cluster
 	from, err := etcdRootsOf(ctx, cl, before)
-	if err != nil || len(from) > 1 { // the etcd port already rejected the user
+	// With several keyspaces, the etcd port rejected this user even before the change.
+	if err != nil || len(from) > 1 {
 		return
 	}
 	if _, used, err := cl.Exists(ctx, keyspace.At(from[0]).Keys); err != nil || !used {

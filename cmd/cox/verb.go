@@ -22,12 +22,15 @@ type verb struct {
 	details string // what help COMMAND adds: rules and examples
 
 	run func(*call) error
-	// readOnly reports whether cox -r applies to a verb without --level. Nil means never.
+	// readOnly reports whether a call only reads, so that cox -r can make it use stale reads even
+	// though the verb has no --level option. It may be nil, which means false.
 	readOnly func(*call) bool
 	// timeoutPerRequest applies --timeout to each request instead of the whole command. It is set
 	// for verbs that make many requests or wait for the user.
 	timeoutPerRequest bool
-	changesAccess     bool // unless readOnly, it changes users, roles, quotas or namespaces
+	// changesAccess is set if the verb changes users, roles, quotas or namespaces in calls for
+	// which readOnly is false.
+	changesAccess bool
 	// asks is set if exit status 1 means a negative result. Errors then exit with exitNoAnswer.
 	asks       bool
 	operations bool // transaction operations follow the options; see call.words
@@ -69,7 +72,8 @@ func allVerbs() []*verb {
 	return verbs
 }
 
-// find returns the verb with a name or an alias.
+// find returns the verb with the given name or alias. For an unknown name it returns a usage error
+// with a suggestion.
 func (s *shell) find(name string) (*verb, error) {
 	for _, v := range s.verbs {
 		if v.Name == name || slices.Contains(v.aliases, name) {

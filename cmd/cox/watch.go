@@ -14,8 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
-// persistPause is the delay between read attempts, which fail immediately while the session is
-// being replaced.
+// persistPause is the delay between the attempts of [persist]. Without it the loop would spin,
+// because reads fail immediately while the session is being replaced.
 const persistPause = 200 * time.Millisecond
 
 var initialOption = parse.Flag("", "initial", "report existing nodes as Created events first")
@@ -117,7 +117,8 @@ func runWatch(c *call) error {
 	return program.Err()
 }
 
-// noteBlindSpots warns about changes that the user may expect a watch on path to report.
+// noteBlindSpots warns if a watch on path will miss changes that the user may expect, either
+// because the user may not read the node or because the watch is not recursive.
 func (c *call) noteBlindSpots(ctx context.Context, cl *client.Client, path string, suggestRecursive bool) {
 	stat, _, err := cl.Exists(ctx, path, client.AtLevel(client.Session))
 	if hint := c.namespaceHint(err); hint != "" {
@@ -198,6 +199,7 @@ func (c *call) runEventProgram(program *run.EventProgram, e client.Event, earlie
 	hasData := e.Type != client.EventDeleted
 	switch {
 	case e.Type == client.EventChildrenChanged && earlier.latest != nil:
+		// A change to the children leaves the data as it was, so reuse that of the previous event.
 		// Reading the node for each event would be too slow.
 		e.Data, e.Stat = earlier.latest.Data, earlier.latest.Stat
 	case e.Type == client.EventChildrenChanged || e.Type == client.EventGap:
@@ -218,7 +220,8 @@ func (c *call) runEventProgram(program *run.EventProgram, e client.Event, earlie
 func (c *call) readInto(cl *client.Client, e *client.Event) error {
 	node, err := c.nodeAsOf(cl, e.Path, e.Zxid)
 	e.Data, e.Stat = node.Data, node.Stat
-	if errors.Is(err, client.ErrCompacted) { // use the current data; later events will follow
+	// That history is gone, so use the current data. The events that led to it will follow.
+	if errors.Is(err, client.ErrCompacted) {
 		ctx, cancel := c.requestContext()
 		defer cancel()
 		var now client.Node
@@ -242,7 +245,8 @@ func persist(ctx context.Context, read func() error) error {
 	}
 }
 
-// oncePerNode lets a listing start again without handling its first nodes twice.
+// oncePerNode wraps handle so that it skips nodes that it has already seen. This allows a failed
+// listing to be retried from the start.
 func oncePerNode(handle func(client.Entry) error) func(client.Entry) error {
 	handled := map[string]bool{}
 	return func(e client.Entry) error {
@@ -277,12 +281,15 @@ type earlierData struct {
 	call   *call
 	client *client.Client
 
-	// latest is the last event for a program, if it had data. Only a watch on one node reports
-	// ChildrenChanged, so that event concerns the same node.
+	// latest is the last event passed to the user's program, or nil if that had no data. A
+	// ChildrenChanged event reuses its data. Only a watch on a single node reports ChildrenChanged,
+	// so both events concern the same node.
 	latest *client.Event
 
-	zxid client.Zxid       // the transaction of the latest event
-	data map[string][]byte // data that it has written so far; it may change a node repeatedly
+	zxid client.Zxid // the transaction of the latest event
+	// data holds, by path, what transaction zxid has written so far. One transaction may change a
+	// node several times.
+	data map[string][]byte
 }
 
 // before returns the data that e's node had before e. It must be called for every event, in order.
@@ -303,7 +310,8 @@ func (d *earlierData) before(e client.Event) (data []byte, ok bool) {
 	return data, ok
 }
 
-// read returns the data that a node had after a transaction.
+// read returns the data that the node at path had right after transaction z, and whether it could
+// be read.
 func (d *earlierData) read(path string, z client.Zxid) ([]byte, bool) {
 	node, err := d.call.nodeAsOf(d.client, path, z, client.AtLevel(client.Session))
 	return node.Data, err == nil // on failure, the event is printed without the data

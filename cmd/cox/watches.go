@@ -105,8 +105,9 @@ func (w watch) read(read *[]watchEvent) bool {
 }
 
 // readBurst reads the events that did not fit in a persistent watch's channel, and reports whether
-// the watch has ended. Only the watch's zxid shows that the last event has arrived. It is updated
-// slightly later, so readBurst polls it.
+// the watch has ended. It reads until the watch's zxid catches up with the server's, which is the
+// only sign that no more events are pending. It polls for that, because the watch's zxid advances
+// shortly after an event is delivered.
 func (s *shell) readBurst(w watch, p *client.PersistentWatch, read *[]watchEvent) bool {
 	poll := time.NewTicker(burstPoll)
 	defer poll.Stop()
@@ -126,8 +127,8 @@ func (s *shell) readBurst(w watch, p *client.PersistentWatch, read *[]watchEvent
 	return w.read(read)
 }
 
-// newestZxid returns the newest transaction that the server has applied, 0 if it does not answer quickly. Events of later transactions
-// need not be printed yet.
+// newestZxid returns the latest transaction that the server has applied, or 0 if the server does
+// not respond quickly. Events from later transactions need not be printed yet.
 func (s *shell) newestZxid() (z client.Zxid) {
 	if s.client == nil {
 		return 0
@@ -220,8 +221,9 @@ func (e *watchEvent) position() client.Zxid {
 	return e.event.Zxid
 }
 
-// reportState prints, in the interactive shell, the state of the session if it has changed since the last call. It returns a channel that
-// is closed at the next change.
+// reportState prints the session's state if it has changed since the last call, and returns a
+// channel that is closed at the next change. It does nothing and returns nil unless the shell is
+// interactive and has a session.
 func (s *shell) reportState(above func(print func())) <-chan struct{} {
 	if s.mode != interactive || s.client == nil {
 		return nil
@@ -240,7 +242,8 @@ func (s *shell) reportState(above func(print func())) <-chan struct{} {
 		case client.Expired:
 			s.out.PrintSentence("session expired: its ephemeral nodes and watches are gone; connect opens a new one")
 		}
-		_ = s.out.Flush() // if the terminal is gone, reading the next line returns the error
+		// Ignore a flush error. If the terminal is gone, reading the next line reports it.
+		_ = s.out.Flush()
 	})
 	return changed
 }

@@ -72,7 +72,8 @@ func runWhy(c *call) error {
 			return err
 		}
 	}
-	if err := c.out.Flush(); err != nil { // confirming may take seconds
+	// Show the output now, because confirming a deadlock may take seconds.
+	if err := c.out.Flush(); err != nil {
 		return err
 	}
 	cycles, err := deadlock.Confirm(c.ctx, cl, all, c.timeout)
@@ -88,8 +89,10 @@ func runWhy(c *call) error {
 	return c.out.Flush()
 }
 
-// noteHTTPHolders explains why a frozen HTTP client may never lose its hold. The note is conditional
-// because the renewal mode is part of the client's secret, and the cluster does not record it.
+// noteHTTPHolders warns if a lock, election or semaphore is held over HTTP, where an open stream
+// can keep the session alive even if the client is frozen. The note cannot say whether that
+// applies, because the session's renewal mode is encoded in the client's secret and the cluster
+// does not record it.
 func (c *call) noteHTTPHolders(all []recipes.Explanation) {
 	var sessions []string
 	for _, e := range all {
@@ -144,7 +147,7 @@ func (c *call) orEtcdLock(ctx context.Context, cl *client.Client, name string, a
 	return e
 }
 
-// recipeParents are the parents of names without a leading slash.
+// recipeParents lists the nodes under which the why command looks for a relative name.
 var recipeParents = []string{layout.LocksRoot, layout.SemaphoresRoot, layout.ElectionsRoot, "/barriers", "/groups", servicesPath, layout.ConfigRoot}
 
 // findPath resolves a NAME argument. A name without a leading slash must exist under exactly one of

@@ -24,7 +24,7 @@ func validatePath(path string) *znode.Error {
 	return (&znode.Op{Kind: znode.OpSet, Path: path}).Validate()
 }
 
-// check checks whether the servers accept a node.
+// check returns an error if the servers would reject n because of its path, size or ACL.
 func (f *File) check(n *Node) error {
 	if strings.HasPrefix(n.Path, "/") && f.Foreign == "" {
 		return fmt.Errorf("path %q begins with a slash: it is relative to the root", n.Path)
@@ -42,7 +42,8 @@ func (f *File) check(n *Node) error {
 }
 
 func checkACL(acl access.List) error {
-	var explicit access.List // auth entries depend on the session
+	// Skip entries with the auth scheme, which can be resolved only for a particular session.
+	var explicit access.List
 	for _, entry := range acl {
 		if entry.ID.Scheme == access.Digest && strings.HasSuffix(entry.ID.Name, ":x") {
 			return fmt.Errorf(`"acl": the hash of %q was hidden from the export; export as an administrator`, entry.ID)
@@ -60,7 +61,8 @@ func checkACL(acl access.List) error {
 	return nil
 }
 
-// checkFields fails if value contains data that n does not.
+// checkFields checks the fields of value, the JSON object from which n was decoded. It rejects
+// duplicate fields and, unless DropFields is set, etcd or Consul fields that a node cannot store.
 func (f *File) checkFields(n *Node, value []byte) error {
 	names, err := fieldNames(value)
 	if err != nil || f.Foreign == "" {

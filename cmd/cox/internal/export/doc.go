@@ -40,5 +40,5 @@
 //
 // # What it does not do
 //
-// It does not talk to servers; package main does. Values are not safe for concurrent use.
+// It does not contact servers; package main does. Values are not safe for concurrent use.
 package export

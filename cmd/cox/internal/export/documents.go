@@ -41,8 +41,8 @@ func (f *File) eachKey(form form, visit func(value []byte, at int64) error) erro
 	return nil
 }
 
-// seek starts the next document at or after an offset. Each of several concatenated files may have
-// a byte order mark.
+// seek starts decoding the next document at or after offset at. It skips byte order marks, since
+// each of several concatenated files may have one.
 func (d *documents) seek(at int64) {
 	d.start = d.source.skipMarks(at)
 	d.input = &boundedReader{in: io.NewSectionReader(d.source, d.start, d.source.Size()-d.start), most: valueMax}
@@ -154,8 +154,8 @@ func (d *documents) readEtcdField(page *etcdPage) error {
 	return fmt.Errorf("unknown field %.100q", name)
 }
 
-// continues reports whether p starts at or after the last key of previous, and its range holds
-// exactly the keys that previous left out.
+// continues reports whether p is the page that follows previous: it starts at or after the last key
+// of previous, and its count matches the number of keys that were still to come.
 func (p etcdPage) continues(previous etcdPage) bool {
 	var last, first struct{ Key []byte }
 	if p.count == nil || previous.count == nil ||
@@ -166,8 +166,8 @@ func (p etcdPage) continues(previous etcdPage) bool {
 	return order > 0 && *p.count == remaining || order == 0 && *p.count == remaining+1
 }
 
-// A boundedReader fails after most bytes, which limits how much of an unterminated value a decoder
-// can buffer.
+// A boundedReader returns an error once r.most bytes have been read. This limits how much of an
+// unterminated value a decoder can buffer.
 type boundedReader struct {
 	in   io.Reader
 	read int64

@@ -16,8 +16,9 @@ type entry struct {
 	length int32  // length of the JSON value; 0 if the node has none
 	sum    uint32 // checksum of the JSON value
 
-	// Most nodes have only data, which appears in the value verbatim or in base64. Loading it from
-	// there is faster than decoding the JSON again.
+	// dataAt and dataEnd locate the node's data within the JSON value. Most nodes have only data,
+	// stored verbatim or in base64, and copying it from there is faster than decoding the JSON
+	// again.
 	dataAt, dataEnd int32
 	encoding        encoding
 

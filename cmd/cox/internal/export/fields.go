@@ -8,11 +8,13 @@ import (
 	"strings"
 )
 
-// fieldsMax bounds the search for duplicates. No format has more than ten fields per node.
+// fieldsMax limits the fields per object, and thus the cost of checking for duplicates. No
+// supported format has more than ten fields per node.
 const fieldsMax = 64
 
 // fieldNames returns the lower-case field names of a valid JSON object. It rejects duplicates, of
-// which encoding/json would silently keep the last. json.Decoder.Token is several times slower.
+// which encoding/json would silently keep the last. It scans the bytes itself because
+// json.Decoder.Token is several times slower.
 func fieldNames(object []byte) ([]string, error) {
 	var names []string
 	var lastString []byte

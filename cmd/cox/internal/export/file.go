@@ -23,8 +23,8 @@ type File struct {
 	Revision client.Zxid // the highest etcd revision in the file
 
 	Unreadable int // count of nodes that the exporting user could not read
-	Skipped    int // keys that match Options.Skip
-	Stripped   int // keys that lost a field through Options.DropFields
+	Skipped    int // count of keys that match Options.Skip
+	Stripped   int // count of keys that lost a field to Options.DropFields
 
 	options Options
 	source  *source
@@ -37,9 +37,10 @@ type Options struct {
 	Root       string   // replaces the root in the file, unless empty
 	Skip       []string // prefixes of keys or relative paths to leave out
 	DropFields bool     // accept fields that nodes cannot store, such as Consul's flags
-	// Etcd reads an etcd export as the children of Root that etcd clients see as those keys.
+	// Etcd imports an etcd export for use by etcd clients: each key becomes a direct child of Root,
+	// named so that those clients see the original key.
 	Etcd bool
-	// CompareOnly accepts ACLs that could not be written.
+	// CompareOnly skips ACL validation, for a file that is only compared and never imported.
 	CompareOnly bool
 }
 
@@ -137,7 +138,8 @@ func (f *File) read() error {
 	f.sort(&mistakes)
 	switch {
 	case mistakes.Count > 0 || len(f.index) > 0:
-	case f.options.Etcd && f.Revision > 0: // the revision is worth importing
+	case f.options.Etcd && f.Revision > 0:
+		// Even without keys, the import must still raise the cluster's revision.
 		f.index = []entry{{implied: true}}
 	case f.Leased > 0:
 		return errors.New("all its keys have a lease, and leased keys are not imported")
@@ -202,8 +204,8 @@ func (f *File) Path(n *Node) string {
 	return nodepath.Join(f.Root, n.Path)
 }
 
-// sort sorts the index. Two values for one path are a mistake, except for equal values in
-// overlapping foreign exports.
+// sort sorts the index by path and removes duplicates. A duplicate path is recorded in mistakes,
+// unless one of the entries is implied or both come from etcd or Consul and have the same data.
 func (f *File) sort(mistakes *Mistakes) {
 	slices.SortFunc(f.index, func(a, b entry) int {
 		return cmp.Or(nodepath.Compare(a.path, b.path), cmp.Compare(a.at, b.at))
@@ -217,7 +219,8 @@ func (f *File) sort(mistakes *Mistakes) {
 		case sorted[last].implied:
 			sorted[last] = e
 		case e.implied, f.Foreign != "" && f.sameData(sorted[last], e):
-		case mistakes.Count >= mistakesMax: // finding a position reads the file up to it
+		case mistakes.Count >= mistakesMax:
+			// Only count the mistake. Describing it would read the file to find its line number.
 			mistakes.Count++
 		default:
 			mistakes.add(f.source, e.at, fmt.Errorf("%q is a duplicate, first seen in %s", e.path, f.source.position(sorted[last].at)))
@@ -235,7 +238,8 @@ func (f *File) sameData(a, b entry) bool {
 // addParents adds implied entries for ancestors that are missing from the file.
 func (f *File) addParents() {
 	all := make([]entry, 0, len(f.index)+1)
-	// In path order, a node is already present if the last entry is that node or a descendant.
+	// add appends e unless path is already in all. Entries arrive in path order, so that is the
+	// case exactly if the last entry is path or a descendant of it.
 	add := func(path string, e entry) {
 		if len(all) == 0 || path != "" && !nodepath.Within(all[len(all)-1].path, path) {
 			all = append(all, e)

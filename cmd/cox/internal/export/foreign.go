@@ -70,7 +70,8 @@ func (f *File) decodeEtcd(value []byte) (Node, error) {
 	return foreignNode(string(kv.Key), kv.Value)
 }
 
-// sawRevision raises f.Revision to a number, which etcd's gateway quotes and --hex prints in hex.
+// sawRevision raises f.Revision to number if that is higher. The number may be quoted, as by etcd's
+// HTTP gateway, or hexadecimal, as with etcdctl --hex.
 func (f *File) sawRevision(number json.RawMessage) {
 	if n, err := strconv.ParseInt(strings.Trim(string(number), `"`), 0, 64); err == nil && n > int64(f.Revision) {
 		f.Revision = client.Zxid(n)
@@ -86,7 +87,9 @@ func decodeConsul(value []byte) (Node, error) {
 	if err := json.Unmarshal(value, &kv); err != nil {
 		return Node{}, explainType(err)
 	}
-	if kv.Revision != nil { // an etcd entry: its key is in base64, and it may have a lease
+	// Only etcd entries have this field. They cannot be read as Consul's, because their keys are in
+	// base64 and they may have leases.
+	if kv.Revision != nil {
 		return Node{}, errors.New(`this is a list of etcd keys; import the whole output of "etcdctl get --prefix -w json"`)
 	}
 	if halves(value, kv.Key) {
@@ -95,8 +98,9 @@ func decodeConsul(value []byte) (Node, error) {
 	return foreignNode(kv.Key, kv.Value)
 }
 
-// foreignNode returns the node for a key, ignoring a leading and a trailing slash. A key with a
-// trailing slash and no value is a Consul folder, which any existing node satisfies.
+// foreignNode converts an etcd or Consul key into a node, ignoring a leading and a trailing slash.
+// A key with a trailing slash and no value is a Consul folder. It is marked as implied, so an
+// existing node at that path is left unchanged.
 func foreignNode(key string, data []byte) (Node, error) {
 	if key == "" {
 		return Node{}, errors.New(`"key" is missing`)
@@ -105,20 +109,22 @@ func foreignNode(key string, data []byte) (Node, error) {
 	return Node{Path: path, Data: data, Implied: folder && len(data) == 0}, nil
 }
 
-// foreignFields are imported, or are revision counters that mean nothing in another service.
+// foreignFields are the etcd and Consul fields that an import accepts without --drop-fields. Each
+// is either handled by the import or a revision counter that means nothing in another service.
 var foreignFields = []string{
 	"key", "value", "lease", "version", "create_revision", "mod_revision",
 	"createindex", "modifyindex", "lockindex",
 }
 
-// lostField returns the name of a non-empty field of a foreign key that a node cannot store, if any.
+// lostField returns the name of a non-empty field in value, an etcd or Consul entry, that a node
+// cannot store. It returns "" if there is none.
 func lostField(value []byte, names []string) string {
 	known := func(name string) bool { return slices.Contains(foreignFields, strings.ToLower(name)) }
 	if len(slices.DeleteFunc(names, known)) == 0 {
 		return ""
 	}
 	var fields map[string]json.RawMessage
-	_ = json.Unmarshal(value, &fields) // it was decoded before
+	_ = json.Unmarshal(value, &fields) // cannot fail: value was already decoded once
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if !known(name) && !slices.Contains([]string{`0`, `""`, `null`}, string(fields[name])) {
 			return name

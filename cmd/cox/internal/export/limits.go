@@ -1,7 +1,8 @@
 package export
 
 const (
-	// valueMax limits the JSON text of one node. Escaping can turn an etcd key's 1.5 MiB into 9 MiB.
+	// valueMax limits the JSON text of one node, in bytes. An etcd value may have 1.5 MiB, which
+	// escaping can turn into 9 MiB.
 	valueMax = 12 << 20
 
 	// convertMax is the size limit, in bytes, for files that must be converted in memory because
@@ -12,7 +13,8 @@ const (
 	// the length of a header line.
 	startBytes = 8 << 10
 
-	// readAheadBytes is how much is read beyond a node, for those that follow it.
+	// readAheadBytes is how many extra bytes are read after a node, so that the following nodes
+	// need no read of their own.
 	readAheadBytes = 16 << 10
 
 	// mistakesMax is the number of mistakes per file that are described. The rest are only counted.

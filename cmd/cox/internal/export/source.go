@@ -20,12 +20,12 @@ type source struct {
 	file      *os.File // the underlying file; nil if the text is in memory
 	temporary bool     // close removes the file
 
-	window   []byte // what peek read last
+	window   []byte // buffer holding the bytes that peek last read
 	windowAt int64
 }
 
-// peek returns n bytes at an offset. They are valid until the next call. It reads ahead while the
-// offsets ascend.
+// peek returns n bytes at offset at. They are valid until the next call. As long as successive
+// calls move forward through the file, it reads ahead to save system calls.
 func (s *source) peek(at int64, n int) ([]byte, error) {
 	skip := at - s.windowAt
 	if skip >= 0 && skip+int64(n) <= int64(len(s.window)) {
@@ -44,7 +44,8 @@ func (s *source) peek(at int64, n int) ([]byte, error) {
 	return s.window[:n], nil
 }
 
-// newSource returns the text of in. A regular file is read where it is; anything else is copied to a temporary file first.
+// newSource returns a source that reads in. A regular file is read in place; any other input is
+// copied first.
 func newSource(in io.Reader) (*source, error) {
 	s := &source{}
 	if file, ok := in.(*os.File); ok {
@@ -90,11 +91,13 @@ func (s *source) close() {
 	}
 	_ = s.file.Close() // there are no writes to lose
 	if s.temporary {
-		_ = os.Remove(s.file.Name()) // on failure, the system cleans it up later
+		// If this fails, the system cleans up the temporary directory later.
+		_ = os.Remove(s.file.Name())
 	}
 }
 
-// An etcd snapshot is a bbolt database, which has these bytes at this offset.
+// An etcd snapshot is a bbolt database, which is recognized by the bytes boltMagic at offset
+// boltMagicAt.
 const boltMagic, boltMagicAt = "\xed\xda\x0c\xed", 16
 
 const byteOrderMark = "\ufeff"
@@ -146,7 +149,7 @@ func (s *source) skipMarks(at int64) int64 {
 	}
 }
 
-// position returns the line and the column of a byte as editors show them.
+// position returns the line and column of the byte at offset at, both counted from 1.
 func (s *source) position(at int64) string {
 	line, column := 1, 1
 	for in := bufio.NewReader(io.NewSectionReader(s.SectionReader, 0, at)); ; {

@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// ServersDefault is a server on the same machine with default settings.
+// ServersDefault is the address of a local server with default settings.
 const ServersDefault = "127.0.0.1:7181"
 
 // Servers parses a list of addresses with an optional chroot, as in ZooKeeper:

@@ -37,8 +37,8 @@ func (c *Command) Arg(i int) string {
 	return ""
 }
 
-// Number returns the value of an integer option, which must be between 1 and most. If the option is
-// absent, it returns the default, otherwise.
+// Number returns the value of the integer option named long, which must be between 1 and most. If
+// the option is absent, Number returns the otherwise argument.
 func (c *Command) Number(long string, most, otherwise int) (int, error) {
 	text, ok := c.Values[long]
 	if !ok {
@@ -55,7 +55,7 @@ func (c *Command) Number(long string, most, otherwise int) (int, error) {
 	return int(n), nil
 }
 
-// Increment returns the value of [By].
+// Increment returns the value of the --by option, or 1 if it is absent.
 func (c *Command) Increment() (int64, error) {
 	text, ok := c.Values[By.Long]
 	if !ok {
@@ -68,7 +68,8 @@ func (c *Command) Increment() (int64, error) {
 	return by, nil
 }
 
-// Version returns the value of -v, and whether it names a particular version.
+// Version returns the value of -v. The boolean is false if -v is absent or is -1, which means any
+// version.
 func (c *Command) Version() (int64, bool, error) {
 	text, ok := c.Values[version.Long]
 	if !ok || text == anyVersion {
@@ -81,7 +82,7 @@ func (c *Command) Version() (int64, bool, error) {
 	return int64(n), true, nil
 }
 
-// Zxid returns the transaction that an option names, and whether the option was given.
+// Zxid parses the option named long as a zxid, and reports whether the option was given.
 func (c *Command) Zxid(long string) (client.Zxid, bool, error) {
 	text, ok := c.Values[long]
 	if !ok {
@@ -161,7 +162,7 @@ func (c *Command) Level() ([]client.ReadOption, error) {
 	}
 }
 
-// ReadStale switches a read command to level stale, unless it needs a session or its options select
+// ReadStale makes a read command use --level stale, unless it needs a session or its options select
 // another level.
 func (c *Command) ReadStale() {
 	reads := slices.ContainsFunc(c.syntax.Options, func(o Option) bool { return o.Long == level.Long })
@@ -173,5 +174,5 @@ func (c *Command) ReadStale() {
 // SetStale makes the command read at level stale.
 func (c *Command) SetStale() { c.Values[level.Long] = "stale" }
 
-// Stale reports whether the command reads at level stale, for which it needs a client of its own.
+// Stale reports whether the command reads with --level stale. Such reads use a separate client.
 func (c *Command) Stale() bool { return strings.EqualFold(c.Values[level.Long], "stale") }

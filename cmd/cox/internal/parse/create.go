@@ -2,7 +2,8 @@ package parse
 
 import "github.com/coxswain-io/coxswain/client"
 
-// Creation lists the options of create, also in a multi; see [Command.Creation].
+// Creation lists the options of create, both as a command and as a transaction operation.
+// [Command.Creation] interprets them.
 var Creation = []Option{
 	Flag("s", "sequential", "append a ten-digit sequence number to the name"),
 	Flag("e", "ephemeral", "delete the node when this session ends; it cannot have children"),

@@ -47,7 +47,8 @@ var foreignOptions = map[string]string{
 	"lock ttl":    "use --session to set how soon a dead holder loses the lock",
 }
 
-// foreignOption returns what to write instead of an option that other shells have, or "".
+// foreignOption returns a hint about what to use instead of name, an option from another tool such
+// as etcdctl or rm. It returns "" if there is no hint.
 func (s *Syntax) foreignOption(name string) string {
 	if !slices.Contains(subtreeOptions, name) {
 		return foreignOptions[s.Name+" "+name]

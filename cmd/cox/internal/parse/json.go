@@ -39,11 +39,11 @@ func JSONMistake(text string, err error) (at int, mistake string, ok bool) {
 	case strings.HasPrefix(syntax.Error(), "unexpected end"):
 		return len(strings.TrimRight(text, " \t\r\n")), "unexpected end of input: a quote or a bracket is not closed", true
 	}
-	at = int(syntax.Offset) - 1 // Offset is after the wrong byte
+	at = int(syntax.Offset) - 1 // Offset points just past the offending byte
 	return at, jsonMistake(text, at, syntax), true
 }
 
-// position returns the line and the column of a byte as editors show them.
+// position returns the line and column of the byte at offset at, both counted from 1.
 func position(text string, at int) string {
 	before := text[:at]
 	column := utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:])

@@ -15,11 +15,11 @@ import (
 // arrives, because the writer may wait for the result before sending the next.
 type Lines struct {
 	input   *bufio.Reader
-	decoded bool     // input is UTF-8
+	decoded bool     // the encoding has been checked, and input now yields UTF-8
 	parts   []string // remaining lines from the last read, which contained CR line endings
 }
 
-// NewLines returns the lines of r.
+// NewLines returns a Lines that reads from r.
 func NewLines(r io.Reader) *Lines { return &Lines{input: bufio.NewReader(r)} }
 
 // Next returns the next line without its line ending, or [io.EOF] after the last one.
@@ -39,11 +39,12 @@ func (l *Lines) Next() (string, error) {
 	}
 	line := l.parts[0]
 	l.parts = l.parts[1:]
-	return strings.TrimPrefix(line, "\ufeff"), nil // concatenated files may have a mark on any line
+	// Concatenated files may have a byte order mark on any line.
+	return strings.TrimPrefix(line, "\ufeff"), nil
 }
 
-// decodeUTF16 converts the input if it is UTF-16. It may read to the end, because only files use
-// that encoding.
+// decodeUTF16 converts the input to UTF-8 if it is UTF-16. It then reads all input at once, which
+// is safe because UTF-16 comes only from files, never from a writer that waits for results.
 func (l *Lines) decodeUTF16() error {
 	start, _ := l.input.Peek(2) // the next read returns any error again
 	if len(start) < 2 || start[0] < 0xfe && start[0] != 0 && start[1] != 0 {

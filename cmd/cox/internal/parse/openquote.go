@@ -6,9 +6,10 @@ import (
 	"unicode/utf8"
 )
 
-// OpenQuote returns the quote that is open at the end of line, given the one that was open at its
-// start. Zero means none. Unlike [Split], it continues past mistakes, so that an invalid value is
-// rejected as a whole and its remaining lines do not run as commands.
+// OpenQuote returns the quote character that is still open at the end of line, given the one that
+// was open at its start. Zero means none. Unlike [Split], it continues past syntax errors, so that
+// an invalid multi-line value is rejected as a whole instead of its remaining lines running as
+// commands.
 func OpenQuote(open rune, line string) rune {
 	continued := open != 0
 	if !continued && strings.HasPrefix(strings.TrimSpace(line), "#") {
@@ -33,8 +34,8 @@ func OpenQuote(open rune, line string) rune {
 	return open
 }
 
-// endsWord reports whether rest may follow a closing quote. The ";" that ends an operation of a
-// multi needs no space before it.
+// endsWord reports whether rest may follow a closing quote: it must be empty, or start with white
+// space or the ";" that separates transaction operations.
 func endsWord(rest string) bool {
 	r, _ := utf8.DecodeRuneInString(rest)
 	return rest == "" || r == ';' || unicode.IsSpace(r)

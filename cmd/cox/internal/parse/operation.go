@@ -9,7 +9,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
-// operationSyntaxes are the operations of a transaction. They have the options of the commands with the same names.
+// operationSyntaxes lists the operations allowed in a transaction. Each takes options like those of
+// the command with the same name.
 var operationSyntaxes = []*Syntax{
 	{Name: "create", Args: "PATH [DATA] [ACL]", ArgsMin: 1, ArgsMax: 3, Paths: 1, Options: Creation},
 	{Name: "set", Args: "PATH DATA", ArgsMin: 2, ArgsMax: 2, Paths: 1, Options: Guards},
@@ -22,7 +23,7 @@ var operationSyntaxes = []*Syntax{
 	{Name: "mv", Args: "FROM TO", ArgsMin: 2, ArgsMax: 2, Paths: 2, Options: Guards},
 }
 
-// operationSyntax returns nil if there is no operation of that name.
+// operationSyntax returns the syntax of the named operation, or nil if there is none.
 func operationSyntax(name string) *Syntax {
 	if i := slices.IndexFunc(operationSyntaxes, func(s *Syntax) bool { return s.Name == name }); i >= 0 {
 		return operationSyntaxes[i]
@@ -124,7 +125,7 @@ func operationText(words []Word) string {
 	return clip(strings.Join(parts, " "))
 }
 
-// op returns an operation for the client.
+// op converts a parsed transaction operation into a [client.Op].
 func (c *Command) op() (client.Op, error) {
 	path := c.Args[0]
 	if c.syntax.Name == "create" {

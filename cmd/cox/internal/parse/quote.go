@@ -7,9 +7,10 @@ import (
 	"unicode/utf8"
 )
 
-// Escape makes any text safe to show on a terminal. Characters that are not printable are written as escapes that [Split] understands
-// in quotes: control characters, which could drive the terminal; bidirectional overrides and invisible characters, which deceive a
-// reader; and bytes that are not UTF-8. A backslash stays as it is.
+// Escape makes any text safe to show on a terminal. It replaces unprintable characters with the
+// escapes that [Split] accepts inside quotes. These are control characters, which could command the
+// terminal; bidirectional overrides and invisible characters, which could mislead a reader; and
+// invalid UTF-8. Backslashes are not escaped.
 func Escape(s string) string {
 	if !strings.ContainsFunc(s, unprintable) {
 		return s
@@ -43,7 +44,8 @@ func Escape(s string) string {
 // Printable reports whether [Escape] returns s unchanged.
 func Printable(s string) bool { return !strings.ContainsFunc(s, unprintable) }
 
-// unprintable includes the replacement character, because invalid bytes decode to it.
+// unprintable reports whether r must be escaped. That includes U+FFFD, because invalid bytes decode
+// to it.
 func unprintable(r rune) bool { return r == utf8.RuneError || !unicode.IsPrint(r) }
 
 // Quote writes s so that [Split] reads it back as one word. It adds quotes only where they are needed.

@@ -16,13 +16,14 @@ type Syntax struct {
 	Name      string
 	Args      string // usage text, with required arguments first: "PATH [DATA]"
 	ArgsMin   int
-	ArgsMax   int      // -1 means unlimited
-	Paths     int      // number of arguments that are paths
-	FirstPath int      // index of the first path argument
-	Program   bool     // what follows "--" is a program with its arguments
-	Trailing  string   // long name of the option that zkCli also accepts as a last argument
-	Options   []Option // without [JSON] and [Timeout], which all commands have
-	Global    []Option // the options that precede the command, for hints
+	ArgsMax   int    // -1 means unlimited
+	Paths     int    // number of arguments that are paths
+	FirstPath int    // index of the first path argument
+	Program   bool   // what follows "--" is a program with its arguments
+	Trailing  string // long name of the option that zkCli also accepts as a last argument
+	// Options omits [JSON] and [Timeout], which every command accepts.
+	Options []Option
+	Global  []Option // the options that precede the command, for hints
 }
 
 // A UsageError reports an invalid command line.
@@ -127,7 +128,8 @@ func (s *Syntax) Parse(words []Word) (Command, error) {
 	}
 	for i := s.FirstPath; i < min(s.FirstPath+s.Paths, len(c.Args)); i++ {
 		path := c.Args[i]
-		if (c.Has("stat") || c.Has("sequential")) && namesServers(path) { // -s HOST:PORT
+		// The user probably meant the global option -s HOST:PORT, not this command's -s.
+		if (c.Has("stat") || c.Has("sequential")) && namesServers(path) {
 			return c, s.serversMisplaced()
 		}
 		if len(path) > 1 && !c.Has("sequential") { // a sequential node's path may end in a slash
@@ -180,7 +182,8 @@ func (s *Syntax) Lookup(name string) ([]Option, error) {
 	return bundle, nil
 }
 
-// unknownOption explains what to write instead of an option that the command does not have; bare is its name without hyphens.
+// unknownOption returns the usage error for an unknown option, with a hint about what to write
+// instead. name is the option as typed, and bare is the same without leading hyphens.
 func (s *Syntax) unknownOption(name, bare string) error {
 	hint := "cox help " + s.Name + " lists its options"
 	if s.ArgsMax != 0 && !strings.HasPrefix(name, "--") {
@@ -211,7 +214,7 @@ func (s *Syntax) serversMisplaced() error {
 	return s.Misuse("servers go before the command: cox -s HOST:PORT,… %s", s.Name)
 }
 
-// namesServers reports whether an argument cannot be a path and is a list of addresses.
+// namesServers reports whether arg looks like a list of server addresses rather than a path.
 func namesServers(arg string) bool {
 	servers, _, err := addr.ParseCluster(arg)
 	return !strings.HasPrefix(arg, "/") && err == nil && len(servers) > 0

@@ -15,10 +15,13 @@ import (
 // Word is one argument of a command line.
 type Word struct {
 	Text string
-	Bare bool // not quoted: it may be an option, or the ";" between the operations of a multi
+	// Bare means that the word was not quoted, so it may be an option or the ";" between
+	// transaction operations.
+	Bare bool
 }
 
-// Bare converts arguments that another shell has already split into unquoted words.
+// Bare converts arguments that the user's shell has already split into words, and marks them as
+// unquoted.
 func Bare(args ...string) []Word {
 	words := make([]Word, len(args))
 	for i, a := range args {
@@ -57,19 +60,21 @@ func WithoutCox(words []Word) []Word {
 	return words
 }
 
-// Split splits a line at white space, as zkCli does: a quote is special only where a word begins, so that set /a {"x":1} needs no
-// further quotes. A backslash escapes inside "…" and inside '…'.
+// Split splits a line into words at white space. As in zkCli, a quote is special only at the start
+// of a word, so that set /a {"x":1} needs no extra quoting. Backslash escapes work inside both
+// double and single quotes.
 func Split(line string) ([]Word, error) { return split(line, func(string) {}) }
 
-// ChangesJSON reports whether [Split] changes a quoted word of line that is valid JSON as typed.
-// Its backslashes were then probably meant for JSON.
+// ChangesJSON reports whether line has a quoted word that is valid JSON as typed but contains
+// backslash escapes that [Split] would interpret. The user probably meant those escapes for JSON.
 func ChangesJSON(line string) bool {
 	changes := false
 	_, err := split(line, func(typed string) { changes = changes || json.Valid([]byte(typed)) })
 	return changes && err == nil
 }
 
-// split calls escaped with the text between the quotes of each word that has an escape.
+// split implements [Split]. For each quoted word that contains an escape, it calls escaped with the
+// text between the quotes as it was typed.
 func split(line string, escaped func(typed string)) ([]Word, error) {
 	if err := CheckUTF8(line); err != nil {
 		return nil, err
@@ -133,13 +138,14 @@ func CheckUTF8(line string) error {
 	return nil
 }
 
-// simpleEscapes are the escapes of one letter.
+// simpleEscapes maps the character after a backslash to the byte that it stands for.
 var simpleEscapes = map[byte]byte{'n': '\n', 't': '\t', 'r': '\r', '\\': '\\', '"': '"', '\'': '\''}
 
-// escapeDigits is how many hexadecimal digits follow the letter of an escape: one byte, or one code point.
+// escapeDigits maps the letters of the escapes \x, \u and \U to the number of hexadecimal digits
+// that follow them.
 var escapeDigits = map[byte]int{'x': 2, 'u': 4, 'U': 8}
 
-// unquote reads up to the closing quote and returns what follows it.
+// unquote decodes s up to the closing quote. It returns the unescaped text and the rest of s.
 func unquote(s string, quote byte) (text, rest string, err error) {
 	var b strings.Builder
 	for i := 0; i < len(s); i++ {
@@ -163,7 +169,8 @@ func unquote(s string, quote byte) (text, rest string, err error) {
 	return "", "", fmt.Errorf("the closing %c is missing", quote)
 }
 
-// unescape reads what follows a backslash and returns how many bytes it took.
+// unescape decodes the escape at the start of s, which follows a backslash. It writes the result to
+// b and returns the number of bytes consumed.
 func unescape(b *strings.Builder, s string) (int, error) {
 	if s == "" {
 		return 0, errors.New("nothing follows the backslash: write \\\\ for a backslash")

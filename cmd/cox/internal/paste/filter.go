@@ -18,8 +18,9 @@ const (
 
 var encoder, decoder = replacers()
 
-// replacers maps control characters to and from Unicode's Control Pictures. A zero-width variation
-// selector distinguishes these symbols from pictures in the user's own text.
+// replacers returns replacers that convert control characters to and from the symbols in Unicode's
+// Control Pictures block. Each symbol is followed by a zero-width variation selector, which
+// distinguishes it from the same symbol in the user's own text.
 func replacers() (encoder, decoder *strings.Replacer) {
 	const selector = "\ufe00"
 	to := []string{"\x7f", "␡" + selector}
@@ -43,7 +44,7 @@ func Decode(line string) string { return decoder.Replace(line) }
 type filter struct {
 	pasting bool
 	afterCR bool
-	partial []byte // may be the start of a marker
+	partial []byte // trailing input that may be the start of a marker
 }
 
 // append appends the filtered input to out.
@@ -81,7 +82,8 @@ func (f *filter) appendPasted(out []byte, c byte) []byte {
 	switch {
 	case c == '\n' && afterCR:
 		return out
-	case c == ctrlC: // recovers if another program has consumed the end marker
+	case c == ctrlC:
+		// Ctrl-C also ends the paste, in case another program consumed the end marker.
 		f.pasting = false
 	case c == del, c < ' ' && c != '\r' && c != '\n':
 		return append(out, Encode(string(c))...)

@@ -7,7 +7,8 @@ import (
 	"os"
 )
 
-// A Relay is unavailable here, because the editor reads console events instead of bytes.
+// A Relay is not supported on this platform, where the line editor reads console events instead of
+// bytes.
 type Relay struct{ Input *os.File }
 
 // NewRelay returns [errors.ErrUnsupported].

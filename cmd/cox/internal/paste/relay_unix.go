@@ -18,9 +18,9 @@ const (
 
 // A Relay copies standard input, which must be a terminal, to a line editor.
 type Relay struct {
-	Input *os.File // for the editor to read
+	Input *os.File // the pipe that the line editor reads
 
-	editor       *os.File // the other end of Input
+	editor       *os.File // the write end of that pipe
 	wake, waking *os.File // a pipe that interrupts the wait for a key
 	wakeFD       int
 	filter       filter
@@ -40,10 +40,12 @@ func NewRelay() (*Relay, error) {
 	return &Relay{Input: input, editor: editor, wake: wake, waking: waking, wakeFD: int(wake.Fd())}, nil
 }
 
-// Start relays input until stop is called. It must not read after that, because a program may use
-// the terminal next. If the terminal or a pipe fails, the editor reads EOF.
+// Start copies terminal input to the editor until stop is called. Nothing is read after stop
+// returns, because a program may use the terminal next. If the terminal or a pipe fails, the editor
+// reads EOF.
 func (r *Relay) Start() (stop func()) {
-	_, _ = os.Stdout.WriteString(modeOn) // each time, because the parent shell resets it after Ctrl-Z
+	// Enable bracketed paste on every call, because the parent shell disables it after Ctrl-Z.
+	_, _ = os.Stdout.WriteString(modeOn)
 	_ = r.editor.SetWriteDeadline(time.Time{})
 	done := make(chan struct{})
 	go func() {
@@ -87,6 +89,6 @@ func (r *Relay) copy() error {
 	}
 }
 
-// Restore switches bracketed paste off. It stays on between prompts, for text that is pasted while
-// a command runs.
+// Restore switches bracketed paste off. Stopping the relay does not, so that text pasted while a
+// command runs is still marked as pasted.
 func (r *Relay) Restore() { _, _ = os.Stdout.WriteString(modeOff) }

@@ -72,7 +72,8 @@ func claimRow(e recipes.Explanation, c recipes.Claim) []string {
 
 func clientName(c recipes.Claim) string { return cmp.Or(c.Session.Name, "?") }
 
-// sessionID returns the session of a claim. A node that was created by hand may have none.
+// sessionID formats the ID of the session that owns c. A node that was created manually may have no
+// session.
 func sessionID(c recipes.Claim) string {
 	if c.Session.ID == 0 {
 		return "none"
@@ -80,7 +81,7 @@ func sessionID(c recipes.Claim) string {
 	return c.Session.ID.String()
 }
 
-// sessionEnd says when the session of a claim ends.
+// sessionEnd returns the text of the "session ends" column for c.
 func sessionEnd(c recipes.Claim) string {
 	switch {
 	case c.Lease != "":
@@ -119,8 +120,8 @@ func shorten(text string, most int) string {
 	return text[:end] + "…"
 }
 
-// Holders describes in one line the sessions that hold a lock, an election or a semaphore, without the session self. It returns "" if
-// there are none.
+// Holders returns a one-line description of the sessions, other than self, that hold a lock, an
+// election or a semaphore. It returns "" if there are none.
 func Holders(e recipes.Explanation, self client.SessionID) string {
 	if !slices.Contains([]recipes.Purpose{recipes.PurposeLock, recipes.PurposeElection, recipes.PurposeSemaphore}, e.Purpose) {
 		return ""

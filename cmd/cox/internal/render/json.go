@@ -49,7 +49,7 @@ func (o *Output) PrintJSON(v any) error {
 type Object struct {
 	out    *Output
 	fields int
-	length int   // elements of the open array
+	length int   // number of elements printed in the current array
 	err    error // the first error; End returns it
 }
 

@@ -13,7 +13,7 @@ type (
 	DataJSON = nodejson.Data
 )
 
-// NewStatJSON returns a stat for JSON.
+// NewStatJSON returns the JSON form of s.
 func NewStatJSON(s client.Stat) *StatJSON { return nodejson.NewStat(s) }
 
 // NewDataJSON returns the JSON form of data: text if it is valid UTF-8, and base64 otherwise.

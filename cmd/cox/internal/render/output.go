@@ -17,7 +17,8 @@ type Answer interface{ PrintText(*Output) }
 
 // Output prints to stdout and stderr.
 type Output struct {
-	Stdout, Stderr io.Writer // for the output of programs
+	// Stdout and Stderr are the unbuffered streams, which the user's programs also write to.
+	Stdout, Stderr io.Writer
 
 	JSON        bool
 	Terminal    bool // stdout is a terminal
@@ -27,7 +28,7 @@ type Output struct {
 	buffer *bufio.Writer // buffers Stdout
 }
 
-// New returns an output for text.
+// New returns an Output that prints text rather than JSON.
 func New(stdout, stderr io.Writer) *Output {
 	return &Output{
 		Stdout: stdout, Stderr: stderr, Terminal: IsTerminal(stdout), Interactive: IsTerminal(stderr), buffer: bufio.NewWriter(stdout),
@@ -40,7 +41,7 @@ func IsTerminal(stream any) bool {
 	return ok && isatty.IsTerminal(f.Fd())
 }
 
-// WithJSON returns the same output for a command with --json.
+// WithJSON returns a copy of o that prints JSON to the same streams.
 func (o *Output) WithJSON() *Output {
 	other := *o
 	other.JSON, other.Interactive = true, false
@@ -65,7 +66,8 @@ func (o *Output) Print(a Answer) error {
 // Printf formats text for people. It escapes every argument that is a string, an error or a Stringer, because it may come from the
 // servers.
 func (o *Output) Printf(format string, args ...any) {
-	_, _ = fmt.Fprintf(o.buffer, format, escaped(args)...) // Flush returns its error
+	// Flush reports any write error.
+	_, _ = fmt.Fprintf(o.buffer, format, escaped(args)...)
 }
 
 // PrintSentence prints a line, word-wrapped if stdout is a terminal.
@@ -89,7 +91,7 @@ func (o *Output) PrintNames(names []string) {
 }
 
 // PrintBytes prints b without escaping. It is for raw data and for cox's own text.
-func (o *Output) PrintBytes(b []byte) { _, _ = o.buffer.Write(b) } // Flush returns its error
+func (o *Output) PrintBytes(b []byte) { _, _ = o.buffer.Write(b) } // Flush reports errors
 
 // Flush writes the buffered output and returns the first write error.
 func (o *Output) Flush() error { return o.buffer.Flush() }
@@ -97,7 +99,7 @@ func (o *Output) Flush() error { return o.buffer.Flush() }
 // BreakLine terminates the partial line of a failed command.
 func (o *Output) BreakLine() {
 	_ = o.buffer.WriteByte('\n')
-	_ = o.buffer.Flush() // the command returns an error already
+	_ = o.buffer.Flush() // ignored: the command is already failing
 }
 
 func escaped(args []any) []any {
@@ -114,7 +116,7 @@ func escaped(args []any) []any {
 	return args
 }
 
-// Count returns "1 node", "2 nodes".
+// Count formats n followed by the singular or plural of noun, as in "1 node" or "2 nodes".
 func Count(n int64, noun string) string {
 	switch {
 	case n == 1:

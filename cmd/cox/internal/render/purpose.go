@@ -9,7 +9,8 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// describePurpose says in one line what a node is for and who has it.
+// describePurpose returns a one-line summary of what a node is used as, such as a lock, and who
+// holds it.
 func describePurpose(e recipes.Explanation) string {
 	hold, wait := e.Holders(), len(e.Waiters())
 	state := "free"
@@ -69,7 +70,8 @@ func describePurpose(e recipes.Explanation) string {
 	return describePlainNode(e)
 }
 
-// describePlainNode describes a node whose content does not show its purpose. Its path may.
+// describePlainNode describes a node whose content does not reveal its purpose. It guesses the
+// purpose from the path if the node is in a standard location such as /barriers.
 func describePlainNode(e recipes.Explanation) string {
 	childless := e.Stat.NumChildren == 0
 	switch parent := nodepath.Parent(e.Path); {

@@ -52,7 +52,8 @@ func (o *Output) Note(format string, args ...any) {
 // ShowProgress overwrites the current line of stderr with text, in interactive mode only.
 func (o *Output) ShowProgress(text string) {
 	if o.Interactive {
-		_, _ = io.WriteString(o.Stderr, "\r"+text) // there is nowhere to report an error of stderr
+		// There is nowhere to report a failure to write to stderr.
+		_, _ = io.WriteString(o.Stderr, "\r"+text)
 	}
 }
 
@@ -62,11 +63,13 @@ func (o *Output) printToStderr(format string, args ...any) {
 	if width := terminalWidth(o.Stderr); width > 0 {
 		text = Wrap(text, width, strings.Repeat(" ", len("cox: ")))
 	}
-	_, _ = io.WriteString(o.Stderr, text+"\n") // there is nowhere to report an error of stderr
+	// There is nowhere to report a failure to write to stderr.
+	_, _ = io.WriteString(o.Stderr, text+"\n")
 }
 
 func (o *Output) printJSONToStderr(v any) {
 	if line, err := encodeJSON(v); err == nil {
-		_, _ = o.Stderr.Write(line) // there is nowhere to report an error of stderr
+		// There is nowhere to report a failure to write to stderr.
+		_, _ = o.Stderr.Write(line)
 	}
 }

@@ -7,8 +7,9 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 )
 
-// PrintTable prints rows in columns; the first row is the heading. It leaves out columns that are empty in all other rows, and prints
-// nothing if there are no other rows. On a terminal it narrows the widest columns until a row fits, and wraps their texts.
+// PrintTable prints rows in aligned columns, with the first row as the heading. It omits columns
+// that are empty below the heading, and prints nothing if there is only a heading. On a terminal it
+// narrows the widest columns until a row fits, and wraps their text.
 func (o *Output) PrintTable(indent string, rows [][]string) {
 	if len(rows) < 2 {
 		return
@@ -22,7 +23,8 @@ func (o *Output) PrintTable(indent string, rows [][]string) {
 	}
 }
 
-// columnWidths escapes all texts and returns the width of each column, 0 if it is empty.
+// columnWidths escapes every cell in place and returns the width of each column, or 0 for a column
+// that is empty below the heading.
 func columnWidths(rows [][]string) []int {
 	widths := make([]int, len(rows[0]))
 	for column := range widths {
@@ -36,7 +38,8 @@ func columnWidths(rows [][]string) []int {
 	return widths
 }
 
-// minimumWidths returns the width at which each column keeps its words whole, up to wordMax.
+// minimumWidths returns the narrowest width of each column at which no word is split. Words longer
+// than wordMax may be split, and count as columnMin.
 func minimumWidths(rows [][]string) []int {
 	minimums := make([]int, len(rows[0]))
 	for _, row := range rows {
@@ -103,7 +106,8 @@ func tableRow(indent string, row []string, widths []int) string {
 	return b.String()
 }
 
-// cellLines breaks a text at spaces, and words that are wider than the column at any character.
+// cellLines wraps text into lines of at most width characters. It breaks at spaces, and splits a
+// word only if it is wider than width.
 func cellLines(text string, width int) (lines []string) {
 	for line := range strings.SplitSeq(Wrap(text, width, ""), "\n") {
 		characters := []rune(line)

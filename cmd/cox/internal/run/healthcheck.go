@@ -12,8 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// HealthCheck runs a command at an interval. Its exit status says whether an instance of a service is healthy. The instance is registered
-// when the command has succeeded for the first time.
+// HealthCheck runs a command periodically and reports a service instance as healthy if it exits
+// with status 0. The instance is registered only after the command first succeeds.
 type HealthCheck struct {
 	Command  string // shell command, run with sh -c
 	Interval time.Duration
@@ -86,7 +86,7 @@ func (k *HealthCheck) note(ctx context.Context, text string) {
 	}
 }
 
-// repeat checks until ctx ends, and sets the health of the instance.
+// repeat runs the check at every interval until ctx is done, and updates the instance's health.
 func (k *HealthCheck) repeat(ctx context.Context) {
 	for next := time.Tick(k.Interval); ; {
 		select {

@@ -18,17 +18,21 @@ import (
 type Holding struct {
 	Path string // path of the resource, for messages
 
-	exclusive bool // another session may acquire it once lost, so the program must stop by then
+	// exclusive means that another session may acquire the resource once it is lost, so the program
+	// must have stopped by then.
+	exclusive bool
 	session   Session
 	status    *StatusReporter
 
-	ctx     context.Context // canceled when the resource is lost
-	err     func() error    // why it was lost, or nil; checks the clock, so it may know before ctx
+	ctx context.Context // canceled when the resource is lost
+	// err returns why the resource was lost, or nil. It checks the clock, so it may report a loss
+	// before ctx is canceled.
+	err     func() error
 	release func(context.Context) error
 
 	// These are set only for a registration with a health check.
 	registered <-chan struct{} // closed when the check has passed
-	notes      <-chan string   // why it has not passed yet
+	notes      <-chan string   // receives messages about why it has not passed yet
 }
 
 // Hold returns a Holding for a lock, permit or leadership.
@@ -66,8 +70,8 @@ func (h *Holding) Wait(ctx context.Context, announce func() error) error {
 		case <-ctx.Done():
 			return nil
 		case <-h.ctx.Done():
-			// Report the loss now. The error is printed only after the release, which waits for a
-			// server while other sessions may already acquire the resource.
+			// Report the loss now. The returned error is printed only after the release, which may
+			// wait for a server, and other sessions may acquire the resource in the meantime.
 			if state, _ := h.session.Client.State(); state != client.Connected && h.exclusive {
 				h.session.Out.Note("%s is lost", h.Path)
 			}
@@ -92,15 +96,19 @@ func (h *Holding) Run(ctx context.Context, p *Program, variables []string) (Exit
 	}
 	defer r.finish()
 	lost, interrupted := h.ctx.Done(), ctx.Done()
-	passed := false        // a signal was forwarded
-	var expected os.Signal // already forwarded as ctx's cause; may still arrive on signals
+	passed := false // a signal was forwarded
+	// expected is a signal that was already forwarded because it canceled ctx. If it also arrives
+	// on the signals channel, it must not be forwarded twice.
+	var expected os.Signal
 	var kill, resume <-chan time.Time
 	for {
 		select {
 		case <-h.status.Changed():
 		case note := <-h.notes:
 			h.session.Out.Note("%s", note)
-		case <-interrupted: // the signal may have arrived just before Notify
+		case <-interrupted:
+			// A signal that arrived just before the call to Notify shows up only as ctx's
+			// cancellation.
 			interrupted = nil
 			if i, ok := context.Cause(ctx).(*interruption); ok && !passed {
 				expected = i.signal

@@ -12,15 +12,17 @@ import (
 type process struct {
 	program *Program
 	cmd     *exec.Cmd
-	done    chan error     // receives the result of cmd.Wait
-	stopped chan os.Signal // the program may have been stopped at the terminal
+	done    chan error // receives the result of cmd.Wait
+	// stopped receives a signal whenever job control may have stopped the program.
+	stopped chan os.Signal
 
 	terminal    *os.File // cox's controlling terminal; nil if there is none
 	hasTerminal bool     // the program is in the terminal's foreground
 	reported    bool     // the user was told that the program is stopped
 }
 
-// start starts the program. The caller calls finish in the same goroutine.
+// start starts the program. The caller must later call finish from the same goroutine, because
+// start locks it to its OS thread.
 func (p *Program) start(variables []string) (*process, error) {
 	cmd := exec.Command(p.path, p.Args[1:]...)
 	cmd.Env = p.environment(variables...)
@@ -35,7 +37,8 @@ func (p *Program) start(variables []string) (*process, error) {
 	}
 	dieWithParent(cmd)
 	if r.terminal != nil {
-		notifyStopped(r.stopped) // before the start: it may stop at once
+		// Subscribe before starting the program, which may be stopped immediately.
+		notifyStopped(r.stopped)
 	}
 	runtime.LockOSThread() // The kernel kills the program when the thread that started it exits.
 	if err := cmd.Start(); err != nil {

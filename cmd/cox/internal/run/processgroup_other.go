@@ -21,6 +21,6 @@ func takeForeground(*os.File) {}
 
 func signalGroup(p *os.Process, s syscall.Signal) {
 	if p.Signal(s) != nil {
-		_ = p.Kill() // it may have ended
+		_ = p.Kill() // fails harmlessly if the process has exited
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
-// stopSignals are the job control signals that cox intercepts, because it could not kill its
-// program while stopped.
+// stopSignals are the job control signals that cox intercepts. If cox were stopped, it could not
+// kill the program when the resource is lost.
 var stopSignals = []os.Signal{syscall.SIGTSTP}
 
 // openTerminal returns the controlling terminal, or nil. foreground reports whether the program
@@ -42,15 +42,16 @@ func setGroup(cmd *exec.Cmd, terminal *os.File) {
 
 // takeForeground puts cox into the foreground of the terminal again.
 func takeForeground(terminal *os.File) {
-	// SIGTTOU would stop cox, which is in the background.
+	// Ignore SIGTTOU, which would otherwise stop cox for changing the terminal from the background.
 	signal.Ignore(syscall.SIGTTOU)
-	_ = unix.IoctlSetPointerInt(int(terminal.Fd()), unix.TIOCSPGRP, unix.Getpgrp()) // the terminal may be gone
+	// Ignore errors, because the terminal may be gone.
+	_ = unix.IoctlSetPointerInt(int(terminal.Fd()), unix.TIOCSPGRP, unix.Getpgrp())
 	signal.Reset(syscall.SIGTTOU)
 }
 
 // signalGroup sends a signal to a process group, and wakes a stopped one so that it gets the signal.
 func signalGroup(p *os.Process, s syscall.Signal) {
-	_ = syscall.Kill(-p.Pid, s) // the group may have ended
+	_ = syscall.Kill(-p.Pid, s) // fails harmlessly if the group has exited
 	if s != syscall.SIGKILL {
 		_ = syscall.Kill(-p.Pid, syscall.SIGCONT)
 	}

@@ -16,14 +16,16 @@ import (
 type Program struct {
 	Args    []string  // its name, then its arguments
 	Stdin   io.Reader // nil for no input
-	Servers string    // COXSWAIN_SERVERS
-	TLS     []string  // COX_CA=FILE, COX_USER=NAME and the like, if the servers need them
-	Out     *render.Output
+	Servers string    // value of COXSWAIN_SERVERS for the program
+	// TLS holds environment entries for TLS and login, such as COX_CA=FILE and COX_USER=NAME.
+	TLS []string
+	Out *render.Output
 
-	path string // found by Find
+	path string // path of the executable; set by Find
 }
 
-// Find looks for the program, so that a missing one is reported before anything is held or watched. Its error is a [*StartError].
+// Find looks up the program's executable, so that a missing one is reported before cox acquires or
+// watches anything. The error is a [*StartError].
 func (p *Program) Find() (err error) {
 	if p.path, err = exec.LookPath(p.Args[0]); err != nil {
 		return p.startError(err)
@@ -63,8 +65,8 @@ func (e *StartError) Status() int {
 type Exit struct {
 	Err error // nil for exit status 0
 
-	// Interrupted means that cox was asked to end meanwhile. Many programs then exit with status 0
-	// without having finished.
+	// Interrupted means that cox received a termination signal while the program ran. Many programs
+	// then exit with status 0 without having finished their work.
 	Interrupted bool
 }
 

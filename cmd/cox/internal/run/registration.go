@@ -8,7 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// Registration is a node that is created again in each new session, until somebody deletes it: a group member, a service instance.
+// A Registration is a node, such as a group member or service instance, that is recreated in each
+// new session until someone deletes it.
 type Registration interface {
 	State() (client.RegistrationState, <-chan struct{})
 	Err() error

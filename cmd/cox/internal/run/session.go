@@ -16,8 +16,8 @@ type Session struct {
 	Out    *render.Output
 }
 
-// StatusReporter reports on stderr when the connection or the session is lost while a command continues. Otherwise silence could be
-// taken for the absence of changes.
+// StatusReporter prints notes on stderr when a long-running command loses its connection or
+// session. Without them, a user could mistake the lack of output for a lack of changes.
 type StatusReporter struct {
 	session   Session
 	what      string // the subject of the notes, such as "the watch" or "/groups/web/a"
@@ -28,10 +28,12 @@ type StatusReporter struct {
 	changed <-chan struct{} // change channel of the last state seen
 }
 
-// A lost connection is explained once it outlasts an ordinary failover, and then periodically.
+// The reason for a lost connection is printed after explainAfter, which is longer than an ordinary
+// failover, and then again every explainEvery.
 const explainAfter, explainEvery = 3 * time.Second, time.Minute
 
-// Report returns a reporter for something that continues in the next session.
+// Report returns a StatusReporter for an activity, named by what, that continues in a new session
+// if this one expires.
 func (s Session) Report(what string) *StatusReporter {
 	return &StatusReporter{session: s, what: what, reported: client.Connected}
 }
@@ -72,12 +74,14 @@ func (r *StatusReporter) Changed() <-chan struct{} {
 	return wake
 }
 
-// reportMoves reports the subtrees that have a successor in another cluster, and whether there are any.
-// Servers disconnect their watchers and holders.
+// reportMoves prints a note for each subtree that is moving or has moved to another cluster, and
+// reports whether there are any. A move may be why the connection was lost, because servers
+// disconnect the clients that watch or hold nodes in such a subtree.
 func (r *StatusReporter) reportMoves() (moved bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	mirrors, _ := r.session.Client.Mirrors(ctx, "/", client.AtLevel(client.Session)) // older servers have none
+	// Ignore errors, because older servers do not support mirrors.
+	mirrors, _ := r.session.Client.Mirrors(ctx, "/", client.AtLevel(client.Session))
 	for _, m := range mirrors {
 		if m.Successor != (wire.Successor{}) {
 			moved = true

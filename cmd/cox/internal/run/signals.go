@@ -40,7 +40,7 @@ func withSignals(parent context.Context, sameRequest time.Duration, signals ...o
 	return ctx, func() { cancel(nil) }
 }
 
-// Notify sends signals to a channel, as [signal.Notify] does, but leaves alone those that were ignored when cox was started.
+// Notify is like [signal.Notify], but skips signals that were ignored when cox started.
 func Notify(c chan<- os.Signal, signals ...os.Signal) {
 	signals = slices.DeleteFunc(slices.Clone(signals), signal.Ignored)
 	if len(signals) > 0 { // an empty list would subscribe to all signals
@@ -48,8 +48,8 @@ func Notify(c chan<- os.Signal, signals ...os.Signal) {
 	}
 }
 
-// InterruptedStatus returns 128+N if signal N canceled ctx. If no signal did, it returns the
-// default, otherwise.
+// InterruptedStatus returns the exit status 128+N if signal N canceled ctx. If no signal did, it
+// returns the otherwise argument.
 func InterruptedStatus(ctx context.Context, otherwise int) int {
 	if i, ok := context.Cause(ctx).(*interruption); ok {
 		if number, ok := i.signal.(syscall.Signal); ok {

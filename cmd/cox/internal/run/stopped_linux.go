@@ -13,15 +13,15 @@ import (
 // dieWithParent makes the kernel kill the program if cox itself is killed.
 func dieWithParent(cmd *exec.Cmd) { cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL }
 
-// notifyStopped sends a signal when the program may have been stopped.
+// notifyStopped arranges for c to receive a signal whenever the program may have been stopped.
 func notifyStopped(c chan<- os.Signal) { signal.Notify(c, syscall.SIGCHLD) }
 
 func ignoreStopped(c chan<- os.Signal) { signal.Stop(c) }
 
-// resume continues a program that job control has stopped. Nothing else would, because cox itself
-// keeps running and still holds the resource. As a result Ctrl-Z has no effect, and a background
-// program that reads from the terminal gets it as soon as cox is in the foreground (fg). resume
-// returns a channel that fires when it should be called again, or nil.
+// resume continues a program that job control has stopped. The user's shell would not do so,
+// because it sees only cox, which keeps running and still holds the resource. As a result Ctrl-Z
+// has no effect, and a background program that reads from the terminal gets it as soon as cox is in
+// the foreground (fg). resume returns a channel that fires when it should be called again, or nil.
 func (r *process) resume(held string) <-chan time.Time {
 	if !isStopped(r.cmd.Process.Pid) {
 		return nil
@@ -40,7 +40,7 @@ func (r *process) resume(held string) <-chan time.Time {
 		return time.After(resumeEvery)
 	}
 	r.reported = false
-	_ = syscall.Kill(-pid, syscall.SIGCONT) // the group may have ended
+	_ = syscall.Kill(-pid, syscall.SIGCONT) // fails harmlessly if the group has exited
 	return nil
 }
 
