@@ -25,7 +25,7 @@ const (
 // run starts a server with default settings, opens the shell on it with this process's input and output, and stops the
 // server when the shell ends. It returns the shell's exit status.
 func run(bin string) int {
-	// Ctrl-C is for the shell, which cancels the current command.
+	// Ignore Ctrl-C, which the shell uses to cancel its current command.
 	signal.Ignore(os.Interrupt)
 	if err := os.MkdirAll(dataDir, 0o700); err != nil {
 		return failed(err)
@@ -65,7 +65,7 @@ func run(bin string) int {
 		case <-time.After(5 * time.Millisecond):
 		}
 		if time.Now().After(deadline) {
-			_ = server.Process.Kill() // it may have ended meanwhile
+			_ = server.Process.Kill() // fails harmlessly if it has exited
 			return failed(fmt.Errorf("the server was not ready after %v: see %s", startMax, logName))
 		}
 	}
@@ -88,7 +88,8 @@ func httpEnv() []string {
 		fmt.Fprintf(os.Stderr, "cannot open the HTTP port (%v); set COXSWAIN_HTTP_ADDR to another\n", err)
 		return nil
 	}
-	_ = l.Close() // nothing has connected
+	// The listener only tested whether the port is free.
+	_ = l.Close()
 	return []string{"COXSWAIN_HTTP_ADDR=" + httpAddr}
 }
 
@@ -103,7 +104,8 @@ func superUser(dir string) (server, shell []string, err error) {
 	return []string{"COXSWAIN_SUPER_USER_FILE=" + userFile}, []string{"COX_USER=root", "COX_PASSWORD_FILE=" + passwordFile}, err
 }
 
-// serverReady reports whether the server is ready. A new cluster has no logins before that.
+// serverReady reports whether the server is ready. Listening is not enough, because a new cluster
+// accepts no logins until it is ready.
 func serverReady(bin string) bool {
 	return serverListens() && exec.Command(filepath.Join(bin, "coxswain"), "health", "--data-dir", dataDir).Run() == nil
 }
@@ -114,7 +116,7 @@ func serverListens() bool {
 	if err != nil {
 		return false
 	}
-	_ = c.Close() // nothing was sent
+	_ = c.Close() // the connection was only a probe
 	return true
 }
 

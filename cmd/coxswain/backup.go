@@ -112,7 +112,7 @@ func (o *operator) saveStopped(out io.Writer, stopped noServerError) (header bac
 	} else if err != nil {
 		return header, 0, err
 	}
-	defer data.Close() // only releases a lock, as exiting does too
+	defer data.Close() // this only releases a lock, so the error is irrelevant
 	if len(data.Others) > 0 {
 		return header, 0, fmt.Errorf("%w. A stopped server cannot be backed up, because its peers may have newer data. %s",
 			stopped, recoverAdvice(o.dir))

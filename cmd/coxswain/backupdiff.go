@@ -62,7 +62,8 @@ status 1 if the backups differ.`,
 	}
 }
 
-// exported yields a backup's non-ephemeral nodes in stored order. Errors include the file name.
+// exported yields a backup's non-ephemeral nodes in the order in which they are stored. It prefixes
+// errors with the file name.
 func exported(b *backup.Reader, name string) iter.Seq2[export.Node, error] {
 	return func(yield func(export.Node, error) bool) {
 		for node, err := range b.Nodes() {
@@ -122,7 +123,7 @@ func printDifferences(w io.Writer, all []export.Difference, asJSON bool) error {
 			continue
 		}
 		for sign, line := range d.Sides() {
-			_, _ = out.WriteString(sign) // Flush returns its error
+			_, _ = out.WriteString(sign) // Flush reports any write error
 			if err := lines.Encode(line); err != nil {
 				return err
 			}

@@ -114,7 +114,8 @@ func inspectDir(c *cli.Context) error {
 	return nil
 }
 
-// withBackup opens the backup that the command line names.
+// withBackup checks that the command has the given number of operands, and calls do with the backup
+// that the first one names.
 func withBackup(c *cli.Context, operands int, do func(io.Reader) error) error {
 	if c.NArg() != operands {
 		return backupUsage(c)
@@ -158,7 +159,7 @@ func recoverAdvice(dir string) string {
 	return fmt.Sprintf("If it is the only data left, coxswain members recover --data-dir %s turns it into a cluster", dir)
 }
 
-// openBackup opens a file; - is standard input.
+// openBackup opens the named file, or returns standard input if name is "-".
 func openBackup(name string) (*os.File, error) {
 	if name == "-" {
 		return os.Stdin, nil

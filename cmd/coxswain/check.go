@@ -125,7 +125,8 @@ func membersOf(config server.Config, known map[uint64]string, err error) preflig
 	var refusal *consensus.Refusal
 	switch n := len(config.Members); {
 	case errors.As(err, &refusal) && refusal.Reason == consensus.ReasonRaftAddr && len(known) > 1:
-		// Peers may already know the new address.
+		// A changed Raft address is only a warning, because the peers may already have been told
+		// the new one.
 		return preflight.New("settings", preflight.Warning, "%v", err)
 	case err != nil:
 		return preflight.New("settings", preflight.Problem, "%v", err)
@@ -212,14 +213,14 @@ func certificatesOf(config server.Config) (findings []preflight.Finding) {
 func portsOf(ctx context.Context, o *options, checked server.Config) (findings []preflight.Finding) {
 	if name, err := admin.SocketPath(o.DataDir); err == nil {
 		if socket, err := net.Dial("unix", name); err == nil {
-			_ = socket.Close() // nothing was sent
+			_ = socket.Close() // the connection was only a probe
 			return []preflight.Finding{preflight.New("addresses", preflight.OK, "the server runs, and listens on them")}
 		}
 	}
 	addrs := o.listenAddrs()
 	addrs["client-addr"], addrs["raft-addr"] = checked.ClientAddr, checked.RaftAddr // with defaults applied
 	if o.ZooKeeper.TakeOver {
-		// ZooKeeper is still using these ports.
+		// Skip these ports, because ZooKeeper holds them until the take-over.
 		addrs["zookeeper-addr"], addrs["zookeeper-secure-addr"] = "", ""
 	}
 	for _, name := range listenSettings {

@@ -15,7 +15,8 @@ func wrongUsage(c *cli.Context, err error, _ bool) error {
 	return usageError{suggestFlag(c.Command, err)}
 }
 
-// suggestFlag adds the flag that was probably meant to the library's error for an unknown one.
+// suggestFlag appends a "did you mean" suggestion to err if it is package cli's error for an
+// unknown flag.
 func suggestFlag(command *cli.Command, err error) error {
 	_, typed, unknown := strings.Cut(err.Error(), "flag provided but not defined: -")
 	if !unknown || command == nil {
@@ -60,7 +61,8 @@ func flagsFirst(args []string, commands []*cli.Command) []string {
 		}
 	}
 	if len(command.Flags) == 0 {
-		// Flags may precede the subcommand, and no operand starts with a dash.
+		// This command has no flags of its own, so its first operand is the subcommand, even if
+		// flags precede it. None of its operands starts with a dash, so "--" can be dropped.
 		rest = slices.DeleteFunc(slices.Clone(rest), func(a string) bool { return a == "--" })
 		subcommand = 1
 	}

@@ -31,7 +31,8 @@ func (o *options) readConfigFile(name string) error {
 	return nil
 }
 
-// mergeConfig validates a configuration file and adds the values that o.texts lacks.
+// mergeConfig validates a configuration file and adds its settings to o.texts, except those already
+// set by a flag or environment variable.
 func (o *options) mergeConfig(file []byte) error {
 	text, err := usertext.Decode(file)
 	if err != nil {
@@ -90,7 +91,8 @@ var quotedValue = regexp.MustCompile("(?s)`.*`|'.*' referenced")
 // text: YAML would decode 010 as 8.
 func parseYAML(text string) (map[string]yaml.Node, error) {
 	var settings map[string]yaml.Node
-	text = strings.ReplaceAll(text, ":\u00a0", ": ") // no-break spaces from a web page
+	// Text pasted from a web page may have no-break spaces.
+	text = strings.ReplaceAll(text, ":\u00a0", ": ")
 	documents := yaml.NewDecoder(strings.NewReader(text))
 	err := documents.Decode(&settings)
 	if err == nil && documents.Decode(new(yaml.Node)) != io.EOF {

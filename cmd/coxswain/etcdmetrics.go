@@ -17,7 +17,8 @@ func (o *options) metricsRule(adminAddr string) metricsRule {
 	return metricsRule{net.ParseIP(host), o.adminUsesTLS() && o.ClientTLS.CA != ""}
 }
 
-// permit admits the clients that could read the metrics from the admin port.
+// permit returns nil if the client could also read the metrics from the admin port, and otherwise
+// an error that says why not.
 func (m metricsRule) permit(local, remote net.Addr, certificate *x509.Certificate) error {
 	reachable := m.adminIP.IsUnspecified() || ipOf(remote).IsLoopback() || !m.adminIP.IsLoopback() && m.adminIP.Equal(ipOf(local))
 	switch {

@@ -43,7 +43,8 @@ Since feature level 12, the export includes versions and sequence counters.`,
 					return err
 				}
 				st.SkipCounters(path, gap)
-				counters := func(*znode.Node) znode.Counters { return znode.Counters{} } // older releases of cox reject them
+				// By default, omit the counters, because older releases of cox import reject them.
+				counters := func(*znode.Node) znode.Counters { return znode.Counters{} }
 				if c.IsSet("sequence-gap") || st.Level() >= state.LevelSkips {
 					counters = func(n *znode.Node) znode.Counters { return usedCounters(n, gap) }
 				}
@@ -63,7 +64,8 @@ Since feature level 12, the export includes versions and sequence counters.`,
 	}
 }
 
-// usedCounters returns n's counters, omitting those that were 0 before gap was added to them.
+// usedCounters returns n's version and sequence counters, to which gap has already been added. A
+// counter that was 0 before that is returned as 0.
 func usedCounters(n *znode.Node, gap int64) (c znode.Counters) {
 	if n.Created() != gap {
 		c.Sequence = n.Created()

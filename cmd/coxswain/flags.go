@@ -11,11 +11,12 @@ import (
 // environment is the prefix of all environment variables.
 const environment = "COXSWAIN_"
 
-// unsetEmptyVariables removes empty variables, which docker compose passes for unset values.
+// unsetEmptyVariables removes empty COXSWAIN_ variables from the environment, because docker
+// compose passes unset variables as empty ones.
 func unsetEmptyVariables() {
 	for _, variable := range os.Environ() {
 		if name, value, _ := strings.Cut(variable, "="); strings.HasPrefix(name, environment) && strings.TrimSpace(value) == "" {
-			_ = os.Unsetenv(name) // fails for malformed names only
+			_ = os.Unsetenv(name) // fails only for malformed names
 		}
 	}
 }

@@ -26,8 +26,9 @@ func init() {
 	}
 }
 
-// groupedHelp returns the help template of a command whose flags start with [serveFlags]. The
-// library's own categories are sorted by name and not wrapped.
+// groupedHelp returns a help template that lists the flags under headings, for a command whose
+// flags start with [serveFlags]. It does not use package cli's flag categories, which are sorted by
+// name and not wrapped.
 func groupedHelp() string {
 	var headings strings.Builder
 	group := ""

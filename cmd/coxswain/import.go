@@ -93,7 +93,8 @@ func runImport(c *cli.Context) error {
 	defer func() {
 		closing, stop := context.WithTimeout(context.Background(), importDialMax)
 		defer stop()
-		_ = i.cluster.Close(closing) // if it cannot be closed, the session expires
+		// The error can be ignored: an unclosed session expires by itself.
+		_ = i.cluster.Close(closing)
 	}()
 	err = i.run(c)
 	i.progress.end()
@@ -209,7 +210,8 @@ func (i *importer) check(c *cli.Context, nodes *zookeeper.Copy) error {
 	return i.checkUser(nodes)
 }
 
-// checkUser fails if the user may not read all imported nodes, which the final comparison requires.
+// checkUser fails if some nodes have ACLs and the user is not an administrator. The final
+// comparison must be able to read every imported node.
 func (i *importer) checkUser(nodes *zookeeper.Copy) error {
 	protected := nodes.Protected()
 	if protected == 0 {
@@ -223,7 +225,7 @@ func (i *importer) checkUser(nodes *zookeeper.Copy) error {
 	return err
 }
 
-// write writes the nodes and compares both sides.
+// write writes the nodes to the cluster, then reads them back and compares them with the copy.
 func (i *importer) write(nodes *zookeeper.Copy) error {
 	if nodes.Ephemerals > 0 {
 		i.note("Left out: ephemeral nodes, %d of %d sessions", nodes.Ephemerals, nodes.Sessions)
@@ -246,7 +248,7 @@ func (i *importer) write(nodes *zookeeper.Copy) error {
 	return i.report(differences, count, "different in the cluster and in ZooKeeper")
 }
 
-// report prints the problems in first, and returns an error if their total count is not zero.
+// report prints first, the first few of count problems, and returns an error if count is not zero.
 func (i *importer) report(first []zookeeper.Problem, count int, what string) error {
 	for _, p := range first {
 		i.note("%v", p)

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// fewChanges is the backlog of changed nodes that is small enough to read while ZooKeeper's
-	// clients are stopped.
+	// The import asks the operator to stop ZooKeeper's clients once a round of catching up finds
+	// fewer than fewChanges changed nodes. That keeps the downtime short.
 	fewChanges = 1000
 	// roundsMax limits the rounds of reading changes. After that, the import assumes that writes
 	// will not stop.
@@ -48,7 +48,8 @@ func (i *importer) fromServer(c *cli.Context) error {
 	checked := i.checkSource(source, nodes)
 	if err := i.write(nodes); err != nil {
 		cancel()
-		_ = checked() // its error only reports the cancellation
+		// Wait for the comparison to stop. Its error would only report the cancellation.
+		_ = checked()
 		return err
 	}
 	if err := checked(); err != nil {

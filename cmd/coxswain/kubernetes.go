@@ -23,8 +23,8 @@ import (
 	"github.com/coxswain-io/coxswain/server"
 )
 
-// statefulSet returns the named StatefulSet of this pod's namespace. Requests to the servers' admin
-// ports use the certificate of cox.
+// statefulSet returns the named StatefulSet in this pod's namespace. Requests to the servers' admin
+// ports use the TLS files in COX_CA, COX_CERT and COX_KEY.
 func statefulSet(name string, log zerolog.Logger) *kubernetes.Set {
 	return kubernetes.InCluster(name, log, func() (*tls.Config, error) {
 		return client.LoadTLS(os.Getenv("COX_CA"), os.Getenv("COX_CERT"), os.Getenv("COX_KEY"))
@@ -42,7 +42,8 @@ func preparePod(ctx context.Context, name string, config *server.Config, log zer
 // releaseName matches NAMESPACE/NAME, both DNS labels.
 var releaseName = regexp.MustCompile(`^([a-z0-9-]+)/([a-z0-9-]+)$`)
 
-// podServers expands the --stateful-set of tls init into the input of [parseServerHosts].
+// podServers expands the --stateful-set value of "coxswain tls init" into the equivalent --server
+// values, one per possible pod, for [parseServerHosts].
 func podServers(text string) (parts []string, _ error) {
 	fields := strings.Split(text, ",")
 	release := releaseName.FindStringSubmatch(fields[0])

@@ -34,8 +34,9 @@ func localOptions(c *cli.Context) (*options, error) {
 	return o, nil
 }
 
-// localSettings returns the input of [loadOptions]: the command's flags, every variable of coxswain
-// serve, and what the package's service unit would add to them.
+// localSettings returns the input for [loadOptions]: the command's flags, the environment variables
+// of coxswain serve, and the configuration file or data directory that the OS package's systemd
+// unit would add.
 func localSettings(c *cli.Context) (map[string]string, error) {
 	given := givenSettings(c)
 	for _, s := range new(options).settings() {
@@ -59,8 +60,9 @@ func localSettings(c *cli.Context) (map[string]string, error) {
 	return given, nil
 }
 
-// localDataDir returns the server's data directory, or fallback if the settings have the default. It
-// reads no file if --data-dir is set, so that a mistake in one does not hide a running server.
+// localDataDir returns the server's data directory, or fallback if the settings leave it at the
+// default. If --data-dir is set, it does not read the configuration file, so that an error in that
+// file cannot keep a command from reaching a running server.
 func localDataDir(c *cli.Context, fallback string) (string, error) {
 	text := c.String("data-dir")
 	if !c.IsSet("data-dir") {
@@ -79,8 +81,9 @@ func localDataDir(c *cli.Context, fallback string) (string, error) {
 	return dir, nil
 }
 
-// configuredDataDir returns the directory that --config sets, if any. The other settings may be
-// incomplete, because the server can have further flags.
+// configuredDataDir returns the data directory that the --config file sets, if any. It does not
+// require the other settings to be complete, because the server may be started with additional
+// flags.
 func configuredDataDir(c *cli.Context) (string, error) {
 	given, err := localSettings(c)
 	if err != nil || given["config"] == "" {
@@ -93,9 +96,9 @@ func configuredDataDir(c *cli.Context) (string, error) {
 	return o.texts["data-dir"], err
 }
 
-// orPackaged returns the packaged server's directory if dir does not exist, unless the --config
-// flag selects the server. COXSWAIN_CONFIG does not count, since a shell may set it for all
-// commands.
+// orPackaged returns the OS package's data directory if that exists and dir does not, and otherwise
+// dir. It always returns dir if the --config flag selects a server. COXSWAIN_CONFIG does not have
+// that effect, since a shell may set it for all commands.
 func orPackaged(c *cli.Context, dir string) string {
 	selected := c.String("config") != os.Getenv(variableOf("config"))
 	if !selected && !exists(dir) && exists(packagedDataDir) {

@@ -81,7 +81,8 @@ func newLogger(level zerolog.Level, style logStyle, out *logQueue) zerolog.Logge
 	return zerolog.New(logWriter{style.to(out), out}).Level(level).With().Timestamp().Logger()
 }
 
-// logWriter is a zerolog.LevelWriter that flushes errors.
+// logWriter is a zerolog.LevelWriter that flushes the queue after each line at error level or
+// above.
 type logWriter struct {
 	io.Writer
 	queue *logQueue

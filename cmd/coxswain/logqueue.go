@@ -129,7 +129,7 @@ func (q *logQueue) write() {
 			}
 			report()
 			if _, err := q.out.Write(line.text); err != nil {
-				lost++ // the reader may come back
+				lost++ // keep going; later writes may succeed
 			}
 			q.mu.Lock()
 			q.stalled = false

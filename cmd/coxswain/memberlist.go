@@ -20,8 +20,8 @@ type row struct {
 	Role     string `json:"role"` // leader, voter, joining or observer
 	This     bool   `json:"this"` // the server that was queried
 
-	// The server's release and highest supported feature level, if it reports them; see
-	// server.MemberLevel.
+	// Release and Newest are the server's release and highest supported feature level, if it
+	// reports them; see server.MemberLevel.
 	Release string `json:"release,omitempty"`
 	Newest  uint64 `json:"newest_level,omitempty"`
 
@@ -79,7 +79,8 @@ func rows(status server.Status, levels []server.MemberLevel) []row {
 	return all
 }
 
-// printMembers prints the servers. New columns come last, because scripts read the first ones.
+// printMembers prints the servers as a table or as JSON. Add new columns at the end, because
+// scripts read the existing ones by position.
 func printMembers(w io.Writer, rows []row, cluster string, asJSON bool) error {
 	if asJSON {
 		return printJSON(w, rows)

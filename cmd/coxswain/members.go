@@ -125,7 +125,8 @@ func listMembers(_ *cli.Context, o *operator) error {
 	levels, _ := o.levels()
 	all := rows(status, levels.Members)
 	var cluster health.Cluster
-	if err := o.request(http.MethodGet, "/cluster", nil, &cluster); err == nil { // also optional
+	// The list is also useful without the servers' health, so ignore errors.
+	if err := o.request(http.MethodGet, "/cluster", nil, &cluster); err == nil {
 		all = withHealth(all, &cluster)
 	}
 	return printMembers(o.out, all, status.ClusterID, o.json)

@@ -88,8 +88,9 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 	}
 }
 
-// recoverOptions is like [localOptions], but --data-dir suffices if the other settings are unusable.
-// They only supply the Raft certificate, and a census without it never rules out a running peer.
+// recoverOptions is like [localOptions], but falls back to --data-dir alone if the other settings
+// are invalid. That is safe because they only supply the Raft certificate for querying peers, and
+// without it a running peer is never mistaken for a stopped one.
 func recoverOptions(c *cli.Context) (*options, error) {
 	o, err := localOptions(c)
 	if err == nil || !c.IsSet("data-dir") {

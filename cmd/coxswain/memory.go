@@ -13,12 +13,13 @@ import (
 	"github.com/coxswain-io/coxswain/server/overload"
 )
 
-// uncountedBytes covers what the Go runtime does not count or control: the mapped program, and
-// allocations during a collection.
+// uncountedBytes estimates the memory that the Go runtime's limit does not cover: the mapped
+// executable, and allocations made during a garbage collection.
 const uncountedBytes = 64 << 20
 
-// limitHeap makes the garbage collector keep the process within limit, unless that is 0. A tenth of
-// the limit, or up to a fifth of a small one, is reserved for uncountedBytes.
+// limitHeap sets the Go runtime's memory limit so that the whole process stays within limit, where
+// 0 means no limit. It leaves a margin of a tenth of limit or uncountedBytes, whichever is larger,
+// but at most a fifth of limit. It does nothing if GOMEMLIMIT is set.
 func limitHeap(limit uint64) {
 	if _, chosen := os.LookupEnv("GOMEMLIMIT"); chosen {
 		return

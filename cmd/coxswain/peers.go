@@ -16,11 +16,11 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
-// peerTLSName is a configuration file in the data directory with the paths of the server's Raft TLS
-// files. It lets a command that is given only --data-dir query the other servers.
+// peerTLSName is the name of a file in the data directory that records the paths of the server's
+// Raft TLS files. It lets a command that is given only --data-dir query the other servers.
 const peerTLSName = "raft-tls.yaml"
 
-// recordPeerTLS writes that file, or removes it if the server has no Raft TLS.
+// recordPeerTLS writes the peerTLSName file, or removes it if the server has no Raft TLS.
 func (o *options) recordPeerTLS() (err error) {
 	name := filepath.Join(o.DataDir, peerTLSName)
 	if o.TLS.Cert == "" {
@@ -50,7 +50,8 @@ func (o *options) recordPeerTLS() (err error) {
 	return file.Finish()
 }
 
-// census queries a stopped server's peers with its configured certificate, or else the recorded one.
+// census asks a stopped server's peers whether they are running. It uses the configured Raft
+// certificate or, if there is none, the one recorded by [options.recordPeerTLS].
 func (o *options) census(ctx context.Context, stopped *server.Survivor) consensus.Census {
 	files := o.TLS
 	if files.Cert == "" {
@@ -64,7 +65,8 @@ func (o *options) census(ctx context.Context, stopped *server.Survivor) consensu
 	return stopped.Census(ctx, files)
 }
 
-// silentPeersError explains a census that can neither find nor rule out a majority.
+// silentPeersError returns the error for when the peers' responses do not show whether a majority
+// is running.
 func silentPeersError(census consensus.Census) error {
 	return fmt.Errorf("nothing was changed: cannot tell whether a majority is running.\n%s\n"+
 		"If the servers use TLS, pass this server's --config. If you are sure that they are down, as behind a proxy, add --force",

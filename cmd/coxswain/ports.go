@@ -35,7 +35,8 @@ func listenAdmin(o *options) (*admin.Listener, error) {
 	if files.Cert == "" || loopback(address) {
 		return admin.Listen(address, nil)
 	}
-	credentials, err := tlsfiles.Load(files, "admin port", zerolog.Nop()) // the client port logs reloads of these files
+	// Pass no logger, because the client port already logs reloads of these files.
+	credentials, err := tlsfiles.Load(files, "admin port", zerolog.Nop())
 	if err != nil {
 		return nil, fmt.Errorf("admin port TLS files: %w", err)
 	}
@@ -53,21 +54,24 @@ func (o *options) adminUsesTLS() bool {
 	return o.ClientTLS.Cert != "" && !o.ClientPlaintext && !loopback(o.adminAddr)
 }
 
-// adminPorts holds the admin port and socket. Both respond while a first start waits for peers.
+// adminPorts holds the admin port and the admin socket. Both respond even while a new server is
+// still waiting for its peers.
 type adminPorts struct {
 	dataDir      string
 	port, socket *admin.Listener // nil if disabled or not yet open
 	log          zerolog.Logger
 }
 
-// waiting reports what a first start is waiting for. The data directory must be locked.
+// waiting publishes what a new server is waiting for, to systemd and on the admin port and socket.
+// The data directory must be locked.
 func (p *adminPorts) waiting(what string) {
 	notify(p.log, "STATUS="+what)
 	if p.port != nil {
 		p.port.Waiting(what)
 	}
 	if p.socket == nil {
-		_ = p.openSocket() // control retries and reports the error
+		// On failure, the control method tries again later and reports the error.
+		_ = p.openSocket()
 	}
 	if p.socket != nil {
 		p.socket.Waiting(what)
@@ -185,7 +189,7 @@ func listenHTTP(o *options, address string) (*gateway.Listener, error) {
 	if o.ClientTLS.Cert == "" {
 		return gateway.Listen(address, httpConnections(o), nil)
 	}
-	// The client port logs reloads of these files.
+	// Pass no logger, because the client port already logs reloads of these files.
 	credentials, err := tlsfiles.Load(o.ClientTLS, "HTTP port", zerolog.Nop())
 	if err != nil {
 		return nil, fmt.Errorf("HTTP port TLS files: %w", err)
@@ -211,7 +215,7 @@ func (g *gateways) started(s *server.Server) {
 	}
 }
 
-// writeMetrics writes samples of the ports in Prometheus's text format.
+// writeMetrics writes the metrics of the HTTP and DNS ports in Prometheus's text format.
 func (g *gateways) writeMetrics(w io.Writer) {
 	if g.http != nil {
 		g.http.WriteMetrics(w)
@@ -261,7 +265,8 @@ func (g *gateways) serveConsole(o *options, port *admin.Listener, s *server.Serv
 		if err != nil {
 			return err
 		}
-		// Stale data needs no quorum, and the gateway checks the credentials again for each request.
+		// Check the login against local data, so that the console works without a quorum. That is
+		// safe because the gateway checks the credentials again for each request.
 		return s.CheckStaleLogin(net.TCPAddrFromAddrPort(from), nil, user, password)
 	}}))
 }

@@ -133,7 +133,7 @@ func (s *reloader) hangup() {
 	s.log.Info().Strs("changed", done.Changed).Strs("need_restart", done.Restart).Msg("SIGHUP: settings and TLS files reloaded")
 }
 
-// shown formats a value that may be empty.
+// shown returns text, or "nothing" if it is empty.
 func shown(text string) string {
 	if text == "" {
 		return "nothing"

@@ -82,7 +82,8 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	defer dir.giveToOwner()
 	var replaced znode.Zxid
 	if c.Bool("replace") && dir.hasData {
-		if replaced, err = checkReplaced(c, o, config); err != nil { // first, so that only one state is in memory at a time
+		// Load the old data before the backup, so that only one of them is in memory at a time.
+		if replaced, err = checkReplaced(c, o, config); err != nil {
 			return err
 		}
 	}
@@ -160,9 +161,10 @@ func checkReplaced(c *cli.Context, o *options, config server.Config) (znode.Zxid
 	return old.Zxid, nil
 }
 
-// keepFences ensures that the restored cluster's zxids, and so its fences, continue above those of
-// the replaced cluster. Several servers must be restored to the same state, so for them the
-// operator must choose the value.
+// keepFences ensures that the restored cluster's zxids, which serve as fencing tokens, continue
+// above those of the replaced data. For a single server it raises the zxid if necessary. With
+// several servers it fails instead, because all must be restored to the same state, so the operator
+// must choose a common --zxid-above.
 func keepFences(st *state.State, replaced znode.Zxid, config server.Config) error {
 	first := st.FirstZxid(time.Now().UnixMilli())
 	switch {

@@ -13,14 +13,15 @@ import (
 )
 
 // The members and join settings are read only at the first start, so a configuration file may keep
-// them long after the membership has changed. A restore does not choose between the file and the
-// replaced data: the file may have been edited for the restore, and servers that lag or have lost
-// their disk would choose differently.
+// them long after the membership has changed. If the file and the replaced data disagree, a restore
+// fails instead of picking one. The file may have been edited for the restore, and servers that lag
+// or have lost their disk would each pick differently.
 
 var errRestoreJoins = errors.New("nothing was changed: this server's settings have join, so they do not list the cluster's members. " +
 	"Restore every server with the same --members 1=HOST:PORT,2=…")
 
-// checkConfiguredMembers refuses a configuration file that disagrees with the replaced data.
+// checkConfiguredMembers fails if the members in the configuration file differ from the voters
+// recorded in the data that is being replaced.
 func checkConfiguredMembers(c *cli.Context, o *options, old *server.Survivor) error {
 	if o.configFile == "" || c.IsSet("members") || old.ID != o.ID {
 		return nil
@@ -39,7 +40,9 @@ func checkConfiguredMembers(c *cli.Context, o *options, old *server.Survivor) er
 		o.configFile, o.DataDir, peerquery.FormatMembers(voters))
 }
 
-// overriddenMembers returns the list that --members overrides, with which the server will be started.
+// overriddenMembers returns the member list from the server's settings if the --members flag of
+// restore overrides it, and otherwise nil. The server will later be started with that outdated
+// list.
 func overriddenMembers(c *cli.Context) (map[uint64]string, error) {
 	given, err := localSettings(c)
 	if err != nil || !c.IsSet("members") {

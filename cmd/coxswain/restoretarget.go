@@ -48,8 +48,9 @@ func statOf(path string) (*syscall.Stat_t, error) {
 	return info.Sys().(*syscall.Stat_t), nil
 }
 
-// moveDataAside renames the directory. It moves the server's files into a subdirectory instead if
-// the directory must stay, or cannot be renamed, as with a mount point.
+// moveDataAside moves the existing data out of the way by renaming the directory. If the directory
+// must stay in place (see [mustStay]) or cannot be renamed, as with a mount point, it moves the
+// server's files into a subdirectory instead.
 func (t *restoreTarget) moveDataAside() error {
 	dir := filepath.Clean(t.path)
 	var until string
@@ -114,7 +115,9 @@ func serverFiles() []string {
 }
 
 func moveServerFiles(from, to string) error {
-	oldLogs, err := fs.Glob(os.DirFS(from), oldLogPrefix+"*") // a later recovery may need the same name
+	// Move the logs left by earlier recoveries too, because a later recovery may need the same
+	// name.
+	oldLogs, err := fs.Glob(os.DirFS(from), oldLogPrefix+"*")
 	if err != nil {
 		return err
 	}
@@ -126,8 +129,9 @@ func moveServerFiles(from, to string) error {
 	return nil
 }
 
-// giveToOwner hands the server's files to the directory's owner, if root has written them. A failure is
-// only a warning: a root that may not change owners, as in a container, probably runs the server too.
+// giveToOwner changes the owner of the server's files to that of the data directory, if root has
+// written them. A failure is only a warning: if root may not change owners, as in some containers,
+// it probably runs the server too.
 func (t *restoreTarget) giveToOwner() {
 	if os.Geteuid() != 0 || t.owner == nil || t.owner.Uid == 0 {
 		return

@@ -26,7 +26,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/loglines"
 )
 
-// drainMax bounds a graceful shutdown. Exceeding it loses no data but may cause an election.
+// drainMax bounds a graceful shutdown. A shutdown that is cut short loses no data, but may cause an
+// election.
 const drainMax = 10 * time.Second
 
 // serveCommand returns the command that runs a server, whose log goes to stderr.
@@ -92,23 +93,29 @@ func serveFailed(logFormat string, err error) error {
 	if err == nil {
 		return nil
 	}
-	style, _ := styleOf(logFormat) // err may be about this flag
+	// Ignore an invalid --log-format, which may be what err is about.
+	style, _ := styleOf(logFormat)
 	return serveError{err, style}
 }
 
 func serve(o *options, given map[string]string, stderr *logQueue) error {
-	raiseTimerSlack()                  // may execute the program again, so it comes before any output
-	signal.Ignore(syscall.SIGPIPE)     // the log reader may exit first
-	zerolog.SetGlobalLevel(o.logLevel) // a reload changes it
+	// This may re-execute the program, so it must precede any output.
+	raiseTimerSlack()
+	signal.Ignore(syscall.SIGPIPE)     // keep running if the log's reader exits
+	zerolog.SetGlobalLevel(o.logLevel) // set globally, so that a reload can change it
 	log := newLogger(zerolog.TraceLevel, o.logStyle, stderr)
-	clientenv.Silence() // the gateways serve every namespace
+	// Suppress the client's warnings about namespace variables. The in-process gateways serve every
+	// namespace.
+	clientenv.Silence()
 	build := buildinfo.Read()
 	log.Info().Str("version", build.Version).Str("commit", build.Commit).Str("commit_date", build.Date).Msg("starting")
 	slog.SetDefault(slog.New(zerolog.NewSlogHandler(log))) // for libraries that use log or slog
 	loglines.ExitOnPanic(func(err error) {
 		log.Error().Err(err).Msg("fatal error; exiting")
 		stderr.close(exitFlushWait)
-		os.Exit(2) // as a panic does; the systemd unit does not restart the server
+		// Exit with status 2, as a panic does. The systemd unit does not restart the server after
+		// that status.
+		os.Exit(2)
 	})
 	for _, warning := range o.overridden {
 		log.Warn().Msg(warning)
@@ -159,7 +166,8 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	if tracing.Wanted() {
 		traces, err := tracing.New(context.Background(), build.Version, config.ID, log)
 		if err != nil {
-			// Platforms set the OTEL variables for all programs, so they must not stop the server.
+			// Only warn: platforms often set the OTEL variables for all programs, so unsupported
+			// values must not keep the server from starting.
 			log.Warn().Err(err).Msg("tracing is disabled")
 		} else {
 			defer closeTraces(traces)
@@ -232,7 +240,8 @@ func serveUntil(s *server.Server, awaitReady func(context.Context) error, stop c
 	for {
 		select {
 		case <-alive:
-			s.Status() // does not return if the server is stuck
+			// Status blocks if the server is stuck, so that the watchdog is not notified.
+			s.Status()
 			notify(log, daemon.SdNotifyWatchdog)
 		case err := <-ready:
 			if err != nil {
@@ -294,8 +303,8 @@ func serveUntil(s *server.Server, awaitReady func(context.Context) error, stop c
 // hurriedStopMax is how long closing the files may take after a second signal.
 const hurriedStopMax = 10 * time.Second
 
-// hurryOnSignal ends the drain at a second signal, and then the process if a hung file keeps the
-// server from stopping.
+// hurryOnSignal cuts the drain short when a second signal arrives. If the server has still not
+// stopped after hurriedStopMax, for example because a file operation hangs, it exits the process.
 func hurryOnSignal(log zerolog.Logger, signals <-chan os.Signal, stopped <-chan struct{}, endDrain func()) {
 	select {
 	case <-signals:

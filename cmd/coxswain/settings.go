@@ -30,7 +30,7 @@ type options struct {
 	logStyle      logStyle
 
 	texts      map[string]string // unparsed values by setting name
-	sources    zoocfg.Settings   // the texts without defaults, if there is a zoo.cfg
+	sources    zoocfg.Settings   // explicit and translated settings, if there is a zoo.cfg
 	overridden []string          // a warning for each file key that is overridden or ignored
 }
 
@@ -181,7 +181,8 @@ type setting struct {
 // heading starts a group of settings.
 func heading(group string) setting { return setting{group: group} }
 
-// grouped removes the headings from a table and assigns each setting to the preceding one.
+// grouped returns the settings in table without the headings, and sets each one's group to the
+// heading that precedes it.
 func grouped(table []setting) (settings []setting) {
 	group := ""
 	for _, s := range table {

@@ -194,8 +194,8 @@ func validUntil(authorities ...*tlsfiles.Authority) string {
 // errNoAuthority means that both files of a CA are missing.
 var errNoAuthority = errors.New("use the directory in which coxswain tls init created the cluster's CA")
 
-// loadAuthority reads the named CA in dir. Its errors never suggest creating another, which would lock
-// out a running cluster's clients.
+// loadAuthority reads the named CA in dir. Its errors never suggest creating a new CA, because that
+// would lock out a running cluster's clients.
 func loadAuthority(dir, name string) (*tlsfiles.Authority, error) {
 	cert, key := filepath.Join(dir, name+".pem"), filepath.Join(dir, name+".key")
 	switch {
@@ -231,7 +231,7 @@ func authority(dir, name, subject string, files tlsfiles.NewFiles) (*tlsfiles.Au
 	return a, err
 }
 
-// issue adds the files of a new certificate.
+// issue signs a new certificate with a, and adds it and its key to files as name.pem and name.key.
 func issue(a *tlsfiles.Authority, files tlsfiles.NewFiles, name string, c tlsfiles.Certificate) (err error) {
 	c.Lifetime = certificateLifetime
 	files[name+".pem"], files[name+".key"], err = a.Issue(c)

@@ -136,7 +136,8 @@ func electionTimeout(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// offersMinRTT rejects zero, which the server would replace with the default.
+// offersMinRTT parses --offers-min-rtt. It rejects zero, which the server would replace with the
+// default.
 func offersMinRTT(text string) (time.Duration, error) {
 	d, err := usertext.Duration(text)
 	if err == nil && d == 0 {
@@ -145,7 +146,8 @@ func offersMinRTT(text string) (time.Duration, error) {
 	return d, err
 }
 
-// slowLog parses the slow request threshold. The server disables the log for a negative value.
+// slowLog parses the slow request threshold. It maps "0" to a negative value, which is how the
+// server's configuration disables the log.
 func slowLog(text string) (time.Duration, error) {
 	if strings.TrimSpace(text) == "0" {
 		return -1, nil
@@ -177,8 +179,9 @@ const dataDirDefault = "./coxswain-data"
 // dataDir parses a data directory path. Empty means the default, as in [server.Start].
 func dataDir(text string) (string, error) { return path(cmp.Or(text, dataDirDefault)) }
 
-// path rejects a nonexistent path that starts with ~, $ or a quote, which a shell would have
-// expanded. Otherwise the server could create a directory named ~.
+// path parses a file path. It rejects one that does not exist and starts with ~, $ or a quote,
+// because the user probably expected a shell to expand it. Otherwise the server could create a
+// directory named ~.
 func path(text string) (string, error) {
 	if !strings.HasPrefix(text, "~") && !strings.HasPrefix(text, `"`) && !strings.HasPrefix(text, "'") && !strings.HasPrefix(text, "$") {
 		return text, nil

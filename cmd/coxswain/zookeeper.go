@@ -117,7 +117,8 @@ func auditOf(c *cli.Context, local *zoocfg.Server) takeover.Audit {
 	}}
 }
 
-// serverBeside returns a client for the server that takes over from local.
+// serverBeside returns a client for the admin socket of the coxswain server that takes over from
+// the ZooKeeper member local.
 func serverBeside(c *cli.Context, local *zoocfg.Server) (*operator, error) {
 	dir := zoocfg.DefaultDataDir(local.DataDir, true)
 	if !exists(dir) && exists(packagedDataDir) {
@@ -147,7 +148,9 @@ func migrationCommand(name, usage, description string, run func(*cli.Context, *t
 		var stop context.CancelFunc
 		c.Context, stop = signal.NotifyContext(c.Context, os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // losing the terminal must not prolong a pause
+		// Keep running if the terminal is lost, because clients may be paused until this command
+		// finishes.
+		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 		progress := newProgress(os.Stderr)
 		defer progress.end()
 		err = run(c, &takeover.Operator{

@@ -17,7 +17,8 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 )
 
-// migrationSettings apply only while a server depends on ZooKeeper's files.
+// migrationSettings lists the settings that are omitted from the output of "coxswain zookeeper
+// config", because they apply only while a server depends on ZooKeeper's files.
 var migrationSettings = []string{"config", "zookeeper-config", "take-over", "keep-way-back"}
 
 // equivalent is a configuration that replaces zoo.cfg and the JVM's options.
@@ -66,8 +67,8 @@ func printEquivalent(c *cli.Context) error {
 	return err
 }
 
-// tagOf returns the YAML tag for text: "!!str" if it would otherwise be read as null, and else
-// none.
+// tagOf returns the YAML tag "!!str" if text would otherwise be read as null, and "" for any other
+// text.
 func tagOf(text string) string {
 	if text == "" || text == "~" || strings.EqualFold(text, "null") {
 		return "!!str"
@@ -79,7 +80,8 @@ func namesFile(s setting) bool {
 	return strings.Contains(s.usage, "`FILE`") || strings.Contains(s.usage, "`DIR`")
 }
 
-// equivalentOf describes the running ZooKeeper or, once that is retired, the server that replaces it.
+// equivalentOf builds the coxswain configuration that is equivalent to the running ZooKeeper's.
+// Once that member is retired, it uses the settings of the server that replaces it.
 func equivalentOf(c *cli.Context, local *zoocfg.Server) (*equivalent, error) {
 	own := &options{texts: givenSettings(c)}
 	if err := own.readConfigFile(own.texts["config"]); err != nil {
@@ -91,7 +93,8 @@ func equivalentOf(c *cli.Context, local *zoocfg.Server) (*equivalent, error) {
 	}
 	audit, e := auditOf(c, local), &equivalent{settings: map[string]string{}, passwords: map[string]string{}}
 	server := &zoocfg.Settings{}
-	myid, _ := zoocfg.ReadMyID(local.DataDir) // the translation reports an error
+	// Ignore errors here, because translating zoo.cfg reports them.
+	myid, _ := zoocfg.ReadMyID(local.DataDir)
 	if myid.RetiredBy != 0 && !audit.Trust {
 		if server, err = serverSettings(c, local); err != nil {
 			return nil, fmt.Errorf("%w; start it, or pass all its flags and --trust-settings", err)
@@ -119,7 +122,9 @@ func equivalentOf(c *cli.Context, local *zoocfg.Server) (*equivalent, error) {
 		}
 	}
 	if _, set := e.settings["zookeeper-tls-client-ca"]; !set && e.settings["zookeeper-tls-cert"] != "" {
-		e.settings["zookeeper-tls-client-ca"] = "" // ssl.clientAuth=none may be missing from zoo.cfg
+		// Record explicitly that there is no client CA, because ssl.clientAuth=none may be a JVM
+		// option that zoo.cfg lacks.
+		e.settings["zookeeper-tls-client-ca"] = ""
 	}
 	for _, name := range migrationSettings {
 		delete(e.settings, name)
@@ -138,8 +143,8 @@ func (e *equivalent) add(texts map[string]string, dir string) {
 	}
 }
 
-// detach copies ZooKeeper's credentials to dir. If dir is empty, it only notes what still depends
-// on them.
+// detach copies ZooKeeper's credential files to dir and points the settings at the copies. If dir
+// is empty, it only adds notes about the settings that still depend on ZooKeeper's files.
 func (e *equivalent) detach(dir string) (err error) {
 	if dir == "" {
 		if len(e.shared) > 0 {

@@ -93,7 +93,8 @@ func (o *options) readZooCfg() (passwords map[string]string, err error) {
 		return nil, fmt.Errorf("--zookeeper-config: %w", err)
 	}
 	o.sources = zoocfg.Settings{Explicit: maps.Clone(o.texts), Translated: c.Settings}
-	o.sources.Dir, _ = os.Getwd() // without one, relative paths fail anyway
+	// If the working directory is unknown, relative paths would fail anyway.
+	o.sources.Dir, _ = os.Getwd()
 	maps.Copy(o.texts, c.Settings)
 	o.overridden = append(o.overridden, c.Warnings...)
 	return c.Passwords, nil
@@ -130,7 +131,8 @@ func tlsVersion(text string) (uint16, error) {
 	return 0, fmt.Errorf("want 1.2 or 1.3, not %q", text)
 }
 
-// cipherSuites skips unknown names, because Java supports more suites than Go.
+// cipherSuites parses a list of cipher suite names. It skips unknown ones, because Java supports
+// more suites than Go.
 func cipherSuites(text string) (ids []uint16, err error) {
 	names, err := words(text)
 	for _, suite := range tls.CipherSuites() {
@@ -144,7 +146,8 @@ func cipherSuites(text string) (ids []uint16, err error) {
 	return ids, err
 }
 
-// identityText extends to the next semicolon that is not escaped as in an X.509 subject.
+// identityText matches one entry of a semicolon-separated list. A semicolon that is escaped with a
+// backslash, as in an X.509 subject, does not end the entry.
 var identityText = regexp.MustCompile(`(?:\\.?|[^;\\])+`)
 
 // identities splits a list of SCHEME:NAME. The server validates them.

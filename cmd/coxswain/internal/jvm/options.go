@@ -11,8 +11,9 @@ var takesValue = []string{
 	"--add-exports", "--add-opens", "--add-reads", "--patch-module", "--enable-native-access", "--source",
 }
 
-// parse applies the JVM's order of precedence: JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS, the command
-// line, and last _JAVA_OPTIONS.
+// parse sets p's properties, main class and arguments from the JVM's command line and environment.
+// As in the JVM, later sources override earlier ones: JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS, the
+// command line, and _JAVA_OPTIONS.
 func (p *Process) parse(args, environ []string) error {
 	variable := func(name string) []string {
 		for _, entry := range environ {
@@ -44,7 +45,8 @@ func (p *Process) parse(args, environ []string) error {
 	return nil
 }
 
-// launch expands @files, sets Main and Args, and returns the options before them.
+// launch parses args as the java launcher does. It expands @files, sets p.Main and p.Args, and
+// returns the JVM options that precede the main class.
 func (p *Process) launch(args []string) (options []string, _ error) {
 	for i, expandedTo := 0, 0; i < len(args); i++ {
 		switch arg := args[i]; {
@@ -76,8 +78,8 @@ func (p *Process) readOptions(file string, argumentFile bool) ([]string, error) 
 
 var escapes = map[byte]byte{'n': '\n', 'r': '\r', 't': '\t', 'f': '\f'}
 
-// split separates options at white space outside quotes. An argument file also has comments, and
-// within quotes, escapes and line continuations.
+// split splits text into options at unquoted white space. If argumentFile is set, it also handles
+// the syntax of Java's @files: comments and, inside quotes, escapes and line continuations.
 func split(text string, argumentFile bool) (options []string) {
 	const space = " \t\n\r\f"
 	var option []byte // nil between options

@@ -15,7 +15,7 @@ type Process struct {
 	Dir        string            // working directory
 	Properties map[string]string // the -D options from all sources
 	Main       string            // class, JAR file or module
-	Args       []string          // for Main
+	Args       []string          // arguments passed to Main
 	Files      []string          // argument files, which may have changed since the start
 
 	proc    string // its directory in /proc
@@ -23,8 +23,11 @@ type Process struct {
 }
 
 const (
-	tick = 10 * time.Millisecond // USER_HZ is 100 on all architectures
-	// startSlack covers the boot time's resolution of one second, and the JVM's startup.
+	// tick is the unit of times in /proc/PID/stat. USER_HZ is 100 on all architectures.
+	tick = 10 * time.Millisecond
+	// startSlack is how long after the computed start time a file may have been modified and still
+	// count as unchanged. It allows for the boot time's one-second resolution and for the JVM's
+	// startup.
 	startSlack = 2 * time.Second
 )
 
@@ -50,7 +53,9 @@ func splitNUL(data []byte) []string {
 }
 
 func startTime(proc string) (time.Time, error) {
-	const startColumn = 19 // after the program name, which may contain spaces
+	// startColumn is the index of the start time among the columns after the program name. The name
+	// is skipped because it may contain spaces.
+	const startColumn = 19
 	stat, err1 := os.ReadFile(filepath.Join(proc, "stat"))
 	system, err2 := os.ReadFile("/proc/stat")
 	columns := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
@@ -71,10 +76,13 @@ func (p *Process) path(name string) string {
 	if filepath.IsAbs(name) {
 		return p.proc + "/root" + name
 	}
-	return p.proc + "/cwd/" + name // cleaning would resolve .. in /proc
+	// Do not use filepath.Join, which would resolve ".." against /proc instead of the process's
+	// working directory.
+	return p.proc + "/cwd/" + name
 }
 
-// CheckUnchanged fails unless a file still has the content that the process read when it started.
+// CheckUnchanged returns an error if the named file is inaccessible or, judging by its modification
+// time, has changed since the process started.
 func (p *Process) CheckUnchanged(name string) error {
 	info, err := os.Stat(p.path(name))
 	if err == nil && info.ModTime().After(p.started.Add(startSlack)) {

@@ -90,8 +90,10 @@ func (s *Set) pods(ctx context.Context) (map[int]podState, error) {
 	return pods, nil
 }
 
-// replace deletes pod n unless it has been recreated. A ready pod is evicted, so that the disruption
-// budget arbitrates with concurrent node drains. The budget could block a broken pod forever.
+// replace deletes pod n, unless it has already been recreated with another UID. A ready pod is
+// evicted instead, so that the disruption budget keeps the rollout and a node drain from taking
+// down servers at the same time. An unready pod is deleted directly, because the budget could block
+// its eviction forever.
 func (s *Set) replace(ctx context.Context, n int, pod podState) error {
 	type object = map[string]any
 	name, options := s.podName(n), object{"preconditions": object{"uid": pod.uid}}
@@ -112,7 +114,8 @@ func (a api) call(ctx context.Context, method, group, resource string, body, res
 		return fmt.Errorf("reading the service account: %w", err)
 	}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(ca) // an empty pool fails the handshake
+	// If no certificate can be parsed, the TLS handshake fails and reports it.
+	roots.AppendCertsFromPEM(ca)
 	var encoded bytes.Buffer
 	if body != nil {
 		if err := json.NewEncoder(&encoded).Encode(body); err != nil {
@@ -136,8 +139,9 @@ func (a api) call(ctx context.Context, method, group, resource string, body, res
 	return err
 }
 
-// errTokenExpired is distinct from the refusal that follows an uninstallation. The kubelet does not
-// rotate a terminating pod's token (Kubernetes issue 116481).
+// errTokenExpired replaces a 401 response caused by an expired token, so that callers do not take
+// it as a sign that the chart was uninstalled. A token can expire because the kubelet does not
+// rotate it for a terminating pod (Kubernetes issue 116481).
 var errTokenExpired = errors.New("the service account token has expired")
 
 // tokenExpired reports whether token is a JWT that expired before now.
@@ -176,6 +180,7 @@ func exchange(request *http.Request, config *tls.Config, result any) error {
 	if response.StatusCode/100 == 2 {
 		return json.NewDecoder(response.Body).Decode(result)
 	}
-	text, _ := io.ReadAll(io.LimitReader(response.Body, errorBytesMax)) // the status suffices
+	// A read error is ignored, because the status code is enough to report.
+	text, _ := io.ReadAll(io.LimitReader(response.Body, errorBytesMax))
 	return &statusError{response.StatusCode, fmt.Sprintf("%s %s: %s: %s", request.Method, request.URL, response.Status, bytes.TrimSpace(text))}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// DelayStop forwards stop signals, but holds the first one back while the pod is surplus. The server
-// then keeps voting until the leader has removed it, which makes it exit. A second signal ends the
-// delay.
+// DelayStop forwards stop signals to the returned channel, but holds the first one back if the pod
+// is being removed by a scale-down. The server then keeps voting until the leader removes it from
+// the cluster, which makes it exit. A second signal ends the delay.
 func (p *Pod) DelayStop(ctx context.Context, s Server, signals <-chan os.Signal) chan os.Signal {
 	delayed := make(chan os.Signal, cap(signals))
 	go func() {
@@ -36,8 +36,8 @@ func (p *Pod) DelayStop(ctx context.Context, s Server, signals <-chan os.Signal)
 }
 
 // apiPatience is how long a stopping server retries an unavailable API server before it assumes an
-// ordinary restart. It is also how long a surplus server retries after a 401 or 403 before it
-// assumes that the release was uninstalled.
+// ordinary restart. It is also how long a server that is being scaled away retries after a 401 or
+// 403 before it assumes that the Helm release was uninstalled.
 const apiPatience = 15 * time.Second
 
 func (p *Pod) awaitDeparture(ctx context.Context, s Server, signals <-chan os.Signal) {
@@ -46,7 +46,8 @@ func (p *Pod) awaitDeparture(ctx context.Context, s Server, signals <-chan os.Si
 	for {
 		set, err := p.set.statefulSet(ctx)
 		replicas := set.Spec.Replicas
-		// An API server that is starting, or a role that is being replaced, also causes refusals.
+		// A 401 or 403 does not prove that the release was uninstalled. It also occurs while the
+		// API server starts or a role is being replaced.
 		refused := hasStatus(err, http.StatusUnauthorized, http.StatusForbidden)
 		if !refused {
 			notRefused = time.Now()
@@ -85,8 +86,9 @@ func (p *Pod) awaitDeparture(ctx context.Context, s Server, signals <-chan os.Si
 	}
 }
 
-// mayRestart reports whether terminating pod n may stop after a scale-down was reverted. Such pods
-// cannot be undeleted, so they restart one at a time, from the highest ordinal down.
+// mayRestart reports whether terminating pod n may stop now, after a scale-down was reverted.
+// Kubernetes cannot cancel a pod's deletion, so the affected pods restart one at a time, from the
+// highest ordinal down.
 func mayRestart(n int, pods map[int]podState, all members) bool {
 	for _, m := range all {
 		if pod := pods[m.ordinal]; m.votes && m.ordinal > n && (pod.terminating || !pod.ready) {

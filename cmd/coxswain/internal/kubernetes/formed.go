@@ -9,9 +9,10 @@ import (
 	"os"
 )
 
-// Empty volumes look the same after a total loss as after an installation, so a ConfigMap records
-// that the cluster was formed. The chart declares it without data, so applying the chart again keeps
-// the record. Servers read it from a volume, because they must bootstrap without the API server.
+// A server cannot tell a new installation from the loss of all volumes, since its volume is empty
+// in both cases. A ConfigMap therefore records that the cluster was formed. The chart declares the
+// ConfigMap without data, so reapplying the chart keeps the record. Servers read it as a mounted
+// file, because they must be able to bootstrap without the API server.
 const (
 	formedKey  = "formed"
 	formedFile = "/formed/" + formedKey

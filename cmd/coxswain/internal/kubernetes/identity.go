@@ -18,9 +18,11 @@ import (
 )
 
 const (
-	// RemovedName marks a data directory whose server has learned of its removal.
+	// RemovedName is the name of the marker file that a server writes to its data directory when it
+	// learns that it was removed from the cluster.
 	RemovedName = "removed"
-	// idStep separates the successive IDs of one pod, so that an ID's last digit is the ordinal.
+	// idStep is added to a pod's server ID whenever the pod needs a new one, so that the ID's last
+	// digit is always the pod's ordinal.
 	idStep = 10
 )
 
@@ -30,13 +32,15 @@ type Pod struct {
 	ordinal int
 }
 
-// Prepare sets the ID, Join and Fatal of the server that is about to start in this pod.
+// Prepare sets the ID, Join and Fatal fields in config for the server that is about to start in
+// this pod.
 //
 // A server with data keeps its ID. One without data joins under an unused ID if another pod runs a
 // server, and otherwise bootstraps with config.Members. A wrong guess is harmless: bootstrapping
-// needs the consent of all those members, and the pod restarts if one refuses. A sole member has
-// nobody to ask, so it bootstraps only if Kubernetes confirms that there is no other pod. No
-// server bootstraps once a [Rollout] has recorded that the cluster was formed.
+// needs the consent of all those members, and the pod restarts if one refuses. If config.Members
+// lists only this server, there is no such safeguard, so it bootstraps only if Kubernetes confirms
+// that there is no other pod. No server bootstraps once a [Rollout] has recorded that the cluster
+// was formed.
 func (s *Set) Prepare(ctx context.Context, config *server.Config) (*Pod, error) {
 	p := &Pod{s, ordinalIn(config.AdvertiseRaftAddr, s.raftAddr)}
 	if p.ordinal == 0 {
@@ -49,7 +53,8 @@ func (s *Set) Prepare(ctx context.Context, config *server.Config) (*Pod, error) 
 	}
 	config.Fatal = func(err error) {
 		if errors.Is(err, consensus.ReasonRemoved) {
-			// If this fails, the peers report the removal again after the next start.
+			// Ignore a write error: without the marker, the peers report the removal again after
+			// the next start.
 			_ = os.WriteFile(filepath.Join(dir, RemovedName), []byte(err.Error()+"\n"), 0o600)
 		}
 	}
@@ -58,13 +63,15 @@ func (s *Set) Prepare(ctx context.Context, config *server.Config) (*Pod, error) 
 		id, err = p.unusedID(ctx, len(config.Members) > 0 && !config.Join && !wasRemoved, len(config.Members) == 1)
 	}
 	if id != 0 {
-		config.ID, config.Join, config.Members = id, true, nil // stored data overrides Join
+		// Join has no effect if the server already has data.
+		config.ID, config.Join, config.Members = id, true, nil
 	}
 	return p, err
 }
 
-// moveRemovedData renames the data directory of a removed server. It is kept until the next
-// removal, because after a recovery from quorum loss it may hold writes that the cluster lacks.
+// moveRemovedData renames dir if it belongs to a server that was removed from the cluster, and
+// reports whether it did. The old data is kept until the next removal, because after a recovery
+// from quorum loss it may hold writes that the cluster lacks.
 func (p *Pod) moveRemovedData(dir string) (moved bool, _ error) {
 	if _, err := os.Stat(filepath.Join(dir, RemovedName)); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -93,7 +100,7 @@ func (p *Pod) unusedID(ctx context.Context, mayBootstrap, sole bool) (uint64, er
 			}
 			queries.Go(func() {
 				if err := p.set.admin(ctx, n, "/status", &statuses[n]); err != nil {
-					// Most of these pods do not exist.
+					// Log at debug level only, because most of the possible pods do not exist.
 					p.set.log.Debug().Err(err).Msg("no status from another pod")
 				}
 			})
@@ -130,8 +137,9 @@ func (p *Pod) unusedID(ctx context.Context, mayBootstrap, sole bool) (uint64, er
 	}
 }
 
-// checkAlone fails if the StatefulSet may have another pod. kubectl scale adds pods without changing
-// the initial members, and a new pod's first requests to them can fail.
+// checkAlone fails unless Kubernetes confirms that the StatefulSet has no other pod. Failing to
+// reach the other pods is not proof: kubectl scale adds pods without updating the initial member
+// list, and a new pod's first requests to its peers can fail.
 func (p *Pod) checkAlone(ctx context.Context) error {
 	pods, err := p.set.pods(ctx)
 	delete(pods, p.ordinal)

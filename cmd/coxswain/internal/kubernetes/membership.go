@@ -55,7 +55,8 @@ func (p *Pod) reconcileOnce(ctx context.Context, s Server) error {
 	for n := 1; n <= min(set.Spec.Replicas, replicasMax); n++ {
 		if !all.at(n).responds {
 			probe, cancel := context.WithTimeout(ctx, pollEvery)
-			// The pod may not be running yet, and a cached address may lead to another pod.
+			// Ignore errors, because the pod may not be running yet. Check that the ID matches the
+			// ordinal, because a cached DNS address may lead to another pod.
 			if id, _ := s.Candidate(probe, p.set.raftAddr(n)); id%idStep == uint64(n) {
 				candidates[n] = id
 			}
@@ -83,11 +84,13 @@ type change struct {
 // nextChange returns the leader's next step, or why none is safe. candidates holds, by ordinal, the
 // IDs of servers that are waiting to join.
 func nextChange(replicas int, all members, candidates map[int]uint64) (change, error) {
-	if replicas == 0 { // a shutdown, which keeps the membership
+	// Scaling to zero is a shutdown, so the membership stays as it is.
+	if replicas == 0 {
 		return change{}, nil
 	}
 	surplus := slices.DeleteFunc(slices.Clone(all), func(m member) bool { return m.ordinal <= replicas })
-	// Removing a member that does not contribute to the quorum comes first, since it can only help.
+	// First remove surplus members that do not vote or do not respond. That cannot endanger the
+	// quorum.
 	for _, m := range surplus {
 		if !m.leads && (!m.votes || !m.responds) {
 			return change{remove: m.id}, nil
@@ -96,7 +99,9 @@ func nextChange(replicas int, all members, candidates map[int]uint64) (change, e
 	for n := 1; n <= replicas; n++ {
 		switch old := all.at(n); {
 		case candidates[n] == 0 || candidates[n] == old.id:
-		case old.id != 0: // another server has its address, so the pod has lost its volume
+		case old.id != 0:
+			// A new server is waiting at a member's address, so the pod has lost its volume. Remove
+			// the old member first.
 			return change{remove: old.id}, nil
 		default:
 			return change{addPod: n}, nil

@@ -16,12 +16,14 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
-// ChecksumAnnotation ties a [Rollout] to one revision of the chart's StatefulSet. After an upgrade
-// the previous rollout pod stands down, so an image that cannot start never reaches a server.
+// ChecksumAnnotation is the StatefulSet annotation that ties a [Rollout] to one revision of the
+// chart. After an upgrade it changes, so the previous rollout pod stops replacing pods. If the new
+// image cannot start, the new rollout pod fails and no server is given that image.
 const ChecksumAnnotation = "coxswain.io/checksum"
 
-// settleTime is how long a replacement must have been safe before it is made. It outlasts elections
-// and stale readiness, and lets the clients of the previous pod reconnect.
+// settleTime is how long it must have been safe to replace a pod before the rollout does so. It is
+// long enough for an election to finish, for stale readiness to be corrected, and for the clients
+// of the previously replaced pod to reconnect.
 const settleTime = 10 * time.Second
 
 // Rollout replaces the pods of an OnDelete StatefulSet that are not at its latest revision.
@@ -145,12 +147,14 @@ func nextReplacement(replicas int, revision string, pods map[int]podState, all m
 	return n, nil
 }
 
-// brokenPod returns an outdated pod that is not ready and that the quorum does not need, or 0. Such
-// a pod must not wait for a healthy cluster, or a bad revision could never be reverted.
+// brokenPod returns the ordinal of an outdated pod that is not ready and that the quorum does not
+// need, or 0. Such a pod is replaced without waiting for the cluster to be healthy, because
+// otherwise a bad revision could never be reverted.
 func brokenPod(outdated []int, revision string, pods map[int]podState, all members) int {
 	serving := slices.ContainsFunc(slices.Collect(maps.Values(pods)), func(p podState) bool { return p.ready })
 	for _, pod := range pods {
-		// The new revision may be the bad one, and the outdated pod may be about to recover.
+		// Replace nothing while a pod with the new revision is failing. That revision may be the
+		// bad one, and the outdated pod may be about to recover.
 		if pod.revision == revision && (!pod.running || serving && !pod.ready) {
 			return 0
 		}

@@ -33,8 +33,8 @@ func Port(ctx context.Context, flag, addr string) Finding {
 	return New(flag, OK, "%s is free", addr)
 }
 
-// Members dials the other servers' Raft addresses. A failure is only a warning, because they may
-// not be running before the cluster's first start.
+// Members checks that the other servers accept connections on their Raft addresses. A failure is
+// only a warning, because they may not be running before the cluster's first start.
 func Members(ctx context.Context, members map[uint64]string, self uint64) []Finding {
 	ids := slices.Sorted(maps.Keys(members))
 	ids = slices.DeleteFunc(ids, func(id uint64) bool { return id == self })
@@ -60,7 +60,8 @@ func Members(ctx context.Context, members map[uint64]string, self uint64) []Find
 	return findings
 }
 
-// Overlaps reports flags whose addresses can each be opened, but not at the same time.
+// Overlaps reports flags whose listen addresses conflict with each other. Checking each port
+// separately would not reveal that.
 func Overlaps(addrByFlag map[string]string) (findings []Finding) {
 	wildcard := func(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 	flags := slices.Sorted(maps.Keys(addrByFlag))

@@ -22,7 +22,8 @@ import (
 )
 
 const (
-	// urgentEvery is the polling interval for whatever clients may be waiting on.
+	// urgentEvery is the polling interval during steps for which ZooKeeper's clients may be
+	// waiting.
 	urgentEvery = 20 * time.Millisecond
 	// pollEvery is the interval at other times during a migration.
 	pollEvery = 100 * time.Millisecond
@@ -32,7 +33,8 @@ const (
 	commitTimeout = 8 * time.Second
 )
 
-// Agent watches the ZooKeeper member beside a server, and takes over its client ports.
+// An Agent monitors the ZooKeeper member that runs next to this server, and takes over its client
+// ports once it has been retired and stopped.
 type Agent struct {
 	local    *zoocfg.Server
 	config   *server.Config
@@ -68,7 +70,8 @@ func NewAgent(local *zoocfg.Server, config *server.Config, settings *zoocfg.Sett
 	return a, err
 }
 
-// Listen is like net.Listen, but leaves it to [Agent.Run] to bind ZooKeeper's addresses.
+// Listen is like net.Listen, but for ZooKeeper's client addresses it returns a listener that is not
+// bound yet. [Agent.Run] binds it once ZooKeeper has released the address.
 func (a *Agent) Listen(network, addr string) (net.Listener, error) {
 	if p := a.ports[addr]; p != nil {
 		return p, nil
@@ -83,7 +86,9 @@ func (a *Agent) Begin(ctx context.Context, s *server.Server) error {
 		return err
 	}
 	for {
-		used := s.Status().Zxid != 0 // read before the phase, because a copy also raises the zxid
+		// Read the zxid before the phase. Otherwise another server could begin the take-over in
+		// between, and the copied data would make the cluster look as if it were already in use.
+		used := s.Status().Zxid != 0
 		st := s.Migration()
 		switch {
 		case st.Phase == migration.None && used:
@@ -120,8 +125,8 @@ func checkConfig(local *zoocfg.Server, st *migration.State) error {
 	return nil
 }
 
-// state returns the migration state, or the zero state while the server may still be replaying
-// earlier phases.
+// state returns the migration state. Until [Agent.Begin] has succeeded, the server may still be
+// replaying earlier phases from its log, so state returns the zero value unless the phase is final.
 func (a *Agent) state(s *server.Server) migration.State {
 	if begun, st := a.begun.Load(), s.Migration(); begun || st.Phase.Final() {
 		return st
@@ -156,8 +161,10 @@ func (a *Agent) step(ctx context.Context, s *server.Server, st *migration.State)
 	myid, unreadable := zoocfg.ReadMyID(a.local.DataDir)
 	switch {
 	case myid.RetiredBy != 0 || st.Phase == migration.Serving && !self.Retired:
-		// Binding any earlier would keep a member that merely restarts from coming back. A retired
-		// member with a valid myid may have been handed back after this cluster's backup.
+		// Bind the ports only once the member's myid is retired or coxswain is serving. Binding
+		// earlier would keep a ZooKeeper member that is merely restarting from coming back. If the
+		// state says retired but myid is valid, do not bind: this cluster may have been restored
+		// from a backup taken before a hand-back to ZooKeeper.
 		if err := a.bindPorts(); err != nil && !errors.Is(err, syscall.EADDRINUSE) {
 			return err
 		}
@@ -181,7 +188,9 @@ func (a *Agent) step(ctx context.Context, s *server.Server, st *migration.State)
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	a.probedAt = time.Time{} // if the report is outdated, observe again at once
+	// Clear the probe time, so that the next step probes again at once if this report is rejected
+	// as outdated.
+	a.probedAt = time.Time{}
 	return s.Migrate(ctx, &migration.Command{ID: newID(), Op: migration.Report, Version: st.Version, Member: self.ID, Number: cmp.Or(a.config.ID, 1), Condition: *observed})
 }
 
@@ -201,8 +210,9 @@ func (a *Agent) checkPortsTaken() error {
 	return nil
 }
 
-// checkLogin fails unless the member and the server agree on whether clients must log in. That
-// keeps the member from being verified, and so keeps any member from being retired.
+// checkLogin fails unless the ZooKeeper member and the server agree on whether clients must log in.
+// While it fails, the member is not marked as verified, and no member can be retired until all live
+// ones are verified.
 func (a *Agent) checkLogin(ctx context.Context) error {
 	marker, err := a.prober.mark(ctx)
 	if err != nil {
@@ -221,7 +231,8 @@ func (a *Agent) bindPorts() error {
 	return nil
 }
 
-// observe returns the member's condition, or nil if no probe is due. ZooKeeper logs every probe.
+// observe returns the ZooKeeper member's condition, or nil if no probe is due yet. Probes are
+// rate-limited because ZooKeeper logs each one.
 func (a *Agent) observe(ctx context.Context, st *migration.State, retired bool) *migration.Condition {
 	switching := st.Phase == migration.Armed && st.Member(st.Source).Condition == migration.Fenced
 	switch {
@@ -235,7 +246,8 @@ func (a *Agent) observe(ctx context.Context, st *migration.State, retired bool) 
 	a.probedAt = time.Now()
 	observed := conditionOf(a.prober.word(ctx, "srvr"))
 	if observed == migration.Idle && (a.local.ReadOnlyMode || a.config.ZooKeeper.ReadOnly) {
-		observed = migration.Unknown // a read-only member starts serving reads after a delay
+		// With read-only mode, a member that looks idle may start serving reads after a delay.
+		observed = migration.Unknown
 	}
 	return &observed
 }

@@ -19,7 +19,8 @@ import (
 
 // Audit compares a running ZooKeeper member with the server that is to replace it.
 type Audit struct {
-	// Observe inspects the member, given the server's explicit settings.
+	// Observe inspects the running ZooKeeper member. given holds the settings that were set
+	// explicitly for the coxswain server.
 	Observe func(given map[string]string) (*zoocfg.Running, error)
 	// Trust accepts zoo.cfg and the environment in place of options that cannot be verified.
 	Trust bool
@@ -27,8 +28,8 @@ type Audit struct {
 	Ignored []string
 }
 
-// Unsettled returns the ZooKeeper options that cannot be verified or would be lost, except those
-// that the operator has accepted.
+// Unsettled describes the ZooKeeper options that cannot be verified or that coxswain would not
+// honor, except those that the operator has accepted with Trust or Ignored.
 func (a *Audit) Unsettled(running *zoocfg.Running) (problems []string) {
 	for _, doubt := range running.Doubts {
 		if !a.Trust {
@@ -43,7 +44,8 @@ func (a *Audit) Unsettled(running *zoocfg.Running) (problems []string) {
 	return problems
 }
 
-// conflicts returns the problems that no flag overrides.
+// conflicts returns the incompatibilities between the running ZooKeeper and the server's settings
+// that the operator cannot waive with a flag.
 func conflicts(running *zoocfg.Running, settings *zoocfg.Settings) []string {
 	problems := slices.Clone(running.Blockers)
 	for _, difference := range running.Differences(settings) {
@@ -52,8 +54,10 @@ func conflicts(running *zoocfg.Running, settings *zoocfg.Settings) []string {
 	return problems
 }
 
-// checkLogin compares what ZooKeeper allowed the marker session with the schemes that the server
-// requires. On a TLS-only member, that session presented the server's certificate.
+// checkLogin fails if ZooKeeper and the server disagree on whether to serve a client that does not
+// log in. marker shows how ZooKeeper treated such a test session, and required lists the
+// authentication schemes that the server requires. On a TLS-only member, the test session presented
+// the server's certificate.
 func checkLogin(marker zookeeper.Marker, local *zoocfg.Server, required []string) error {
 	admitted := len(required) == 0 || slices.Contains(required, access.IP) || local.Addr == "" && slices.Contains(required, access.X509)
 	switch {
@@ -91,8 +95,9 @@ func checkSchemes(files *source, running *zoocfg.Running, settings *zoocfg.Setti
 	return problems, warnings
 }
 
-// checkOtherPorts returns the ports on which clients would bypass the credentials that ZooKeeper
-// requires of everyone. That is only a warning on loopback.
+// checkOtherPorts applies if ZooKeeper requires credentials from all clients. It reports a problem
+// for each of the server's other ports that would accept clients without credentials, or only a
+// warning if all of them are on loopback.
 func checkOtherPorts(local *zoocfg.Server, settings *zoocfg.Settings) (problems, warnings []string) {
 	requiresCertificate := func(prefix string) bool {
 		return settings.Get(prefix+"tls-client-ca") != "" && cmp.Or(settings.Get(prefix+"tls-client-auth"), "required") == "required"
@@ -117,7 +122,8 @@ func checkOtherPorts(local *zoocfg.Server, settings *zoocfg.Settings) (problems,
 }
 
 // audit fails if the switch would change what the local member's clients can do. files may be nil.
-// Once a member is retired ZooKeeper cannot be restarted safely, so only proven conflicts count.
+// Once any member is retired, ZooKeeper can no longer be restarted safely to fix its options, so
+// audit then fails only for definite conflicts, not for options that it cannot verify.
 func (o *Operator) audit(v *view, files *source) error {
 	underWay := slices.ContainsFunc(v.Members, func(m migration.Member) bool { return m.Retired })
 	if v.Settings == nil {

@@ -23,7 +23,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// The estimates are extrapolated from the measurements in bench/README.md.
+// These constants estimate pauses and memory use. They are extrapolated from the measurements in
+// bench/README.md.
 const (
 	switchPause     = time.Second // including the exit of the JVM
 	pausePerSession = time.Millisecond
@@ -59,7 +60,7 @@ func (c *checker) addAll(subject string, result preflight.Result, texts []string
 	}
 }
 
-// failed reports err as a problem, unless it is nil.
+// failed records err as a problem if it is not nil, and reports whether it did.
 func (c *checker) failed(subject string, err error) bool {
 	if err != nil {
 		c.add(subject, preflight.Problem, "%v", err)
@@ -173,7 +174,8 @@ func (c *checker) dataDir() {
 	}
 }
 
-// OwnedWarning describes a data directory for which [zoocfg.Server.Owns] is true.
+// OwnedWarning returns the warning for a coxswain data directory that lies inside ZooKeeper's
+// directories; see [zoocfg.Server.Owns].
 func OwnedWarning(dir string) string {
 	return dir + " is inside ZooKeeper's directories, so purging ZooKeeper deletes coxswain's data"
 }
@@ -228,7 +230,8 @@ func (c *checker) nodes(files *source) {
 		c.add("memory", preflight.Problem, "the nodes exceed two thirds of --memory-limit")
 	}
 	if free, err := consensus.FreeDisk(preflight.Existing(c.config.DataDir)); !c.failed("disk", err) {
-		c.findings = append(c.findings, preflight.Space(free-min(free, 2*size), c.config.DiskWatermark)) // log and snapshot
+		// Subtract the size twice, because the nodes are stored in both the log and a snapshot.
+		c.findings = append(c.findings, preflight.Space(free-min(free, 2*size), c.config.DiskWatermark))
 	}
 }
 
@@ -252,7 +255,8 @@ func (c *checker) sessions(timeouts map[uint64]int32, mode string) {
 	fromLeader := switchPause + time.Duration(len(timeouts))*pausePerSession
 	pause := fromLeader
 	if mode == "follower" {
-		pause += c.local.Tick / 2 // until the leader notices that it has no quorum
+		// The leader needs up to half a tick to notice that it has lost its quorum.
+		pause += c.local.Tick / 2
 	}
 	pause = pause.Round(100 * time.Millisecond)
 	if len(timeouts) == 0 {

@@ -16,20 +16,24 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// ControlPath is the prefix of the agent's requests on the admin socket.
+// ControlPath is the URL path prefix under which the agent serves requests on the admin socket.
 const ControlPath = "/migration/"
 
-// view is the migration as one agent sees it.
+// A view is the migration state together with what one agent knows about its local ZooKeeper
+// member.
 type view struct {
 	migration.State
 	Local      zoocfg.Server // with absolute paths
-	MyID       string        // the file's content, or why it is unreadable
+	MyID       string        // content of the myid file, or the error from reading it
 	HoldsPorts bool
-	Servers    int              // number of servers in the cluster
-	Settings   *zoocfg.Settings // nil from earlier releases, which also lack the srvr request
+	Servers    int // number of servers in the cluster
+	// Settings is nil if the server runs an earlier release. Those do not serve the srvr request
+	// either.
+	Settings *zoocfg.Settings
 }
 
-// Handler serves an [Operator]. It checks no permissions. A nil agent rejects every request.
+// Handler returns the HTTP handler that serves an [Operator]'s requests. It checks no permissions.
+// If a is nil, the handler rejects every request.
 func (a *Agent) Handler(s *server.Server) http.Handler {
 	mux := http.NewServeMux()
 	handle := func(method, name string, serve func(context.Context, io.Reader) (any, error)) {
@@ -83,7 +87,8 @@ func (a *Agent) view(ctx context.Context, s *server.Server) (v view, err error) 
 	return v, err
 }
 
-// commit applies an encoded command. The refusal is empty if it succeeded.
+// commit decodes a migration command from body and commits it to the cluster. If the state machine
+// rejects the command, commit returns the reason as a Refusal and a nil error.
 func commit(ctx context.Context, s *server.Server, body io.Reader) (migration.Refusal, error) {
 	encoded, err := io.ReadAll(body)
 	if err != nil {

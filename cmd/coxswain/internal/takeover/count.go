@@ -11,15 +11,18 @@ import (
 )
 
 const (
-	// countTries allows for writes between the two lines of srvr, and for changes to quotas.
+	// countTries is how many times the node counts are compared before a mismatch is an error. A
+	// single comparison can fail because of a write between srvr's zxid and node count lines, or
+	// because of a quota change.
 	countTries = 3
 	// countWait bounds the wait for the files and the running server to reach each other's zxid.
 	countWait = 15 * time.Second
 )
 
-// verifyCount compares the number of nodes in the files with the number that ZooKeeper serves. That
-// needs no permission and covers every path, whereas the digest omits /zookeeper and is optional.
-// Only nodes that are created or deleted meanwhile are tolerated. poll must call s.poll.
+// verifyCount checks that the files contain as many nodes as the running ZooKeeper reports. This
+// needs no permission and covers every path, whereas ZooKeeper's digest is optional and omits
+// /zookeeper. The counts may differ only by the number of nodes created or deleted during the
+// check. The poll argument must call s.poll.
 func (s *source) verifyCount(ctx context.Context, srvr func() (string, error), poll func() error) error {
 	for try := 1; ; try++ {
 		s.churn = 0
@@ -35,7 +38,8 @@ func (s *source) verifyCount(ctx context.Context, srvr func() (string, error), p
 	}
 }
 
-// servedCount returns ZooKeeper's count at some zxid between those of s before and after the call.
+// servedCount returns the node count that ZooKeeper reports. It polls the files until they have
+// caught up, so that the count belongs to a zxid between s.Zxid() before and after the call.
 func (s *source) servedCount(ctx context.Context, srvr func() (string, error), poll func() error) (count int, _ error) {
 	first, deadline := s.Zxid(), time.Now().Add(countWait)
 	var served uint64
@@ -55,7 +59,8 @@ func (s *source) servedCount(ctx context.Context, srvr func() (string, error), p
 		if err := poll(); err != nil {
 			return 0, err
 		}
-		// The first zxid of an epoch belongs to no transaction.
+		// A zxid whose counter is 0 marks the start of an epoch. No transaction has it, so the
+		// files will never reach it.
 		if zxid := znode.Zxid(served); first <= zxid && (zxid <= s.Zxid() || uint32(zxid) == 0) {
 			return count, nil
 		}

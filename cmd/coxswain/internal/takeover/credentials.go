@@ -17,12 +17,14 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
-// CredentialSettings are the settings whose files a translated configuration shares with ZooKeeper.
+// CredentialSettings lists the settings that name credential files. In a configuration translated
+// from zoo.cfg, they point to ZooKeeper's own files.
 var CredentialSettings = []string{"zookeeper-tls-cert", "zookeeper-tls-client-ca", "zookeeper-jaas-file", "raft-cert", "raft-key", "raft-ca"}
 
-// CopyCredentials copies the file of one of the [CredentialSettings] to dir, and returns the copy's
-// path. Stores become PEM files, which need no password. A JAAS file takes its keytabs along, which
-// it may name relative to base. The copies are readable by the owner and group of dir.
+// CopyCredentials copies the file named by one of the [CredentialSettings] to dir, and returns the
+// copy's path. Key and trust stores are converted to PEM files, which need no password. For a JAAS
+// file it also copies the keytabs, resolving their relative paths against base. The copies are
+// readable by the owner and group of dir.
 func CopyCredentials(setting, file, password, base, dir string) (string, error) {
 	var content []byte
 	var err error
@@ -76,8 +78,9 @@ func keyPairPEM(file, password string) (text []byte, _ error) {
 
 var keytabOption = regexp.MustCompile(`\bkeyTab\s*=\s*["']?(?i:file:)?([^"';\s][^"';\n]*?)(?:["']|\s+\w+\s*=|\s*[;\n])`)
 
-// copyKeytabs returns a JAAS file that names copies of its keytabs. It skips missing ones, which
-// comments and other programs' sections may name.
+// copyKeytabs copies the keytabs named in a JAAS file to dir, and returns the file's content with
+// the paths changed to the copies. It skips keytabs that do not exist, since comments or other
+// programs' sections may name them.
 func copyKeytabs(file, base, dir string) (rewritten []byte, _ error) {
 	data, err := os.ReadFile(file)
 	if err != nil {

@@ -28,8 +28,9 @@ func exported(st *state.State) iter.Seq[*znode.Node] {
 	}
 }
 
-// writeSnapshot writes st as a ZooKeeper snapshot. It includes even the sessions that cannot be
-// resumed, so that their locks are not released before their clients stop relying on them.
+// writeSnapshot writes st as a ZooKeeper snapshot. It includes even the sessions that clients
+// cannot resume in ZooKeeper, so that their locks last until those sessions time out. Dropping them
+// would release locks on which the clients still rely.
 func writeSnapshot(w io.Writer, st *state.State) error {
 	timeouts := map[uint64]int32{}
 	st.Sessions().Each(0, func(s session.Info) bool {
@@ -83,7 +84,7 @@ func (t *tally) addIf(matches bool, name string) {
 	}
 }
 
-// describe appends a line to lines, unless the tally is empty.
+// describe appends a line with what, the count and the examples to lines, unless the count is 0.
 func (t *tally) describe(lines []string, what string) []string {
 	if t.n == 0 {
 		return lines
@@ -95,13 +96,15 @@ func (t *tally) describe(lines []string, what string) []string {
 	return append(lines, fmt.Sprintf("%s: %d (%s)", what, t.n, list))
 }
 
-// losses is what a hand-back would not preserve.
+// losses lists what would be lost or put at risk by handing the cluster's data back to ZooKeeper.
 type losses struct {
 	pause                                     time.Duration
 	settings, unprotected, userACLs, standbys tally
 	overflowing, ttl, passwords, shortTimeout tally
 	sessions                                  []string // one line per session that may not survive
-	waiters                                   tally    // the lock requests of sessions that their clients may give up
+	// waiters counts the contended lock nodes of sessions whose clients may give up during the
+	// pause.
+	waiters tally
 }
 
 func lossesOf(st *state.State, local *zoocfg.Server) *losses {
@@ -119,7 +122,9 @@ func lossesOf(st *state.State, local *zoocfg.Server) *losses {
 	for n := range exported(st) {
 		acl, stat := n.ACL(), n.Stat()
 		users := count(acl, func(e access.Entry) bool { return e.ID.Scheme == access.User })
-		// Required logins and namespaces restrict every entry that ZooKeeper would honor on its own.
+		// If logins are required or the node is in a namespace, coxswain restricts access beyond
+		// the node's ACL. ZooKeeper would apply only the ACL, so the node would lose that
+		// protection.
 		restricted := st.Access().Required() || st.Access().NamespaceAt(n.Path()) != ""
 		l.unprotected.addIf(restricted && (acl == nil || users < len(acl)), n.Path())
 		l.userACLs.addIf(users > 0, n.Path())
@@ -130,8 +135,9 @@ func lossesOf(st *state.State, local *zoocfg.Server) *losses {
 	return l
 }
 
-// addSessions records the sessions that may not survive. It returns those that ZooKeeper will keep
-// although their clients may have given up.
+// addSessions records the sessions that may not survive the hand-back. It returns the set of those
+// that ZooKeeper will keep, but whose timeout is so short that their clients may give up during the
+// pause.
 func (l *losses) addSessions(st *state.State) (short map[session.ID]bool) {
 	short = map[session.ID]bool{}
 	_, _, sessions, _ := st.Sessions().Snapshot()
@@ -150,8 +156,9 @@ func (l *losses) addSessions(st *state.State) (short map[session.ID]bool) {
 // lockRequest matches the sequential nodes of Curator's, kazoo's and go-zookeeper's locks.
 var lockRequest = regexp.MustCompile(`(?:lock-|lock__|lease-|__READ__|__WRIT__)\d{10}$`)
 
-// contended reports whether path is one of several requests for a lock. A waiting client that gives
-// up its session can acquire the lock with that session's node, and does not notice when it expires.
+// contended reports whether path is one of several nodes queued for a lock. Such a node is a risk:
+// a waiting client that gives up its session may still acquire the lock through that session's
+// node, and then not notice when the node expires.
 func contended(st *state.State, path string) bool {
 	return lockRequest.MatchString(path) && st.Tree().Get(nodepath.Parent(path)).Stat().NumChildren > 1
 }
@@ -166,7 +173,7 @@ func (l *losses) warnings() []string {
 	return l.waiters.describe(lines, "Lock requests of short sessions, which can leave a lock with two holders")
 }
 
-// blockers returns why the hand-back must not proceed.
+// blockers returns an error that lists the reasons why the hand-back must not proceed, or nil.
 func (l *losses) blockers(allowUnprotected bool) error {
 	lines := l.overflowing.describe(nil, "recreate the nodes whose counters exceed ZooKeeper's 31 bits")
 	lines = l.ttl.describe(lines, "set extendedTypesEnabled=true in zoo.cfg, or delete the TTL nodes")

@@ -42,8 +42,8 @@ func rename(from, to string) error {
 	return syncDir(filepath.Dir(to))
 }
 
-// inherit gives f the owner of model and its permissions within mask, so that ZooKeeper can use
-// what root has written.
+// inherit gives f the same owner as the file named model, and the same permissions restricted to
+// mask. This lets ZooKeeper use files that root has written.
 func inherit(f *os.File, model string, mask fs.FileMode) error {
 	info, err := os.Stat(model)
 	if err != nil {
@@ -91,7 +91,8 @@ func checkWritable(dir string) error {
 }
 
 func checkMyIDWritable(dataDir string) error {
-	if target, err := filepath.EvalSymlinks(zoocfg.MyIDFile(dataDir)); err == nil { // Debian keeps it in /etc
+	// Follow a symbolic link, because Debian keeps myid in /etc.
+	if target, err := filepath.EvalSymlinks(zoocfg.MyIDFile(dataDir)); err == nil {
 		dataDir = filepath.Dir(target)
 	}
 	return checkWritable(dataDir)

@@ -34,12 +34,14 @@ type follower struct {
 	source   *source // nil until loaded, and after a read error
 	failures int     // consecutive read errors
 	id       uint64  // ID of this command's latest migration.Follow, or 0
-	synced   bool    // the cluster contains everything in source
-	verified bool    // a comparison has confirmed synced
+	synced   bool    // the cluster has received everything read from source
+	verified bool    // a full comparison has confirmed that the copy matches
 	sentAt   time.Time
 }
 
-// Follow copies the local member into the cluster, arms the take-over, and returns after the switch.
+// Follow continuously copies the local ZooKeeper member's data into the cluster. When it is safe,
+// it arms the take-over, after which stopping that member makes coxswain serve. Follow returns once
+// that switch has happened.
 func (o *Operator) Follow(ctx context.Context, ignoreDigest bool) error {
 	f := &follower{Operator: o, ignoreDigest: ignoreDigest}
 	err := o.repeat(ctx, func(v *view) (bool, error) {
@@ -60,8 +62,9 @@ func (o *Operator) Follow(ctx context.Context, ignoreDigest bool) error {
 	return errors.Join(err, o.withView(ctx, func(v *view) error { return f.disarm(ctx, v) }))
 }
 
-// disarm disarms the take-over and tells the operator not to stop the source. It does nothing once
-// the source has stopped, when disarming would only rule out another attempt.
+// disarm is called when follow fails. It disarms the take-over and returns an error that tells the
+// operator not to stop the source member. If the source has already stopped it does nothing,
+// because disarming would then only prevent another attempt.
 func (f *follower) disarm(ctx context.Context, v *view) error {
 	if !v.Phase.BeforeSwitch() || v.Follower != f.id || v.Member(v.Source).Gone() {
 		return nil
@@ -70,7 +73,8 @@ func (f *follower) disarm(ctx context.Context, v *view) error {
 		errors.New("do not stop ZooKeeper: fix this and run follow again, or run coxswain zookeeper abort"))
 }
 
-// advance commits Arm or Open, unless the ensemble has changed.
+// advance commits op, which is migration.Arm or migration.Open, after checking that ZooKeeper's
+// configuration still allows the take-over.
 func (f *follower) advance(ctx context.Context, v *view, op migration.Op) error {
 	if err := f.checkConfig(v); err != nil {
 		return err
@@ -78,8 +82,8 @@ func (f *follower) advance(ctx context.Context, v *view, op migration.Op) error 
 	return f.commit(ctx, v, migration.Command{Op: op, Follower: f.id})
 }
 
-// step advances the take-over. It observes ZooKeeper only after v was read, as the protocol
-// requires.
+// step performs the next step of the take-over. As the protocol requires, it observes ZooKeeper
+// only after v was read, so that a command based on an outdated observation is rejected.
 func (f *follower) step(ctx context.Context, v *view) error {
 	if f.id != 0 && v.Follower != f.id {
 		return migration.ErrReplaced
@@ -104,7 +108,8 @@ func (f *follower) step(ctx context.Context, v *view) error {
 	return nil
 }
 
-// resync registers this command as the follower and sends whatever the cluster lacks.
+// resync registers this command with the cluster as the one that copies ZooKeeper's data, and sends
+// the nodes and sessions that the cluster lacks.
 func (f *follower) resync(ctx context.Context, v *view) error {
 	if err := f.checkConfig(v); err != nil {
 		return err
@@ -113,14 +118,17 @@ func (f *follower) resync(ctx context.Context, v *view) error {
 	if err != nil {
 		return err
 	}
-	f.id, f.verified = 0, false // the command may be applied even if commit fails
+	// Forget the old ID first, because the new Follow command may take effect even if commit
+	// returns an error.
+	f.id, f.verified = 0, false
 	if err := f.commit(ctx, v, migration.Command{Op: migration.Follow, Member: f.Local.ID, Epoch: epoch}); err != nil {
 		return err
 	}
 	f.id = v.Follower
 	early := !v.Member(v.Source).Retired && v.Phase != migration.Armed
 	if early {
-		// Wait out an election, and detect incompatible passwords before any member is stopped.
+		// Open a test session. This waits for any election to end, and detects incompatible session
+		// passwords before any member is stopped.
 		if _, err := f.mark(ctx, v); err != nil {
 			return err
 		}
@@ -130,14 +138,18 @@ func (f *follower) resync(ctx context.Context, v *view) error {
 		if f.source, err = loadSource(f.Local, epoch); err != nil {
 			return f.readFailed(v, err)
 		}
-		if v.Phase == migration.Armed { // nothing verifies the new copy later
+		// Verify the reloaded files now. The check is normally part of arming, which has already
+		// happened.
+		if v.Phase == migration.Armed {
 			if err := f.verifyDigest(); err != nil {
 				return err
 			}
 		}
 	}
 	if early {
-		if f.audit(v, f.source) != nil { // ZooKeeper may have restarted while its files were read
+		// Before failing, wait until ZooKeeper serves and audit again, because it may have
+		// restarted while its files were being read.
+		if f.audit(v, f.source) != nil {
 			if _, err := f.mark(ctx, v); err != nil {
 				return err
 			}
@@ -145,7 +157,8 @@ func (f *follower) resync(ctx context.Context, v *view) error {
 				return err
 			}
 		}
-		if srvr, _ := f.srvr(ctx); field(srvr, "Mode:") == "follower" { // only used for advice
+		// Ignore errors, because the response is used only for advice.
+		if srvr, _ := f.srvr(ctx); field(srvr, "Mode:") == "follower" {
 			f.say("This member is not the leader, which can add %v to the pause. To avoid that, run follow beside the leader instead", f.Local.Tick/2)
 		}
 	}
@@ -185,7 +198,8 @@ func (f *follower) catchUp(ctx context.Context, v *view, stopped bool) ([]uint64
 	if err != nil {
 		return nil, f.readFailed(v, err)
 	}
-	// A lenient read does not prove that the final one will succeed.
+	// Once the source has stopped, only a successful final read resets the failure count. An
+	// ordinary read is more lenient, so its success does not show that the final one can succeed.
 	if stopped || !v.Member(v.Source).Gone() {
 		f.failures = 0
 	}
@@ -205,7 +219,8 @@ func (f *follower) send(ctx context.Context, v *view, paths []string, sessions [
 	for _, path := range paths {
 		if n := f.source.Node(path); n != nil {
 			changes.nodes = append(changes.nodes, n)
-		} else if !nodepath.Within(path, zookeeper.SystemRoot) { // never copied
+		} else if !nodepath.Within(path, zookeeper.SystemRoot) {
+			// Nodes under /zookeeper are never copied, so they need not be deleted.
 			changes.deleted = append(changes.deleted, path)
 		}
 	}
@@ -274,7 +289,9 @@ func (f *follower) mark(ctx context.Context, v *view) (uint64, error) {
 	return marker.Session, checkLogin(marker, f.Local, v.Settings.RequiredSchemes())
 }
 
-// arm proves that the files are live and contain everything that was committed without the source.
+// arm arms the take-over after verifying the copy. It opens a ZooKeeper session and looks for it in
+// the source's log. Finding it proves that the files belong to the running member, and that they
+// contain every transaction committed earlier, even those committed without the source.
 func (f *follower) arm(ctx context.Context, v *view) error {
 	marker, err := f.mark(ctx, v)
 	if err != nil {

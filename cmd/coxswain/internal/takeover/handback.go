@@ -32,8 +32,10 @@ type handBack struct {
 	previewed  bool
 	heartbeats map[uint64]heartbeat
 	beatAt     time.Time
-	freeze     uint64 // the State.Freezes value of this hand-back; 0 until the state is read
-	frozenAt   time.Time
+	// freeze identifies this hand-back by the value that State.Freezes has once the cluster is
+	// frozen for it. It is 0 until the state has been read.
+	freeze   uint64
+	frozenAt time.Time
 }
 
 // heartbeat is a member's Ready counter and when it last changed.
@@ -42,8 +44,8 @@ type heartbeat struct {
 	at    time.Time
 }
 
-// HandBack gives the local member the cluster's data and sessions, together with the same command
-// on the other members. It returns nil once ZooKeeper can be started.
+// HandBack installs the cluster's data and sessions in the local ZooKeeper member's directories.
+// The same command must run on the other members. It returns nil once ZooKeeper can be started.
 func (o *Operator) HandBack(ctx context.Context, options HandBackOptions) error {
 	lock, err := lockDataDir(o.Local)
 	if err != nil {
@@ -126,7 +128,8 @@ func (h *handBack) preview(ctx context.Context, v *view) error {
 	return err
 }
 
-// confirm asks on a terminal. A script proceeds, unless that would break mutual exclusion.
+// confirm asks the operator whether to proceed, unless --yes is set. Without a terminal it
+// proceeds, except if a lock could end up with two holders.
 func (h *handBack) confirm(l *losses) error {
 	switch {
 	case h.Yes:
@@ -138,7 +141,8 @@ func (h *handBack) confirm(l *losses) error {
 	return nil
 }
 
-// gather freezes the cluster once the command runs on every member.
+// gather sends heartbeats until the hand-back command is running on every member that is not
+// declared dead, and then freezes the cluster.
 func (h *handBack) gather(ctx context.Context, v *view) error {
 	if !h.previewed {
 		return h.preview(ctx, v)
@@ -164,8 +168,8 @@ func (h *handBack) gather(ctx context.Context, v *view) error {
 	return h.commit(ctx, v, migration.Command{Op: migration.Ready, Member: h.Local.ID, Number: v.Member(h.Local.ID).Ready + 1})
 }
 
-// release stages the local snapshot, and commits to the hand-back once all members have staged
-// theirs.
+// release writes the local snapshot to a staging directory. Once all live members have done so, it
+// makes the hand-back irrevocable.
 func (h *handBack) release(ctx context.Context, v *view) error {
 	if h.frozenAt.IsZero() {
 		h.frozenAt = time.Now()
@@ -182,7 +186,8 @@ func (h *handBack) release(ctx context.Context, v *view) error {
 		h.say("Waiting for the snapshot of %s; coxswain zookeeper abort resumes serving", missing)
 		return nil
 	}
-	// A server that has not seen the freeze renews its clients' sessions until its lease ends.
+	// If some server has not staged a snapshot, it may not have seen the freeze. Wait until its
+	// lease has ended, because until then it can still renew its clients' sessions.
 	if v.Servers > count(v.Members, func(m migration.Member) bool { return m.Staged }) && time.Since(h.frozenAt) < session.LeaseMS*time.Millisecond {
 		return nil
 	}
@@ -222,7 +227,8 @@ func (h *handBack) install(ctx context.Context, v *view) error {
 	case !begun && (myid.RetiredBy == 0 || !v.HoldsPorts):
 		return errors.New("this member is not retired and stopped, so its files were not replaced; start it only after the others have a quorum")
 	case !begun && (!v.Member(h.Local.ID).Staged || !hasSnapshot(files.dir())):
-		// This member was declared dead.
+		// The others went ahead without this member because it was declared dead, so write its
+		// snapshot now.
 		if err := h.stage(ctx, v); err != nil {
 			return err
 		}

@@ -17,10 +17,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/sleep"
 )
 
-// Operator runs a migration command beside one ZooKeeper member.
+// An Operator runs one of the "coxswain zookeeper" commands on the machine of a ZooKeeper member.
 type Operator struct {
 	Local *zoocfg.Server
-	// Reread reads Local again.
+	// Reread loads the ZooKeeper configuration again and returns the current equivalent of Local.
 	Reread func() (*zoocfg.Server, error)
 	Audit  Audit
 	// Do sends a request to the local server's admin socket, and fails unless the status is 200.
@@ -50,7 +50,8 @@ func (o *Operator) sayNext(v *view) {
 	o.say("Phase: %s. Next: %s", v.Phase, cmp.Or(v.NextStep(), "nothing; the take-over is complete"))
 }
 
-// request passes the response body to read. Without a request body it sends a GET.
+// request sends a request to the local server's admin socket and passes the response body to read.
+// It sends a GET if body is nil, and a POST otherwise.
 func (o *Operator) request(ctx context.Context, path string, body []byte, read func(io.Reader) error) error {
 	method := http.MethodGet
 	if body != nil {
@@ -102,13 +103,14 @@ func (o *Operator) Settings(ctx context.Context) (*zoocfg.Settings, error) {
 
 var errNoSettings = errors.New("the server does not report its settings; restart it with this release")
 
-// srvr returns the local member's response to srvr.
+// srvr returns the local ZooKeeper member's response to the four-letter command srvr.
 func (o *Operator) srvr(ctx context.Context) (response string, _ error) {
 	err := o.request(ctx, ControlPath+"srvr", nil, into(&response))
 	return response, err
 }
 
-// commit applies c, which is based on v, and updates v.
+// commit commits c on the condition that the migration state is still that of v, and then updates v
+// to match.
 func (o *Operator) commit(ctx context.Context, v *view, c migration.Command) error {
 	c.ID, c.Version = newID(), v.Version
 	var refusal migration.Refusal
@@ -122,7 +124,8 @@ func (o *Operator) commit(ctx context.Context, v *view, c migration.Command) err
 	return nil
 }
 
-// withView calls f with the current state, and again if that became outdated.
+// withView calls f with the current migration state. It retries with a fresh state for as long as f
+// fails with migration.ErrOutdated.
 func (o *Operator) withView(ctx context.Context, f func(*view) error) error {
 	for {
 		v, err := o.view(ctx)
@@ -158,8 +161,8 @@ func (o *Operator) repeat(ctx context.Context, step func(*view) (done bool, err 
 	}
 }
 
-// unreachable returns a predicate that matches members whose server does not respond, or has never
-// reported.
+// unreachable returns a predicate that matches the ZooKeeper members whose coxswain server does not
+// respond, or has never reported on them.
 func (o *Operator) unreachable(ctx context.Context) (func(migration.Member) bool, error) {
 	var cluster health.Cluster
 	err := o.request(ctx, "/cluster", nil, into(&cluster))
@@ -168,8 +171,8 @@ func (o *Operator) unreachable(ctx context.Context) (func(migration.Member) bool
 	}, err
 }
 
-// checkConfig rereads the configuration, because a rolling restart can change the ensemble without
-// leaving a trace in the log.
+// checkConfig rereads ZooKeeper's configuration and fails if it now rules out the take-over. A
+// rolling restart can change the ensemble without leaving a trace in the transaction log.
 func (o *Operator) checkConfig(v *view) error {
 	local, err := o.Reread()
 	if err != nil {

@@ -36,7 +36,8 @@ type prober struct {
 	tls  *tls.Config // nil if there is a plaintext port
 }
 
-// newProber uses ZooKeeper's own key store if the member has only a TLS port.
+// newProber returns a prober for local. If the member has only a TLS port, the prober connects with
+// ZooKeeper's own key store.
 func newProber(local *zoocfg.Server, keys tlsfiles.Files) (*prober, error) {
 	p := &prober{addr: cmp.Or(local.Addr, local.SecureAddr)}
 	if local.Addr != "" {
@@ -80,7 +81,7 @@ func (p *prober) dial(ctx context.Context) (net.Conn, error) {
 	}
 }
 
-// word returns the response to a four-letter word.
+// word sends one of ZooKeeper's four-letter commands, such as srvr, and returns the response.
 func (p *prober) word(ctx context.Context, word string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -116,7 +117,7 @@ func connectStringAdvice(srvr string) string {
 		max(connections-1, 0))
 }
 
-// conditionOf interprets the result of srvr.
+// conditionOf derives a member's condition from its response to srvr, or from the error.
 func conditionOf(response string, err error) migration.Condition {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED), strings.HasPrefix(response, notServingPrefix):

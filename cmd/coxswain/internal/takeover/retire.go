@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// lagMax is the longest time between two complete copies that counts as keeping up.
+	// The follow command counts as keeping up if it catches up with ZooKeeper twice within lagMax.
 	lagMax = 2 * time.Second
 	// followerWait is how long retire waits for evidence that follow is keeping up.
 	followerWait = 30 * time.Second
@@ -68,7 +68,8 @@ func (o *Operator) checkClients(ctx context.Context, v *view) error {
 	if err := o.audit(v, nil); err != nil || o.Local.ID == v.Source {
 		return err
 	}
-	srvr, _ := o.srvr(ctx) // only used for advice
+	// Ignore errors, because the response is used only for advice.
+	srvr, _ := o.srvr(ctx)
 	if field(srvr, "Mode:") == "leader" {
 		o.say("Warning: this member is the leader, so stopping it causes an election")
 	}
@@ -78,7 +79,9 @@ func (o *Operator) checkClients(ctx context.Context, v *view) error {
 	return nil
 }
 
-// checkServerReads fails unless the server sees myid, without which it would not take the ports.
+// checkServerReads fails unless the coxswain server reads the same content from the myid file as
+// myid. A server that cannot read the file would not notice the retirement, and would not bind
+// ZooKeeper's ports.
 func (o *Operator) checkServerReads(ctx context.Context, myid zoocfg.MyID) error {
 	v, err := o.view(ctx)
 	if err == nil && v.MyID != myid.String() {
@@ -126,7 +129,8 @@ func (o *Operator) DeclareDead(ctx context.Context, member uint64) error {
 	})
 }
 
-// Abort gives up a take-over and lets the local member restart, or gives up a hand-back.
+// Abort cancels a take-over, restoring myid so that the local member can restart. During a
+// hand-back it instead makes coxswain resume serving.
 func (o *Operator) Abort(ctx context.Context) error {
 	return o.withView(ctx, func(v *view) error {
 		switch v.Phase {
@@ -148,7 +152,8 @@ func (o *Operator) Abort(ctx context.Context) error {
 	})
 }
 
-// reinstate restores myid in a final phase, and waits for the server to release the ports.
+// reinstate restores the member's myid file after an abort or a hand-back, and waits for the server
+// to release ZooKeeper's ports.
 func (o *Operator) reinstate(ctx context.Context, v *view) error {
 	myid, err := o.readMyID(v)
 	if err == nil && myid.RetiredBy != 0 {
@@ -166,7 +171,8 @@ func (o *Operator) reinstate(ctx context.Context, v *view) error {
 	return nil
 }
 
-// readMyID fails if another cluster retired the member, because that one may hold newer data.
+// readMyID reads the local member's myid file. It fails if a different coxswain cluster retired the
+// member, because that cluster may hold newer data.
 func (o *Operator) readMyID(v *view) (zoocfg.MyID, error) {
 	myid, err := zoocfg.ReadMyID(o.Local.DataDir)
 	if err == nil && myid.RetiredBy != 0 && myid.RetiredBy != v.ID {

@@ -20,18 +20,20 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// source is the content of a running member's files, within one epoch.
+// A source is the tree and sessions read from a running ZooKeeper member's files. It is valid only
+// until the next election.
 type source struct {
 	*datadir.Follower
 	local *zoocfg.Server
 	epoch uint64
-	churn int // nodes that polls have created or deleted
+	churn int // count of nodes that poll saw created or deleted
 }
 
 var errElection = errors.New("ZooKeeper held an election")
 
-// readEpoch returns a value that combines acceptedEpoch and currentEpoch. A member writes the first
-// before a new leader can truncate its log, and the second afterwards.
+// readEpoch returns a value that combines the member's acceptedEpoch and currentEpoch files. A
+// member writes the first before a new leader can truncate its log, and the second afterwards, so
+// an unchanged value means that the log was not truncated in between.
 func readEpoch(local *zoocfg.Server) (epoch uint64, _ error) {
 	if local.Standalone {
 		return 0, nil
@@ -50,7 +52,8 @@ func readEpoch(local *zoocfg.Server) (epoch uint64, _ error) {
 	return epoch, nil
 }
 
-// loadSource reads the files. epoch must have been read beforehand.
+// loadSource reads the member's snapshot and logs. The caller must read epoch first, so that an
+// election during the load is detected.
 func loadSource(local *zoocfg.Server, epoch uint64) (*source, error) {
 	files, err := datadir.Follow(os.DirFS(local.DataDir), os.DirFS(local.LogDir))
 	if err != nil {
@@ -59,7 +62,8 @@ func loadSource(local *zoocfg.Server, epoch uint64) (*source, error) {
 	return &source{Follower: files, local: local, epoch: epoch}, nil
 }
 
-// poll is like Poll, but also fails after an election.
+// poll reads new transactions like [datadir.Follower.Poll], but also fails if there has been an
+// election since s was loaded.
 func (s *source) poll(stopped bool) (paths []string, sessions []uint64, err error) {
 	before := s.Zxid()
 	paths, sessions, err = s.Poll(stopped)
@@ -103,7 +107,8 @@ func (s *source) differences(from io.Reader) (paths []string, _ error) {
 	return paths, nil
 }
 
-// asStored returns n with the normalizations that a cluster applies.
+// asStored converts n to the record that the cluster would store for it, so that the two can be
+// compared. For example, it removes duplicate ACL entries.
 func asStored(n *datadir.Node) znode.Record {
 	r := zookeeper.RecordOf(n)
 	r.Created = max(r.Created, int64(n.NumChildren))
@@ -116,7 +121,9 @@ func asStored(n *datadir.Node) znode.Record {
 }
 
 func checkNode(r znode.Record) error {
-	r.Kind = znode.Persistent // unlike an import, a take-over accepts ephemeral nodes
+	// Hide the kind from Unsupported, because a take-over accepts ephemeral nodes and an import
+	// does not.
+	r.Kind = znode.Persistent
 	if reason := zookeeper.Unsupported(&r); reason != "" {
 		return errors.New(zookeeper.Problem{Path: r.Path, Reason: reason}.String())
 	}

@@ -46,8 +46,8 @@ func lockDataDir(local *zoocfg.Server) (io.Closer, error) {
 	return dir, nil
 }
 
-// check detects conditions that would make install fail, because install runs after the point of no
-// return.
+// check detects in advance the conditions that would make install fail, because by the time install
+// runs, the hand-back can no longer be aborted.
 func (s staging) check(bytes int64) error {
 	for _, parent := range []string{s.local.DataDir, s.local.LogDir} {
 		var outer, inner syscall.Stat_t
@@ -67,7 +67,8 @@ func (s staging) check(bytes int64) error {
 }
 
 // checkNotBegun fails if an earlier hand-back left directories that install would mistake for its
-// own progress. A cluster that is restored from a backup keeps its migration ID.
+// own progress. Their names can match, because a cluster restored from a backup keeps its migration
+// ID.
 func (s staging) checkNotBegun() error {
 	for _, dir := range []string{s.aside(s.local.DataDir), s.aside(s.local.LogDir)} {
 		if found, err := exists(dir); found || err != nil {
@@ -85,7 +86,8 @@ func (s staging) write(st *state.State) error {
 	if err := makeDirLike(s.dir(), filepath.Join(s.local.DataDir, versionDir)); err != nil {
 		return err
 	}
-	// The next epoch is above every zxid that a client has seen.
+	// Name the snapshot after the first zxid of the next epoch, so that ZooKeeper continues above
+	// every zxid that a client has seen.
 	name := fmt.Sprintf("snapshot.%x", (uint64(st.Zxid())>>32+1)<<32)
 	return replaceFile(filepath.Join(s.dir(), name), 0o660, func(w io.Writer) error { return writeSnapshot(w, st) })
 }

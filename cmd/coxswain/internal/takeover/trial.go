@@ -18,8 +18,9 @@ import (
 	"github.com/coxswain-io/coxswain/server/state"
 )
 
-// Try serves a disposable copy of the local member's nodes until ctx is done, with the ZooKeeper
-// settings in config, on ports that are higher by offset. It logs each login and rejection.
+// Try runs a temporary server with a copy of the local member's nodes until ctx is done, so that
+// the operator can test clients. It uses the ZooKeeper settings in config, with offset added to the
+// port numbers, and logs each login and rejection.
 func Try(ctx context.Context, local *zoocfg.Server, config *server.Config, offset int, log zerolog.Logger) error {
 	nodes, err := readNodes(local)
 	if err != nil {
@@ -80,7 +81,8 @@ func readNodes(local *zoocfg.Server) (*zookeeper.Copy, error) {
 	return nodes, nil
 }
 
-// trialConfig returns a single server that treats ZooKeeper clients as config does.
+// trialConfig returns the configuration of a single server that treats ZooKeeper clients as config
+// does, with offset added to its ZooKeeper ports.
 func trialConfig(config *server.Config, offset int) (trial server.Config, _ error) {
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -109,10 +111,11 @@ func fill(ctx context.Context, s *server.Server, nodes *zookeeper.Copy) error {
 		return err
 	}
 	c, err := client.Dial(ctx, client.Config{
-		Servers:     []string{"127.0.0.1:1"}, // never dialed
+		Servers:     []string{"127.0.0.1:1"}, // a placeholder that DialContext ignores
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return s.ConnectAdministrator() },
 
-		DisableRelocation: true, // ignore the environment
+		// Stay on this connection even if COXSWAIN_RELOCATE is set.
+		DisableRelocation: true,
 	})
 	if err != nil {
 		return err

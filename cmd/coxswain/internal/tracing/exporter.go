@@ -75,7 +75,7 @@ func (e *Exporter) Request(o measure.Operation) {
 		name string
 		took time.Duration
 	}{{"queue", o.Queue}, {"commit", o.Commit}, {"apply", o.Apply}} {
-		if o.Commit == 0 { // not a write
+		if o.Commit == 0 { // only writes have these stages
 			break
 		}
 		_, part := e.tracer.Start(ctx, stage.name, trace.WithTimestamp(at))

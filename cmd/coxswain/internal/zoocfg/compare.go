@@ -25,7 +25,8 @@ func (s *Settings) Get(name string) string { return cmp.Or(s.Explicit[name], s.T
 // one.
 func (s *Settings) RequiredSchemes() []string { return list(s.Get("zookeeper-require-auth")) }
 
-// A match says when a server's setting preserves ZooKeeper's behavior.
+// A match is the rule for deciding whether a coxswain setting preserves ZooKeeper's behavior. Each
+// constant's comment says which values are accepted.
 type match int
 
 const (
@@ -35,7 +36,8 @@ const (
 	superset                 // at least ZooKeeper's entries
 )
 
-// compared lists the settings that clients can observe, with the value that means unset.
+// compared lists the settings that affect clients and are therefore compared with ZooKeeper's. Each
+// entry has the rule for the comparison and the value that is equivalent to not setting it.
 var compared = map[string]struct {
 	match match
 	unset string
@@ -63,7 +65,8 @@ var compared = map[string]struct {
 	"max-connections-per-address":     {},
 }
 
-// canonical returns equal texts for values that mean the same, and "" for the default.
+// canonical normalizes a value of the named setting, so that equivalent values compare equal. It
+// returns "" for the default.
 func canonical(name, text string) string {
 	unset := compared[name].unset
 	if on, err := usertext.Bool(text); unset == "false" && err == nil {
@@ -88,7 +91,8 @@ func (r *Running) Differences(server *Settings) (differences []string) {
 		want, got := canonical(name, r.implied[name]), canonical(name, server.Get(name))
 		switch match := compared[name].match; {
 		case want == got, want == "" && match != identical, match == replaceable && server.Explicit[name] != "":
-		case strings.HasPrefix(name, "zookeeper-tls-") && !r.servesTLS: // no client uses TLS yet
+		case strings.HasPrefix(name, "zookeeper-tls-") && !r.servesTLS:
+			// TLS settings do not matter, because ZooKeeper has no TLS clients.
 		case match != superset:
 			differences = append(differences, fmt.Sprintf("the running ZooKeeper implies --%s=%q, but coxswain has %q",
 				name, cmp.Or(want, compared[name].unset), cmp.Or(got, compared[name].unset)))

@@ -28,16 +28,19 @@ func (s *Settings) jaas() sasl.Section {
 	return sasl.Section{File: s.path("zookeeper-jaas-file"), Name: cmp.Or(s.Get("zookeeper-jaas-section"), "Server"), Dir: s.Dir}
 }
 
-// CompareCredentials records a loss for each credential file whose content differs between
-// ZooKeeper and the server, for example because a copy is outdated.
+// CompareCredentials adds an entry to r.Losses for each credential file whose content differs
+// between ZooKeeper and the server, for example because a copy is outdated.
 func (r *Running) CompareCredentials(server *Settings) {
 	const jaas, ca, cert = "zookeeper-jaas-file", "zookeeper-tls-client-ca", "zookeeper-tls-cert"
 	zooKeeper := &Settings{Translated: r.implied, Dir: r.Dir}
-	fallback, _ := readText(server.path("keystore-password-file")) // a store that needs it reports an error
+	// Ignore a read error here. Opening a store that needs the password fails later.
+	fallback, _ := readText(server.path("keystore-password-file"))
 	password := func(s *Settings, name string) string {
 		return cmp.Or(r.Passwords[s.Get(name)], strings.TrimRight(fallback, "\n"))
 	}
-	separate := func(name string) bool { // Differences reports a file that only one side has
+	// separate reports whether the two sides name different files. A file that only one side has is
+	// left to Differences.
+	separate := func(name string) bool {
 		return zooKeeper.Get(name) != "" && server.Get(name) != "" && zooKeeper.path(name) != server.path(name)
 	}
 	record := func(key, name string, err error) {

@@ -27,8 +27,8 @@ func namedAfterZooKeeper(dir string) bool {
 	return strings.HasPrefix(strings.TrimPrefix(filepath.Base(dir), "apache-"), "zookeeper")
 }
 
-// outside returns a directory beside the installation, such as /var/lib/coxswain-zookeeper-data for
-// /var/lib/zookeeper/data.
+// outside returns a data directory for coxswain that lies next to ZooKeeper's installation rather
+// than inside it, such as /var/lib/coxswain-zookeeper-data for /var/lib/zookeeper/data.
 func outside(dataDir string) string {
 	parent := filepath.Dir(installation(dataDir))
 	dataDir, _ = filepath.Abs(dataDir)
@@ -42,8 +42,10 @@ func absent(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// DefaultDataDir returns where a server keeps its data without --data-dir. An existing directory
-// always stays in use. A new take-over gets one that outlives ZooKeeper.
+// DefaultDataDir returns where a server keeps its data without --data-dir, given ZooKeeper's
+// dataDir. A directory that already exists stays in use. Otherwise a take-over gets one outside
+// ZooKeeper's installation, so that it survives uninstalling ZooKeeper, and any other server gets
+// dataDir/coxswain.
 func DefaultDataDir(dataDir string, takeOver bool) string {
 	inside := filepath.Join(dataDir, "coxswain")
 	if absent(inside) && (takeOver || !absent(outside(dataDir))) {
@@ -52,8 +54,9 @@ func DefaultDataDir(dataDir string, takeOver bool) string {
 	return inside
 }
 
-// checkNewDataDir rejects a default that cannot be created, or that is not on ZooKeeper's disk: next
-// to a container's volume, it would be lost with the container.
+// checkNewDataDir rejects a default data directory that cannot be created, or that is not on the
+// same file system as ZooKeeper's dataDir. If dataDir is a container's volume, a directory next to
+// it would be lost with the container.
 func (t *translator) checkNewDataDir(dataDir string) {
 	var zooKeeper, parent syscall.Stat_t
 	dir := t.Settings["data-dir"]

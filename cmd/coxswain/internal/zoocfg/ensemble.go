@@ -146,9 +146,10 @@ func (t *translator) ensemble(dataDir string) member {
 	return self
 }
 
-// peerPorts runs Raft on the quorum port. Servers that share a host cannot all use the default
-// native and admin ports, so they serve native clients on the otherwise unused election port.
-// During a take-over, ZooKeeper still uses both.
+// peerPorts sets the Raft address to ZooKeeper's quorum port. Servers that share a host cannot all
+// use the default native and admin ports, so they serve native clients on the otherwise unused
+// election port and disable the admin port. During a take-over ZooKeeper still uses its quorum and
+// election ports, so Raft uses takeOverRaftPort instead.
 func (t *translator) peerPorts(self member, members map[uint64]member) {
 	shared := slices.ContainsFunc(slices.Collect(maps.Values(members)), func(other member) bool { return other.host == self.host && other != self })
 	if t.takeOver {

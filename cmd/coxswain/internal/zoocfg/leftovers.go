@@ -40,8 +40,8 @@ func isUnneeded(key string) bool {
 	})
 }
 
-// effect describes what ignoring an untranslated key changes, and reports whether clients may lose
-// something that they rely on. That is assumed for unknown keys.
+// effect describes what changes if an untranslated ZooKeeper key is ignored, and reports whether
+// clients may lose something that they rely on. Unknown keys count as a loss.
 func effect(key, value string) (note string, loss bool) {
 	off := value == "" || strings.EqualFold(value, "false") || value == "no"
 	switch {
@@ -73,7 +73,8 @@ func effect(key, value string) (note string, loss bool) {
 var (
 	securityKey = regexp.MustCompile(`(?i)auth|ssl|tls|sasl|secur|kerberos|jaas|x509|https|audit|fips|super|portAddress`)
 
-	// harmless matches KEY=VALUE where ignoring it admits nobody whom ZooKeeper would reject.
+	// harmless matches security settings, written as KEY=VALUE, that are safe to ignore because
+	// doing so admits no client that ZooKeeper would reject.
 	harmless = regexp.MustCompile(`^(?:` + strings.Join([]string{
 		`(?:jaasLoginRenew|allowSaslFailedClients|maintain_connection_despite_sasl_failure|letAnySaslUserDoX)=`,
 		`(?:sslQuorumReloadCertFiles|ssl\.(?:quorum\.)?(?:handshakeDetectionTimeoutMillis|sslProvider))=`,
@@ -83,7 +84,8 @@ var (
 		`DigestAuthenticationProvider\.(?:enabled=true|digestAlg=SHA-?1)$`,
 	}, "|") + `)`)
 
-	// inactive matches keys that remain only if the feature they configure is off or superseded.
+	// inactive matches security keys that are left untranslated only if the feature they configure
+	// is disabled or superseded, so ignoring them is safe.
 	inactive = regexp.MustCompile(`^(?:sslQuorum$|quorum\.auth\.|enforce\.auth\.(?:enabled|schemes)$|ssl\.(?:quorum\.)?` +
 		`(?:keyStore\.|trustStore\.|(?:clientAuth|protocol|enabledProtocols|ciphersuites|hostnameVerification)$))`)
 )
@@ -94,9 +96,10 @@ func protects(key, value string) bool {
 	return securityKey.MatchString(key) && !off && !harmless.MatchString(key+"="+value) && !slices.Contains(jdkSecurityKeys, key)
 }
 
-// leftovers reports the untranslated keys. It omits their values, which may be passwords. Only a
-// security key keeps a server from starting. Other losses block a take-over, while it can still be
-// aborted.
+// leftovers reports the keys that were not translated, without their values, which may be
+// passwords. For an ordinary start, only a security key is an error, and the others are warnings.
+// When inspecting a running ZooKeeper, keys that affect clients are recorded as losses, which block
+// a take-over until its first member is retired.
 func (t *translator) leftovers() {
 	for _, key := range t.keys("") {
 		note, loss := effect(key, t.values[key])

@@ -14,8 +14,9 @@ type MyID struct {
 	ID uint64
 	// Absent is true if the server has no ID, which a standalone server does not need.
 	Absent bool
-	// RetiredBy, if not 0, is the migration that replaced the number with text. ZooKeeper reads the
-	// file only at startup, and exits unless it is a number.
+	// RetiredBy, if not 0, is the ID of the migration that replaced the number in the file with a
+	// text marker. That keeps ZooKeeper from restarting: it reads the file only at startup, and
+	// exits unless it contains a number.
 	RetiredBy uint64
 }
 

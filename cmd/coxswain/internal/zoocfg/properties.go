@@ -29,7 +29,8 @@ const (
 // jdkSecurityKeys are the JDK's properties that restrict which TLS clients a server accepts.
 var jdkSecurityKeys = []string{"com.sun.net.ssl.checkRevocation", "java.security.properties", "jdk.tls.server.protocols", "jdk.tls.server.cipherSuites"}
 
-// Debian's init script sources debianDefaults for the zoo.cfg below debianConfig. Tests replace them.
+// If zoo.cfg is under debianConfig, Debian's init script also sources the file debianDefaults. They
+// are variables so that tests can replace them.
 var debianConfig, debianDefaults = "/etc/zookeeper", "/etc/default/zookeeper"
 
 // keyOf returns the zoo.cfg name of a system property, and whether it affects ZooKeeper.
@@ -39,7 +40,8 @@ func keyOf(property string) (string, bool) {
 		strings.HasPrefix(key, containerPrefix) || slices.Contains(jdkSecurityKeys, key)
 }
 
-// environmentOptions reads the variables of the JVM and of ZooKeeper's and Kafka's start scripts.
+// environmentOptions returns ZooKeeper's system properties from the environment variables that the
+// JVM and ZooKeeper's and Kafka's start scripts read.
 func environmentOptions(getenv func(string) string) map[string]string {
 	options := map[string]string{}
 	for _, variable := range []string{"JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "JAVA_OPTS", "KAFKA_OPTS", "EXTRA_ARGS", "SERVER_JVMFLAGS", "JVMFLAGS", "_JAVA_OPTIONS"} {
@@ -48,7 +50,7 @@ func environmentOptions(getenv func(string) string) map[string]string {
 	return options
 }
 
-// readText reads UTF-8 or UTF-16, and falls back to Java's ISO 8859-1.
+// readText reads a UTF-8 or UTF-16 text file. It treats anything else as ISO 8859-1, as Java does.
 func readText(file string) (string, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {
@@ -115,15 +117,17 @@ func (t *translator) checkScripts(dir string) {
 		case protects(key, value) && !t.tolerates(script):
 			t.fail(key, "set in %s, which is not executed; export it in SERVER_JVMFLAGS, or see coxswain zookeeper config", script)
 		case key == maxBufferKey:
-			t.values[key] = value // reported with its effect
+			t.values[key] = value // leftovers reports it along with its effect
 		default:
 			t.warn("ignored key %q in %s", key, script)
 		}
 	})
 }
 
-// tolerates reports whether the server may start without a script's options. A take-over inspects
-// the JVM instead, and a server with data may come from a release that did not read debianDefaults.
+// tolerates reports whether the server may start even though it cannot apply the options in script.
+// That is allowed only for debianDefaults, in two cases: a take-over inspects the running JVM
+// instead, and a server that already has data may have been set up by a release that did not read
+// the file.
 func (t *translator) tolerates(script string) bool {
 	return script == debianDefaults && (t.takeOver || hasEntries(cmp.Or(t.given["data-dir"], DefaultDataDir(t.values["dataDir"], false))))
 }
@@ -145,7 +149,8 @@ func supersededBy(key string) string {
 	return ""
 }
 
-// assumeScripts adds the properties in start scripts, as if they had no conditions or variables.
+// assumeScripts adds the system properties found in the start scripts in dir. It reads them
+// literally, ignoring shell conditions and variables.
 func (t *translator) assumeScripts(dir string) {
 	t.scanScripts(dir, func(_, key, value string) { t.values[key] = value })
 }

@@ -24,7 +24,9 @@ type Running struct {
 	Blockers []string          // settings that rule out a take-over
 	Losses   map[string]string // the effect of each key that a take-over would drop
 
-	implied   map[string]string // like Settings, but including those that are overridden
+	// implied holds every setting that ZooKeeper's configuration translates to. Unlike Settings, it
+	// includes those that the user has overridden.
+	implied   map[string]string
 	servesTLS bool
 }
 
@@ -35,8 +37,9 @@ var mainClasses = []string{"org.apache.zookeeper.server.quorum.QuorumPeerMain", 
 // fileOnlyKeys are limits for which ZooKeeper ignores a system property.
 var fileOnlyKeys = []string{"tickTime", "minSessionTimeout", "maxSessionTimeout", "maxClientCnxns"}
 
-// Observe translates file with the options of the JVM that listens on the server's client port. If
-// that cannot be inspected, it records a doubt and falls back to the environment and start scripts.
+// Observe translates the configuration of the running ZooKeeper: its zoo.cfg and the options of the
+// JVM that listens on its client port. If that process cannot be inspected, it adds the reason to
+// Doubts and falls back to the environment and start scripts.
 func (s *Server) Observe(given map[string]string, getenv func(string) string) (*Running, error) {
 	process, err := jvm.Listening(cmp.Or(s.Addr, s.SecureAddr))
 	return s.observe(process, err, given, environmentOptions(getenv))
@@ -67,7 +70,9 @@ func (s *Server) observe(process *jvm.Process, hidden error, given, options map[
 	}
 	if standard {
 		for key, value := range options {
-			if _, unprefixed := keyOf(key); unprefixed { // zoo.cfg sets only zookeeper.* properties
+			// The JVM's value wins for properties without the "zookeeper." prefix, because zoo.cfg
+			// cannot set those.
+			if _, unprefixed := keyOf(key); unprefixed {
 				t.values[key] = value
 			}
 		}
@@ -76,7 +81,8 @@ func (s *Server) observe(process *jvm.Process, hidden error, given, options map[
 		t.assumeScripts(filepath.Dir(s.file))
 	}
 	if t.values["ssl.protocol"] == "TLSv1.3" && t.values["ssl.enabledProtocols"] == "" && t.values["ssl.keyStore.location"] != "" {
-		// Newer versions of ZooKeeper take this to include TLS 1.2.
+		// With ssl.protocol=TLSv1.3, newer versions of ZooKeeper also accept TLS 1.2, so test
+		// whether this one does.
 		if accepted, err := acceptsTLS12(cmp.Or(s.SecureAddr, s.Addr)); err != nil {
 			r.Doubts = append(r.Doubts, fmt.Sprintf("testing for TLS 1.2: %v", err))
 		} else if accepted {
@@ -90,7 +96,8 @@ func (s *Server) observe(process *jvm.Process, hidden error, given, options map[
 // handshakeTimeout allows for a JVM's first handshake, which can take seconds.
 const handshakeTimeout = 10 * time.Second
 
-// acceptsTLS12 reports whether the server gets as far as presenting its certificate.
+// acceptsTLS12 reports whether the server at addr accepts TLS 1.2, judging by whether the handshake
+// gets as far as its certificate.
 func acceptsTLS12(addr string) (accepted bool, _ error) {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
@@ -106,7 +113,8 @@ func acceptsTLS12(addr string) (accepted bool, _ error) {
 	return accepted, ctx.Err()
 }
 
-// checkProcess records a doubt unless the process runs with the current content of file.
+// checkProcess adds to r.Doubts if the process may not be running with the current content of file,
+// or of the other files that it read at startup.
 func (r *Running) checkProcess(p *jvm.Process, file string, values map[string]string) {
 	ours, err1 := os.ReadFile(file)
 	theirs, err2 := p.ReadFile(p.Args[0])
@@ -114,7 +122,9 @@ func (r *Running) checkProcess(p *jvm.Process, file string, values map[string]st
 		r.Doubts = append(r.Doubts, fmt.Sprintf("ZooKeeper was started with %q, which is unreadable or differs from %s", p.Args[0], file))
 	}
 	readOnce := slices.Clone(p.Files)
-	if values["dynamicConfigFile"] == "" { // with a dynamic file, ZooKeeper rewrites zoo.cfg
+	// Skip zoo.cfg if there is a dynamic configuration, because ZooKeeper then rewrites it while
+	// running.
+	if values["dynamicConfigFile"] == "" {
 		readOnce = append(readOnce, p.Args[0])
 	}
 	if jaas := jaasFile(p.Properties[jaasKey]); jaas != "" {

@@ -42,8 +42,9 @@ func jaasFile(property string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(property, "="), "file:")
 }
 
-// enableExactly translates a switch that ZooKeeper turns on only for the lower-case text "true".
-// Earlier releases ignored case, so a server that has data keeps its clients' identities.
+// enableExactly translates a boolean that ZooKeeper treats as true only if it is exactly "true", in
+// lower case. Earlier coxswain releases ignored case, so a server that already has data keeps
+// treating "True" as true. Otherwise its clients' identities would change.
 func (t *translator) enableExactly(name, key string) {
 	text := t.values[key]
 	switch on := t.boolean(key, false); {
@@ -79,7 +80,7 @@ func (t *translator) superUsers() {
 // store returns the path of a key or trust store and records its password.
 func (t *translator) store(prefix string) string {
 	file, password := t.take(prefix+".location"), t.take(prefix+".password")
-	t.take(prefix + ".type") // detected from the content
+	t.take(prefix + ".type") // ignored: the type is detected from the content
 	if path := t.take(prefix + ".passwordPath"); path != "" {
 		text, err := readText(path)
 		if err != nil {
@@ -104,7 +105,8 @@ func (t *translator) clientTLS() {
 		if auth == "want" {
 			t.set("zookeeper-tls-client-auth", "optional")
 		} else if _, waived := t.given["zookeeper-tls-client-ca"]; t.setting("zookeeper-tls-client-ca") == "" && !(waived && t.takeOver) {
-			// A take-over compares an explicitly empty setting with the JVM's ssl.clientAuth.
+			// A take-over may set the CA explicitly to "", because it later checks that against the
+			// ssl.clientAuth of the running JVM.
 			t.fail("ssl.trustStore.location", "required to verify client certificates")
 		}
 	case "none":
@@ -135,18 +137,21 @@ func (t *translator) tlsVersions() {
 	}
 	t.running.servesTLS = true
 	if slices.Contains(protocols, "TLSv1.3") && !only13 {
-		t.set("zookeeper-tls-min-version", "1.2") // overrides a server's own reading of ssl.protocol
+		// Set 1.2 explicitly, because a server that reads only ssl.protocol from zoo.cfg would
+		// require 1.3.
+		t.set("zookeeper-tls-min-version", "1.2")
 	}
 	if slices.ContainsFunc(protocols, oldProtocol.MatchString) {
 		t.running.Losses[key] = "clients that lack TLS 1.2 are rejected"
 	}
-	if !only13 && strings.Contains(suites, "_WITH_") && !supportedSuite.MatchString(suites) { // TLS 1.3 suites have no WITH
+	// Only the names of suites before TLS 1.3 contain _WITH_.
+	if !only13 && strings.Contains(suites, "_WITH_") && !supportedSuite.MatchString(suites) {
 		t.running.Losses["ssl.ciphersuites"] = "TLS 1.2 clients are rejected, because no suite combines ECDHE with AES-GCM or ChaCha20"
 	}
 }
 
 func (t *translator) quorumSecurity() {
-	if t.setting("raft-addr") == "" { // standalone
+	if t.setting("raft-addr") == "" { // a standalone server has no peers
 		return
 	}
 	if t.boolean("sslQuorum", false) {
@@ -172,7 +177,9 @@ func (t *translator) quorumSecurity() {
 				t.fail(key, "requires TLS between servers")
 			}
 		}
-		if t.Settings["raft-addr"] == "" || t.takeOver { // ZooKeeper never exposed this address
+		// Allow unencrypted Raft only on ZooKeeper's own quorum address, which was already exposed.
+		// Any other address would be a new exposure.
+		if t.Settings["raft-addr"] == "" || t.takeOver {
 			return
 		}
 		t.set("insecure-raft", "true")

@@ -16,7 +16,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
-// takeOverRaftPort is the default Raft port. ZooKeeper still needs its quorum port.
+// takeOverRaftPort is coxswain's default Raft port. A take-over uses it because ZooKeeper still
+// occupies its own quorum port.
 const takeOverRaftPort = "7182"
 
 // Server describes the ZooKeeper server that a configuration belongs to.
@@ -82,8 +83,8 @@ func (t *translator) blockers() (texts []string) {
 	return texts
 }
 
-// detectTakeOver makes a retired myid imply --take-over, so that a server that has lost its data
-// and its flags does not serve an empty tree on ZooKeeper's port.
+// detectTakeOver turns on --take-over if the myid file is retired. Otherwise a server that has lost
+// both its data and its flags would serve an empty tree on ZooKeeper's port.
 func (t *translator) detectTakeOver(dataDir string) {
 	if id, err := ReadMyID(dataDir); err == nil && id.RetiredBy != 0 {
 		t.set("take-over", "true")

@@ -95,7 +95,8 @@ func (t *translator) warn(format string, args ...any) {
 	t.Warnings = append(t.Warnings, "ZooKeeper configuration: "+fmt.Sprintf(format, args...))
 }
 
-// set records a setting, unless the value is empty.
+// set records a translated setting, unless the value is empty or the user has given the setting
+// explicitly.
 func (t *translator) set(name, value string) {
 	if t.running != nil {
 		t.running.implied[name] = value
@@ -202,7 +203,8 @@ func (t *translator) clientPorts(self member) {
 	}
 }
 
-// clientPort reconciles a static client port with the one in this server's server.N entry.
+// clientPort returns the client address configured by key (such as clientPort) or by listed, the
+// address in this server's server.N entry. If both are set, their ports must agree.
 func (t *translator) clientPort(key, listed string) string {
 	static := t.address(key+"Address", key, 0)
 	if static == "" || listed == "" {
@@ -220,7 +222,8 @@ func (t *translator) clientPort(key, listed string) string {
 
 func wildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
-// adminPort moves the admin port only if the AdminServer is configured explicitly and not running.
+// adminPort translates ZooKeeper's AdminServer settings into --admin-addr. It does so only if they
+// are set explicitly, and not during a take-over, when ZooKeeper still uses that port.
 func (t *translator) adminPort() {
 	explicit := t.values["admin.enableServer"]+t.values["admin.serverPort"]+t.values["admin.serverAddress"] != ""
 	enabled := t.boolean("admin.enableServer", true)

@@ -7,9 +7,9 @@ import (
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
-// Check rereads all nodes and compares them with c. It returns up to most of the nodes that differ,
-// their total count, and the number of deleted nodes. Other goroutines may read c meanwhile.
-// Watches do not report ACL changes, so only Check detects those.
+// Check rereads all nodes from ZooKeeper and compares them with c. It returns the first nodes that
+// differ (no more than most), the total number that differ, and the number of deleted nodes. Other
+// goroutines may read c meanwhile. Watches do not report ACL changes, so only Check detects those.
 func (r *Reader) Check(c *Copy, most int) (first []Problem, count, deleted int, err error) {
 	if err := r.sync(); err != nil {
 		return nil, 0, 0, err

@@ -22,7 +22,7 @@ type Copy struct {
 	Ephemerals int        // count of ephemeral nodes, which are not copied
 	Sessions   int        // count of the sessions that own those nodes
 
-	skipped    []string                // roots of the skipped subtrees
+	skipped    []string                // roots of the subtrees passed to Skip
 	unreadable map[string]string       // why each unreadable node could not be read, by path
 	all        iter.Seq[*znode.Record] // in [nodepath.Compare] order; records may be reused
 }
@@ -72,7 +72,8 @@ type Problem struct {
 	Reason string
 }
 
-// Problems returns up to most of the nodes that cannot be imported, and their total count.
+// Problems returns the first nodes that cannot be imported (no more than most), and their total
+// count.
 func (c *Copy) Problems(most int) (first []Problem, count int) {
 	found := list{most: most}
 	for _, path := range slices.SortedFunc(maps.Keys(c.unreadable), nodepath.Compare) {

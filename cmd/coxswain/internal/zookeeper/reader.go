@@ -130,7 +130,8 @@ func (r *Reader) Refresh() (int, error) {
 		r.read(path)
 	}
 	clear(r.changed)
-	r.descend = false // the watch has reported every new child too
+	// There is no need to list children, because the watch has reported each new one.
+	r.descend = false
 	return n, r.run(r.take)
 }
 
@@ -283,7 +284,8 @@ func (r *Reader) takeData(path string, response *jute.Response) {
 	}
 }
 
-// created returns how many children a node has ever had. cversion counts creates and deletes.
+// created returns how many children a node has ever had. cversion counts creates plus deletes, and
+// the child count is creates minus deletes, so their sum is twice the creates.
 func created(s *jute.Stat) int64 { return int64(uint32(s.Cversion+s.NumChildren)) / 2 }
 
 func (r *Reader) takeACL(path string, acl []jute.ACL) {
@@ -295,7 +297,8 @@ func (r *Reader) takeACL(path string, acl []jute.ACL) {
 	known, ok := r.lists[string(r.encoded)]
 	if !ok {
 		known = listOf(acl)
-		for i := range known { // the strings alias the response buffer
+		// Clone the strings, which point into the response buffer.
+		for i := range known {
 			id := &known[i].ID
 			id.Scheme, id.Name = strings.Clone(id.Scheme), strings.Clone(id.Name)
 		}

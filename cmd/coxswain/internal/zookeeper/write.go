@@ -53,15 +53,16 @@ func (c *Copy) digest() uint64 {
 	return binary.BigEndian.Uint64(sum.Sum(nil))
 }
 
-// Compare returns up to most of the differences between the cluster and the copy, and their total
-// count.
+// Compare reads the cluster and compares it with the copy. It returns the first differences (no
+// more than most), and their total count.
 func (c *Copy) Compare(ctx context.Context, cl *client.Client, most int) (first []Problem, count int, err error) {
 	found := list{most: most}
 	next, stop := iter.Pull(c.Nodes())
 	defer stop()
 	want, more := next()
 	missing := func() {
-		if !want.Kind.Expires() { // a container or TTL node may have expired
+		// A missing container or TTL node is not an error, because it may have expired.
+		if !want.Kind.Expires() {
 			found.add(want.Path, "is missing in the cluster")
 		}
 		want, more = next()
