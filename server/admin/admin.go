@@ -36,7 +36,7 @@ const (
 type Listener struct {
 	http  http.Server
 	serve atomic.Value  // holds the current handler
-	extra http.ServeMux // see Handle
+	extra http.ServeMux // the handlers added with Handle
 	addr  net.Addr
 	certs clientcerts.HTTP
 	ended chan struct{}
@@ -68,7 +68,7 @@ const startingText = "the server is starting: a first start waits for all other 
 // called after [Listener.Started], [Listener.Control] or their variants.
 func (l *Listener) Waiting(what string) { l.serve.Store(handler{starting(what)}) }
 
-// Started serves the state of s from now on.
+// Started makes l serve the status of s instead of reporting that the server is starting.
 func (l *Listener) Started(s *server.Server) { l.StartedWith(s, nil) }
 
 // StartedWith is like Started, and also serves console under [ConsolePaths]. The console does its
@@ -197,7 +197,7 @@ func condition(s *server.Server) *http.ServeMux {
 	return mux
 }
 
-// listCommands serves the index of ZooKeeper's AdminServer.
+// listCommands serves an HTML list of links to the commands, as ZooKeeper's AdminServer does.
 func listCommands(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	for _, name := range zookeeper.Commands() {
@@ -214,8 +214,8 @@ func problems(st server.Status) string {
 	return lines.String()
 }
 
-// starting returns the handler for a starting server. It serves liveness probes, and responds to
-// other requests with 503 and what, the reason for the wait.
+// starting returns the handler for a server that is still starting. It serves liveness probes, and
+// responds to other requests with status 503 and the text what, which explains the wait.
 func starting(what string) http.Handler {
 	mux := alive()
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { notReady(w, what) })

@@ -9,6 +9,7 @@
 //	GET  /metrics                      x                x      Prometheus text: the server's, the log's and the process's metrics
 //	GET  /status                       x                x      server.Status as JSON
 //	GET  /cluster                      x                x      server.Cluster as JSON
+//	GET  /commands, /commands/NAME     x                x      the commands of ZooKeeper's AdminServer: an index, and each result as JSON
 //	/console/, /v1/                    x                       the console, given to Listener.StartedWith; see package console
 //	GET  /backup                                        x      server.Backup
 //	POST /members/add?id=&addr=                         x      server.AddMember

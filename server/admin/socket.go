@@ -17,8 +17,8 @@ import (
 // socketName is the socket's name in the data directory.
 const socketName = "admin.sock"
 
-// socketPathMax is the longest path of a unix socket, in bytes: the smallest limit of the supported systems (104 with a terminating
-// zero; Linux has 108).
+// socketPathMax is the maximum length of a unix socket's path, in bytes. It is the lowest limit
+// among the supported systems: 104 bytes including the terminating zero. Linux allows 108.
 const socketPathMax = 103
 
 // ErrPathTooLong is returned by [ListenSocket] and [SocketPath] if the absolute path of the data directory is too long for a socket in
@@ -64,7 +64,8 @@ func ListenSocket(dataDir string, s *server.Server, reload func() (Reloaded, err
 	return start(listener, controlled(s, reload)), nil
 }
 
-// Control serves [ControlHandler] on a socket from now on. reload is as in [ListenSocket].
+// Control makes l, which must come from [ListenSocket], serve [ControlHandler] from now on. reload
+// is as in ListenSocket.
 func (l *Listener) Control(s *server.Server, reload func() (Reloaded, error)) {
 	l.serve.Store(handler{controlled(s, reload)})
 }

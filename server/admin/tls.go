@@ -18,7 +18,7 @@ import (
 	"github.com/coxswain-io/coxswain/server"
 )
 
-// openPaths need no client certificate, because health probes have none.
+// openPaths are the paths that need no client certificate, because health probes do not send one.
 var openPaths = []string{"/livez", "/healthz", "/readyz"}
 
 // ListenTLS is like [Listen], but serves HTTPS. If config verifies client certificates, all paths
@@ -43,7 +43,8 @@ func listenTLS(addr string, s *server.Server, config *tls.Config, plaintext bool
 	}
 	l.http.ErrorLog = log.New(withoutHandshakes{os.Stderr}, "", log.LstdFlags)
 	if plaintext {
-		// As on the plain port, only a timeout bounds idle connections. A limit would let them delay probes.
+		// As on a plaintext port, idle connections are limited only by a timeout. If their number
+		// were limited, they could use up the slots and delay health probes.
 		l.run(tlsfiles.NewMixedListener(budget.LimitSockets(listener), config, math.MaxInt32))
 		return l, nil
 	}
