@@ -39,12 +39,12 @@ type Config struct {
 // Log is an audit log.
 type Log struct {
 	config Config
-	wake   chan struct{} // capacity 1: queue is not empty
+	wake   chan struct{} // capacity 1; signals that queue is not empty
 	stop   chan struct{}
 	done   sync.WaitGroup
 
 	writing  *duty.Duty
-	reported bool // Changed last received an error; owned by report
+	reported bool // whether the last call of Changed passed an error; used only by report
 
 	mu    sync.Mutex
 	queue []record
@@ -92,7 +92,8 @@ func (l *Log) Login(c *Client, result wire.Code) { l.add(record{client: c, resul
 // afterwards.
 func (l *Log) Answered(w *Write, outcome []byte) { l.addWrite(w, outcome, false) }
 
-// Replayed is like Answered for a retry that changed nothing and got the outcome of the original.
+// Replayed is like Answered, but for a retried write that was not applied again. outcome is that of
+// the original write.
 func (l *Log) Replayed(w *Write, outcome []byte) { l.addWrite(w, outcome, true) }
 
 func (l *Log) addWrite(w *Write, outcome []byte, replayed bool) {

@@ -168,7 +168,7 @@ func (w *Write) carriedOut(reply wire.ServerFrame) (ops []operation, paths []str
 	var err error
 	switch {
 	case reply.Code != wire.CodeOK:
-		// The failure's index runs through the conditions and both branches.
+		// failure.Index counts the conditions, then the success branch, then the else branch.
 		if failure, err := wire.DecodeFailure(reply.Result); err == nil && w.kind == wire.Txn && failure.Index >= w.conditions+len(w.ops) {
 			ops = w.otherwise
 		}
