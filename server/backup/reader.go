@@ -142,7 +142,8 @@ func isShort(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// ReadState reads and verifies a whole backup, and returns its state. That needs as much memory as a server does.
+// ReadState reads and verifies a whole backup, and returns the state in it. It loads the whole
+// state, so it needs as much memory as a server would.
 func ReadState(r io.Reader) (Header, *state.State, error) {
 	b, err := NewReader(r)
 	if err != nil {
