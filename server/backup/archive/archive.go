@@ -30,8 +30,8 @@ const (
 	// stallMax is how long the file system may take to write one piece of a backup. The server
 	// keeps old versions of nodes until the backup ends.
 	stallMax = time.Minute
-	// stallMin is the shortest stall that is reported, however frequent the backups. It exceeds a
-	// server's wait for a quorum.
+	// stallMin is the minimum time without progress after which a backup is reported as stalled,
+	// even if the backup interval is shorter. It is longer than a server waits for a quorum.
 	stallMin = 20 * time.Second
 	// rate limits the write speed, in bytes per second, to protect client latency. It matches the
 	// limit of coxswain backup.
@@ -136,7 +136,7 @@ func (a *Archive) look(ctx context.Context) error {
 	}
 	newest := a.newest(found)
 	if a.due(newest) {
-		// Surplus backups go first, because the new one may need their space.
+		// Delete surplus backups first, because the new one may need their space.
 		pruneErr := a.prune(found)
 		if err := a.save(ctx); err != nil {
 			return errors.Join(err, pruneErr)
@@ -262,7 +262,7 @@ func (a *Archive) write(ctx context.Context, file io.Writer) (bytes int64, err e
 	}
 }
 
-// checkSpace refuses a backup that would fill the disk.
+// checkSpace returns an error if the disk has too little free space to continue the backup.
 func (a *Archive) checkSpace() error {
 	free, err := a.config.FreeDisk(a.config.Dir)
 	if err != nil {
@@ -271,7 +271,8 @@ func (a *Archive) checkSpace() error {
 	return CheckSpace(free, a.config.Reserve)
 }
 
-// CheckSpace returns an error if free bytes are too few for a backup that must leave reserve bytes.
+// CheckSpace returns an error if free is below reserve, the number of bytes that a backup must
+// leave free, plus a margin of one eighth.
 func CheckSpace(free, reserve uint64) error {
 	if free < reserve+reserve/8 {
 		return fmt.Errorf("%d MiB are free, and a backup must leave more than --disk-watermark (%d MiB); free disk space or lower --backup-keep",

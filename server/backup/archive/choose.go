@@ -36,8 +36,9 @@ func List(dir string) ([]Series, error) {
 	return all, err
 }
 
-// Newest returns the path of the newest scheduled backup in dir. It fails if that requires choosing
-// between clusters, unless the most recent one was restored from the others or they were empty.
+// Newest returns the path of the newest scheduled backup in dir. If dir holds backups of several
+// clusters, it fails unless each older cluster was either empty or replaced by the most recent one
+// through a restore.
 func Newest(dir string) (string, error) {
 	all, damage, err := scan(dir)
 	if err := cmp.Or(err, damage); err != nil {
@@ -53,8 +54,9 @@ func Newest(dir string) (string, error) {
 	return filepath.Join(dir, all[0].File), nil
 }
 
-// succeeds reports whether s's cluster has replaced old's. Related clusters that ran side by side,
-// as in a rehearsal, have diverged.
+// succeeds reports whether the cluster of s was restored from the cluster of old and replaced it.
+// It returns false if the two ran at the same time, as in a restore rehearsal, because their data
+// has then diverged.
 func (s Series) succeeds(old Series) bool {
 	a, okA := parseCluster(s.Cluster)
 	b, okB := parseCluster(old.Cluster)
@@ -67,7 +69,8 @@ func parseCluster(text string) (id wire.Cluster, ok bool) {
 	return id, err == nil && len(decoded) == len(id)
 }
 
-// scan implements [List]. damage is set if the most recent file was omitted.
+// scan implements [List]. If the most recent file was omitted because it cannot be restored, damage
+// is the reason.
 func scan(dir string) (all []Series, damage, err error) {
 	a := New(Config{Dir: dir})
 	found, err := a.list()
@@ -86,8 +89,8 @@ func scan(dir string) (all []Series, damage, err error) {
 			}
 			continue
 		}
-		// Without a cluster ID, the only sign of another cluster is that the zxid has decreased
-		// over time.
+		// Backups without a cluster ID count as one cluster's, unless an older backup has a higher
+		// zxid than a newer one.
 		i := slices.IndexFunc(all, func(s Series) bool { return s.Cluster == h.Cluster && (h.Cluster != "" || h.Zxid <= s.Zxid) })
 		if i < 0 {
 			i = len(all)
@@ -106,7 +109,8 @@ func scan(dir string) (all []Series, damage, err error) {
 	return all, damage, nil
 }
 
-// unrestorable reports whether err means that no user or release could restore a file.
+// unrestorable reports whether err means that the file is damaged, missing or not a backup. Other
+// errors, such as a denied permission or a newer format, do not rule out a restore.
 func unrestorable(err error) bool {
 	_, damaged := errors.AsType[*backup.Damaged](err)
 	return damaged || errors.Is(err, backup.ErrNoBackup) || errors.Is(err, fs.ErrNotExist)

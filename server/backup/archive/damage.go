@@ -10,8 +10,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/backup"
 )
 
-// CheckNewest reads the backups that [List] returns to their end. It reports those that are damaged,
-// and the most recent file if List omits it.
+// CheckNewest verifies the checksums of each cluster's newest backup in dir, as returned by [List].
+// It returns an error if one is damaged, or if List had to omit the most recent file.
 func CheckNewest(dir string) error {
 	all, damage, err := scan(dir)
 	for _, s := range all {
@@ -21,7 +21,8 @@ func CheckNewest(dir string) error {
 	return errors.Join(err, damage)
 }
 
-// SuggestIntact adds the newest intact backup in dir to err, if err reports a damaged backup.
+// SuggestIntact returns err. If err reports a damaged backup, it appends the name of the newest
+// intact backup in dir, or says that there is none.
 func SuggestIntact(dir string, err error) error {
 	if !unrestorable(err) {
 		return err

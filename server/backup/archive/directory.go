@@ -94,8 +94,9 @@ func (a *Archive) newest(found []entry) *entry {
 	return nil
 }
 
-// ofThisCluster reports whether a backup has this cluster's ID. Below feature level 2 the ID is
-// empty. A cluster with an ID cannot tell whether such a backup is its own, and leaves it alone.
+// ofThisCluster reports whether the backup has this cluster's ID. Clusters below feature level 2
+// have an empty ID. Once a cluster has an ID, it cannot tell whether it wrote a backup without one,
+// so it treats that backup as another cluster's.
 func (a *Archive) ofThisCluster(h backup.Header) bool {
 	cluster, _ := a.config.Position()
 	return h.Cluster == cluster
@@ -147,8 +148,9 @@ func (a *Archive) turn(temporary string) (bool, error) {
 	return err == nil && a.due(a.newest(found)), err
 }
 
-// prune deletes this server's backups that are not among the cluster's newest Config.Keep. Backups
-// whose zxid is ahead of the cluster's contain other data, and are neither counted nor deleted.
+// prune deletes the backups that this server wrote, except those among the cluster's Config.Keep
+// newest. A backup with a higher zxid than the cluster's holds data that the cluster lacks, so it
+// is neither counted nor deleted.
 func (a *Archive) prune(found []entry) error {
 	type kept struct {
 		entry
