@@ -60,8 +60,8 @@ type Conn struct {
 	offersHTTP1 bool
 }
 
-// lifetime is canceled when a connection is closed. Conn refers to it by pointer to remain
-// comparable.
+// lifetime holds a context that is canceled when the connection is closed. Conn holds it by
+// pointer, because a func field would make Conn incomparable.
 type lifetime struct {
 	ctx context.Context
 	end context.CancelFunc
@@ -117,8 +117,8 @@ func (c *Conn) open() {
 // connKey is the context key for the Conn during its TLS handshake.
 type connKey struct{}
 
-// RecordOffer checks a client's application protocols for [Conn.OffersHTTP1]. Call it from
-// [tls.Config].GetConfigForClient.
+// RecordOffer records whether the client offers HTTP/1.1 through ALPN, which [Conn.OffersHTTP1]
+// then reports. Call it from [tls.Config].GetConfigForClient.
 func RecordOffer(hello *tls.ClientHelloInfo) {
 	if c, ok := hello.Context().Value(connKey{}).(*Conn); ok {
 		c.offersHTTP1 = slices.Contains(hello.SupportedProtos, "http/1.1")

@@ -43,7 +43,8 @@ func Connect(from net.Addr, certificate *x509.Certificate) (client net.Conn, ser
 	return client, NewInside(socket, from, certificate), nil
 }
 
-// NewInside is like [Connect] for the server's end of an existing connection.
+// NewInside wraps the server's end of an existing connection. from and certificate are as in
+// [Connect].
 func NewInside(socket net.Conn, from net.Addr, certificate *x509.Certificate) *Inside {
 	return &Inside{socket, from, certificate}
 }
