@@ -1,4 +1,4 @@
-// Package bulk limits the bytes of large writes in the log's pipeline.
+// Package bulk limits how many bytes of large writes are being replicated at a time.
 //
 // Entries are replicated in order, so a lease renewal or a lock request waits for all the bytes
 // ahead of it. A [Gate] limits those bytes to about one large write in the whole cluster, or to
@@ -7,7 +7,8 @@
 //
 // # Admission
 //
-// Each server has a window for its large writes in flight:
+// Each server has a window, which is the number of bytes of large writes that it may have in
+// flight:
 //
 //	The write                    It enters the log
 //	is smaller than the window   as soon as the window has capacity
@@ -15,28 +16,31 @@
 //	has just lost its client     promptly or never; see [Gate.Hurry]
 //
 // The window is a base size plus the bytes that the server has committed in about the last half
-// second. Summed over all servers, those bytes equal what the links carry in that time, so no
-// coordination is needed. On fast links the windows grow like TCP's slow start, and no write waits.
+// second. Across all servers, those bytes add up to what the network carries in that time, so the
+// servers need not coordinate their windows. On fast links the windows grow as in TCP's slow start,
+// and no write waits.
 //
-// The base size lets occasional writes proceed without a turn. It is normally 256 KiB. For a
-// minute, it is 64 KiB after a slow write and about 1 MiB after a fast one. The window is closed
-// while the server's commits are overdue.
+// The base size lets occasional writes proceed without a turn. It is normally 256 KiB. It drops to
+// 64 KiB for a minute after a slow write, and rises to about 1 MiB for a minute after a fast one.
+// The window is zero while the server's commits are overdue.
 //
 // # Turns
 //
-// Servers queue for turns by committing a [state.Notice], so the queue needs no coordinator and
-// survives a change of leader. The first server sends one write, and leaves the queue when it has
-// been applied. If the write was slow enough to endanger leases, the server first keeps the turn
-// for up to three more seconds, in which clients reconnect and renew their sessions.
+// Servers take turns to send writes that exceed their windows. A server queues for a turn by
+// committing a [state.Notice], so the queue needs no coordinator and survives a change of leader.
+// The first server in the queue sends one write, and leaves the queue when that has been applied.
+// If the write was so slow that server leases may have lapsed, the server keeps the turn for up to
+// three more seconds, so that clients can reconnect and renew their sessions.
 //
 // A queued server repeats its notice twice a second. The others skip it if it falls silent, or stops
 // applying the log. While a follower uploads its write to the leader, its notices also renew its
 // lease, because its ordinary entries wait behind that write.
 //
-// An observer's turn includes the transfers over its own link, during which the log is idle. Voters
-// therefore do not wait for observers, unless the two writes together might endanger leases. That
-// is the case if the voters' links have proved slow, or if the write exceeds 384 KiB and no earlier
-// write has shown them to be fast enough. Observers wait for every server.
+// During an observer's turn, the log is idle while the write crosses the observer's own link.
+// Voters therefore do not wait for observers, unless the two writes together might delay lease
+// renewals too long. That is assumed if the voters' links have proved slow, or if the write exceeds
+// 384 KiB and no earlier write has shown the links to be fast enough. Observers wait for every
+// server.
 //
 // When a turn begins, the server has applied every earlier entry. It can therefore tell whether a
 // waiting write is a retry of one that has already stalled the log or was sent in an earlier turn.
@@ -44,8 +48,8 @@
 // # Safety
 //
 // No guarantee depends on which server has the turn. Two servers may take a turn at once if one is
-// an observer or has installed a snapshot, and servers before 0.9.0 do not take turns. Three
-// related things do matter:
+// an observer or has installed a snapshot, and servers before 0.9.0 do not take turns. The package
+// does affect correctness or availability in three ways:
 //
 //   - A notice may renew its server's lease. It then carries the same command as an ordinary
 //     renewal, but only for a bounded time, so a server that cannot upload loses its lease.

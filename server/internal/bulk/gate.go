@@ -16,8 +16,8 @@ const (
 	// The log counts as stalled while a server is queued and no notice is applied for stalledAfter.
 	stalledAfter = 2 * noticeEvery
 
-	// stalledMax is the longest stall that is attributed to a turn. It is bounded because a queued
-	// server may have died, which only a server that joins the queue would notice.
+	// stalledMax is the longest log stall that [Gate.Busy] blames on a turn. It is bounded because
+	// a queued server may have died, and other servers detect that only when they queue themselves.
 	stalledMax = 8 * time.Second
 )
 
@@ -38,7 +38,7 @@ type Gate struct {
 
 	mu       sync.Mutex
 	window   window
-	inWindow int     // bytes in flight, excluding the write in turn
+	inWindow int     // bytes in flight, excluding the write admitted in a turn
 	turn     *Ticket // the write in flight that was admitted in a turn, or nil
 	wanted   int     // the size of a waiting write that needs a turn, or 0
 	offered  bool    // it is this server's turn, and no write has taken it yet
@@ -55,7 +55,7 @@ type Ticket struct {
 	began mark
 }
 
-// mark is the start of a commit.
+// A mark is a time together with the Raft term at that time. It records when a commit began.
 type mark struct {
 	at   time.Time
 	term uint64
@@ -87,8 +87,9 @@ func (g *Gate) Admit(bytes int) *Ticket {
 	return g.newTicket(bytes)
 }
 
-// Hurry is like Admit for a write whose client has just left, and which cannot wait for a turn. It
-// allows about one large write in flight, unless the links are slow.
+// Hurry is like Admit, but for a write that cannot wait for a turn because its client has just
+// disconnected. It may exceed the window, as long as no more than about one large write is in
+// flight. It returns nil if the links are slow or commits are overdue.
 func (g *Gate) Hurry(bytes int) *Ticket {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -117,17 +118,19 @@ func (g *Gate) Turn(bytes int) *Ticket {
 	return g.turn
 }
 
-// Opened fires when a turn begins, and when a write is dropped with its ticket.
+// Opened returns a channel that signals when a waiting write may now be admitted: this server's
+// turn has begun, or a ticket was ended without its write being proposed.
 func (g *Gate) Opened() <-chan struct{} { return g.opened }
 
-// InFlight returns the bytes of the tickets that have not ended.
+// InFlight returns the total size of the writes whose tickets have not been ended.
 func (g *Gate) InFlight() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.inFlight()
 }
 
-// Observe reports a notice that is being applied, and whether its sender is an observer.
+// Observe updates the queue of servers from a notice that is being applied. observer is true if the
+// sender is a non-voting member.
 func (g *Gate) Observe(from state.Header, observer bool, n state.Notice) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -140,8 +143,9 @@ func (g *Gate) Observe(from state.Header, observer bool, n state.Notice) {
 	signal(g.wake)
 }
 
-// Busy reports whether a turn explains a late lease renewal: this server is sending its write, or
-// the log is stalled during any server's turn, or has only just resumed.
+// Busy reports whether a large write may be the reason why a lease renewal is late. That is the
+// case while this server is sending its write in a turn, and while the log is stalled, or has only
+// just resumed, during any server's turn.
 func (g *Gate) Busy() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -187,7 +191,8 @@ func (g *Gate) newTicket(bytes int) *Ticket { return &Ticket{gate: g, bytes: byt
 
 func (g *Gate) mark() mark { return mark{time.Now(), g.log.Term()} }
 
-// measure records a commit, unless it spanned an election and so says nothing about the links.
+// measure updates the window with a commit of the given size. It ignores a commit during which the
+// term changed, because its duration says nothing about the speed of the links.
 func (g *Gate) measure(began mark, bytes int) {
 	if now := g.mark(); now.term == began.term {
 		g.window.commit(now.at, g.log.Round(), now.at.Sub(began.at), bytes)
@@ -201,7 +206,7 @@ func (g *Gate) inFlight() int {
 	return g.inWindow + g.turn.bytes
 }
 
-// size returns the size of the window, which is closed while commits are overdue.
+// size returns the size of the window in bytes, which is 0 while commits are overdue.
 func (g *Gate) size() int {
 	h := horizon(g.log.Round())
 	if g.log.Backlog() > 2*h {
@@ -210,11 +215,11 @@ func (g *Gate) size() int {
 	return g.window.size(time.Now(), h)
 }
 
-// needsTurn reports whether the server should queue. A write that has outlasted its turn must
-// complete first.
+// needsTurn reports whether the server should queue for a turn. It should if a write is waiting for
+// one and the write of its previous turn is no longer in flight.
 func (g *Gate) needsTurn() bool { return g.wanted > 0 && g.turn == nil }
 
-// hasTurn reports whether the server is first in the queue. A voter overtakes observers, whose
-// turns include transfers over their own slow links, unless the two writes together might endanger
-// leases.
+// hasTurn reports whether this server is first in the queue. A voter skips the observers ahead of
+// it, because they spend part of their turns on their own slow links. It does not if the two writes
+// together might delay lease renewals too long.
 func (g *Gate) hasTurn() bool { return g.queue.first(g.window.mayOverlap(time.Now(), g.wanted)) }

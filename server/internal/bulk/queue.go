@@ -5,12 +5,14 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-// missedMax is how many of this server's notices may be applied before a silent peer is skipped.
-// Counting notices instead of time keeps a stalled log from making every peer look silent.
+// missedMax is how many of this server's notices may be applied without one from a queued peer
+// before that peer is skipped. With a timeout instead, a stalled log would make every peer look
+// dead.
 const missedMax = 6
 
-// queue is one server's view of the servers that wait for a turn. Each notice repeats its sender's
-// rank, so views that have missed entries agree again after the next ones.
+// queue is one server's view of the servers that are waiting for a turn. Each notice repeats its
+// sender's position, so a server that has missed log entries corrects its view from the next
+// notices.
 type queue struct {
 	self   session.Server
 	places map[session.Server]place

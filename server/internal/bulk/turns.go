@@ -9,18 +9,19 @@ import (
 )
 
 const (
-	// noticeEvery is the pause between a queued server's notices, which may have to renew its lease.
+	// noticeEvery is the interval between a queued server's notices. It equals the lease renewal
+	// interval, because the notices may have to renew the lease.
 	noticeEvery = session.BeatEveryMS * time.Millisecond
 
-	// A write that delayed a notice by more than harmlessMax may have let leases lapse. It is followed
-	// by a pause as long as the excess, up to restMax, in which clients reconnect.
+	// If a write delays a notice by more than harmlessMax, server leases may have lapsed. The
+	// server then keeps its turn for the excess time, up to restMax, so that clients can reconnect.
 	harmlessMax = 1500 * time.Millisecond
 	restMax     = 3 * time.Second
 
-	// uploadRateMin is the slowest tolerated upload, in bytes per second. It bounds how long a
-	// write keeps the turn while notices overtake it. After that the path to the leader may be
-	// broken: the other servers must proceed, and the lease must lapse so that clients move to
-	// them.
+	// uploadRateMin is the slowest tolerated upload to the leader, in bytes per second. A server
+	// keeps its turn, and renews its lease through notices, only for as long as its write would
+	// take at this rate. After that its link to the leader may be broken, so the other servers must
+	// proceed, and its lease must lapse so that clients move to them.
 	uploadRateMin = 125_000
 )
 
@@ -38,7 +39,8 @@ type turnTaker struct {
 	renewUntil time.Time
 }
 
-// Run takes turns for the waiting writes until ctx is canceled or announce fails.
+// Run queues the server for a turn whenever a waiting write needs one. It returns when ctx is
+// canceled or announce fails.
 func (g *Gate) Run(ctx context.Context, announce Announce) error {
 	t := &turnTaker{Gate: g, announce: announce}
 	for queued := false; ; {

@@ -17,35 +17,38 @@ const (
 
 	// baseLasts is how long the links count as slow or fast after a slow or fast write.
 	baseLasts = time.Minute
-	// A write counts as fast if, at its rate, fastShare writes of baseFast bytes fit into the
-	// horizon.
+	// A write counts as fast if, at its transfer rate, fastShare writes of baseFast bytes could be
+	// sent within the period that [horizon] returns.
 	fastShare = 3
 )
 
 const (
-	// backlogMax is how long the writes that windows admit may delay a commit.
+	// backlogMax is the longest that writes admitted through the windows should delay other
+	// commits.
 	backlogMax = 500 * time.Millisecond
 
-	// horizonMax bounds the horizon on slow disks. A renewal must commit within about that time.
+	// horizonMax caps [horizon], which grows on slow disks. A lease renewal must commit within
+	// about this time.
 	horizonMax = 2 * time.Second
 
-	// A write that takes slowExcess longer than the horizon is slow: it endangers leases.
+	// A write counts as slow if it takes more than slowExcess longer than [horizon]. Such a write
+	// can make server leases lapse.
 	slowExcess = 1500 * time.Millisecond
 )
 
-// horizon returns the period whose commits make up a window. round is the duration of a small commit
-// at the leader; a follower's takes up to twice as long.
+// horizon returns the period over which committed bytes are summed to size the window. round is the
+// duration of a small commit at the leader; at a follower it takes up to twice as long.
 func horizon(round time.Duration) time.Duration { return min(backlogMax+2*round, horizonMax) }
 
 // window estimates the bytes that a server can have in flight without delaying others.
 type window struct {
-	committed float64 // bytes, decaying with the horizon as time constant
+	committed float64 // recently committed bytes; decays exponentially over [horizon]
 	at        time.Time
 
 	slowAt, fastAt time.Time // when the latest slow and fast writes committed
 
-	// wide is set if the latest write larger than baseUnknown was so fast that, at its rate, even
-	// the largest write would not endanger leases.
+	// wide reports whether the latest write larger than baseUnknown was transferred so fast that a
+	// write of the maximum size, at the same rate, would not count as slow.
 	wide bool
 }
 
