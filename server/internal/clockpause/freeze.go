@@ -5,9 +5,9 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-// FreezeGrace suspends session expiry during a freeze. If the hand-back to ZooKeeper is aborted, it
-// suspends expiry for the same time again, because clients back off for about as long as an outage
-// has lasted.
+// FreezeGrace suspends session expiry while the cluster is frozen to hand its data back to
+// ZooKeeper. If the hand-back is aborted, expiry stays suspended for as long as the freeze lasted,
+// because clients back off for about as long as an outage has lasted.
 type FreezeGrace struct{ left session.Mono }
 
 func (g *FreezeGrace) Check(phase migration.Phase, elapsed session.Mono) bool {

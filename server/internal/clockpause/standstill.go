@@ -3,8 +3,8 @@ package clockpause
 import "github.com/coxswain-io/coxswain/session"
 
 const (
-	// The clock pauses only if at least missedMin sessions are detached, and at the current pace
-	// all will be back within returnChecks (four minutes).
+	// The clock pauses only if at least missedMin sessions are detached and, at the current rate,
+	// all of them will have reattached within returnChecks checks (four minutes).
 	missedMin    = 20
 	returnChecks = 480
 
@@ -12,7 +12,8 @@ const (
 	// session reattaching.
 	paceChecks = 8
 
-	// standstillMaxMS is the pause budget. Refilling it takes standstillRefill times as long.
+	// standstillMaxMS is the total time for which the clock may pause. Each millisecond of pause is
+	// earned back by standstillRefill milliseconds without one.
 	standstillMaxMS  = 120_000
 	standstillRefill = 8
 )
