@@ -47,9 +47,9 @@ const (
 	New Class = iota
 	// A Returning client was last connected to this server.
 	Returning
-	// A Holder is a returning client that may hold a lock. New clients can fill the server while
-	// all holders are disconnected, so holders may exceed the Returning allowance by the full
-	// limit.
+	// A Holder is a returning client that may hold a lock. Its limit is that of a Returning client
+	// plus the whole configured limit, because new clients may have filled the server while all
+	// holders were disconnected.
 	Holder
 )
 
@@ -151,8 +151,9 @@ func (t *Table[C]) From(addr netip.Addr) int { return t.byAddr.Count(addr) }
 // MostPerAddress returns the highest value of From.
 func (t *Table[C]) MostPerAddress() int { return t.byAddr.Most() }
 
-// hasSpareDescriptor reports whether one more socket may be open beyond the limit. Connections
-// beyond the margin are not counted, because they were admitted under a higher limit.
+// hasSpareDescriptor reports whether one of the SpareDescriptors is free. Regular connections above
+// l.Descriptors use up at most margin of them; any further ones were admitted while the limit was
+// higher.
 func (t *Table[C]) hasSpareDescriptor(l Limits) bool {
 	inMargin := min(max(t.Len(Handshaking, Admitted)-l.Descriptors, 0), margin)
 	return t.Len(Excess, Pending, Evicted)+inMargin < SpareDescriptors
@@ -198,15 +199,16 @@ func (t *Table[C]) Arrive(s *Slot[C], l Limits) Decision[C] {
 		return d
 	}
 	d.Limit = ""
-	if t.Len(Excess, Pending) == ExcessMax-1 { // keep a slot free, or idle sockets would lock sessions out
+	if t.Len(Excess, Pending) == ExcessMax-1 { // keep a slot free, or idle sockets could block returning clients
 		d.Victim = t.evict(Excess, t.Len(Excess)/2)
 	}
 	t.move(s, Excess)
 	return d
 }
 
-// ArriveAs is like Arrive for a connection whose class is known already. A returning client uses
-// its allowance rather than evict a handshake, which may be another returning client's.
+// ArriveAs is like Arrive, but for a connection whose class is already known. A Returning client
+// exceeds the limit instead of evicting a connection in its handshake, which may belong to another
+// returning client.
 func (t *Table[C]) ArriveAs(s *Slot[C], class Class, l Limits) Decision[C] {
 	spare := t.hasSpareDescriptor(l)
 	d := t.start(s, New, l, spare && class == New)
@@ -235,7 +237,8 @@ func (t *Table[C]) start(s *Slot[C], class Class, l Limits, mayEvict bool) Decis
 	return d
 }
 
-// Hello exempts s from eviction. It returns false if s was evicted.
+// Hello records that s has sent its Hello, so that it is no longer evicted as an idle socket. It
+// returns false if s has already been evicted.
 func (t *Table[C]) Hello(s *Slot[C]) bool {
 	switch s.state {
 	case Handshaking:
