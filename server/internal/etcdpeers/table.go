@@ -13,7 +13,7 @@ const ResumeTime = 30 * time.Second
 // A Table records the addresses from which etcd clients may reconnect. It substitutes for sessions,
 // which the etcd protocol lacks. The zero value is an empty table.
 type Table struct {
-	mu     sync.Mutex // a leaf in the lock order
+	mu     sync.Mutex // no other lock is acquired while mu is held
 	byAddr map[netip.Addr]Peer
 }
 
@@ -21,7 +21,7 @@ type Table struct {
 type Peer struct {
 	OpenRenewers   int // open connections that have renewed a lease
 	ClosedRenewers int // such connections that closed within the last ResumeTime
-	Readmitted     int // connections admitted in place of a closed renewer
+	Readmitted     int // connections admitted in place of one counted in ClosedRenewers
 	CutCalls       int // streams and lock waits ended by a failure within the last ResumeTime
 }
 
@@ -35,7 +35,7 @@ func (ps *Table) At(addr netip.Addr) Peer {
 	return ps.byAddr[addr]
 }
 
-// Count adds n to the counts at addr until undo is called.
+// Count adds n to the counts for addr, and returns a function that subtracts it again.
 func (ps *Table) Count(addr netip.Addr, n Peer) (undo func()) {
 	add := func(sign int) {
 		ps.mu.Lock()
