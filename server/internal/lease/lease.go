@@ -24,23 +24,24 @@ func (l *Lease) Start(server session.Server, boot session.Boot, now session.Mono
 	l.host.Tick(now)
 }
 
-// Beat returns the number for a Beat that is about to be proposed.
+// Beat returns the sequence number for a lease renewal (a Beat command) that is about to be
+// proposed.
 func (l *Lease) Beat(now session.Mono) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.host.Beat(now)
 }
 
-// BeatDue reports whether the lease is due for renewal. Without sessions it is renewed only to
-// report a resource shortage.
+// BeatDue reports whether the lease is due for renewal. A server without sessions renews it only if
+// lowDisk is set, because the renewal reports the resource shortage to the cluster.
 func (l *Lease) BeatDue(now session.Mono, lowDisk bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.host.BeatDue(now, lowDisk)
 }
 
-// BeatFirst reports whether a Beat must be proposed before a session is attached, and if so returns
-// its number. None is due if the latest Beat is recent.
+// BeatFirst reports whether the lease must be renewed before a session is attached, and if so
+// returns the renewal's sequence number. It need not be if the latest renewal is recent.
 func (l *Lease) BeatFirst(now session.Mono) (number uint64, due bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,8 +61,9 @@ func (l *Lease) Renewed(number uint64) {
 	}
 }
 
-// Attached starts timing a session. Time without a lease does not count as silence, because the
-// server rejects its clients during that time.
+// Attached starts tracking the timeout of a session that was attached to this server. Time during
+// which the server has no lease does not count toward the timeout, because the server then rejects
+// its clients.
 func (l *Lease) Attached(id session.ID, a session.Attempt, timeoutMS int64, heardAt session.Mono) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -113,7 +115,8 @@ func (l *Lease) AwaitedRenewal(now session.Mono, grace time.Duration) <-chan str
 	return l.renewal
 }
 
-// Tick returns the sessions that have timed out, and whether the lease is valid or not needed.
+// Tick returns the sessions that have timed out. covered is true if the lease is valid, or if the
+// server has no sessions and so needs none.
 func (l *Lease) Tick(now session.Mono, count session.NodeCount) (expiries []session.Expiry, covered bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -134,7 +137,8 @@ func (l *Lease) Refresh(now session.Mono) {
 	l.host.Refresh(now)
 }
 
-// Reconcile adapts the view to a table that was installed from a snapshot.
+// Reconcile updates the tracked sessions to match a session table that was installed from a
+// snapshot.
 func (l *Lease) Reconcile(table *session.Table, now session.Mono) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
