@@ -45,8 +45,8 @@ func NewView(now time.Time, self uint64, raft Prober) View {
 		}
 	}
 	if len(own) == 0 && len(v.running) > 1 {
-		// Only heartbeats arrive, and followers send none to each other. Their silence is then no
-		// sign that they are down.
+		// No peer responds to probes, so only Raft heartbeats get through. Followers send none to
+		// each other, so a silent peer may well be running.
 		for id := range probed {
 			v.running[id] = true
 		}
