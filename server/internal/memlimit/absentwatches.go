@@ -1,8 +1,8 @@
 package memlimit
 
-// AbsentWatches tracks the bytes freed by watches that have just fired or lost their connection.
-// Their clients will probably set them again. Until then other clients may use that memory, but
-// stored data may not, because it would never be released. The watch table's lock guards an
+// AbsentWatches tracks the memory freed by watches that have just fired or lost their connection,
+// because their clients will probably set them again. Until then other clients may use that memory,
+// but stored data may not, because data would never give it back. The watch table's lock guards an
 // AbsentWatches.
 type AbsentWatches struct{ recent, older watchPeriod }
 
@@ -22,11 +22,12 @@ func (a *AbsentWatches) Take(n int64) {
 	a.older.left -= min(n-recent, a.older.left)
 }
 
-// Measure records the clients' Resident memory, and returns how much remains for the absent watches.
+// Measure records the clients' current resident memory, and returns how many bytes should stay
+// reserved for the watches that may be set again.
 func (a *AbsentWatches) Measure(resident int64) int64 {
 	a.recent.peak = max(a.recent.peak, resident)
 	return min(a.recent.left+a.older.left, max(a.recent.peak, a.older.peak)-resident)
 }
 
-// Age starts a new period and forgets the one before the last.
+// Age starts a new period. Only that period and the previous one are remembered.
 func (a *AbsentWatches) Age() { a.recent, a.older = watchPeriod{}, a.recent }

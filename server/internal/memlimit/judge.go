@@ -2,12 +2,11 @@ package memlimit
 
 import "github.com/coxswain-io/coxswain/internal/budget"
 
-// RecoveryShare is a divisor: overload.Memory resumes writes once 1/RecoveryShare of the memory for
-// data is free.
+// overload.Memory resumes writes once 1/RecoveryShare of the memory available for data is free.
 const RecoveryShare = 10
 
-// criticalShare is a divisor: with less than 1/criticalShare of the memory limit free, the garbage
-// collector cannot keep the process within the limit.
+// With less than 1/criticalShare of the memory limit free, the garbage collector cannot keep the
+// process within the limit.
 const criticalShare = 5
 
 // Critical reports whether used is dangerously close to the memory limit.
@@ -20,13 +19,13 @@ type Reading struct {
 	Used         uint64
 	Data         uint64 // the data's part of Used
 	Clients      uint64 // the clients' part of Used
-	StandbyFloor uint64 // size that the data may always reach, to accommodate a standby
+	StandbyFloor uint64 // size that the data may always reach, so that a mirror's copy fits
 	Low          bool   // overload.Memory reports a shortage
 }
 
-// A Judge decides whether memory is full, which stops writes. A shortage is not enough, because the
-// data may not be its cause. The data must also have reached Floor, the largest of several
-// guaranteed sizes.
+// A Judge decides whether memory is full, in which case the server stops writes. Low memory alone
+// is not enough, because something other than the stored data may be the cause. The data must also
+// have reached the size Floor.
 type Judge struct {
 	Full  bool
 	Floor uint64 // the size that the data may reach although memory is low
@@ -43,9 +42,10 @@ func (j *Judge) Update(m Reading) {
 	j.Full = m.Low && m.Data >= j.Floor
 }
 
-// floorBesideClients lets the data grow into the memory that is withheld from clients, as long as
-// clients cause the shortage. Clients can use more than they are charged, and their memory is never
-// reclaimed, so they could otherwise stop writes permanently.
+// floorBesideClients returns the size that the data may reach while clients cause the shortage, or
+// 0 if they do not. The data may then grow into the share of memory that clients are not allowed to
+// reserve. Otherwise clients could stop writes permanently, because they can use more memory than
+// they are charged for, and it is never reclaimed.
 func (j *Judge) floorBesideClients(m Reading) uint64 {
 	withheld := m.Limit / budget.WithheldShare
 	if m.Used+withheld <= m.Usable {
@@ -60,10 +60,10 @@ func (j *Judge) floorBesideClients(m Reading) uint64 {
 	return j.roomyData + withheld
 }
 
-// floorDuringSpike lets the data grow a little while something else causes a shortage, such as a
-// burst of HTTP connections. If writes stop anyway, it resumes them after the spike. They could
-// otherwise stop permanently, because the data alone may leave less memory free than recovery
-// requires.
+// floorDuringSpike returns the size that the data may reach during a temporary shortage with
+// another cause, such as a burst of HTTP connections. It lets the data grow a little, and if writes
+// stop anyway, it lets them resume after the spike. They could otherwise stay stopped for good,
+// because the data alone may leave less memory free than is normally required to resume.
 //
 // For example, if a spike takes the total above 683 MiB of a 1 GiB limit, the data may still grow by
 // what was last measured as free, at most 32 MiB. A total above 819 MiB ends that allowance, and
