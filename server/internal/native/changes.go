@@ -16,15 +16,17 @@ import (
 )
 
 const (
-	// batchBytes is the usual size of a full batch. A mirror fetches one per round trip, so it allows
-	// 12 MB/s at 80 ms. Only a single transaction or node makes a batch larger.
+	// batchBytes is the usual size of a full batch of changes. A mirror fetches one batch per round
+	// trip, which gives 12 MB/s at 80 ms. A batch is larger only if a single transaction or node
+	// is.
 	batchBytes = 1 << 20
 
-	// deltaBytes estimates a delta's size without its path, data and ACL. Charging it for skipped
-	// nodes too bounds the time that a batch holds the state lock.
+	// deltaBytes is the estimated size of a delta without its path, data and ACL. Skipped nodes are
+	// charged the same amount, which bounds how long building a batch holds the state lock.
 	deltaBytes = 64
 
-	// precheckNodesMax bounds the time for which [batcher.skipUnreadable] holds the state lock.
+	// precheckNodesMax is the most nodes that [batcher.skipUnreadable] checks, which bounds how
+	// long it holds the state lock.
 	precheckNodesMax = 100_000
 
 	// keyBytes bounds the size of an encoded [wire.MirrorKey].
@@ -36,7 +38,8 @@ const (
 
 // mirrors serves one page of the visible mirrors that overlap a path.
 func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
-	// An unreadable mirror must not look absent. Any client may list the root to find its mirrors.
+	// Fail instead of returning an empty list, which would suggest that there is no mirror. The
+	// root is exempt, so that any client can list the mirrors that it may see.
 	if e := visible.MayRead(r.view.Caller, tree, req.Path, tree.Get(req.Path)); e != nil && req.Path != "/" {
 		r.fail(wire.CodeNoAuth, e)
 		return
@@ -83,7 +86,7 @@ func (r *Responder) redactMirror(tree *znode.Tree, m *wire.MirrorState) {
 	replace(&m.Problem, "the mirror has failed; details need a role that can read the subtree")
 }
 
-// changes serves the batch that follows a mirror's checkpoint.
+// changes serves a mirror's request for the next batch of changes after its checkpoint.
 func (r *Responder) changes(tree *znode.Tree, req *wire.Request) {
 	b := batcher{View: &r.view, tree: tree, stamps: req.Stamps, anonymous: r.view.State.CallerOf(access.Identity{}), MirrorBatch: wire.MirrorBatch{
 		Source: wire.Cluster(r.view.State.Cluster()), Path: req.Path, Fence: r.zxid, From: wire.Checkpoint{Zxid: req.Since, Next: req.After},
@@ -114,15 +117,16 @@ func (r *Responder) changes(tree *znode.Tree, req *wire.Request) {
 	r.out = wire.EndFrame(wire.AppendMirrorBatch(out, &b.MirrorBatch), frame)
 }
 
-// A batcher builds one batch. It first brings the nodes before the checkpoint's Next up to date from
-// the history, and then lists further nodes at the same zxid. A copy of any size therefore needs only
-// enough history for one round trip.
+// A batcher builds one batch of changes for a mirror. The mirror has already copied the nodes that
+// sort before its checkpoint's Next path. The batcher first brings those up to date from the
+// history, and then lists further nodes at the same zxid. Copying a subtree of any size therefore
+// needs only enough history to cover one round trip.
 type batcher struct {
 	*View
 	wire.MirrorBatch
 	tree      *znode.Tree
 	anonymous *access.Caller
-	stamps    bool // list stamps instead of nodes
+	stamps    bool // list only the zxids and age of each node; see [znode.DeltaStamp]
 
 	bytes   int    // encoded size of the deltas and keys so far
 	scratch []byte // buffer for measuring encoded deltas
@@ -211,7 +215,8 @@ type touch struct {
 	old *znode.Node // if own is set, the node as of the checkpoint; nil if it did not exist
 }
 
-// scan returns the copied nodes that the next transactions touch, and advances To.Zxid past them.
+// scan reads as many transactions after the checkpoint as fit in a batch, and advances To.Zxid past
+// them. It returns the nodes that they change, among those that the mirror has already copied.
 func (b *batcher) scan() map[string]touch {
 	next := nodepath.Rebase(b.From.Next, "/", b.Path)
 	copied := func(path string) bool {
@@ -245,8 +250,8 @@ func (b *batcher) scan() map[string]touch {
 	return touched
 }
 
-// addHistory adds the net effect of whole transactions. If one does not fit, it moves To.Next back
-// to the first node that is missing.
+// addHistory adds deltas for the net effect of the next transactions after the checkpoint. If the
+// deltas do not all fit, it moves To.Next back to the first node that was left out.
 func (b *batcher) addHistory() *znode.Error {
 	touched := b.scan()
 	b.addKeys()
@@ -279,10 +284,10 @@ func (b *batcher) addHistory() *znode.Error {
 	return nil
 }
 
-// skipUnreadable handles an unreadable past version of a node, which no ACL change can fix. It
-// makes the mirror switch to listing the current nodes from that path onward. It fails if one of
-// those nodes is unreadable too, because the mirror would stall there and leave the standby
-// incomplete.
+// skipUnreadable handles a past version of a node that the client may not read, which no ACL change
+// can fix. It makes the mirror skip the history and list the current nodes from that path onward.
+// It fails if one of those is unreadable too, because the listing would stall there and leave the
+// mirror's copy incomplete.
 func (b *batcher) skipUnreadable(failure *znode.Error) (err *znode.Error) {
 	b.To.Next = nodepath.Rebase(failure.Path, b.Path, "/") // the client may learn that name
 	visited := 0
@@ -369,7 +374,8 @@ func (b *batcher) add(limit int, deltas ...znode.Delta) bool {
 	return true
 }
 
-// mayCopy fails unless the client may read all of n. Omitting it would delete it from the standby.
+// mayCopy returns an error unless the client may read all of n, including its ACL. The node cannot
+// simply be omitted, because the mirror would then delete it from its copy.
 func (b *batcher) mayCopy(n *znode.Node) *znode.Error {
 	acl := n.ACL()
 	switch {

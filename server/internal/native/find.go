@@ -93,14 +93,15 @@ func (s *search) get(path string) *znode.Node { return s.past.Get(s.tree, path) 
 
 func (s *search) readable(path string) bool { return visible.Node(s.caller, s.get(path)) }
 
-// add selects path, unless an earlier page has covered it.
+// add appends path to the results, unless it belongs to an earlier page.
 func (s *search) add(path string) {
 	if nodepath.Compare(path, s.after) > 0 {
 		s.found = append(s.found, path)
 	}
 }
 
-// skip counts a node that takes time but no space on the page, and reports whether to continue.
+// skip counts a node that was visited without being added to the page. It returns false once there
+// are more than HiddenMax such nodes, and the search must stop.
 func (s *search) skip() bool {
 	s.skipped++
 	s.tooMany = s.skipped > HiddenMax
@@ -115,7 +116,8 @@ func (s *search) listable(path string) bool {
 	return s.readable(path) || s.readable(nodepath.Parent(path))
 }
 
-// contenders returns the sorted paths of the contenders that follow the path after.
+// contenders returns, in order, the paths of the lock and election contenders (see
+// [znode.Node.Contends]) that sort after the path after.
 func (s *search) contenders(after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		current := s.scope.nodes(func(top string) iter.Seq[*znode.Node] { return s.tree.Contenders(top, after) })
@@ -127,7 +129,8 @@ func (s *search) contenders(after string) iter.Seq[string] {
 	}
 }
 
-// isMember reports whether n is named like a kazoo lease, but is not in a semaphore.
+// isMember reports whether n is named like a lease in a kazoo semaphore although its parent is not
+// a semaphore. Such a node is taken for a group member rather than a contender.
 func (s *search) isMember(n *znode.Node) bool {
 	if !layout.IsKazooLease(n.Name()) {
 		return false
@@ -163,8 +166,8 @@ func (s *search) selectWithAncestors(paths iter.Seq[string]) {
 	}
 }
 
-// selectTransient selects the contenders and all ephemeral and TTL nodes. The latter have no sorted
-// index, so every page examines them all.
+// selectTransient selects the lock contenders and all ephemeral and TTL nodes. Ephemeral and TTL
+// nodes have no sorted index, so every page has to examine them all.
 func (s *search) selectTransient() {
 	var paths []string
 	examined := 0
@@ -182,7 +185,8 @@ func (s *search) selectTransient() {
 	s.selectWithAncestors(slices.Values(paths))
 }
 
-// transientCandidates yields the paths that selectTransient looks for, and others outside the subtree.
+// transientCandidates yields the paths of the ephemeral nodes, TTL nodes and lock contenders in the
+// subtree. It may also yield paths outside the subtree.
 func (s *search) transientCandidates(yield func(string) bool) {
 	nodes := s.tree.Transient()
 	if s.scope.size(s.tree) <= walkMax {

@@ -30,7 +30,8 @@ func newPage(limit int) page {
 	return page{limit: limit}
 }
 
-// full reports whether a page of the given size is full. If not, it counts one more entry.
+// full reports whether the page, whose entries take the given bytes so far, is full. If it is not,
+// full counts the entry that the caller is about to add.
 func (p *page) full(bytes int) bool {
 	p.more = p.entries >= p.limit || bytes >= wire.PageBytesMax
 	if !p.more {

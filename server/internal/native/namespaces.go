@@ -12,7 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// namespacesPageMax bounds the time that one page holds the state lock.
+// namespacesPageMax is the most namespaces in one page, which bounds how long the state lock is
+// held.
 const namespacesPageMax = 250
 
 // Tenants reports usage that is local to this server.

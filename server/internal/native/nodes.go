@@ -47,8 +47,8 @@ func (r *Responder) descendants(tree *znode.Tree, path string) {
 	r.out = wire.AppendDescendantsReply(r.out, r.xid, r.zxid, n)
 }
 
-// quotas lists the quotas at and above path, where n is the node or nil. Any client may ask about
-// an absent node, so that case omits quotas on paths that the client cannot read.
+// quotas serves the quotas on path and its ancestors. n is the node at path, or nil. Any client may
+// ask about a path that does not exist, so if n is nil, quotas on unreadable paths are omitted.
 func (r *Responder) quotas(tree *znode.Tree, path string, n *znode.Node) {
 	quotas := tree.Quotas(path)
 	if n == nil {
@@ -58,8 +58,8 @@ func (r *Responder) quotas(tree *znode.Tree, path string, n *znode.Node) {
 	r.out = wire.AppendQuotasReply(r.out, r.xid, r.zxid, quotas)
 }
 
-// multiRead serves several reads at one zxid (T-8), each with its own code. The whole request fails
-// if the response exceeds a frame.
+// multiRead serves several reads at the same zxid (guarantee T-8), each with its own result code.
+// The whole request fails if the response does not fit in one frame.
 func (r *Responder) multiRead(tree *znode.Tree, req *wire.Request) {
 	out, frame := wire.BeginReply(r.out, r.xid, r.zxid)
 	out = wire.BeginMultiReadResult(out, len(req.Reads))

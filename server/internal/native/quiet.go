@@ -7,8 +7,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// quietVisitsMax bounds the nodes and changes that one [Quiet] visits under the state lock. It is
-// high because reporting a gap costs far more: the client then rereads all those nodes.
+// quietVisitsMax limits the nodes and changes that one [Quiet] visits under the state lock. It is
+// high because giving up costs far more: the client is told that it missed events, and rereads all
+// those nodes.
 const quietVisitsMax = 1_000_000
 
 // Quiet lets watches and mirrors resume from a zxid older than the history, if the evicted changes
@@ -32,8 +33,9 @@ func NewQuiet(s *state.State, history *watch.Ring) *Quiet {
 	return &Quiet{s, history, quietVisitsMax, map[resumption]znode.Zxid{}}
 }
 
-// Skip returns a position within the history from which a watch gets the same events as from since.
-// If there is none, or that cannot be proved, it returns since.
+// Skip returns a zxid that the history still covers, such that a watch on path that resumes there
+// gets the same events as if it resumed at since. If there is no such zxid, or Skip cannot prove
+// it, it returns since.
 func (q *Quiet) Skip(path string, recursive bool, since znode.Zxid) znode.Zxid {
 	if q.history.Covers(path, since) || q.state.Deletions() == nil {
 		return since

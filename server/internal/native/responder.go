@@ -12,8 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Values of at least these sizes are shared instead of copied. The threshold for events is lower,
-// because one write can produce any number of events.
+// Values of at least these sizes are sent by reference instead of being copied into the output
+// buffer. The threshold for events is lower, because one write can produce any number of events.
 const (
 	SharedValueBytes      = 16 << 10
 	sharedEventValueBytes = 1 << 10
@@ -36,7 +36,7 @@ type Responder struct {
 	Grow    func(out []byte, entries int64) []byte // reserves space for a page of a list
 	Share   func(at int, value []byte)             // sends an immutable value at an offset of out
 
-	// ShareCurrent is like Share for a value that the tree still has.
+	// ShareCurrent is like Share, but for a value that is still a node's current data.
 	ShareCurrent func(at int, value []byte)
 
 	// Valid during Respond.

@@ -59,7 +59,8 @@ func (r *Responder) addWatches(req *wire.Request) bool {
 	return true
 }
 
-// removeWatch removes a watch. A one-shot watch that is not found has already fired.
+// removeWatch serves RemoveWatch. It responds with NoWatcher if the watch is not set, which for a
+// one-shot watch usually means that it has already fired.
 func (r *Responder) removeWatch(req *wire.Request) {
 	var found bool
 	if req.WatchKind == wire.WatchPersistent {
