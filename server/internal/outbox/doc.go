@@ -6,11 +6,11 @@
 //
 // # Order
 //
-//   - An event precedes every reply that reflects it (W-9). A reply is held until the postponed
-//     events up to its zxid are queued, and precedes later events.
+//   - An event precedes every reply that reflects it (guarantee W-9). A reply is held until the
+//     postponed events up to its zxid are queued, and precedes later events.
 //   - Replies keep their order, and so do pongs.
 //   - The zxid that a pong or rejection carries is never ahead of the events before it.
-//   - The goodbye follows every reply.
+//   - The goodbye, which is the connection's final frame, follows every reply.
 //
 // # Heartbeats
 //
@@ -21,6 +21,6 @@
 // # Concurrency
 //
 // An Outbox does no locking. The connection's lock guards it, but not the [Frames] that Take has
-// returned. The replicated state must not change during a call that takes its zxid, or during
-// [Outbox.Turn].
+// returned. The replicated state must not change during [Outbox.Turn], or during a call that is
+// passed the state's zxid.
 package outbox

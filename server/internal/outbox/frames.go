@@ -23,7 +23,8 @@ const (
 	// sparesMax allows for one buffer that is being sent, and one that is being filled.
 	sparesMax = 2
 
-	// spliceOverheadBytes is the memory of a splice and its pin.
+	// spliceOverheadBytes is the memory needed to track one spliced value, here and in the memory
+	// budget.
 	spliceOverheadBytes = 96
 
 	// heldOverheadBytes is the memory of a held reply besides its frames.
@@ -35,7 +36,7 @@ const (
 	pageBufferBytes = wire.PageBytesMax + 8<<10
 )
 
-// Frames is a run of whole frames.
+// Frames is a sequence of complete, encoded protocol frames.
 type Frames struct {
 	data    []byte
 	splices []splice
@@ -114,7 +115,8 @@ func (f *Frames) append(other *Frames) {
 	f.spliced += other.spliced
 }
 
-// Splice sends an immutable value at an offset of the running [Encoder]'s buffer, without copying it.
+// Splice inserts an immutable value into the output without copying it. It must be called from an
+// [Encoder], and at is an offset into that encoder's buffer.
 func (o *Outbox) Splice(at int, value []byte) {
 	o.splices = append(o.splices, splice{at: at, data: value})
 }
@@ -124,7 +126,7 @@ func (o *Outbox) SpliceCurrent(at int, value []byte) {
 	o.splices = append(o.splices, splice{at: at, data: value, borrowed: true})
 }
 
-// encode appends to f, and returns the number of bytes added.
+// encode runs the encoder to append frames to f, and returns the number of bytes added.
 func (o *Outbox) encode(f *Frames, encode Encoder) int {
 	size, footprint := f.Len(), f.footprint()
 	o.splices = nil // an encoder may have panicked
@@ -164,8 +166,8 @@ func (o *Outbox) last() *Frames {
 	return f
 }
 
-// shrink copies waiting frames out of a page buffer that they at most half fill, and returns the
-// buffer to its pool.
+// shrink copies the frames of f into a smaller buffer if they fill at most half of a pooled page
+// buffer, and returns the page buffer to its pool.
 func (o *Outbox) shrink(f *Frames) {
 	if cap(f.data) != pageBufferBytes || len(f.data) > pageBufferBytes/2 {
 		return
@@ -259,7 +261,9 @@ var pageBuffers = sync.Pool{New: func() any {
 	return &b
 }}
 
-// GrowForPage moves an [Encoder]'s buffer to a pooled one if a long list would make it grow repeatedly.
+// GrowForPage returns a buffer with the contents of out, to which an [Encoder] can append a list
+// with the given number of entries. For a long list it uses a large pooled buffer, to avoid growing
+// out repeatedly.
 func GrowForPage(out []byte, entries int64) []byte {
 	if entries < LongListEntries || cap(out)-len(out) >= wire.PageBytesMax {
 		return out

@@ -50,7 +50,8 @@ type Outbox struct {
 	goodbye     []byte // nil once it is queued
 }
 
-// held is output that follows the events up to its zxid, and precedes later ones.
+// held is output that is waiting for postponed events. It is sent after the events up to its zxid,
+// and before later ones.
 type held struct {
 	zxid   znode.Zxid
 	frames *Frames
