@@ -7,9 +7,10 @@
 //
 // A ZooKeeper client reconnects before it logs in. If its credentials are revoked, it has a third
 // of its session timeout, counted from the revocation, to log in as the same user with other
-// credentials. Servers then reject its reconnects, and its own server closes the connection. The
-// session expires after another third of the timeout, or two thirds if that server cannot tell that
-// the client has noticed. Servers inspect 10,000 sessions per second for revoked logins.
+// credentials. After that, servers reject its reconnects, and the server that it is connected to
+// closes the connection. The session expires after another third of the timeout, or after two
+// thirds if that server cannot tell whether the client has noticed. Servers inspect 10,000 sessions
+// per second for revoked logins.
 //
 // The replicated state does not show changes to the super-user and JAAS files, or expired
 // certificates. If an affected client moves to another server, its grace period counts from that

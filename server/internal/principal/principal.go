@@ -24,7 +24,8 @@ type Principal struct {
 	member   atomic.Pointer[Membership]
 }
 
-// A Membership is an immutable record of the user and namespace that requests are charged to.
+// A Membership is an immutable record of the user and namespace whose limits a client's requests
+// count against.
 type Membership struct {
 	User      string
 	Namespace access.Namespace // zero if the user has no home namespace
@@ -61,7 +62,8 @@ func (p *Principal) LacksLogin(st *state.State) bool { return p.Access(st).Lacks
 // Membership returns the client's current membership, which is never nil.
 func (p *Principal) Membership() *Membership { return cmp.Or(p.member.Load(), &noMembership) }
 
-// Charge charges future requests to user's home namespace.
+// Charge makes the client's future requests count against the limits of user's home namespace, if
+// the user has one.
 func (p *Principal) Charge(user string, st *state.State, accounts *tenant.Accounts) {
 	m := &Membership{User: user, version: st.AccessVersion()}
 	if home, ok := st.Access().Home(user); ok {
@@ -70,7 +72,8 @@ func (p *Principal) Charge(user string, st *state.State, accounts *tenant.Accoun
 	p.member.Store(m)
 }
 
-// Outdated reports whether the user's roles or limits may differ at the given access version.
+// Outdated reports whether m is for a logged-in user and was computed at another access version
+// than the given one, so that the user's roles or limits may have changed.
 func (m *Membership) Outdated(version uint64) bool { return m.User != "" && m.version != version }
 
 // WatchGroup returns the group that new watches are charged to, or nil. The caller holds the watch
@@ -83,7 +86,7 @@ func (m *Membership) WatchGroup() *watch.Group {
 	return &m.Account.Watches
 }
 
-// UsableIDs returns the identities that ACLs can contain at a feature level.
+// UsableIDs returns those of ids that are valid in an ACL at the given feature level.
 func UsableIDs(ids []access.ID, level state.Level) []access.ID {
 	return slices.DeleteFunc(slices.Clone(ids), func(id access.ID) bool { return !id.Valid(level >= state.LevelStrict) })
 }

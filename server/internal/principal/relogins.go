@@ -11,24 +11,25 @@ import (
 
 const (
 	sweepMax  = 1000 // sessions inspected by one call of [Relogins.Sweep]
-	stepMaxMS = 250  // a longer gap between checks is a stall and does not count as notice
+	stepMaxMS = 250  // most time counted between two checks; a longer gap is a server stall
 )
 
 // Relogins ends the sessions that have lost their credentials but keep reconnecting.
 //
 // A ZooKeeper client attaches its session before it logs in, so a failed login does not stop it
-// from renewing the session. Every server therefore remembers a login that was revoked, or that an
-// attach replaced, until the client repeats it. Once that login is no longer valid, the client has a
-// third of its timeout to log in as the same user with other credentials. It is then locked out.
+// from renewing the session. Every server therefore remembers a session's login when it is revoked
+// or dropped by a reattach, until the client logs in again. Once the remembered login is no longer
+// valid, the client has a third of its timeout to log in as the same user with other credentials.
+// It is then locked out.
 //
 // Any server's state may be stale, so being locked out only means that attaches are rejected. Only
-// the server that holds the attachment expires it, after it has closed the connection and given the
-// client notice. That is safe on any state: no other connection serves that attempt, and Apply
-// ignores the expiry if there is a later one.
+// the server to which the session is attached expires it, after closing the connection and waiting
+// for the client to notice. That is safe even on stale state: no other connection serves that
+// attachment, and Apply ignores the expiry if the session has been attached again since.
 //
 // No deadline applies while the state shows that the client's password or token is valid.
 //
-// The zero value is ready for concurrent use. Its mutex is a leaf.
+// The zero value is ready for concurrent use. No other lock is acquired while its mutex is held.
 type Relogins struct {
 	mu        sync.Mutex
 	pending   map[session.ID]*relogin
@@ -51,7 +52,8 @@ type relogin struct {
 	expired  session.Attempt // the last attachment whose expiry was reported
 }
 
-// resolvedBy reports whether the login no longer matters, given the identity of attachment a.
+// resolvedBy reports whether p can be forgotten, given that attachment a of the session has the
+// identity who. It can if the client has logged in again, or has switched to other credentials.
 func (p *relogin) resolvedBy(who access.Identity, a session.Attempt) bool {
 	if a <= p.attempt { // another login may have been in flight
 		return who.User != p.login.User || who.Credential != p.login.Credential
@@ -91,7 +93,9 @@ type Lapse struct {
 	Expired bool // the session must also be expired; set once per attachment
 }
 
-// repeats reports whether the identity now shows that the client has repeated login.
+// repeats reports whether a client with the identity now has logged in again as it did in login. It
+// must be the same user or, if login has no user, have the same SASL and X.509 schemes. If login
+// has no revocable credentials, any user will do.
 func repeats(now, login access.Identity) bool {
 	if login.User != "" {
 		return now.User == login.User
@@ -112,7 +116,8 @@ func hasLogin(i access.Identity) bool {
 	return i.User != "" || has(i, access.SASL) || has(i, access.X509)
 }
 
-// Attached observes the effect of a successful attach, right after it was applied to st.
+// Attached must be called right after a successful attach was applied to st. If the attach dropped
+// the session's login, Attached remembers that the client has to log in again.
 func (r *Relogins) Attached(st *state.State, e *state.Effect, now session.Mono) {
 	var before access.Identity
 	if e.Replaced != nil {
@@ -129,7 +134,8 @@ func (r *Relogins) Attached(st *state.State, e *state.Effect, now session.Mono) 
 	case hasLogin(before) && !repeats(after, before):
 		r.add(e.Session, &relogin{login: before, attempt: e.Previous, since: now})
 	case st.CallerOf(after).LacksLogin() && st.Tree().EphemeralCount(uint64(e.Session)) > 0:
-		// Either logins were optional until now, or a snapshot has skipped the login.
+		// The session owns ephemeral nodes, but no earlier login is known. Either logins were
+		// optional until now, or this server missed the login because it installed a snapshot.
 		r.add(e.Session, &relogin{attempt: e.Previous, lost: true, lostAt: now + session.Mono(e.TimeoutMS)})
 	}
 }
@@ -201,8 +207,8 @@ func (r *Relogins) Admit(id session.ID) bool {
 	return false
 }
 
-// Check returns the lapsed sessions that are attached to the given server and boot. valid reports
-// whether a login's user and credential are still valid in st.
+// Check returns the sessions attached to the given server and boot whose clients are locked out and
+// must be disconnected. valid reports whether a login's user and credential are still valid in st.
 func (r *Relogins) Check(st *state.State, me session.Server, boot session.Boot, now session.Mono, valid func(access.Identity) bool) (lapses []Lapse) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
