@@ -18,7 +18,7 @@ const (
 	// reconnect without a quorum. It fits 60,000 attaches, or 20,000 opens with long names.
 	handshakeBytesMax = 4 << 20
 
-	// keepBytes is the largest buffer that is reused.
+	// keepBytes is the capacity above which a buffer is dropped instead of being reused.
 	keepBytes = 2 << 20
 )
 
@@ -66,8 +66,8 @@ func (b *Batch[W]) reset() {
 	*b = Batch[W]{Commands: b.Commands, Waiters: b.Waiters[:0], writers: b.writers[:0]}
 }
 
-// TreeCost is the [Cost] of a subtree operation. Each may hold the state lock for 50 ms, so two
-// fill a batch.
+// TreeCost is the [Cost] of deleting, copying or moving a subtree. One such operation may hold the
+// state lock for 50 ms, so the cost is set to allow only two per batch.
 const TreeCost = BatchBytesMax / 2
 
 // Deleting a subtree of at most SmallTreeNodes, such as a queue item with its claim, costs
@@ -78,8 +78,9 @@ const (
 	smallTreeCost  = TreeCost / 64
 )
 
-// Cost returns the extra bytes charged for ops, in proportion to the nodes that they may change.
-// isSmall reports whether there is a subtree of at most [SmallTreeNodes] at a path.
+// Cost returns how many extra bytes ops count toward the batch size limit, to account for the time
+// that they take to apply. It grows with the number of nodes that they may change. isSmall reports
+// whether a path has a subtree of at most [SmallTreeNodes].
 func Cost(ops []znode.Op, isSmall func(path string) bool) (bytes int) {
 	for i := 0; i < len(ops) && bytes < TreeCost; i++ {
 		switch op := &ops[i]; {

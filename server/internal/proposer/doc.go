@@ -3,17 +3,19 @@
 //
 // Commands collect in an open batch, which is sealed and sent in one of two modes:
 //
-//   - In lockstep, one entry is in flight, and the next one lingers for the writers that were just
-//     served. This minimizes messages and fsyncs. It is used when commits are very fast, and for
-//     closed-loop writers in a cluster with short round trips.
-//   - Otherwise entries are pipelined: they leave without lingering, paced by [consensus.Window].
+//   - In lockstep mode, only one entry is in flight, and the next one waits briefly (lingers) for
+//     new writes from the clients that just got replies. This minimizes messages and fsyncs. It is
+//     used when commits are very fast, and in a cluster with short round trips when clients write
+//     again right after each reply.
+//   - In pipelined mode, entries are sent without lingering, at a rate set by [consensus.Window].
 //
 // # Choosing the mode
 //
 // Lockstep is used if a round trip and a sync take less than 3 ms together. It is also used if most
 // writes closely follow a reply on their connection, and the round trip is shorter than 5 ms or
-// than the sync. Otherwise up to 48 entries leave per commit time, at least 0.5 ms apart. Between 1
-// and 8 MiB are in flight, depending on how much committed in the last second. There are no settings.
+// than the sync. Otherwise up to 48 entries are sent in the time that one commit takes, at least
+// 0.5 ms apart. Between 1 and 8 MiB may be in flight, depending on how much was committed in the
+// last second. There are no settings.
 //
 // # Invariants
 //

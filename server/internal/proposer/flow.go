@@ -8,8 +8,8 @@ import (
 const (
 	// inFlightBytesMax matches the leader's flow control window for one follower.
 	inFlightBytesMax = 8 << 20
-	// backlogMax is roughly how long the bytes in flight may take to commit. A lease renewal
-	// queues behind them, so it is well below the lease.
+	// backlogMax is roughly how long the bytes in flight may take to commit. It is well below the
+	// duration of the server's lease, because a lease renewal has to wait behind those bytes.
 	backlogMax = time.Second
 )
 
@@ -35,8 +35,8 @@ func (w *byteWindow) limit(now time.Time) int {
 const (
 	// loopWrites is the number of writes that a loopDetector averages over.
 	loopWrites = 32
-	// The load counts as closed-loop once the share of prompt writes exceeds loopEnter, and until
-	// it drops to loopLeave.
+	// The load counts as closed-loop once more than the fraction loopEnter of the writes promptly
+	// follow a reply. It stops counting as such when the fraction drops to loopLeave.
 	loopEnter, loopLeave = 0.85, 0.5
 	// A server with at least busyWrites pending writes counts as busy.
 	busyWrites = 8
@@ -49,8 +49,9 @@ type loopDetector struct {
 	closed bool
 }
 
-// promptWithin returns how soon after a reply a write counts as prompt. Clients of a busy server
-// get longer, because they queue for CPU time and batching gains more.
+// promptWithin returns how soon after a reply a write must arrive to count as a reaction to it.
+// commit is the duration of a commit. A busy server allows more time, because its clients wait for
+// the CPU and because it gains more from batching.
 func promptWithin(commit time.Duration, pendingWrites int) time.Duration {
 	if pendingWrites >= busyWrites {
 		return 2 * commit

@@ -14,7 +14,8 @@ const (
 	lockTurnsMax = 16                     // bounds the delay if the contenders ahead give up
 )
 
-// MayJoinLockQueue is a cheap precondition for [LockQueueDelay] that needs no state.
+// MayJoinLockQueue reports whether ops may create a lock contender, judging only by the first path.
+// It needs no state, so callers use it as a cheap test before [LockQueueDelay].
 func MayJoinLockQueue(ops []znode.Op) bool {
 	return len(ops) > 0 && strings.HasSuffix(ops[0].Path, layout.LockPrefix)
 }

@@ -54,8 +54,9 @@ func New[W any]() *Proposer[W] {
 	return p
 }
 
-// Write calls fill with the open batch, blocking while it is full. The batch is due after delay.
-// Write returns false if the proposer or the writer is closed.
+// Write calls fill to add a write to the open batch, first waiting until the batch is not full. The
+// batch becomes due for sending after at most delay. Write returns false if the proposer or the
+// writer is closed.
 func (p *Proposer[W]) Write(from *Writer, delay time.Duration, fill func(*Batch[W])) bool {
 	p.mu.Lock()
 	if p.open.full() {
@@ -121,7 +122,7 @@ func (p *Proposer[W]) Schedule(commands Periodic) {
 	}
 }
 
-// Flush makes the open batch due, cutting short any delay.
+// Flush asks for the open batch to be sent as soon as possible, even if its writes allowed a delay.
 func (p *Proposer[W]) Flush() {
 	select {
 	case p.wake <- struct{}{}:
@@ -161,7 +162,8 @@ func (p *Proposer[W]) Backlog() time.Duration {
 	return time.Since(p.unclaimed[0].sentAt)
 }
 
-// seal replaces the open batch with spare, and returns it and the number of batches sealed.
+// seal replaces the open batch with spare. It returns the replaced batch and the number of batches
+// sealed so far.
 func (p *Proposer[W]) seal(spare *Batch[W]) (*Batch[W], uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -178,9 +180,9 @@ func (p *Proposer[W]) seal(spare *Batch[W]) (*Batch[W], uint64) {
 	return b, p.sealed
 }
 
-// returnedWrites returns the number of writes that the previous batch's writers have made since it
-// was applied, which is what lingering waits for. A batch that is full or renews the lease must not
-// linger, so the result is then math.MaxInt32.
+// returnedWrites returns how many new writes the previous batch's writers have made since that
+// batch was applied. In lockstep mode, the sender waits briefly for this number to rise. If the
+// open batch is full or renews the lease, it must be sent at once, so the result is math.MaxInt32.
 func (p *Proposer[W]) returnedWrites() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

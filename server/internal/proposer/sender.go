@@ -169,12 +169,13 @@ func (s *sender[W]) awaitOldest(ctx context.Context) {
 	go func() { s.waited <- oldest.Wait(ctx) }()
 }
 
-// settle retires the entries whose waiters were claimed. If even the oldest is unclaimed, it
-// resends all entries in flight.
+// settle removes the entries that have been applied, and whose waiters were therefore claimed, from
+// s.flights. If not even the oldest has been, it resends all entries in flight.
 func (s *sender[W]) settle(ctx context.Context) {
 	s.mu.Lock()
 	done := int(s.claimed + 1 - s.flights[0].number)
-	// Resent copies take a slower route, on which new entries would overtake them.
+	// Send no new entries after a resend. Resent copies take a slower route, so new entries would
+	// overtake them.
 	s.draining = s.draining || done == 0
 	s.mu.Unlock()
 	if done == 0 {
