@@ -11,25 +11,28 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Timing applies to the containers that ZooKeeper clients use.
+// Timing sets how long empty containers are kept if ZooKeeper clients use them.
 type Timing struct {
-	GraceMS  int64 // after the last child is deleted
-	UnusedMS int64 // without a first child; 0 is unlimited
+	GraceMS  int64 // delay after the last child is deleted
+	UnusedMS int64 // lifetime of a container that never had a child; 0 is unlimited
 
-	// ZooKeeperPort extends the timing to containers from a snapshot or a mirror, whose users are unknown.
+	// ZooKeeperPort is set if the server accepts ZooKeeper clients. The delays then also apply to
+	// containers from a snapshot or a mirror, because it is not known which clients use those.
 	ZooKeeperPort bool
 }
 
-// use is the most demanding kind of client that has used a container.
+// A use says which kind of client has used a container. If several have, the highest value applies,
+// which keeps the container longest.
 type use uint8
 
 const (
 	native    use = iota
 	zooKeeper     // a ZooKeeper client created it, watched its children or owned one
-	kazoo         // a kazoo Lock queued in it, and fails for good if it disappears
+	kazoo         // a kazoo Lock has used it, and would fail permanently if it were deleted
 )
 
-// Observe inspects the effects of the command that was just applied to st.
+// Observe updates what the reaper knows about containers and queues from the effects of the command
+// that was just applied to st.
 func (r *Reaper) Observe(st *state.State, effects []state.Effect) {
 	for i := range effects {
 		switch e := &effects[i]; e.Kind {
@@ -74,8 +77,9 @@ func (r *Reaper) changed(st *state.State, change *znode.Change, foreign bool) {
 	}
 }
 
-// Watch records that a ZooKeeper client watches the children of n, which may be nil. It reports
-// whether that changes the timing of a container, which the other servers must then be told.
+// Watch records that a ZooKeeper client watches the children of n, which may be nil. It returns
+// true if n is a container that was not yet known to have ZooKeeper clients. The caller must then
+// tell the other servers.
 func (r *Reaper) Watch(n *znode.Node) bool { return r.mark(n, zooKeeper) }
 
 func (r *Reaper) mark(n *znode.Node, u use) (changed bool) {
@@ -94,7 +98,8 @@ func (r *Reaper) mark(n *znode.Node, u use) (changed bool) {
 	return changed
 }
 
-// Restored records that st has nodes whose creation was not observed.
+// Restored records that the nodes in st were loaded in bulk, for example from a snapshot, so the
+// reaper does not know which clients have used them.
 func (r *Reaper) Restored(st *state.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -136,8 +141,8 @@ func (r *round) isDueForZooKeeper(l *lane, n *znode.Node) bool {
 	return r.hasWaited(l, n, r.Timing.GraceMS)
 }
 
-// hasWaited reports whether an expired container has waited for delayMS. The delay starts with the
-// first call, so a new leader restarts it.
+// hasWaited reports whether delayMS has passed since the first call for the expired container n.
+// That time is not replicated, so the delay restarts on a new leader.
 func (r *round) hasWaited(l *lane, n *znode.Node, delayMS int64) bool {
 	e := n.Expiry()
 	w, seen := l.waiting[e]
@@ -153,5 +158,5 @@ func (r *round) hasWaited(l *lane, n *znode.Node, delayMS int64) bool {
 
 type waiting struct {
 	since session.Mono // when a round first found the container expired
-	pass  uint64       // the latest pass that did
+	pass  uint64       // the latest pass over the lane that found it expired
 }

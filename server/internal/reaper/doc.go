@@ -5,12 +5,14 @@
 // lock available. If a lane exhausts it, the next round follows at once and also deletes twice what
 // was created in between, so deletion outpaces creation however large the transactions are.
 //
-// Apply allows the deletion as soon as a container is empty, but ZooKeeper libraries rely on more
-// time. Delaying a proposal needs no feature level, so what this package knows is not replicated:
-// every server derives it from the entries that it applies.
+// Apply allows a container to be deleted as soon as it is empty, but ZooKeeper libraries expect it
+// to stay longer, so the leader delays its proposal. That does not change how entries are applied,
+// so it needs no feature level and no replicated state. Every server derives what it knows about
+// containers from the entries that it applies.
 //
-// Snapshots do not record who used a container. A server with a ZooKeeper port therefore treats all
-// containers that it loads as ZooKeeper's, but not as kazoo's. A new leader restarts the delays.
+// Snapshots do not record which clients used a container. A server with a ZooKeeper port therefore
+// assumes that ZooKeeper clients, but no kazoo locks, use all containers that it loads. A new
+// leader restarts the delays.
 //
 // The leader inspects 100,000 empty containers per second, so every 100,000 that are kept can delay
 // the deletion of other containers in their namespace by a second. TTL nodes do not wait for them.

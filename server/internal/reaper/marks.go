@@ -9,15 +9,18 @@ import (
 )
 
 const (
-	// marksMax covers a minute of ticks. The cluster clock is precise enough for longer TTLs.
+	// marksMax is the number of marks kept, which is a minute's worth of ticks. Longer TTLs are
+	// timed by the cluster clock, which is precise enough for them.
 	marksMax = 600
 
-	// renewalGraceMS admits a renewal that is slightly late. The cluster clock never grants less.
+	// renewalGraceMS is added to a TTL, so that a slightly late renewal still succeeds. A TTL that
+	// is timed by the cluster clock gets at least as much extra time.
 	renewalGraceMS = 400
 )
 
-// marks record when the leader had applied which transactions, oldest first. They time a TTL more
-// precisely than the cluster clock, which is padded and moves in steps.
+// marks lists zxids together with the times by which the leader had applied them, oldest first.
+// They give a node's age more precisely than the cluster clock, which includes a safety margin and
+// advances in steps.
 type marks []mark
 
 type mark struct {

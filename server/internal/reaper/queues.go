@@ -8,12 +8,12 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// queueGraceMS is how long an emptied queue stays even if its space is needed, so that its program
-// can still read or delete it. It is below sweepEveryMS, so that a steady stream of finished queues
-// takes no more of a full quota than other containers.
+// queueGraceMS is how long an emptied queue is kept even if its space is needed, so that the
+// application can still read or delete it. It is shorter than sweepEveryMS, so that finished queues
+// do not occupy a full quota for longer than other empty containers do.
 const queueGraceMS = 800
 
-// contents is what a server has seen in a container named "items".
+// contents records whether this server has seen queue items in a container named "items".
 type contents struct {
 	czxid    znode.Zxid
 	hadItems bool
@@ -21,8 +21,9 @@ type contents struct {
 
 // isQueue reports whether n is a container that has held a queue's items. The caller holds r.mu.
 //
-// An empty container does not show what it held, so its name decides unless this server has seen
-// otherwise. After a restart, an empty lock named "items" can pass for a queue.
+// An empty container does not show what it held, so every container named "items" counts as a queue
+// unless this server has seen only other children in it. After a restart, an empty lock with that
+// name can therefore be mistaken for a queue.
 func (r *Reaper) isQueue(n *znode.Node) bool {
 	if !layout.MayHoldItems(n.Path()) || n.Created() == 0 {
 		return false
@@ -31,8 +32,8 @@ func (r *Reaper) isQueue(n *znode.Node) bool {
 	return seen.hadItems || seen.czxid != n.Expiry().Czxid
 }
 
-// childDeleted records what a deleted node shows about its parent. One item makes a container a
-// queue for good.
+// childDeleted records whether a deleted child shows its parent to be a queue. A container that has
+// held one queue item counts as a queue for as long as it exists.
 func (r *Reaper) childDeleted(st *state.State, child *znode.Node) {
 	tree, path := st.Tree(), nodepath.Parent(child.Path())
 	if !layout.MayHoldItems(path) {
@@ -45,8 +46,9 @@ func (r *Reaper) childDeleted(st *state.State, child *znode.Node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	seen := contents{czxid: parent.Expiry().Czxid}
-	// Consumers accept more names than Put gives. Below level 14 a queue stays for good, so a node that
-	// only may be an item counts only if there are settings to lose.
+	// Consumers also accept nodes whose names Put would not generate, so such a child may or may
+	// not be an item. Below level 14 a queue is never deleted, so there the doubtful child counts
+	// only if deleting the container could lose a node's data or ACL.
 	mayBeItem := child.Kind() == znode.Persistent && layout.IsDeliverable(child.Path())
 	switch {
 	case layout.IsItem(child.Path()), mayBeItem && (st.Level() >= state.LevelRecipes || protectsSettings(tree, parent)):
@@ -62,8 +64,8 @@ func (r *Reaper) childDeleted(st *state.State, child *znode.Node) {
 	r.contents[path] = seen
 }
 
-// isQueueDue is isDue for the items container of an empty queue. It adds the queue to the spare
-// queues, or removes it from them, as the package comment describes.
+// isQueueDue reports whether the items container of an empty queue should be deleted now. It also
+// adds the queue to the spare queues, or removes it from them, as the package comment describes.
 func (r *round) isQueueDue(l *lane, items *znode.Node) bool {
 	if r.st.Level() < state.LevelRecipes {
 		return false
@@ -124,15 +126,16 @@ func (r *round) isGraceOver(l *lane, items *znode.Node) bool {
 	return r.hasWaited(l, items, queueGraceMS)
 }
 
-// hasSettings reports whether n has data or an ACL. That includes the ACL from a Protected put,
-// because the next put may come from someone else.
+// hasSettings reports whether n has data or an ACL. An ACL that was set by a Protected put counts
+// too, because the next put may come from another user.
 func hasSettings(n *znode.Node) bool {
 	stat := n.Stat()
 	return stat.DataLength > 0 || stat.Aversion > 0 || n.ACL() != nil
 }
 
-// isPermanent reports whether a queue has settings of its own. Those of a TTL node do not count,
-// because it is meant to expire.
+// isPermanent reports whether a queue must be kept because its node or its items container has data
+// or an ACL. If the queue's node is a TTL node, its own data and ACL do not count, because it is
+// meant to expire.
 func isPermanent(tree *znode.Tree, items *znode.Node) bool {
 	queue := tree.Get(nodepath.Parent(items.Path()))
 	return hasSettings(items) || !isTTL(queue) && hasSettings(queue)
@@ -142,7 +145,8 @@ func hasConsumer(tree *znode.Tree, items *znode.Node) bool {
 	return tree.Get(nodepath.Join(nodepath.Parent(items.Path()), layout.ConsumersName)) != nil
 }
 
-// protectsSettings reports whether some node's settings may depend on a queue's items container.
+// protectsSettings reports whether deleting a queue's items container could lose data or an ACL:
+// its own, the queue's, or that of a container above it that might be left empty.
 func protectsSettings(tree *znode.Tree, items *znode.Node) bool {
 	return isPermanent(tree, items) || ancestorWhere(tree, items, isConfiguredContainer) != nil
 }
@@ -151,9 +155,9 @@ func isTTL(n *znode.Node) bool { return n.Kind() == znode.TTL }
 
 func isConfiguredContainer(n *znode.Node) bool { return n.Kind() == znode.Container && hasSettings(n) }
 
-// ancestorWhere returns the nearest ancestor of n that matches, among those that reaping n can leave
-// empty. It returns nil if there is none. The search ends at a TTL node, which must expire on time
-// whatever is above it.
+// ancestorWhere returns the nearest ancestor of n that satisfies match, or nil. It searches only
+// the ancestors that deleting n could leave empty, up to and including the first that is not a
+// container. So it stops at a TTL node, which must expire on time whatever is above it.
 func ancestorWhere(tree *znode.Tree, n *znode.Node, match func(*znode.Node) bool) *znode.Node {
 	for {
 		n = tree.Get(nodepath.Parent(n.Path()))
@@ -166,9 +170,10 @@ func ancestorWhere(tree *znode.Tree, n *znode.Node, match func(*znode.Node) bool
 	}
 }
 
-// claimAnchor makes a queue the anchor of the container with settings above it, unless that has
-// another, and reports whether the queue is the anchor. An anchor stays, so that the container is
-// never left empty. Other children cannot serve, because a lock may go at any time.
+// claimAnchor reports whether the queue is the anchor of a container above it that has data or an
+// ACL, and makes it the anchor if there is none yet. An anchor is a queue that is kept so that the
+// container never becomes empty and is deleted. Other children, such as locks, cannot serve as
+// anchors, because they may disappear at any time.
 func (r *round) claimAnchor(items *znode.Node) bool {
 	tree := r.st.Tree()
 	container := ancestorWhere(tree, items, isConfiguredContainer)
@@ -185,7 +190,8 @@ func (r *round) claimAnchor(items *znode.Node) bool {
 	return true
 }
 
-// waitsForQueues reports whether a TTL node would have expired but for the empty queues below it.
+// waitsForQueues reports whether a TTL node is past its TTL, and is kept only by containers below
+// it that have no data or ACL, such as empty queues.
 func (r *round) waitsForQueues(ttl *znode.Node) bool {
 	if !ttl.ExpiredIfChildless(int64(r.st.Sessions().Clock())) {
 		return false

@@ -10,63 +10,66 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Budgets are in bytes of commands, which bounds both the entry and the time to apply it.
+// The work of a round is measured in bytes of delete commands, which bounds both the size of the
+// log entry and the time to apply it.
 const (
 	commandBytes = 24       // one deletion, without its path
 	roundBytes   = 48 << 10 // shared by the lanes: about 1,000 nodes, or 2 ms
-	catchUpBytes = 3 << 20  // the most that creations add to a round
+	catchUpBytes = 3 << 20  // the most that a round may grow to keep up with new nodes
 	entryBytes   = 4 << 20  // the hard limit, for thousands of lanes with long paths
 	busyBytes    = 4 << 10  // a lane that used this much is scanned again on the next tick
 
 	// scanMax bounds the nodes that a round inspects but keeps, of which there can be any number.
 	scanMax = 10_000
 
-	// sweepEveryMS is the interval between scans of a quiet lane's containers. A lock that is in
-	// use empties its container all the time, and deleting it each time would only add writes.
+	// sweepEveryMS is the interval between scans for empty containers in a lane that is not busy. A
+	// lock in use empties its container all the time, and deleting it each time would only add
+	// writes.
 	sweepEveryMS = 1000
 )
 
-// A Reaper selects the nodes to delete. It is safe for concurrent use once Timing is set. Callers
-// hold the state lock; the mutex is a leaf.
+// A Reaper selects the expired nodes to delete. It is safe for concurrent use once Timing is set.
+// Callers hold the state lock, and no other lock is acquired while mu is held.
 type Reaper struct {
 	Timing Timing
 
 	mu       sync.Mutex
-	uses     map[string]use // by path; omitted if native
+	uses     map[string]use // keyed by container path; omits those with only native clients
 	restored znode.Zxid     // containers up to this czxid were not seen being created
 
-	contents map[string]contents // of the containers named "items", by path
+	contents map[string]contents // what the containers named "items" have held, keyed by path
 
-	// Only on the leader.
-	lanes   map[znode.Lane]*lane // those with expired nodes
+	// The remaining fields are used only on the leader.
+	lanes   map[znode.Lane]*lane // the lanes that have expired nodes
 	spares  spares
-	anchors map[string]string // the path of each anchor, by that of its container; see claimAnchor
+	anchors map[string]string // maps a container's path to its anchor's; see claimAnchor
 	marks   marks
 	sweptAt session.Mono
-	ranAt   session.Mono // of the latest tick or round
+	ranAt   session.Mono // time of the latest tick or round
 }
 
 type lane struct {
 	znode.Lane
 	cursor  znode.ExpiryCursor
-	ready   bool // the next round scans it
-	busy    bool // every tick makes it ready
+	ready   bool // the next round will scan this lane
+	busy    bool // set ready on every tick, not only at sweeps
 	behind  bool // its last round ran out of budget
-	debt    int  // while behind: twice the cost of deleting what was created since that round
+	debt    int  // extra budget while behind: twice the bytes to delete the nodes created since
 	waiting map[znode.Expiry]waiting
 	passes  uint64 // completed passes over its expired nodes
 
-	hasQueues bool // its last round found an emptied queue, whose grace ends between sweeps
-	forQueues bool // it is ready only for its queues, so other containers wait for the sweep
+	hasQueues bool // the last round found an emptied queue, whose grace period may end before a sweep
+	forQueues bool // scan only for queues; other containers wait for the next sweep
 }
 
 // Tick reports whether a [Reaper.Round] is needed. The leader calls it about every 100 ms. steady
-// is false while clients may be unable to renew their TTLs; only the cluster clock counts then.
-// freeBytes is how much the state's footprint may still grow.
+// is false while clients may be unable to renew their TTL nodes; TTLs are then timed only by the
+// cluster clock, not by the leader's own. freeBytes is how much the state's footprint may still
+// grow.
 func (r *Reaper) Tick(st *state.State, now session.Mono, steady bool, freeBytes int64) (needed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if st.Importing() { // every tick would propose the whole backlog in vain
+	if st.Importing() { // deletions would be ignored, and proposed again on every tick
 		r.lanes = nil
 		return false
 	}
@@ -99,8 +102,8 @@ func (r *Reaper) Tick(st *state.State, now session.Mono, steady bool, freeBytes 
 	return needed
 }
 
-// notePause discards the marks if the process was suspended, because clients could not renew their
-// TTLs meanwhile. That can also happen between a tick and its round.
+// notePause discards r.marks if the process has been suspended since the last tick or round.
+// Clients could not renew their TTL nodes during that time, so it must not count toward a TTL.
 func (r *Reaper) notePause(now session.Mono) {
 	if now-r.ranAt > session.MaxStepMS {
 		r.marks = nil
@@ -116,7 +119,8 @@ func (r *Reaper) StepDown() {
 	r.spares, r.anchors = spares{}, nil
 }
 
-// horizon returns the cluster time up to which a lane's nodes may be due.
+// horizon returns the cluster time up to which a lane is scanned for expired nodes. For TTL nodes
+// it may lie ahead of the cluster clock, because r.marks can show that they have expired earlier.
 func (r *Reaper) horizon(st *state.State, l znode.Lane) int64 {
 	if l.Kind == znode.TTL && len(r.marks) > 0 {
 		return int64(st.Sessions().Clock()) + state.TimedReapAheadMS
@@ -166,14 +170,17 @@ type round struct {
 	waitingTTLs map[*znode.Node]bool // the results of waitsForQueues
 }
 
-// scan continues the pass over a lane until its budget is spent or it has kept keepMax nodes.
+// scan proposes deletions for the expired nodes of a lane, starting at the lane's cursor. It stops
+// when the lane's budget is spent, or when it has inspected keepMax nodes that are not due.
 func (r *round) scan(l *lane, keepMax int) {
 	start, from := r.batch.Bytes(), l.cursor
 	l.cursor, l.behind, l.hasQueues, l.debt = znode.ExpiryCursor{}, false, false, 0
 	for at, n := range r.st.Tree().ScanExpired(l.Lane, r.horizon(r.st, l.Lane), from) {
 		l.behind = r.batch.Bytes() >= r.end
 		if l.behind || keepMax == 0 {
-			// TTL nodes fall due at the start of the lane, unless leases wait there after an election.
+			// Save the position, except in a TTL lane, where the next nodes to expire are at the
+			// start. Even there, save it if the budget ran out, or if the scan is passing over etcd
+			// leases that were extended after an election.
 			if l.behind || l.Kind == znode.Container || r.st.Reprieved(n) {
 				l.cursor = at
 			}
@@ -191,7 +198,8 @@ func (r *round) scan(l *lane, keepMax int) {
 	l.ready, l.busy = l.behind, !passed || r.batch.Bytes()-start >= busyBytes
 }
 
-// reap deletes n if it is due, followed by the ancestors that this leaves empty and expired.
+// reap adds the deletion of n to the batch if n is due, and reports whether it did. It also deletes
+// the ancestors that this leaves empty and expired.
 func (r *round) reap(l *lane, n *znode.Node) bool {
 	clock := int64(r.st.Sessions().Clock())
 	switch {

@@ -16,10 +16,10 @@ const spareQueuesMax = 1000
 type resource uint8
 
 const (
-	queueCount     resource = iota // of a namespace
+	queueCount     resource = iota // number of spare queues in a namespace
 	clusterBytes                   // see [znode.Tree.Footprint]
-	quotaNodes                     // of a quota
-	quotaPathBytes                 // of a quota's allowance for long paths; an upper bound
+	quotaNodes                     // nodes counted against a quota
+	quotaPathBytes                 // upper bound on the path bytes counted against a quota
 	resourceCount
 )
 
@@ -31,13 +31,13 @@ type limit struct {
 
 // A spareQueue is an empty queue that stays only until its space is needed.
 type spareQueue struct {
-	path       string // of its items
+	path       string // path of the queue's items container
 	lane       znode.Lane
 	idleSince  znode.Zxid
 	cost       [resourceCount]int64 // what reaping it frees
 	limits     []limit
-	generation uint64 // of the quotas in limits
-	belowTTL   bool   // the passage of time can make it due
+	generation uint64 // the value of spares.generation when limits was computed
+	belowTTL   bool   // a TTL node above the queue may expire and make it due
 	evicted    bool   // its space is needed
 }
 
@@ -64,7 +64,7 @@ func newSpareQueue(tree *znode.Tree, items *znode.Node) *spareQueue {
 	q.idleSince = max(items.Stat().Pzxid, queue.Stat().Pzxid) // the latest item or consumer
 	q.belowTTL = ancestorWhere(tree, items, isTTL) != nil
 
-	// The containers that have no other child go with the queue.
+	// Deleting the queue also deletes the containers above it that have no other child.
 	q.cost[queueCount] = 1
 	for n := items; n.Kind() == znode.Container && n.Stat().NumChildren <= 1; n = tree.Get(nodepath.Parent(n.Path())) {
 		q.cost[clusterBytes] += znode.NodeFootprint(n.Path(), 0)
@@ -83,13 +83,14 @@ func newSpareQueue(tree *znode.Tree, items *znode.Node) *spareQueue {
 	return q
 }
 
-// isSettled reports whether path is the items container of a spare queue that needs no inspection.
+// isSettled reports whether path is the items container of a spare queue that a scan can skip: its
+// accounting is current, it has not been evicted, and no TTL node above it can expire.
 func (s *spares) isSettled(path string) bool {
 	q := s.byPath[path]
 	return s.isCurrent(q) && !q.evicted && !q.belowTTL
 }
 
-// isCurrent reports whether q, which may be nil, was accounted for under the present quotas.
+// isCurrent reports whether q is not nil, and no quota has changed since its limits were computed.
 func (s *spares) isCurrent(q *spareQueue) bool { return q != nil && q.generation == s.generation }
 
 // put adds the queue with the given items container, or updates it.
@@ -129,9 +130,9 @@ func (s *spares) remove(path string) {
 	}
 }
 
-// evict marks the longest idle queues of each limit that has an excess, and returns the lanes of
-// those that were not marked before. A marked queue counts until it is gone, so a second call marks
-// no others.
+// evict marks spare queues for deletion, longest idle first, wherever they use too much of a limit.
+// It returns the lanes of the newly marked queues. A marked queue counts toward the reduction until
+// it is deleted, so calling evict again does not mark more.
 func (s *spares) evict(tree *znode.Tree, freeBytes int64) map[znode.Lane]bool {
 	lanes := map[znode.Lane]bool{}
 	for l, p := range s.pools {
@@ -151,7 +152,8 @@ func (s *spares) evict(tree *znode.Tree, freeBytes int64) map[znode.Lane]bool {
 	return lanes
 }
 
-// excess returns how much of what spare queues have taken from l they must give back.
+// excess returns how much of the resource the spare queues must free, given that they use the
+// amount taken. The result is zero or negative if they may all stay.
 func (l limit) excess(tree *znode.Tree, taken, freeBytes int64) int64 {
 	switch l.resource {
 	case queueCount:
@@ -176,7 +178,8 @@ func (l limit) excess(tree *znode.Tree, taken, freeBytes int64) int64 {
 	return 0
 }
 
-// surplus returns how much must move from taken to free, so that taken is at most free.
+// surplus returns how much of taken must be freed so that what remains is no more than what is then
+// free.
 func surplus(taken, free int64) int64 {
 	if taken <= free {
 		return 0
