@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// SampleEvery and samplesKept give five minutes of traffic history.
+	// Traffic is sampled every SampleEvery, and samplesKept samples make five minutes of history.
 	SampleEvery = 5 * time.Second
 	samplesKept = 60
 )
@@ -22,8 +22,8 @@ const (
 type Accounts struct {
 	mu      sync.Mutex
 	byName  map[string]*Account
-	labeled int    // accounts with their own series
-	other   series // shared by the remaining accounts
+	labeled int    // number of accounts that have their own metric label
+	other   series // metrics shared by the accounts without their own label
 	server  traffic
 	sampled time.Duration
 }
@@ -75,7 +75,8 @@ func (as *Accounts) Prune(exists func(namespace string) bool) {
 	}
 }
 
-// Sample extends each traffic history. requests and latency are the server's totals.
+// Sample adds a sample to the traffic history of the server and of each namespace. requests and
+// latency are the server's running totals.
 func (as *Accounts) Sample(now time.Duration, requests int64, latency time.Duration) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
@@ -127,7 +128,7 @@ func (a *Account) Served(took time.Duration) {
 	}
 }
 
-// Refused counts a rejection at a limit. a may be nil.
+// Refused counts a request that was rejected because of limit l. a may be nil.
 func (a *Account) Refused(l Limit) {
 	if a != nil {
 		a.series.refused[l].Add(1)
@@ -145,15 +146,17 @@ func (a *Account) Throttle(now time.Duration, rate int64, operations int) string
 	return fmt.Sprintf("namespace %s exceeded its write-rate limit (%d per second and server)", a.name, rate)
 }
 
-// Probe reports whether a write that [Probes] fits their separate rate. If not, it is ordinary.
+// Probe charges a write to the separate rate limit for [Probes] and large exempt writes, and
+// reports whether it was within the limit. If not, the caller treats it as an ordinary write.
 func (a *Account) Probe(now time.Duration, rate int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.probes.take(now, rate, 1)
 }
 
-// Continue reports whether a write that [Continues] fits their separate rate. A step takes a few
-// operations, and counts as one so that steps keep up with the writes that lead to them.
+// Continue charges a write that [Continues] earlier work to the separate rate limit for such
+// writes, and reports whether it was within the limit. Such a write consists of a few operations,
+// which are charged as one so that it can keep up with the writes that start the work.
 func (a *Account) Continue(now time.Duration, rate int64, operations int) bool {
 	const stepOperations = 4
 	a.mu.Lock()

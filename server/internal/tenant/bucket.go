@@ -4,9 +4,10 @@ import "time"
 
 // bucket is a token bucket that holds one second's worth of operations.
 //
-// A transaction may overdraw it, so that none is too large to ever pass. The debt blocks only the
-// next overdraft: writes that fit resume at once, and a batch cannot stall its team's locks. They
-// postpone the repayment, so the long-term rate still holds.
+// A transaction may take more tokens than the bucket holds, or a large one could never pass. The
+// resulting debt blocks only the next such overdraft. Writes that fit are accepted as soon as the
+// bucket starts to refill, so a bulk write cannot stall the locks in its namespace. Those writes
+// delay the repayment of the debt, so the long-term rate still holds.
 type bucket struct {
 	rate   int64
 	full   time.Duration // when the bucket will be full again; at most a second ahead
@@ -15,7 +16,7 @@ type bucket struct {
 
 func (b *bucket) take(now time.Duration, rate int64, operations int) bool {
 	each, empty := time.Second/time.Duration(rate), now+time.Second
-	if rate != b.rate { // debt from another rate would outlast a raised limit
+	if rate != b.rate { // drop the old debt, which would keep throttling after a raise
 		b.rate, b.full, b.repaid = rate, min(b.full, empty-each), min(b.repaid, empty-each)
 	}
 	cost := each * time.Duration(max(operations, 1))

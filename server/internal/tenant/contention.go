@@ -9,14 +9,15 @@ import (
 )
 
 const (
-	// halfLife is the decay period of a tenant's load.
+	// halfLife is the interval at which each tenant's recorded load is halved.
 	halfLife = 500 * time.Millisecond
 
-	// activeFor is how long a tenant is protected after its last write.
+	// activeFor is how long after its last write a light writer still causes contention.
 	activeFor = time.Second
 
-	// A tenant becomes light when the busiest has lightRatio times its load, and stays light down
-	// to evenRatio. The gap is needed because scheduling itself lowers the ratio.
+	// A tenant counts as light once the busiest tenant has lightRatio times its load, and until
+	// that ratio drops to evenRatio. The two differ because scheduling itself lowers the ratio, and
+	// would otherwise turn itself off.
 	lightRatio = 16
 	evenRatio  = 3
 )
@@ -29,8 +30,8 @@ type Contention struct {
 	// Owned by the caller of Observe and Forget.
 	sessions       map[session.ID]*activity
 	namespaces     map[string]*activity
-	busiestSession int // in any namespace
-	busiestTenant  int // a namespace, or a session that has none
+	busiestSession int // highest load of a session within any namespace
+	busiestTenant  int // highest load of a namespace, or of a session outside namespaces
 	decayed        time.Duration
 }
 
@@ -39,7 +40,7 @@ type activity struct {
 	last  time.Duration
 	light bool
 
-	namespace *activity // of a session; may be nil
+	namespace *activity // the session's namespace; nil if there is none
 }
 
 // Present reports whether there is contention. It is safe for concurrent use.
@@ -59,10 +60,11 @@ func (c *Contention) Observe(now time.Duration, id session.ID, cost int, namespa
 		return
 	}
 	c.charge(a.namespace, now, cost, &c.busiestTenant)
-	c.charge(a, now, cost, &c.busiestSession) // so that teammates are protected too
+	c.charge(a, now, cost, &c.busiestSession) // also detect contention within a namespace
 }
 
-// Forget stops protecting a session that has ended.
+// Forget drops the record of a session that has ended, so that it no longer counts as a light
+// writer.
 func (c *Contention) Forget(id session.ID) {
 	if a := c.sessions[id]; a != nil {
 		c.setLight(a, false)
@@ -95,7 +97,7 @@ func (c *Contention) decay(now time.Duration) {
 		idle = now-a.last > activeFor
 		c.setLight(a, a.light && !idle)
 		switch {
-		case idle: // its load is forgotten with it, or it would contend with its own past
+		case idle: // ignore its old load, or its next write would look light against it
 		case a.namespace != nil:
 			c.busiestSession = max(c.busiestSession, a.load)
 		default:

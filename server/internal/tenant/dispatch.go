@@ -16,7 +16,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-s.wake:
-		case <-s.gate.Opened(): // a turn must not go to a needless write
+		case <-s.gate.Opened(): // recheck first, so that no turn goes to a write that no longer needs one
 			s.recheck()
 		case <-recheck:
 			recheck = nil
@@ -44,8 +44,9 @@ func (g granted) run() {
 	g.client.unproposed.Add(-1)
 }
 
-// grant admits one write per backlogged tenant and round, until each has its share or waits for
-// the gate. It also reports whether large writes remain.
+// grant admits held writes round-robin, one per tenant at a time, until every tenant has used its
+// share or is waiting for a ticket from the gate. It also reports whether large writes are still
+// held.
 func (s *Scheduler) grant() (grants []granted, largeLeft bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,7 +95,8 @@ func (s *Scheduler) grantNext(grants []granted, f *flow, gateWindow int, now tim
 	return grants
 }
 
-// candidates returns the held writes of which one may go next.
+// candidates returns the held writes that may be admitted next: the oldest one, or all of them if c
+// is unordered.
 func (c *Client) candidates() []*Write {
 	if c.Unordered {
 		return c.held
@@ -102,7 +104,7 @@ func (c *Client) candidates() []*Write {
 	return c.held[:1]
 }
 
-// take admits c.held[i], and moves c to the end of its tenant's round.
+// take admits c.held[i], and moves c to the end of its tenant's round-robin order.
 func (s *Scheduler) take(c *Client, i int, ticket *bulk.Ticket, now time.Duration) granted {
 	w, f := c.held[i], c.flow
 	c.held = without(c.held, i)

@@ -1,8 +1,9 @@
 // Package tenant shares one server among its tenants.
 //
-// [Scheduler] decides whose write goes next, so that deep pipelines delay no other writer.
-// [Accounts] holds the server-local limits and measurements of each namespace. [EffectOf] decides
-// which writes are exempt from limits. Nothing here is replicated, and callers supply the time.
+// [Scheduler] decides whose write is proposed next, so that a client with many pipelined writes
+// does not delay other writers. [Accounts] holds the server-local limits and measurements of each
+// namespace. [EffectOf] decides which writes are exempt from limits. Nothing here is replicated,
+// and callers supply the time.
 //
 // # Scheduling
 //
@@ -11,17 +12,19 @@
 // until about a second after the lighter one's last write. The first write after a pause can
 // therefore wait behind the existing backlog.
 //
-// Busy tenants share a server's window equally. It grows with commit latency, and carries roughly
-// 80,000 small writes or 160 MB per second at best. Heartbeats overtake held writes. Beyond 4 MiB
-// or 4,096 held writes, the server stops reading from the connection and keeps its session alive.
+// The work that a server allows in flight is its window, which busy tenants share equally. The
+// window grows with commit latency, and carries roughly 80,000 small writes or 160 MB per second at
+// best. Heartbeats overtake held writes. Once a connection has more than 4 MiB or 4,096 writes
+// held, the server stops reading from it and keeps its session alive.
 //
 // # Large writes
 //
 // A write over [bulk.SmallBytesMax] is scheduled even without contention, because it also needs a
-// ticket from the gate. While tickets are scarce, they go alternately to the tenant that has waited
-// longest, and to the one that has waited longest per byte. The same holds for the connections
-// within a tenant. So a light writer passes a bulk load, and no write starves for its size. Writes
-// that need a turn delay only their own connection.
+// ticket from the [bulk.Gate]. While tickets are scarce, they go alternately to the tenant that has
+// waited longest, and to the one that has waited longest per byte. The same holds for the
+// connections within a tenant. A light writer therefore overtakes a bulk load, and yet no write is
+// starved because of its size. A write that must wait for the server's turn (see package bulk)
+// delays only its own connection.
 //
 // # Exempt writes
 //
@@ -39,8 +42,9 @@
 //
 //   - A transaction may exceed the write rate's burst. Smaller writes resume at once, at the rate.
 //     The next one that exceeds the burst is throttled until the first is paid for.
-//   - Setting an absent node and replaying an idempotency key have a separate rate of the same
-//     size. So has a write that [Continues], once the ordinary rate is used up.
+//   - Setting an absent node and replaying an idempotency key count against a separate rate limit,
+//     equal to the write rate. A write that [Continues] earlier work has another such limit, which
+//     applies once the ordinary one is used up.
 //   - A reconnecting session keeps its watches even above the limit, whereas a resumed HTTP stream
 //     is told to retry.
 //   - A ZooKeeper client logs in again after reconnecting, and keeps its session up to twice the

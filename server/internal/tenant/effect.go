@@ -13,27 +13,31 @@ import (
 )
 
 const (
-	// ReleaseBytesMax keeps bulk deletes from passing as lock releases.
+	// ReleaseBytesMax is the largest transaction that can count as a lock release, so that bulk
+	// deletes do not get the same exemptions.
 	ReleaseBytesMax = 8 << 10
 
-	// shrinkShare is the fraction of a value that a write must free to count as shrinking it. With
-	// single bytes, one large value would pay for a million exempt writes.
+	// A write counts as shrinking a value only if it frees more than 1/shrinkShare of it. If one
+	// byte were enough, a large value would allow a million exempt writes.
 	shrinkShare = 16
 
-	// noteBytesMax is how much a health note can add to an instance record.
+	// noteBytesMax is the most that a service instance's record can grow when a note about its
+	// health is added.
 	noteBytesMax = znode.MaxDataBytes - layout.InstanceBytesMax
 )
 
-// Effect is what a write would do to the current tree. It alone decides whether the write is exempt
-// from overload shedding, key shares and the write rate. An exemption only admits a write to the
-// log: the state machine still applies quotas and hard limits to its actual growth.
+// Effect classifies a write by what it would do to the current tree. It alone decides whether the
+// write is exempt from overload shedding, the per-user limit on idempotency keys and the write
+// rate. An exemption only admits a write to the log: the state machine still applies quotas and
+// hard limits to its actual growth.
 type Effect int
 
 const (
 	// Ordinary writes are subject to every limit.
 	Ordinary Effect = iota
-	// Probes change nothing, and precede the write that does: a set of an absent node, which a
-	// create follows, or the replay of an idempotency key. They have a write rate of their own.
+	// Probes is the effect of a write that changes nothing: a set of an absent node, which the
+	// client follows with a create, or the replay of an idempotency key. Such writes have a
+	// separate rate limit.
 	Probes
 	// Relieves is the effect of a write that only deletes nodes, ends sessions, shrinks values,
 	// renews leases or marks service instances unhealthy. It is exempt.
@@ -75,8 +79,9 @@ func EffectOf(req *wire.Request, size int, lookup func(path string) *znode.Node)
 }
 
 // Continues reports whether a write of the given encoded size is a later step of work that an
-// earlier write began: it exchanges or ends a hold, claims a queue item, or passes a lock-delay.
-// Any client can make such writes, so they are not exempt, but have a write rate of their own.
+// earlier write began: it hands over or releases a lock, claims a queue item, or waits out a
+// lock-delay. Any client can make such writes, so they are not exempt from limits, but have a
+// separate rate limit.
 func Continues(req *wire.Request, size int, lookup func(path string) *znode.Node) bool {
 	isEphemeral := func(path string) bool {
 		n := lookup(path)
@@ -95,7 +100,8 @@ func Continues(req *wire.Request, size int, lookup func(path string) *znode.Node
 	})
 }
 
-// laterSteps are the nodes that a waiter creates when its turn has come.
+// laterSteps are the names of the nodes that a client creates after it has waited for a lock or a
+// queue item.
 var laterSteps = []string{layout.TicketPrefix, layout.ClaimName, layout.MarkName, layout.DelayName}
 
 // relievedBy reports whether replacing n's value by data shrinks it, renews its lease or marks it
@@ -109,7 +115,7 @@ func relievedBy(n *znode.Node, data []byte) bool {
 		return n.Kind() == znode.TTL
 	}
 	was, is := healthOf(old), healthOf(data)
-	if is == passing && was != passing { // or an instance could flap without limit
+	if is == passing && was != passing { // never exempt a recovery, or an instance could flap without limit
 		return false
 	}
 	return was == passing && is == unhealthy || len(old)-len(data) > len(old)/shrinkShare
@@ -124,7 +130,7 @@ const (
 )
 
 func healthOf(data []byte) health {
-	var record struct{ Address, Health string } // of a [layout.Instance]
+	var record struct{ Address, Health string } // the relevant fields of a [layout.Instance]
 	switch {
 	case !bytes.Contains(data, []byte(`"address"`)), json.Unmarshal(data, &record) != nil, !hostport.Valid(record.Address):
 		return noInstance
@@ -134,9 +140,10 @@ func healthOf(data []byte) health {
 	return unhealthy
 }
 
-// Releases reports whether a write of the given encoded size can only free locks and sessions,
-// whatever the tree holds. Recipes release with guarded deletes; a queue item is deleted together
-// with its claim.
+// Releases reports whether a write of the given encoded size can only delete nodes or end a
+// session, as the release of a lock does, regardless of the tree's contents. Deleting a subtree
+// qualifies only with a czxid guard, which is how recipes delete a queue item together with its
+// claim.
 func Releases(req *wire.Request, bytes int) bool {
 	switch req.Kind {
 	case wire.CloseSession, wire.KillSession, wire.Delete:

@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 )
 
-// recheckEvery is how often waiting large writes are asked whether they still need their payload.
+// recheckEvery is the interval at which [Write].Needless is called for waiting large writes.
 const recheckEvery = 100 * time.Millisecond
 
 func (w *Write) isLarge() bool { return w.Bytes > bulk.SmallBytesMax }
@@ -36,7 +36,8 @@ func (s *Scheduler) recheck() {
 
 // The remaining methods require s.mu.
 
-// ticketFor returns a ticket that needs no turn, or nil.
+// ticketFor returns a ticket if w can be proposed without waiting for the server's turn, and
+// otherwise nil.
 func (s *Scheduler) ticketFor(w *Write) (ticket *bulk.Ticket) {
 	if !s.gateFull {
 		ticket = s.gate.Admit(w.Bytes)
@@ -47,9 +48,10 @@ func (s *Scheduler) ticketFor(w *Write) (ticket *bulk.Ticket) {
 	return ticket
 }
 
-// sortBacklog orders tenants, and each tenant's clients, by how long they have waited. Every other
-// time that is divided by the cost of their next write, so that a small write passes a bulk load.
-// Doing so always would starve a write that is much larger than the others.
+// sortBacklog sorts the tenants, and each tenant's clients, by how long they have waited. Unless
+// s.oldestFirst is set, the waiting time is divided by the cost of the next write, so that a small
+// write overtakes a bulk load. The two orders alternate, because always dividing would starve a
+// write that is much larger than the others.
 func (s *Scheduler) sortBacklog(now time.Duration) {
 	urgency := func(since time.Duration, c *Client) float64 {
 		if s.oldestFirst {
@@ -65,9 +67,10 @@ func (s *Scheduler) sortBacklog(now time.Duration) {
 	})
 }
 
-// grantTurn tells the gate whether a write exceeds its window, and appends one if it is this
-// server's turn. Every other turn goes to the first in the backlog. The rest are drawn by lot,
-// because a client that gives up and retries every few seconds might never become the first.
+// grantTurn asks the gate for a turn if a held write exceeds the gate's window, and appends one
+// such write to grants if it is this server's turn. Every other turn goes to the first such write
+// in the backlog. The rest go to a random one, because a client that gives up and retries every few
+// seconds might never become the first.
 func (s *Scheduler) grantTurn(grants []granted, gateWindow int, now time.Duration) []granted {
 	if s.large == 0 {
 		s.gate.Turn(0)
@@ -95,6 +98,6 @@ func (s *Scheduler) grantTurn(grants []granted, gateWindow int, now time.Duratio
 	s.turns++
 	grants = append(grants, s.take(client, index, ticket, now))
 	s.dropDrained()
-	s.signal() // for the writes behind this one, and to ask for the next turn
+	s.signal() // run again, to admit later writes and to ask for the next turn
 	return grants
 }

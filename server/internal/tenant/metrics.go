@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// LabelsMax is the number of namespaces that get their own metric label, of 31 series each.
+	// LabelsMax is the number of namespaces that get their own metric label. Each label adds 31
+	// time series.
 	LabelsMax = 100
 
 	// otherLabel aggregates the remaining namespaces. It is not a valid namespace name.

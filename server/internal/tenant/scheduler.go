@@ -10,13 +10,13 @@ import (
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 )
 
-// shareMin is the least work that a tenant may have in flight.
+// shareMin is the smallest share of the window that a tenant gets, in units of [Cost].
 const shareMin = 4
 
-// Scheduler holds writes back in front of the proposer while there is [Contention], or while the
-// gate has no ticket for them. Tenants with a backlog split a window equally, and a tenant's
-// connections take turns. Holding a write does not block its connection, which keeps serving
-// heartbeats. A connection's writes stay in order.
+// Scheduler delays (holds) writes before they reach the proposer, while there is [Contention] or
+// while a large write has no ticket from the [bulk.Gate]. Tenants with held writes get equal shares
+// of the work allowed in flight, and a tenant's connections take turns. Holding a write does not
+// block its connection, which keeps serving heartbeats. A connection's writes stay in order.
 type Scheduler struct {
 	Contention Contention
 
@@ -26,35 +26,35 @@ type Scheduler struct {
 
 	mu         sync.Mutex
 	window     window
-	namespaces map[string]*flow // those with scheduled writes
-	backlogged []*flow          // those with held writes
+	namespaces map[string]*flow // namespaces with writes held or in flight
+	backlogged []*flow          // tenants with held writes
 	large      int              // number of large held writes
-	gateFull   bool             // a write waits for capacity in the gate's window; none may pass it
-	turns      int              // taken so far
+	gateFull   bool             // a write is waiting for the gate's window; later ones may not overtake it
+	turns      int              // number of the gate's turns used so far
 
 	oldestFirst bool // alternates; see sortBacklog
 }
 
-// flow is the scheduled writes of one tenant.
+// A flow tracks the held and in-flight writes of one tenant.
 type flow struct {
 	namespace string
-	clients   int           // with scheduled writes
-	inFlight  int           // total cost
-	waiting   []*Client     // those with held writes, in round-robin order
+	clients   int           // number of clients with writes held or in flight
+	inFlight  int           // total [Cost] of the writes in flight
+	waiting   []*Client     // clients with held writes, in round-robin order
 	since     time.Duration // when its backlog began, or it last got a ticket
 }
 
 // Client is the scheduler's state for one connection. The zero value is ready to use.
 type Client struct {
-	Unordered bool // its writes may pass one that needs a turn
+	Unordered bool // later writes may overtake one that is waiting for the server's turn
 
 	unproposed atomic.Int32 // held writes whose Propose has not returned
 
 	// Guarded by Scheduler.mu.
-	flow     *flow // nil without scheduled writes
+	flow     *flow // nil if no writes are held or in flight
 	held     []*Write
 	inFlight []admission
-	since    time.Duration // like flow.since
+	since    time.Duration // when its first write was held, or its latest was admitted
 }
 
 // Write is a write to schedule.
@@ -63,11 +63,11 @@ type Write struct {
 	Cost      int
 	Bytes     int
 	Release   bool // see [Releases]
-	Hurried   bool // its client has just left; see [bulk.Gate.Hurry]
+	Hurried   bool // its client has just disconnected; see [bulk.Gate.Hurry]
 
 	// Run calls these for a held write, without a lock.
 	Propose  func(*bulk.Ticket) // takes over the ticket, which is nil if the write needs none
-	Needless func() bool        // reports whether a large write has shed its payload; may be nil
+	Needless func() bool        // reports whether a large write no longer needs its payload; may be nil
 
 	needless bool // owned by Run
 }
@@ -78,7 +78,7 @@ type admission struct {
 	contended bool
 }
 
-// NewScheduler returns a scheduler that reads a monotonic clock.
+// NewScheduler returns a scheduler. now must read a monotonic clock.
 func NewScheduler(now func() time.Duration, gate *bulk.Gate) *Scheduler {
 	return &Scheduler{now: now, gate: gate, wake: make(chan struct{}, 1), namespaces: map[string]*flow{}}
 }
@@ -98,7 +98,8 @@ func (s *Scheduler) Admit(c *Client, w *Write) (ticket *bulk.Ticket, admitted bo
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f, now := s.join(c, w.Namespace), s.now()
-	// A release skips its tenant's queue, unless it is part of a pipeline of deletes.
+	// A lock release overtakes its tenant's held writes, unless its client already has many writes
+	// in flight, as in a bulk delete.
 	admitted = len(f.waiting) == 0 && f.inFlight < s.share(now) || w.Release && len(c.inFlight) < shareMin || w.Hurried
 	admitted = admitted && (c.Unordered || !c.Holds())
 	if admitted && w.needsTicket() {
@@ -120,7 +121,7 @@ func (s *Scheduler) Hold(c *Client, w *Write) {
 	if w.isLarge() {
 		s.large++
 	}
-	if len(f.waiting) == 0 || s.large > 0 { // otherwise f has used its share, and Resume will follow
+	if len(f.waiting) == 0 || s.large > 0 { // otherwise f has used its share, and Resume will wake Run
 		s.signal()
 	}
 	if len(f.waiting) == 0 {
@@ -133,21 +134,21 @@ func (s *Scheduler) Hold(c *Client, w *Write) {
 	c.unproposed.Add(1)
 }
 
-// Done reports that c's oldest admitted write has been applied. It must not follow Close.
+// Done records that c's oldest admitted write has been applied. It must not be called after Close.
 func (s *Scheduler) Done(c *Client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := c.inFlight[0]
 	c.inFlight = c.inFlight[1:]
 	c.flow.inFlight -= a.cost
-	if a.contended { // otherwise its latency includes an unlimited backlog
+	if a.contended { // without contention, its latency may include a backlog of any size
 		s.window.completed(a.at, s.now(), a.cost)
 	}
 	s.leaveIfIdle(c)
 }
 
-// Resume admits held writes in place of those that are done. Calling it once after a batch of Done
-// calls lets their successors share a log entry.
+// Resume wakes Run to admit held writes in place of those that are done. Call it once after a
+// series of Done calls, so that the newly admitted writes share a log entry.
 func (s *Scheduler) Resume() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -231,7 +232,8 @@ func (s *Scheduler) dropDrained() {
 	s.backlogged = slices.DeleteFunc(s.backlogged, func(f *flow) bool { return len(f.waiting) == 0 })
 }
 
-// join returns c's flow. A client changes namespace only while it has no scheduled writes.
+// join returns c's flow, first adding c to the flow of namespace if it has none. A client that has
+// writes held or in flight stays in its current flow, even if its namespace has changed.
 func (s *Scheduler) join(c *Client, namespace string) *flow {
 	if c.flow != nil {
 		return c.flow

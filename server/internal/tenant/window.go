@@ -3,8 +3,8 @@ package tenant
 import "time"
 
 const (
-	// unitTime is the commit latency that earns one more unit in flight. It is about the
-	// processing time of a unit, so a full window about doubles that latency.
+	// The window allows one unit of [Cost] in flight for each unitTime of commit latency. A unit
+	// takes about that long to process, so a full window roughly doubles the latency.
 	unitTime = 12 * time.Microsecond
 
 	// windowMin keeps batching effective when commits are very fast.
@@ -18,7 +18,7 @@ const (
 // unloaded commit latency, so a long link carries as many writes per second as a short one.
 type window struct {
 	size   int
-	base   time.Duration // lowest latency since probed; 0 if none
+	base   time.Duration // lowest latency since the last restart, at probed; 0 if none
 	probed time.Duration
 }
 
@@ -30,7 +30,9 @@ func (w *window) at(now time.Duration) int {
 	return w.size
 }
 
-// completed doubles the window each round trip, up to its target.
+// completed records a write of the given cost that was admitted at the given time and is now
+// applied. The window grows by that cost, and so doubles with each round trip, up to the size that
+// the lowest latency allows.
 func (w *window) completed(admitted, now time.Duration, cost int) {
 	if admitted < w.probed {
 		return
