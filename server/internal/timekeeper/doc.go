@@ -1,9 +1,9 @@
-// Package timekeeper chooses the steps of the cluster clock, so that it keeps time and nothing
-// expires early.
+// Package timekeeper decides how far the leader advances the cluster clock in each step, so that
+// the clock keeps up with real time and yet nothing expires early.
 //
-// A deadline is the clock's value plus its slack plus the requested duration. The deadline is never
-// reached early as long as, after any commit, the clock advances by no more than the elapsed time
-// plus the slack at that commit.
+// The clock has a safety margin, its slack. A deadline is the clock's value plus the slack plus the
+// requested duration. The deadline is never reached early as long as, after any commit, the clock
+// advances by no more than the elapsed time plus the slack at that commit.
 //
 // Each server tracks the local time up to which the clock has counted. A step counts from there, so
 // the time that the previous step took to commit is not lost:

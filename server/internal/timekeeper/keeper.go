@@ -11,8 +11,8 @@ const (
 	// stepEveryMS is the interval between steps, unless their commits take longer.
 	stepEveryMS = 500
 
-	// slackCommits is the multiple of the latest commit's duration that the slack covers. On a slow
-	// disk, an occasional commit takes several times as long as the others.
+	// The slack is set to cover slackCommits times the duration of the latest commit, because on a
+	// slow disk an occasional commit takes several times as long as the others.
 	slackCommits = 4
 
 	// marginMS is additional slack. It covers the caller's tick interval and tolerates a slightly
@@ -23,22 +23,23 @@ const (
 	// expiries only a little.
 	riseMaxMS = 500
 
-	// fallDivisor makes unused slack shrink by 10 ms per second, so that it still covers slow
-	// commits that recur.
+	// Unneeded slack shrinks by 1/fallDivisor of the elapsed time, or 10 ms per second. That is
+	// slow enough to still cover slow commits that recur.
 	fallDivisor = 100
 
-	// spareMaxMS limits the slack in excess of what the last recentCommits commits needed, so that
-	// failovers are fast again a few seconds after a slow period.
+	// spareMaxMS is the most by which the slack may exceed what the last recentCommits commits
+	// needed. Slack delays expiry, so this makes failovers fast again a few seconds after a slow
+	// period.
 	spareMaxMS    = 500
 	recentCommits = 10
 )
 
 // A Keeper is one server's view of the cluster clock. Its zero value matches a new session table.
-// It is safe for concurrent use; its mutex is a leaf in the lock order.
+// It is safe for concurrent use. No other lock is acquired while its mutex is held.
 type Keeper struct {
 	mu      sync.Mutex
-	clock   session.Clock // as last applied
-	slack   session.Clock // as last applied
+	clock   session.Clock // the clock's value after the latest applied step
+	slack   session.Clock // the clock's slack after that step
 	counted session.Mono  // the local time up to which clock has counted
 
 	dueAt   session.Mono  // when this server's latest step became due
