@@ -93,8 +93,9 @@ func Events(caller *access.Caller, tree *znode.Tree, history *watch.Ring, zxid z
 	return visible, true
 }
 
-// evicted is like [Node] for a version that was evicted from the history. The result is known if it
-// is the same for the most and the least permissive ACL that may apply. current may be nil.
+// evicted is like [Node] for a version of a node that the history no longer holds, so that its ACL
+// is unknown. known is true if the most and the least permissive ACL that it may have had give the
+// same result. current is the node now at path, or nil.
 func evicted(caller *access.Caller, path string, current *znode.Node, unrestricted bool) (allowed, known bool) {
 	strictest := access.List{} // admits nobody
 	if unrestricted {
@@ -104,9 +105,9 @@ func evicted(caller *access.Caller, path string, current *znode.Node, unrestrict
 	return allowed, allowed == caller.Allowed(access.Read, path, access.Open())
 }
 
-// Update handles a postponed event of a one-shot watch that caller may not see. A hidden event does
-// not consume a watch, so Update replaces it with the later event, if any, that the watch would
-// have reported.
+// Update adjusts a postponed event of a one-shot watch if caller may not see it. An event that the
+// client cannot see must not consume the watch, so if the node has since been changed or deleted,
+// Update makes n report that instead.
 func Update(caller *access.Caller, tree *znode.Tree, n *watch.Notification) {
 	e := &n.Event
 	if e.Watch != 0 || e.Type == wire.EventCreated || e.Type == wire.EventDeleted || Event(caller, tree, n) {
@@ -121,16 +122,16 @@ func Update(caller *access.Caller, tree *znode.Tree, n *watch.Notification) {
 	}
 }
 
-// Redact reduces an event about an unreadable node to what caller may still learn, and reports
-// whether anything is left.
+// Redact rewrites n, an event about a node that caller may not read, so that it reveals only what
+// caller may know. It returns false if the event must be dropped altogether.
 func Redact(caller *access.Caller, tree *znode.Tree, n *watch.Notification) bool {
 	e := &n.Event
 	switch {
 	case !caller.MayAsk(e.Path):
 		return false
 	case e.Watch == 0:
-		// A read also reveals whether the node exists, by returning NoNode or NoAuth. Without these
-		// events, a lock waiter would hang.
+		// Creation and deletion are no secret, because a read also reveals whether the node exists
+		// by returning NoNode or NoAuth. Without these events, a lock waiter would hang.
 		return e.Type == wire.EventCreated || e.Type == wire.EventDeleted
 	case n.Options&wire.ReportHidden == 0, !Path(caller, tree, nodepath.Parent(e.Path)):
 		return false
