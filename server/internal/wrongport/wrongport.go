@@ -50,7 +50,8 @@ func FromHeader(head []byte) *Protocol {
 	return nil
 }
 
-// FromHello recognizes a ZooKeeper connect request: a frame of 44 or 45 bytes with version 0.
+// FromHello returns the ZooKeeper protocol if body looks like a ZooKeeper connect request, which
+// has 44 or 45 bytes and starts with version 0. Otherwise it returns nil.
 func FromHello(body []byte) *Protocol {
 	if (len(body) == 44 || len(body) == 45) && bytes.HasPrefix(body, make([]byte, 4)) {
 		return &zooKeeper
