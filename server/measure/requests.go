@@ -15,12 +15,13 @@ import (
 
 var start = time.Now()
 
-// Now returns the time since the process started. It takes half as long as [time.Now].
+// Now returns the monotonic time since the process started. It is twice as fast as [time.Now].
 func Now() time.Duration {
 	if d := time.Since(start); d >= 0 {
 		return d
 	}
-	// The clock of a testing/synctest bubble starts in 2000. Rate limits need a positive time.
+	// In a testing/synctest bubble the clock starts in 2000, which is before start. Count from
+	// there instead, because rate limits need a positive time.
 	return time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC))
 }
 
