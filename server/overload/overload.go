@@ -55,8 +55,8 @@ func (w *Work) Crowded() string { return w.over(3) }
 // Full returns a message that explains why writes are rejected, or "" if they are accepted.
 func (w *Work) Full() string { return w.over(4) }
 
-// over returns a message about the limit whose usage has reached the given number of quarters, or
-// "" if neither has.
+// over returns a message if the requests or the bytes in flight have reached quarters/4 of their
+// limit, and otherwise "".
 func (w *Work) over(quarters int64) string {
 	if w == nil {
 		return ""
