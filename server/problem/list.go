@@ -28,8 +28,8 @@ type entry struct {
 // New returns an empty list.
 func New(log zerolog.Logger) *List { return &List{log: log} }
 
-// Begin records and logs a problem. If the problem is already listed, Begin only updates its What
-// and Do.
+// Begin records and logs a problem. If the problem is already listed, Begin only updates its
+// description and advice (the fields What and Do).
 func (l *List) Begin(p health.Problem) { l.begin(entry{Problem: p}) }
 
 // Follow is like Begin, but does not log the problem. It is for a consequence of something that is
@@ -54,7 +54,7 @@ func (l *List) begin(e entry) {
 	event.Str("problem", string(e.Code)).Uint64("server", e.Server).Str("do", e.Do).Msg(e.What)
 }
 
-// End removes a server's problem, and logs the message over together with the problem's duration.
+// End removes a server's problem, and logs the text in over together with the problem's duration.
 // It does nothing if there is no such problem.
 func (l *List) End(now time.Time, code health.Code, server uint64, over string) {
 	l.mu.Lock()

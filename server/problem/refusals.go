@@ -10,8 +10,8 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 )
 
-// RefusalsFor is how long a problem lasts after the latest refusal, and the least time between two
-// log lines about one limit and namespace.
+// RefusalsFor is how long a problem stays listed after the latest rejected request. It is also the
+// minimum interval between two log lines about the same limit and namespace.
 const RefusalsFor = time.Minute
 
 // refusalAdvice lists the problems that rejected requests raise, with the advice for each.
@@ -72,7 +72,8 @@ func (rs *Refusals) Add(now time.Time, r Refusal, reason string) {
 	t.logged, t.unlogged = now, 0
 }
 
-// Check raises and clears the problems.
+// Check adds a problem to the list for each kind of limit that has rejected a request within
+// RefusalsFor, and removes the problems for the other kinds.
 func (rs *Refusals) Check(now time.Time) {
 	limits := map[health.Code][]string{}
 	rs.mu.Lock()

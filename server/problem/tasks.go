@@ -11,15 +11,17 @@ import (
 	"github.com/coxswain-io/coxswain/internal/duty"
 )
 
-// tasks holds the background work that shares the problem [health.TaskFailing], by name.
+// tasks tracks the server's background tasks by name. The failures of all of them are reported as a
+// single [health.TaskFailing] problem.
 type tasks struct {
 	mu       sync.Mutex
 	duties   map[string]*duty.Duty
 	failures map[string]string
 }
 
-// Task returns the duty with the given name, such as "writing a snapshot". While it fails, the
-// list's own server, self, has the problem [health.TaskFailing].
+// Task returns the [duty.Duty] that monitors the named background task, such as "writing a
+// snapshot". While the task is failing, the list contains the problem [health.TaskFailing] for
+// server self.
 func (l *List) Task(self uint64, name string) *duty.Duty {
 	t := &l.tasks
 	t.mu.Lock()
