@@ -81,7 +81,7 @@ func (w *Writers) write(ctx context.Context, i int) error {
 	return nil
 }
 
-// answered notes an acknowledged write, for Gap.
+// answered records an acknowledged write, and the time since the previous one, for Gap.
 func (w *Writers) answered() {
 	now := time.Now()
 	w.mu.Lock()
