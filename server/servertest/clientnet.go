@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
-// clientNet simulates the network between clients and servers, with one front per server.
+// clientNet simulates the network between clients and servers, with one proxy (a front) per server.
 type clientNet struct {
 	host host
 
@@ -19,7 +19,7 @@ type clientNet struct {
 	fronts  []*front
 	held    map[client.SessionID]bool // sessions whose frames are held back
 	drops   []*drop
-	running sync.WaitGroup // all goroutines of fronts and passages
+	running sync.WaitGroup // the goroutines of the proxies and their connections
 }
 
 // A front is the client proxy for one server. It forwards frames, subject to injected faults.
@@ -81,7 +81,7 @@ func (f *front) shut() {
 	})
 }
 
-// cut closes all connections without a goodbye.
+// cut closes all connections abruptly, so that clients get no goodbye frame.
 func (f *front) cut() {
 	f.net.mu.Lock()
 	all := make([]*passage, 0, len(f.passages))

@@ -18,8 +18,9 @@ func WithManualClock() Option {
 	return func(c *server.Config) { c.Clock = clock }
 }
 
-// Each step waits for the log. A long advance therefore takes the largest steps that keep leases
-// and sessions alive, and ticks at the real rate only near its end.
+// Each step of Advance waits for the log, which is slow. Advance therefore moves by coarseStep, the
+// largest step that keeps leases and sessions alive, until only fineSpan is left, and then by the
+// servers' normal tick interval.
 const (
 	coarseStep = session.BeatEveryMS * time.Millisecond
 	fineSpan   = 5 * time.Second

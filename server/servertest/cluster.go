@@ -63,7 +63,7 @@ func WithNewestLevel() Option { return func(c *server.Config) { c.NewestLevel = 
 // the test ends.
 func Start(t testing.TB, n int, options ...Option) *Cluster {
 	t.Helper()
-	if now := time.Now(); now == now.Round(0) { // only a bubble's time has no monotonic reading
+	if now := time.Now(); now == now.Round(0) { // only in a synctest bubble does time.Now lack a monotonic reading
 		t.Fatal("Start uses real sockets, which stop the clock of a synctest bubble; use StartVirtual")
 	}
 	addrs, err := ports.Free(2 * n)

@@ -105,7 +105,8 @@ func (c *Cluster) HoldSession(id client.SessionID) {
 	c.clients.change(func() { c.clients.held[id] = true })
 }
 
-// needPlaintext fails the test if the proxy cannot parse frames, so that a fault is not ignored.
+// needPlaintext fails the test if clients must use TLS. The proxy then cannot parse frames, and
+// would silently ignore the fault.
 func (c *Cluster) needPlaintext() {
 	c.t.Helper()
 	if config := &c.configs[0]; config.ClientTLS.Cert != "" && !config.ClientPlaintext {

@@ -17,9 +17,10 @@ import (
 // without losing data, like TCP under packet loss. The connection resumes when the fault is lifted,
 // unless either end has closed it.
 type serverNet struct {
-	// memory is the in-memory network, or nil for real sockets, which are stalled by wrapping them
-	// in a link. The in-memory network stalls connections itself, because a link blocks writes, and
-	// a server that blocks under a mutex would stop a synctest bubble's clock.
+	// memory is the in-memory network, or nil for real sockets. Real sockets are stalled by
+	// wrapping them in a [link], which blocks writes. The in-memory network stalls connections
+	// itself instead, because a server that blocked in a write while holding a mutex would stop a
+	// synctest bubble's clock.
 	memory *memnet.Network
 
 	mu      sync.Mutex
