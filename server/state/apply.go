@@ -34,7 +34,7 @@ func (s *State) Begin(entry []byte) (Header, int) {
 // command requires a new [Level].
 func (s *State) Step() []Effect {
 	s.effects, s.replacedACLs = s.effects[:0], nil
-	clear(s.changes) // release nodes, even after a failure
+	clear(s.changes) // drop the references to nodes, also if the last command failed
 	if cap(s.changes) > changesKeepMax {
 		s.changes = nil
 	}
@@ -214,11 +214,13 @@ func decodeName(d *wire.Decoder) string {
 	return string(b[:min(len(b), session.NameBytesMax)])
 }
 
-// paddedClock returns the cluster time from which a TTL counts. Later steps may include time from
-// before this moment, and a TTL must never expire early (M-9).
+// paddedClock returns the cluster time from which a TTL that starts now is counted: the clock plus
+// its slack. The padding is needed because the clock's next steps may include time that has already
+// passed, and a TTL must never expire early (guarantee M-9).
 func (s *State) paddedClock() session.Clock { return s.sessions.Clock() + s.sessions.Slack() }
 
-// txn returns the next transaction, which the caller commits only if something changes.
+// txn returns the parameters of the next transaction by session owner. Its zxid is used up only if
+// the caller commits it, which the caller does only if something changes.
 func (s *State) txn(owner session.ID) znode.Txn {
 	return znode.Txn{
 		Zxid: s.zxid + 1, TimeMS: s.header.TimeMS, ClockMS: int64(s.paddedClock()), Owner: uint64(owner),
@@ -245,7 +247,8 @@ func (s *State) commit(txn znode.Txn, changes []znode.Change) {
 }
 
 // endSession deletes, in one transaction, the ephemeral nodes of a session that was removed from
-// the table (M-7). why and detail are sent to its client; detail is not recorded.
+// the table (guarantee M-7). why and detail are sent to its client; detail is not stored in the
+// state.
 func (s *State) endSession(id session.ID, why wire.Code, detail string) {
 	txn := s.txn(id)
 	from := len(s.changes)
@@ -345,8 +348,8 @@ func (s *State) advance(from, to, slack session.Clock, mark Mark) {
 	if !advanced.Applied {
 		return
 	}
-	// The proposer read its mark at cluster clock value from, so both digests describe the same
-	// state.
+	// Compare digests only if the proposer and this replica both took theirs at clock value from,
+	// so that both describe the same state.
 	if mark.Clock == from && mine.Clock == from && mark.Digest != mine.Digest {
 		s.effects = append(s.effects, Effect{Kind: Diverged, Detail: fmt.Sprintf(
 			"at cluster clock %d ms the digest here is %016x and on server %d it is %016x", from, mine.Digest, s.header.Server, mark.Digest)})

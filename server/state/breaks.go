@@ -12,23 +12,25 @@ import (
 // docs/semantics.md specify how those zxids are treated.
 //
 // A cluster cannot know which zxids the other copy has issued, so it continues at a zxid derived
-// from the wall clock. That exceeds them all if the other copy issued zxids more slowly on average
-// than the clock-derived value grows, and the clock's error is small compared to the time since the
-// previous break.
+// from the wall clock. That zxid exceeds them all, provided that the other copy issued zxids more
+// slowly on average than the clock-derived value grows, and that the clock's error is small
+// compared to the time since the previous break.
 const (
-	// Short zxids count from 2019-01-01, and have 14 digits until 2050. Lua's JSON encoder
-	// preserves no more digits than that.
+	// A clock-derived zxid is either short or long. Short zxids count 100 per millisecond from
+	// 2019-01-01, so that they have 14 digits until 2050. Lua's JSON encoder preserves no more.
 	shortZxidsPerMS   = 100
 	shortZxidOriginMS = 1_546_300_800_000
 
-	// Long zxids count from 1970. Below [LevelBreaks], a break always continues at a long zxid.
+	// Long zxids count microseconds from 1970. Below [LevelBreaks], a cluster always continues at a
+	// long zxid after a break.
 	zxidsPerMS = 1000
 
-	// zxidEra is the range of the clock's long zxids, until the year 2255. Zxids in the first era are
-	// exact as JSON numbers.
+	// Zxids are divided into eras of zxidEra values. One era holds the long zxids up to the year
+	// 2255. Only zxids in the first era are exact as JSON numbers.
 	zxidEra = 1 << 53
 
-	// clockFloorMS, 2020-01-01, replaces the reading of a clock that was never set.
+	// clockFloorMS is 2020-01-01. An earlier time, as from a clock that was never set, is raised to
+	// it.
 	clockFloorMS = 1_577_836_800_000
 )
 
@@ -38,8 +40,9 @@ func shortZxid(nowMS int64) znode.Zxid {
 	return znode.Zxid((clampClock(nowMS) - shortZxidOriginMS) * shortZxidsPerMS)
 }
 
-// clockZxid returns the long zxid that follows last at wall clock time nowMS. Data that is ahead of
-// the clock moves to the next era, where the result again grows with time.
+// clockZxid returns the long zxid for wall clock time nowMS, in the same era as last. If that would
+// not exceed last, it returns the corresponding zxid in the next era, so the result still grows
+// with time.
 func clockZxid(last znode.Zxid, nowMS int64) znode.Zxid {
 	next := last - last%zxidEra + znode.Zxid(clampClock(nowMS)*zxidsPerMS)
 	if next <= last {
@@ -70,8 +73,9 @@ func (s *State) zxidAfterBreak(last znode.Zxid, nowMS int64) znode.Zxid {
 func (s *State) breakHistory(cause EffectKind, root string, first znode.Zxid) {
 	s.forgetDeletions(root)
 	s.breakHeads(root)
-	// The revisions in etcd headers must stay above [State.ResumeFloor], even once the mirror is
-	// forgotten.
+	// Also advance the etcd revisions of the whole namespace, or of the whole cluster outside
+	// namespaces. The revisions in etcd response headers must stay above [State.ResumeFloor], even
+	// after the mirror's record is removed.
 	if cause == Promoted && s.level >= LevelSkips {
 		around := "/"
 		if namespace := s.Access().NamespaceAt(root); namespace != "" {

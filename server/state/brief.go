@@ -32,10 +32,10 @@ func (b *Batch) WriteBrief(id session.ID, a session.Attempt, refusal wire.Code, 
 	b.commands = wire.AppendBytes(b.commands, request)
 }
 
-// Identify adds write seq of a session, which sets the identity of attachment a to who. The
-// session's owner does not change, so the client can reattach before authenticating; until it
-// authenticates, the session has the new attachment's identity. Replies, numbering and reattachment
-// work as in [Batch.WriteBrief].
+// Identify adds a command that sets the identity of a session's attachment a to who. It counts as
+// the session's write number seq. The session's owner does not change, so the client can later
+// reattach before it authenticates; until it does, the session has the identity of the new
+// connection. Replies, numbering and reattachment work as in [Batch.WriteBrief].
 func (b *Batch) Identify(id session.ID, a session.Attempt, seq session.Seq, who *access.Identity) {
 	b.begin(commandIdentify, 4)
 	b.commands = wire.AppendUint(b.commands, uint64(id))

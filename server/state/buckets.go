@@ -8,8 +8,8 @@ import (
 )
 
 // yieldToOlderClient handles req if it is an older client's write to a token bucket that the
-// cluster refills. Such a client does not know about the bucket's debt, the tokens reserved in
-// advance, and must not erase it.
+// cluster refills. Such a client does not know that the bucket may have a debt (tokens reserved in
+// advance), and its write must not erase that debt.
 //
 // A conditional write is preceded by a [tokenbucket.Yield] request, which changes the bucket and so
 // makes the condition fail. That request is a separate transaction, with the client's permissions.

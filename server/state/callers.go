@@ -15,8 +15,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// callers maps each session to the identity of its latest connection. Writes carry no identity, and
-// are authorized with the one that precedes them in the log.
+// callers maps each session to the identity of its latest connection. A write in the log carries no
+// identity of its own, and is authorized with the one that its session has when it is applied.
 type callers struct {
 	table  access.Table
 	known  map[session.ID]*caller // omits sessions without an identity
@@ -42,7 +42,8 @@ func (s *State) identify(id session.ID, i access.Identity) {
 	}
 }
 
-// setIdentity also moves a session's charges to its new user.
+// setIdentity sets a session's identity and owner, and charges the session's memory to its new user
+// instead of the old one.
 func (s *State) setIdentity(id session.ID, i access.Identity, owner string) {
 	s.chargeSession(id, -1)
 	s.callers.identify(id, i, owner)
@@ -121,7 +122,8 @@ func (s *State) CallerOf(i access.Identity) *access.Caller {
 	if s.level < LevelAccess {
 		return nil
 	}
-	// Reads are not replicated, so they are strict at every level.
+	// Reads use the strict rules at every feature level. They do not go through the log, so servers
+	// need not agree on them.
 	return s.callers.table.StrictCaller(i)
 }
 
@@ -144,7 +146,8 @@ func (s *State) ActsAs(id session.ID, who access.Identity) bool {
 	return bytes.Equal(wire.AppendIdentity(nil, &k.identity), wire.AppendIdentity(nil, &who))
 }
 
-// SessionsOf returns how many sessions a user has in the cluster, without pooled ones.
+// SessionsOf returns how many sessions a user has in the cluster. It does not count the pooled
+// sessions that gateways keep; see [access.Identity].Pooled.
 func (s *State) SessionsOf(user string) int { return s.callers.byUser[user] }
 
 // MostSessions returns the highest session count of any user.
@@ -155,7 +158,8 @@ func (s *State) MostSessions() (most int) {
 	return most
 }
 
-// AccessVersion changes when users, roles or the level change. It is never 0.
+// AccessVersion returns a number that changes whenever users, roles or the feature level change. It
+// is never 0.
 func (s *State) AccessVersion() uint64 { return uint64(s.level)<<56 | s.callers.table.Version() }
 
 // Replace tells a restored state which state it replaces, so that anything cached under an earlier
@@ -180,8 +184,8 @@ func (s *State) overtaken(id session.ID, a session.Attempt) bool {
 	return s.level >= LevelAccess && ok && a != current
 }
 
-// checkAccess rejects operations that would store invalid content in a node covered by
-// [access.Concerns].
+// checkAccess returns an error if one of ops would store an invalid record of a user, role, quota
+// or namespace; see [access.Concerns].
 func (s *State) checkAccess(ops []znode.Op) *znode.Error {
 	check := access.CheckStrict
 	if s.level < LevelStrict {
@@ -210,7 +214,7 @@ func (s *State) checkAccess(ops []znode.Op) *znode.Error {
 	return nil
 }
 
-// follow applies a transaction's changes to users, roles and quotas.
+// follow updates the in-memory users, roles and quotas from a transaction's changes to their nodes.
 func (s *State) follow(changes []znode.Change) {
 	var quotas []access.Quota
 	version := s.callers.table.Version()
@@ -266,8 +270,9 @@ func (s *State) load() {
 	}
 }
 
-// mayKill returns an error unless session by may kill target. Administrators and the target's user
-// may. If logins are not required, anyone may kill an anonymous session.
+// mayKill returns an error unless session by may kill session target. That is allowed for
+// administrators and for the target's own user. If logins are not required, anyone may kill an
+// anonymous session.
 func (s *State) mayKill(by, target session.ID) *znode.Error {
 	c, owner := s.caller(by), s.UserOf(target)
 	if c.Administrator() || owner == "" && !s.callers.table.Required() || owner != "" && owner == c.User {

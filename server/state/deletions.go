@@ -33,8 +33,9 @@ func (s *State) recordDeletions(changes []znode.Change) {
 	}
 }
 
-// recordMetadata records the earlier versions of the nodes whose ACLs or counters the newest
-// transaction has changed.
+// recordMetadata records that the newest transaction changed the ACLs or counters of some nodes.
+// before holds their previous versions. Since [LevelBreaks], their paths are also added to
+// s.deletions.
 func (s *State) recordMetadata(before []*znode.Node) {
 	s.replacedACLs, s.replacedAt = before, s.zxid
 	if s.level < LevelBreaks {
@@ -45,7 +46,8 @@ func (s *State) recordMetadata(before []*znode.Node) {
 	}
 }
 
-// forgetDeletions records that the deletions so far in the subtree at root are unknown.
+// forgetDeletions records that it is unknown which nodes were deleted in the subtree at root up to
+// the current zxid.
 func (s *State) forgetDeletions(root string) {
 	if s.level >= LevelBreaks && s.zxid > 0 {
 		s.deletions.Forget(root, s.zxid)

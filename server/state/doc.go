@@ -55,10 +55,10 @@
 // TestGreedyTeam, which sends arbitrary requests, reaches about twice its byte limit.
 //
 // A cluster that is out of disk space or memory accepts or rejects a transaction by its net growth,
-// counting paths in steps of 64 bytes. Beyond 1 MiB of outcomes or keys in a namespace, large
-// results and keyed writes that change nothing count as growth too. Since [LevelProgress], that
-// threshold is 8 MiB for acquisitions such as claiming a queue item, and the tree has the headroom
-// that package znode describes.
+// counting paths in steps of 64 bytes. Once a namespace holds 1 MiB of outcomes or keys, large
+// results count as growth too, and so do writes with an idempotency key that change nothing. Since
+// [LevelProgress], that threshold is 8 MiB for acquisitions such as claiming a queue item, and the
+// tree has the headroom that package znode describes.
 //
 // An idempotency key is charged 192 bytes plus its result.
 //

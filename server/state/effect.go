@@ -13,56 +13,63 @@ type EffectKind uint8
 
 // The kinds of effects, with the fields of [Effect] that each one fills.
 const (
-	// Changed: the tree changed. Zxid, Changes. It precedes the same command's Replied or Ended, so
-	// that no client sees new data before its event.
+	// Changed reports that the tree changed. It precedes the same command's Replied or Ended, so
+	// that no client sees new data before its event. Fields: Zxid, Changes.
 	Changed EffectKind = iota + 1
-	// Replied: a write completed. Session, Reply, Replayed; or,
-	// for [Batch.WriteBrief], Session, Zxid, Code,
-	// and Results or Failed.
+	// Replied reports that a write completed. Fields: Session, Reply, Replayed. For
+	// [Batch.WriteBrief] they are instead Session, Zxid, Code, and either Results or Failed.
 	Replied
-	// Opened: an Open succeeded or failed. Session, Server, Boot, Attempt, TimeoutMS, Zxid, Code.
+	// Opened reports that an Open succeeded or failed. Fields: Session, Server, Boot, Attempt,
+	// TimeoutMS, Zxid, Code.
 	Opened
-	// Attached: an Attach succeeded or failed. Session, Server, Boot, Attempt, Previous, TimeoutMS,
-	// Last, Zxid, Code, Replaced.
+	// Attached reports that an Attach succeeded or failed. Fields: Session, Server, Boot, Attempt,
+	// Previous, TimeoutMS, Last, Zxid, Code, Replaced.
 	Attached
-	// Ended: a session ended and its ephemeral nodes were deleted. Session, Zxid, Code and Detail
-	// (the reason; OK and empty if its client closed it). Session need not be the writer; see
-	// wire.KillSession.
+	// Ended reports that a session ended and its ephemeral nodes were deleted. Fields: Session,
+	// Zxid, and the reason in Code and Detail, which are OK and empty if its client closed it.
+	// Session need not be the writer's; see wire.KillSession.
 	Ended
-	// Renewed: a server's lease was renewed. Server, Boot, Number.
+	// Renewed reports that a server's lease was renewed. Fields: Server, Boot, Number.
 	Renewed
-	// LeaseEnded: a server's lease expired on the cluster clock, and its sessions were detached.
-	// Server.
+	// LeaseEnded reports that a server's lease expired on the cluster clock, and that its sessions
+	// were detached. Field: Server.
 	LeaseEnded
-	// Ticked: the cluster clock has advanced.
+	// Ticked reports that the cluster clock has advanced.
 	Ticked
-	// Diverged: this replica's digest differs from the proposer's digest of the same state. Detail.
+	// Diverged reports that this replica's digest differs from the proposer's digest of the same
+	// state. Field: Detail.
 	Diverged
-	// Raised: the feature level was raised; see [State.Level].
+	// Raised reports that the feature level was raised; see [State.Level].
 	Raised
-	// QuotaExceeded: a soft quota was exceeded. Detail.
+	// QuotaExceeded reports that a soft quota was exceeded. Field: Detail.
 	QuotaExceeded
-	// Imported: nodes were created with another service's zxids. This is a break in history; see
-	// breaks.go. Zxid (the first position in the new history), Detail (the root of the subtree).
+	// Imported reports that nodes were created with another service's zxids. This is a break in
+	// history; see breaks.go. Fields: Zxid (the first position in the new history), Detail (the
+	// root of the subtree).
 	Imported
-	// Unsupported: this release does not support the cluster's feature level, and the server must
-	// stop. Detail.
+	// Unsupported reports that this release does not support the cluster's feature level, so the
+	// server must stop. Field: Detail.
 	Unsupported
-	// Refounded: a restored cluster skipped the zxids that its predecessors may have used. It is a
-	// break like Imported.
+	// Refounded reports that a restored cluster skipped the zxids that its predecessors may have
+	// used. Like Imported, it is a break in history, and it has the same fields.
 	Refounded
-	// Migrated: a [Batch.Migrate] was applied. Number (its ID), Detail (its error, or empty).
+	// Migrated reports that a [Batch.Migrate] was applied. Fields: Number (the command's ID),
+	// Detail (its error, or empty).
 	Migrated
-	// Watched: a [Batch.Watching] was applied. Detail (the path).
+	// Watched reports that a [Batch.Watching] was applied. Field: Detail (the path).
 	Watched
-	// RepliedEtcd: a [Batch.Etcd] completed. Session (its client), Zxid, Code, Detail (the client's
-	// namespace), Number (of the operations that it attempted), and Etcd or Failed.
+	// RepliedEtcd reports that a [Batch.Etcd] completed. Fields: Session (its client), Zxid, Code,
+	// Detail (the client's namespace), Number (how many operations it attempted), and either Etcd
+	// or Failed.
 	RepliedEtcd
-	// Demoted: a subtree became a standby. It is a break like Imported.
+	// Demoted reports that a subtree became a standby, a read-only copy of another cluster's. Like
+	// Imported, it is a break in history, and it has the same fields.
 	Demoted
-	// Promoted: a standby became writable. It is a break like Imported, but also concerns live watches.
+	// Promoted reports that a standby became writable. It is a break in history like Imported, with
+	// the same fields, but it also affects the watches that are currently set.
 	Promoted
-	// Evicted: a session's server must close its connection, so that it expires. Session, Detail.
+	// Evicted tells a session's server to close its connection, so that the session expires.
+	// Fields: Session, Detail.
 	Evicted
 )
 

@@ -18,8 +18,8 @@ func (e election) appendTo(b []byte) []byte {
 	return wire.AppendInt(wire.AppendUint(b, e.term), e.clockMS)
 }
 
-// Elected adds the start of a leader's term, which restarts the TTLs of etcd leases (rule M-12).
-// It has no effect unless [State.AwaitsElected].
+// Elected adds a command that records the start of a leader's term, which restarts the TTLs of etcd
+// leases (rule M-12). It has no effect unless [State.AwaitsElected] is true for term.
 func (b *Batch) Elected(term uint64) {
 	b.begin(commandElected, 1)
 	b.commands = wire.AppendUint(b.commands, term)

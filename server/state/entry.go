@@ -46,9 +46,9 @@ type Batch struct {
 	capacity int64
 }
 
-// SetCapacity limits the [State.Footprint] that this entry's writes may grow the state to; 0 is
-// no limit. Unlike a Beat that reports low memory, it cannot arrive too late for a burst of writes.
-// It has no effect below [LevelStrict].
+// SetCapacity sets the largest [State.Footprint] that this entry's writes may grow the state to; 0
+// is no limit. The limit travels with the writes, so unlike a Beat that reports low memory, it
+// cannot arrive too late to stop a burst. It has no effect below [LevelStrict].
 func (b *Batch) SetCapacity(bytes int64) { b.capacity = bytes }
 
 // Len returns the number of commands, and Bytes their size.
@@ -115,9 +115,10 @@ func (b *Batch) WriteBy(id session.ID, a session.Attempt, refusal wire.Code, req
 	}
 }
 
-// Open adds a new session, attached to the proposing server. number counts that server's Opens in
-// this boot. name is truncated to session.NameBytesMax. who is nil below [LevelAccess]. After a
-// take-over, a zero secret selects [session.ZooKeeperSecret].
+// Open adds a command that opens a session, attached to the proposing server. number counts that
+// server's Opens in this boot. name is truncated to session.NameBytesMax. who is nil below
+// [LevelAccess]. In a cluster that has taken over from ZooKeeper, a zero secret is replaced by
+// [session.ZooKeeperSecret].
 func (b *Batch) Open(number uint64, secret session.Secret, timeoutMS int64, name string, who *access.Identity) {
 	name = name[:min(len(name), session.NameBytesMax)]
 	fields := 3
@@ -204,8 +205,9 @@ func (b *Batch) advance(from, to session.Clock, mark Mark, fields int) {
 // empty path denotes the parent of the node that the entry's previous Reap names.
 func (b *Batch) Reap(e znode.Expiry) { b.reap(e, 4) }
 
-// ReapTimed is Reap for a node whose TTL the proposer has seen elapse on its own clock. It may be up
-// to [TimedReapAheadMS] ahead of the cluster clock, and requires [LevelPromptReap].
+// ReapTimed is like Reap, but for a node whose TTL has elapsed on the proposer's own clock. The
+// node's deadline may then be up to [TimedReapAheadMS] ahead of the cluster clock. It requires
+// [LevelPromptReap].
 func (b *Batch) ReapTimed(e znode.Expiry) {
 	b.reap(e, 5)
 	b.commands = wire.AppendBool(b.commands, true)
@@ -219,8 +221,9 @@ func (b *Batch) reap(e znode.Expiry, fields int) {
 	b.commands = wire.AppendInt(b.commands, e.Created)
 }
 
-// Watching tells all servers, with a [Watched] effect, that a ZooKeeper client watches the children
-// of a container. It is a Reap that matches no node, so it changes nothing in any release.
+// Watching adds a command that tells all servers, through a [Watched] effect, that a ZooKeeper
+// client watches the children of the container at path. It is encoded as a Reap that matches no
+// node, so it changes no state in any release.
 func (b *Batch) Watching(path string) { b.Reap(znode.Expiry{Path: path, Created: -1}) }
 
 // Raise adds a feature level increase, which has no effect unless the level is still from. cluster

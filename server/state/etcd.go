@@ -10,8 +10,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// foreignRevisionMax is the highest zxid that a non-administrator can advance a cluster to if it
-// requires no login. etcd needs three years at 10,000 writes per second to get there.
+// foreignRevisionMax is the highest zxid to which a non-administrator may advance a cluster that
+// requires no login, to continue after an etcd revision. etcd itself would need three years at
+// 10,000 writes per second to reach it.
 const foreignRevisionMax = 1 << 40
 
 const etcdFields = 3 // fields in a snapshot record, including the section number
@@ -66,7 +67,7 @@ func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
 	}
 	for i := range s.mirrors {
 		if m := &s.mirrors[i]; m.Phase != wire.MirrorStandby && nodepath.Within(v.Keys, m.Path) {
-			v.Floor = m.Fence // clients may still hold revisions from the source
+			v.Floor = m.Fence // clients may still hold revisions from the mirror's source
 		}
 	}
 	v.Floor = max(v.Floor, s.ResumeFloor(v.Keys))
@@ -111,7 +112,8 @@ func (s *State) skipTo(z znode.Zxid) {
 	s.zxid = z
 }
 
-// continueAfter makes later transactions exceed a revision of another service.
+// continueAfter advances the zxid to revision, a revision of another service such as etcd, so that
+// later transactions have higher numbers. It does nothing if the zxid is already that high.
 func (s *State) continueAfter(by session.ID, revision znode.Zxid) *znode.Error {
 	txn := s.txn(by)
 	switch {
@@ -127,9 +129,9 @@ func (s *State) continueAfter(by session.ID, revision znode.Zxid) *znode.Error {
 	return nil
 }
 
-// ListEtcdKeys sets whether [State.LastWrite] lists an operation for each key that an etcd range
-// delete or lease revocation deletes, as it does by default. That list takes a third of the
-// delete's memory.
+// ListEtcdKeys sets whether [State.LastWrite] includes an operation for each key that an etcd range
+// delete or lease revocation deletes. By default it does. That list accounts for a third of the
+// memory that such a delete needs.
 func (s *State) ListEtcdKeys(list bool) { s.omitsKeys = !list }
 
 // writeEtcd applies a [Batch.Etcd]. [State.LastWrite] then returns the operations that it
@@ -164,8 +166,9 @@ func (s *State) writeEtcd(number uint64, client session.ID, who access.Identity,
 // deleteBytes is the memory for undoing, reporting and auditing one deletion.
 const deleteBytes = 1 << 10
 
-// extraDeletes returns how many keys the free memory lets a request delete beyond the usual limit.
-// Every replica needs that memory at the same moment, and again if it replays the entry.
+// extraDeletes returns how many keys an etcd request may delete beyond the usual limit, based on
+// the capacity that the entry leaves free. Memory is the constraint because every replica needs it
+// at the same moment, and again whenever it replays the entry.
 func (s *State) extraDeletes() int {
 	const unlimited = 1 << 30
 	switch {
@@ -195,7 +198,8 @@ func (s *State) transactEtcd(editor *recordingEditor, who access.Identity, root 
 	if failed != nil {
 		return nil, failed
 	}
-	// A read-only request must not reveal superseded data.
+	// A request that changed nothing is a read. Reject it if the keys have moved to another
+	// cluster, because the data here is stale.
 	if len(s.changes) == 0 && s.level >= levelReadOnly && s.Superseded(view.Keys, false) != nil {
 		return nil, txn.Veto.Veto(view.Keys)
 	}

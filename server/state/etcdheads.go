@@ -15,13 +15,14 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// headBytesMax bounds the paths in a [kv.Head]. It is part of feature level 12.
+// headBytesMax limits the total length of the deleted paths in a [kv.Head]. Changing it would
+// change the behavior of feature level 12.
 const headBytesMax = 256 << 10
 
 const headFields = 5 // fields in a snapshot record, including the section number
 
-// heads holds the [kv.Head] of each etcd keyspace, which determines the revision in its response
-// headers. It is empty below [LevelHeads].
+// heads holds the [kv.Head] of each etcd keyspace: the keyspace's latest revision, which etcd
+// clients see in response headers. It is empty below [LevelHeads].
 type heads struct {
 	byRoot map[string]kv.Head
 	others znode.Zxid // the revision of all keyspaces that are not in byRoot
@@ -96,9 +97,10 @@ func rootAround(path string) string {
 	return ""
 }
 
-// emptyRevision returns the next zxid, as the head revision of a keyspace whose latest events the
-// servers cannot keep. Since [levelWatchableHeads], it also reserves that zxid, so that the
-// revision exists by the end of the command and a watch can start there.
+// emptyRevision returns the next zxid, for use as a keyspace's head revision that has no events.
+// That is needed if the servers cannot replay the events of the keyspace's real latest revision.
+// Since [levelWatchableHeads], it also reserves that zxid, so that the revision exists by the end
+// of the command and a watch can start there.
 func (s *State) emptyRevision() znode.Zxid {
 	if s.level >= levelWatchableHeads && s.zxid > 0 { // a new cluster is at [kv.FirstRevision] already
 		s.reserved = s.zxid + 1
@@ -115,7 +117,8 @@ func (s *State) startHeads() {
 	}
 }
 
-// breakHeads moves the keyspaces that overlap the subtree at path past a break in history.
+// breakHeads gives the keyspaces that overlap the subtree at path a new head revision, which lies
+// after a break in the subtree's history.
 func (s *State) breakHeads(path string) {
 	switch root := rootAround(path); {
 	case s.level < LevelHeads:
@@ -126,7 +129,7 @@ func (s *State) breakHeads(path string) {
 	}
 }
 
-// advanceHeads records the changes of the newest transaction.
+// advanceHeads updates the heads of the keyspaces that the newest transaction has changed.
 func (s *State) advanceHeads(changes []znode.Change) {
 	if s.level < LevelHeads {
 		return

@@ -34,9 +34,10 @@ func acquires(req *wire.Request) bool {
 	return slices.ContainsFunc(req.Ops, createsEphemeral) && !slices.ContainsFunc(req.Ops, addsData) && !slices.ContainsFunc(req.Else, addsData)
 }
 
-// FitsKeyHeadroom reports whether user may record an idempotency key for req despite a
-// [State.KeyRefusal]. Requests that acquire something, such as a lock, may use about half of the
-// space between the point of that refusal and the hard limit that applies to releases.
+// FitsKeyHeadroom reports whether user may record an idempotency key for req although
+// [State.KeyRefusal] would reject it. Only requests that acquire something, such as a lock, may.
+// They can use about half of the space between the point where KeyRefusal starts rejecting and the
+// hard limit. The rest is kept for releases.
 func (s *State) FitsKeyHeadroom(user string, req *wire.Request) bool {
 	a := s.account(user, heldKeys)
 	return s.level >= levelHeadroom && acquires(req) && a.used < a.limit/8*7 && s.ledger.users[user][heldKeys] < a.limit/16*9

@@ -16,7 +16,8 @@ import (
 )
 
 // keyTable holds the outcomes of recent writes that carried an idempotency key. A key is never
-// evicted before it expires, because a retry would then apply twice: new keys are rejected.
+// evicted before it expires, because a retry would then be applied twice. If the table is full, new
+// keys are rejected instead.
 type keyTable struct {
 	records map[keyID]*keyRecord
 	queue   sorted.Set[*keyRecord] // in expiry order; nil if there are no records
@@ -50,14 +51,16 @@ func fingerprintOf(b []byte) fingerprint {
 	return fingerprint(sum[:])
 }
 
-// requestFingerprint identifies what a keyed write of session id asks for.
+// requestFingerprint returns a hash of what req, a write of session id, asks for. It is used to
+// tell a retry from a different request that reuses the idempotency key.
 func requestFingerprint(id session.ID, req *wire.Request) fingerprint {
 	b := wire.AppendString(nil, req.Idempotency.Operation)
 	if req.Idempotency.Operation != "" {
 		return fingerprintOf(b)
 	}
 	b = wire.AppendRequestBody(wire.AppendUint(b, uint64(req.Kind)), req)
-	// Replaying this write to another session would report an ephemeral node that it does not own.
+	// Include the session if the write creates an ephemeral node. Replaying the reply to another
+	// session would report a node that this other session does not own.
 	if slices.ContainsFunc(req.Ops, createsEphemeral) || slices.ContainsFunc(req.Else, createsEphemeral) {
 		b = wire.AppendUint(b, uint64(id))
 	}
@@ -105,7 +108,8 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 	case operation || o.code.Retryable():
 		return reply, false
 	case s.level >= LevelSwitch && o.failed != nil && wire.IsReadOnly(o.failed.Detail):
-		// Do not record the key: the client retries once the subtree is writable.
+		// Do not record the key. The retry must be applied wherever the subtree becomes writable,
+		// which may be in another cluster, and a mirror would copy the key there.
 		return reply, false
 	case scarce && s.zxid == before:
 		return s.encode(req.Kind, failure(s.reject(limit.account))), false
@@ -120,7 +124,9 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 	return reply, false
 }
 
-// repeat returns the reply to a write that reuses the key of first and does not supersede it.
+// repeat returns the reply to a write whose idempotency key is already recorded in first, and whose
+// sequence number is not high enough to replace that record. A true retry gets the recorded reply
+// if it is still known; anything else gets an error.
 func (s *State) repeat(first *keyRecord, sequence uint64, request fingerprint) (_ []byte, replayed bool) {
 	detail := "use a new key for each request"
 	switch {
@@ -156,10 +162,10 @@ func (s *State) keyExpiry() session.Clock {
 	return s.paddedClock() + keyRetentionMS
 }
 
-// keyLimit returns the limit on a reply that is stored under one of user's idempotency keys. scarce
-// is true once the user holds half of the account or its share of the last quarter, or the reserve
-// of a full cluster is spent. The remaining space is then kept for writes that change something and
-// have small results, such as releasing a lock.
+// keyLimit returns the size limit for a reply that is stored under one of user's idempotency keys.
+// scarce is true if space for keys is running out: the user holds half of the account's limit, or
+// [State.exceedsReserveShare] or [State.reserveSpent] is true. The remaining space is then kept for
+// writes that change something and have small results, such as releasing a lock.
 func (s *State) keyLimit(user string) (_ resultLimit, scarce bool) {
 	if s.level < LevelAccounts {
 		return resultLimit{}, false
@@ -171,12 +177,13 @@ func (s *State) keyLimit(user string) (_ resultLimit, scarce bool) {
 	return resultLimit{max(a.unreserved(), s.smallResult()), a}, false
 }
 
-// unreserved returns the bytes left in a key account before its last quarter.
+// unreserved returns how many more bytes of keys fit before a is three quarters full. The last
+// quarter is a reserve.
 func (a account) unreserved() int64 { return a.limit/4*3 - a.used }
 
-// exceedsReserveShare reports whether only the last quarter of a key account is left, and user's
-// keys take at least a sixteenth of its free space. This keeps a few busy users from starving the
-// rest.
+// exceedsReserveShare reports whether the key account a is at least three quarters full, and user's
+// keys take at least a sixteenth as much as is still free. Throttling such users keeps a few busy
+// ones from starving the rest.
 func (s *State) exceedsReserveShare(user string, a account) bool {
 	return a.unreserved() <= 0 && s.ledger.users[user][heldKeys] >= (a.limit-a.used)/16
 }
@@ -205,9 +212,9 @@ func (s *State) KeyRefusal(user, key string) string {
 	return a.describe()
 }
 
-// keyShare returns the key usage, in bytes, at which a user gets a [State.KeyRefusal], in an
-// account with the given limit in which other users hold others bytes. It solves that method's
-// conditions for the user's usage.
+// keyShare returns how many bytes of keys a user can hold before [State.KeyRefusal] rejects more.
+// limit is the account's limit, and others is the number of bytes that other users hold. The
+// formula is KeyRefusal's conditions, solved for the user's usage.
 func keyShare(limit, others int64) int64 {
 	left := max(limit-others, 0)
 	return min(left*7/15, max(limit/4*3-others, left/17))

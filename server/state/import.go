@@ -62,7 +62,8 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 	}
 	txn := s.txn(by)
 	txn.Zxid = max(txn.Zxid, p.Zxid)
-	// The source may have issued later zxids, or been imported before.
+	// Skip ahead as after any break in history. The source may have issued zxids beyond p.Zxid, or
+	// an earlier import of the same data may have used them.
 	if s.level >= LevelStrict && p.Part == 0 {
 		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(p.Zxid, s.header.TimeMS))
 	}

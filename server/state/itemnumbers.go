@@ -6,8 +6,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// itemNumbering returns how the current entry numbers queue items. It uses the half of the cluster's
-// identity that a restore replaces.
+// itemNumbering returns the time and cluster number from which the current entry derives the IDs of
+// queue items. The number is the second half of the cluster ID, which changes on a restore.
 func (s *State) itemNumbering() znode.ItemNumbering {
 	if s.level < LevelRecipes {
 		return znode.ItemNumbering{}

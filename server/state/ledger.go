@@ -8,8 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// A holding is a kind of memory that a user's requests occupy outside the tree. Each has its own
-// limit, so that a namespace that runs out of one can still open sessions and repair its data.
+// A holding is a kind of memory that a user's requests occupy outside the tree. Each kind has its
+// own limit, so that a namespace that exhausts one can still open sessions and repair its data.
 type holding int
 
 const (
@@ -158,7 +158,7 @@ func (s *State) accountOf(home access.Namespace, h holding) account {
 	}
 	a.limit = s.Allowance(home.Name)
 	switch h {
-	case heldSessions: // a quarter, because each session can also hold replies that are not charged
+	case heldSessions: // only a quarter, because each session also holds some uncharged replies
 		a.limit = max(a.limit/4, min(home.Sessions, session.SessionsMax)*grantedSessionBytes)
 	case heldKeys: // doubled, because one user may take only half
 		a.limit *= 2
@@ -188,8 +188,8 @@ type resultLimit struct {
 	account account // the account that imposes the limit
 }
 
-// reserveSpent reports whether the cluster is full and a has used up the reserve that lets its
-// users free space.
+// reserveSpent reports whether the cluster is out of disk space or memory, and a has also used up
+// the small reserve that is then kept so that its users can still delete data.
 func (s *State) reserveSpent(a account) bool {
 	if !s.sessions.LowDisk() {
 		return false
@@ -245,8 +245,9 @@ func (l sessionLedger) Payer(id session.ID, bytes int64) (string, bool) {
 	return l.UserOf(id), a.used+bytes <= a.limit
 }
 
-// smallResult returns smallResultBytes, plus the amount by which the current write's longest path
-// exceeds znode.MaxPathBytes.
+// smallResult returns the size of the reply that may always be recorded for the current write. That
+// is smallResultBytes, plus the amount by which the write's longest path exceeds
+// znode.MaxPathBytes.
 func (s *State) smallResult() int64 {
 	longest := znode.MaxPathBytes
 	if s.level >= LevelLongPaths {

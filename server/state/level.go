@@ -28,7 +28,7 @@ const (
 	LevelEtcd                          // etcd clients can write: see [Batch.Etcd]
 	LevelBreaks                        // guards and idempotency keys hold across a break in history: see breaks.go
 	LevelHeads                         // each etcd keyspace has its own revision: see etcdheads.go
-	LevelProgress                      // work in progress can finish at a limit: see the aliases
+	LevelProgress                      // work in progress can finish at a limit: see the constants below that equal it
 	LevelRecipes                       // queue IDs need no counter node, and the cluster refills rate limiters
 	levelExactDeletes                  // deleting a missing node always fails
 
@@ -148,7 +148,7 @@ func (id ClusterID) String() string {
 	return hex.EncodeToString(id[:])
 }
 
-// short returns 32 bits from the half of the ID that a restore changes.
+// short returns 32 bits of the ID. They come from its second half, so they change on a restore.
 func (id ClusterID) short() uint32 { return binary.BigEndian.Uint32(id[len(id)/2:]) }
 
 // Level returns the feature level of the cluster.

@@ -7,10 +7,11 @@ const (
 	// EntryVersion is the format of a log entry. An entry of another version has no effect.
 	EntryVersion = 1
 
-	// Revision identifies how entries were applied before [Level] existed. Replicas compare digests
-	// only within a revision, or replaying an old log would look like divergence. Revision 1 is not
-	// stored in entries, 2 adds tombstones, and 3 extends TTLs by session.MaxStepMS. It stays at 3:
-	// any further change, even to the text of a reply, requires a new level.
+	// Revision is the version of Apply's behavior that was used before [Level] existed. Replicas
+	// compare digests only within the same revision, because replaying an old log would otherwise
+	// look like divergence. Revision 1 is not stored in entries, 2 adds tombstones, and 3 extends
+	// TTLs by session.MaxStepMS. It stays at 3: any further change, even to the text of a reply,
+	// requires a new level.
 	Revision = 3
 
 	// SnapshotVersion is the snapshot format above [LevelFirst]. The first level uses format 2,
@@ -22,8 +23,10 @@ const (
 	// CommandsMax is the largest number of commands in one entry.
 	CommandsMax = 1 << 20
 
-	// TimedReapAheadMS covers the padding of a TTL and the lag of the cluster clock, which are
-	// session.MaxStepMS each. Slack beyond it delays deletion, which gives slow renewals more time.
+	// TimedReapAheadMS is how far ahead of the cluster clock [Batch.ReapTimed] may delete a node.
+	// It makes up for the padding added to a TTL and for the lag of the cluster clock, which are
+	// session.MaxStepMS each. If the clock has more slack than that, deletion is delayed, which
+	// gives slow renewals more time.
 	TimedReapAheadMS = 2000
 
 	// keyRetentionMS is how long an idempotency key is kept, on the cluster clock.

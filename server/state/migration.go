@@ -56,8 +56,8 @@ func (s *State) migrateData(c *migration.Command) error {
 	return nil
 }
 
-// copyPart applies one part of the copy from ZooKeeper. It may apply some of c before it fails,
-// which blocks later parts until the next Follow.
+// copyPart applies one part of the copy from ZooKeeper. If it fails, it may already have applied
+// some of c. Later parts are then rejected until a Follow command restarts the copy.
 func (s *State) copyPart(c *migration.Command) error {
 	s.tree.Prune(c.Deleted) // deletions apply even if the cluster is full
 	full := len(c.Nodes) > 0 && (s.sessions.LowDisk() || s.capacity > 0 && s.Footprint() > s.capacity)
@@ -65,7 +65,8 @@ func (s *State) copyPart(c *migration.Command) error {
 	case c.Zxid > zxidMax:
 		return fmt.Errorf("zxid %v is too high", c.Zxid)
 	case full && !s.migration.Member(s.migration.Source).Retired:
-		// Once the source is retired, failing would cause an outage.
+		// A full cluster still accepts the part if the ZooKeeper server being copied was retired,
+		// because failing then would cause an outage.
 		return errors.New("a server is short of disk space or memory; see cox status")
 	}
 	txn := s.txn(0)

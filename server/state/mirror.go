@@ -14,8 +14,9 @@ import (
 
 // These values are part of feature level 9.
 const (
-	// mirrorsMax and namespaceMirrorsMax bound the mirror records outside namespaces and in each
-	// namespace. Every clock step hashes all of them.
+	// mirrorsMax is the maximum number of mirrors outside namespaces, and namespaceMirrorsMax the
+	// maximum in each namespace. They are low because every step of the cluster clock hashes all
+	// mirror records.
 	mirrorsMax, namespaceMirrorsMax = 64, 8
 )
 
@@ -49,7 +50,8 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	}
 	txn := s.txn(by)
 	s.limitSpace(&txn)
-	// An absent root is protected by its nearest ancestor, because a standby keeps others from creating it.
+	// If the root does not exist, check the ACL of its nearest ancestor. A mirror would keep others
+	// from creating the root, so starting one must still need permission.
 	nearest := c.Path
 	for s.tree.Get(nearest) == nil {
 		nearest = nodepath.Parent(nearest)
@@ -69,7 +71,8 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	case !found:
 		return mirrorError(wire.CodeNoNode, c.Path, "no mirror has this root")
 	}
-	// Register the session here too, because older mirror processes claim access only once.
+	// Let this session copy users too. An older mirror process sends MirrorClaimAccess only once,
+	// so its later sessions would otherwise not be registered.
 	if follows && s.mirrors[i].Access && txn.Caller.Administrator() {
 		s.addCopier(&s.mirrors[i], by)
 	}
@@ -145,15 +148,16 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 		if old.Successor.Cluster == m.Source {
 			m.Successor, m.Access = old.Successor, old.Access
 		}
-		// The same two clusters still share their users, even after a restore, so the new mirror
-		// must not revive revoked ones.
+		// A mirror between the same two clusters, or their restored successors, copies the same
+		// users. Keep the pending revocations, so that it does not restore revoked rights.
 		if s.level >= levelRevocations && (old.Source.Related(m.Source) || old.Successor.Cluster.Related(m.Source)) {
 			m.Access, m.Revoked = old.Access, old.Revoked
 		}
 	}
-	// Advancing past the source's zxids makes it possible to detect a client that arrives before
-	// the promotion. A short zxid is enough, because a standby issues no fencing tokens, and a
-	// position ahead of its zxid is rejected.
+	// Advance the zxid to a clock-derived value, which is normally past the source's zxids, so that
+	// a client that fails over before the promotion can be recognized by its zxid. A short zxid
+	// (see breaks.go) is enough even if the source is further ahead: a standby issues no fencing
+	// tokens, and it rejects a client whose zxid is ahead of its own.
 	first := s.zxid
 	if s.level >= LevelBreaks {
 		first = max(first, shortZxid(txn.TimeMS))
@@ -236,8 +240,9 @@ func (s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCom
 	return nil
 }
 
-// shrink deletes and shortens the nodes that b's listing shows to be outdated. A copy that takes
-// several batches holds old and new nodes at once, and may only fit once the old ones are gone.
+// shrink frees space in a standby by deleting the nodes that are missing from b's listing, and
+// shortening those that are smaller in it. A copy that takes several batches holds old and new
+// nodes at once, and may only fit once the old ones are gone.
 //
 // The listed range is copied again afterwards, so b may be of any age. But a delayed b must not
 // disturb a copy that another mirror process has completed since b.From.

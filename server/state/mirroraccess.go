@@ -18,8 +18,9 @@ import (
 //
 // Snapshots share the slices of a mirror record, so those are never modified in place.
 
-// claimAccess makes m the only mirror that copies users. Two such mirrors could undo each other's
-// revocations once a switch-over has reversed one of them.
+// claimAccess makes m the mirror that copies users and roles. It fails if another mirror already
+// does, because two such mirrors could undo each other's revocations after a switch-over has
+// reversed the direction of one.
 func (s *State) claimAccess(by session.ID, m *wire.MirrorState) *znode.Error {
 	if !s.caller(by).Administrator() {
 		return mirrorError(wire.CodeNoAuth, m.Path, "mirroring users needs an administrator")
@@ -44,7 +45,8 @@ func (s *State) addCopier(m *wire.MirrorState, id session.ID) {
 	m.Copiers = m.Copiers[max(len(m.Copiers)-wire.MirrorCopiersMax, 0):]
 }
 
-// accessMirror returns the record that makes the cluster's users a copy of another's, or nil.
+// accessMirror returns the mirror through which this cluster's users are a copy of another
+// cluster's, or nil if there is none.
 func (s *State) accessMirror() *wire.MirrorState {
 	for i := range s.mirrors {
 		if m := &s.mirrors[i]; m.Access && m.Phase != wire.MirrorPromoted && s.level >= levelRevocations {
@@ -54,7 +56,8 @@ func (s *State) accessMirror() *wire.MirrorState {
 	return nil
 }
 
-// An accessGuard checks one transaction's changes to mirrored records.
+// An accessGuard checks one transaction's changes to users, roles and other access records while
+// those are mirrored from another cluster.
 type accessGuard struct {
 	// records holds the access records that the transaction touches, as they were before it.
 	records map[string]*znode.Node
@@ -101,7 +104,8 @@ func (s *State) rejectAccessChange(path string) *znode.Error {
 	return s.readOnlyError(s.accessMirror(), path, wire.MirroredAccessDetail)
 }
 
-// record adds revocations. It fails if one does not fit, because the mirror would undo that one.
+// record adds the named revocations to g. It fails if the list is full, because the mirror would
+// undo a revocation that is not recorded.
 func (g *accessGuard) record(path string, names ...string) *znode.Error {
 	for _, name := range names {
 		if slices.Contains(g.revoked, name) {

@@ -10,14 +10,16 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// A client may retry a write on a promoted standby that already holds its effect. Mirrors therefore
-// carry a hash of each idempotency key, and the standby rejects the retry (H-5). They do not carry
-// replies, whose zxids and paths are the source's. These values are part of feature level 11.
+// After a failover, a client may retry a write on a promoted standby that has already received that
+// write through the mirror. Mirrors therefore copy a hash of each idempotency key, and the standby
+// rejects the retry (rule H-5). They do not copy the replies, because the zxids and paths in those
+// are the source's. These values are part of feature level 11.
 const (
 	// inheritedKeysMax bounds the keys from other clusters to 12 MiB. The oldest are evicted.
 	inheritedKeysMax = 1 << 16
 
-	// scopeBytesMax bounds a key's scope. A wider scope only makes more mirrors carry the key.
+	// scopeBytesMax is the maximum length of a key's scope (see [scopeOf]). A longer path is
+	// replaced by an ancestor, which is harmless: it only makes more mirrors copy the key.
 	scopeBytesMax = 48
 )
 
@@ -46,14 +48,16 @@ func widen(scope, path string) string {
 	return scope
 }
 
-// inheritedID returns the ID of a key in other clusters, which does not reveal its user.
+// inheritedID returns the ID under which mirrors copy the key to other clusters. It is a hash of
+// the key and the user, so it does not reveal the user's name.
 func (id keyID) inheritedID() keyID {
 	return keyID{key: fingerprintOf(append(id.key[:], id.user...))}
 }
 
-// MirrorKeys returns the newest [wire.MirrorKeysMax] keys of the writes that may have concerned the
-// subtree at root, after transaction from and up to transaction to. Writes that failed count too,
-// because an HTTP request can consist of several, and its retry must stop at the first.
+// MirrorKeys returns the idempotency keys of the writes after transaction from and up to
+// transaction to that may have touched the subtree at root. It returns only the newest
+// [wire.MirrorKeysMax]. The keys of failed writes are included, because one HTTP request can
+// consist of several writes, and its retry must stop at the first of them.
 func (s *State) MirrorKeys(root string, from, to znode.Zxid) (keys []wire.MirrorKey) {
 	for _, table := range [...]*keyTable{&s.keys, &s.inherited} {
 		table.newerThan(from, func(r *keyRecord) bool {
@@ -78,8 +82,9 @@ func (t *keyTable) newerThan(zxid znode.Zxid, visit func(*keyRecord) bool) {
 	if t.queue == nil {
 		return
 	}
-	// older is the expiry of a record at or before zxid. Records that expire sooner are older
-	// still.
+	// Later transactions never have earlier expiry times. So once a record at or before zxid is
+	// found, whose expiry is kept in older, only records with that same expiry can still be after
+	// zxid.
 	var older session.Clock
 	sorted.Reverse(t.queue, func(r *keyRecord) bool {
 		if r.zxid > zxid {
@@ -90,7 +95,8 @@ func (t *keyTable) newerThan(zxid znode.Zxid, visit func(*keyRecord) bool) {
 	})
 }
 
-// inheritKeys records the keys that the mirror at root has carried in transaction zxid.
+// inheritKeys stores the idempotency keys that the mirror at root copied from its source in
+// transaction zxid.
 func (s *State) inheritKeys(root string, zxid znode.Zxid, keys []wire.MirrorKey) {
 	t, scope := &s.inherited, widen("", root)
 	for _, k := range keys {
@@ -106,8 +112,9 @@ func (s *State) inheritKeys(root string, zxid znode.Zxid, keys []wire.MirrorKey)
 	}
 }
 
-// usedInSource reports whether the write that r describes was made in the source of a mirror. The
-// scopes keep one team's mirror from using up another team's keys.
+// usedInSource reports whether the write that r describes was already made in the source of a
+// mirror. The key counts only if the write's paths overlap the mirrored subtree, so that one team's
+// mirror cannot block another team's keys.
 func (s *State) usedInSource(r *keyRecord) bool {
 	if len(s.inherited.records) == 0 {
 		return false

@@ -42,8 +42,9 @@ func (s *State) SessionsIn(n access.Namespace) (sessions int64) {
 	return sessions
 }
 
-// openLimit returns why who cannot open a session, or "". A pooled session serves clients that may
-// have been admitted long ago, so it is subject only to the memory limit, and gets twice as much.
+// openLimit returns why who cannot open a session, or "" if it can. A pooled session is shared by
+// clients that may have been admitted long ago, so the limit on the number of sessions does not
+// apply to it, and the limit on their memory is doubled.
 func (s *State) openLimit(who *access.Identity) string {
 	if who.Pooled {
 		return s.sessionMemoryFull(who.User, 2)
@@ -78,10 +79,11 @@ func (s *State) sessionMemoryFull(user string, times int64) string {
 	return ""
 }
 
-// endOverLimit applies the session limit to a ZooKeeper client, which logs in after opening its
-// session, and reports whether it ended the session. A reattached session logs in again and must
-// not be ended for that, so it is admitted up to twice the limit. The doubled limit also applies
-// when a session that is already charged to the namespace logs in with a large identity.
+// endOverLimit applies the namespace's session limit when a ZooKeeper client logs in, which happens
+// after its session was opened. It ends the session if it is over the limit, and reports whether it
+// did. A reattached session has to log in again and should not be ended for that, so the limit is
+// doubled for it. The doubled limit also applies when a session that is already charged to the
+// namespace logs in with a large identity.
 func (s *State) endOverLimit(id session.ID, seq session.Seq, who *access.Identity) bool {
 	full := s.sessionLimit(who.User, s.UserOf(id))
 	if info, _ := s.sessions.Get(id); full != "" && info.Attempt > 1 ||
@@ -97,8 +99,9 @@ func (s *State) endOverLimit(id session.ID, seq session.Seq, who *access.Identit
 	return true
 }
 
-// checkNamespacesUnused rejects deleting the record of a namespace that is in use. Its nodes would
-// lose their protection, and its members would inherit the next namespace of that name.
+// checkNamespacesUnused returns an error if ops delete the record of a namespace that still has
+// nodes or members. Its nodes would lose their protection, and its members would gain access to the
+// next namespace that is created with that name.
 func (s *State) checkNamespacesUnused(c *access.Caller, ops []znode.Op) *znode.Error {
 	for i := range ops {
 		op := &ops[i]
@@ -118,7 +121,8 @@ func (s *State) checkNamespacesUnused(c *access.Caller, ops []znode.Op) *znode.E
 	return nil
 }
 
-// usesOf returns the steps that must precede the deletion of n.
+// usesOf returns what an administrator must do before n can be deleted, as phrases for an error
+// message.
 func (s *State) usesOf(n access.Namespace) (steps []string) {
 	if users := s.callers.table.Members(n); len(users) > 0 {
 		if more := len(users) - membersNamedMax; more > 0 {

@@ -11,22 +11,23 @@ import (
 
 // These values are part of feature level 9.
 const (
-	// SequenceGapMax keeps the first sequence numbers after a promotion within ten digits and
-	// ZooKeeper's 32-bit counter.
+	// SequenceGapMax is the most by which a promotion may advance sequence counters. It keeps the
+	// next sequence numbers within ten digits and within ZooKeeper's 32-bit counter.
 	SequenceGapMax = 1_000_000_000
 
-	// openZxidMax is the highest zxid that a non-administrator may advance a cluster to if it
-	// requires no login. Such a cluster may have no administrator, and must still be able to fail
-	// over with a wrong clock.
+	// openZxidMax is the highest zxid to which a non-administrator may advance the cluster,
+	// provided that the cluster requires no login and the mirror is outside any namespace. Such a
+	// cluster may have no administrator, and must still be able to fail over if a clock is wrong.
 	openZxidMax = 8 * zxidEra
 )
 
-// forgottenMax bounds [State].forgotten, which every clock step hashes. It is part of feature
-// level 11.
+// forgottenMax is the maximum length of [State].forgotten, which is hashed at every step of the
+// cluster clock. It is part of feature level 11.
 const forgottenMax = 4096
 
-// checkFence checks that caller may advance the cluster's zxid to z. Zxids beyond the current era
-// (see zxidEra) affect all tenants, because they are not exact as JSON numbers.
+// checkFence returns an error unless caller may advance the cluster's zxid to z. Moving to a later
+// era (see zxidEra) normally needs an administrator: such zxids are not exact as JSON numbers,
+// which affects all tenants.
 func (s *State) checkFence(caller *access.Caller, path string, z znode.Zxid) *znode.Error {
 	switch {
 	case z > zxidMax/2:
@@ -47,7 +48,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 	if err := s.checkStamps(txn, m, c); err != nil {
 		return err
 	}
-	var ranks znode.Zxid // how many unused zxids the stamps need below the fence; see stampsOf
+	var ranks znode.Zxid // number of zxids to reserve for renumbering the nodes; see stampsOf
 	if c.Order != 0 {
 		ranks = c.Batch.Fence
 	}
@@ -64,7 +65,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 		return mirrorError(wire.CodeNotReached, m.Path, "the standby is resynchronizing and matches no state of its source")
 	default:
 		last := m.Fence
-		if m.Outgoing() { // the successor's zxids are past those of both clusters
+		if m.Outgoing() { // this subtree was moving to a successor, which may have issued higher zxids
 			last = max(s.zxid, m.Successor.Zxid)
 		}
 		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(last, s.header.TimeMS))
@@ -98,9 +99,10 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 	return nil
 }
 
-// ResumeFloor returns the lowest zxid from which a client may resume on path; an earlier one may be
-// another cluster's. A client fails over with all its paths, so a promotion affects every path, or
-// every path in the promoted subtree's namespace (H-2).
+// ResumeFloor returns the lowest zxid from which a client may resume on path; an earlier one may
+// have come from another cluster. A client fails over with all its paths at once, so a promotion
+// raises the floor for the whole namespace of the promoted subtree, or for every path if the
+// subtree is outside namespaces (rule H-2).
 func (s *State) ResumeFloor(path string) (floor znode.Zxid) {
 	for i := range s.mirrors {
 		m := &s.mirrors[i]

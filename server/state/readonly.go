@@ -26,7 +26,8 @@ func (s *State) hasStandby() bool {
 	return slices.ContainsFunc(s.mirrors, func(m wire.MirrorState) bool { return m.Phase != wire.MirrorPromoted })
 }
 
-// directWriter is a client that writes outside a mirror's batch.
+// A directWriter checks the writes of an ordinary client, as opposed to a mirror's batches, against
+// the read-only subtrees.
 type directWriter struct {
 	state *State
 	by    *access.Caller
@@ -58,9 +59,11 @@ func (w directWriter) Veto(path string) *znode.Error {
 
 func definesNamespace(op znode.Op) bool { return nodepath.Parent(op.Path) == access.NamespaceRoot }
 
-// readOnlyError rejects a write because of m. A freeze or a promotion ends soon, so its code is
-// retryable. The codes that Go clients retry without RetryFor do not fit: they leave the write's sequence
-// number unused, so a lock holder's release would queue behind the write and delay the switch-over.
+// readOnlyError returns the error for a write that is rejected because m's subtree is read-only. A
+// freeze or a promotion ends soon, so since levelReadOnly the code is then Throttled, which clients
+// may retry. The codes that Go clients retry without RetryFor are unsuitable: they leave the
+// write's sequence number unused, so a lock holder's release would queue behind the write and delay
+// the switch-over.
 func (s *State) readOnlyError(m *wire.MirrorState, path, detail string) *znode.Error {
 	e := &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: detail}
 	switch {
@@ -75,9 +78,9 @@ func (s *State) readOnlyError(m *wire.MirrorState, path, detail string) *znode.E
 	return e
 }
 
-// promotionAdvice returns advice on making a standby writable. Below levelReadOnly it returns old,
-// because recorded replies must not change. That text suggests a promotion, although a promotion
-// leaves a running source writable.
+// promotionAdvice returns the advice on making a standby writable for an error message. Below
+// levelReadOnly it returns the earlier text, old, because recorded replies must not change. That
+// text was replaced because it recommends a promotion, which leaves a running source writable too.
 func (s *State) promotionAdvice(old string) string {
 	if s.level < levelReadOnly {
 		return old
@@ -85,9 +88,9 @@ func (s *State) promotionAdvice(old string) string {
 	return "cox mirror switch makes a standby writable"
 }
 
-// Superseded returns the superseded subtree that contains path, or nil. If below is set, a subtree
-// below path also counts. Such a subtree receives no more changes, so it must not be served as
-// current.
+// Superseded returns the mirror record of the subtree that contains path, if that subtree has moved
+// to another cluster in a switch-over, and otherwise nil. If below is set, a subtree below path
+// also counts. Such a subtree receives no more changes, so it must not be served as current.
 func (s *State) Superseded(path string, below bool) *wire.MirrorState {
 	for i := range s.mirrors {
 		m := &s.mirrors[i]

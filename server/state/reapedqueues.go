@@ -20,8 +20,8 @@ const (
 	reapedFields = 3 // fields in a snapshot record, including the section number
 )
 
-// reapedQueues remembers the paths of recently reaped queues, so that deleting one still succeeds
-// once. It is empty at every feature level but 14.
+// reapedQueues remembers the paths of empty queues that the server recently deleted, so that a
+// client's first delete of such a queue still succeeds. It is used only at feature level 14.
 type reapedQueues struct {
 	generations [2]map[uint64]bool // hashes of paths; the older is dropped when the newer is full
 	digest      uint64             // the sum of all hashes

@@ -17,20 +17,22 @@ const zxidMax = 1 << 62
 // errZxidsUsedUp is returned by [State.Refound] if the zxid exceeds zxidMax.
 var errZxidsUsedUp = errors.New("its zxid is too high to be that of a cluster")
 
-// SkipCounters advances versions and sequence counters in the subtree at root by gap, at most
-// [SequenceGapMax], before [State.Refound] (H-4). It leaves standbys unchanged: a standby must
-// equal its source, and its counters advance at its promotion.
+// SkipCounters advances the versions and sequence counters in the subtree at root by gap, at most
+// [SequenceGapMax], so that a restored cluster does not reuse those of lost writes (rule H-4). Call
+// it before [State.Refound]. It leaves standbys unchanged: a standby must equal its source, and its
+// counters advance when it is promoted.
 func (s *State) SkipCounters(root string, gap int64) {
 	if gap > 0 {
 		s.tree.SkipCounters(root, gap, func(path string) bool { return !access.Reserved(path) && s.readOnlyAt(path) == nil })
 	}
 }
 
-// RaiseZxid makes a cluster that is refounded from s continue above z.
+// RaiseZxid raises the zxid to at least z, so that a cluster restored from s with [State.Refound]
+// continues above z.
 func (s *State) RaiseZxid(z znode.Zxid) { s.zxid = max(s.zxid, z) }
 
-// FirstZxid returns the zxid at which a cluster that is refounded from s continues, if it first starts
-// at wall clock time nowMS.
+// FirstZxid returns the zxid at which a cluster restored from s with [State.Refound] continues, if
+// it first starts at wall clock time nowMS.
 func (s *State) FirstZxid(nowMS int64) znode.Zxid { return s.zxidAfterBreak(s.zxid, nowMS) }
 
 // Refound turns the state into that of a new cluster: it closes all sessions and revokes all etcd
@@ -69,12 +71,13 @@ func (s *State) Refound() error {
 	return nil
 }
 
-// finishRefounding completes [State.Refound] with the time of the first entry. It needs no feature
-// level, because releases without it reject the snapshot that Refound produces.
+// finishRefounding completes [State.Refound] when the first entry is applied, because it needs that
+// entry's time. It is not gated on a feature level, because older releases cannot load the snapshot
+// that Refound produces.
 func (s *State) finishRefounding() {
 	s.skipTo(s.FirstZxid(s.header.TimeMS))
 	if s.level >= LevelBreaks {
-		s.tree.RenumberTTLNodes(s.zxid) // a lost write may have given a lease to someone else (H-3)
+		s.tree.RenumberTTLNodes(s.zxid) // a lost write may have given a TTL node to another owner (rule H-3)
 	}
 	s.refounding = false
 	s.refoundCluster()

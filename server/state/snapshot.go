@@ -17,8 +17,9 @@ import (
 // ErrStopped is returned by [Snapshot.WriteTo] when it was stopped.
 var ErrStopped = errors.New("snapshot stopped")
 
-// Locker is the caller's shared lock, for [Snapshot.WriteTo]. If it also has a method MayHold()
-// bool, one acquisition copies further shards while that returns true.
+// Locker is the read lock on the state, which [Snapshot.WriteTo] holds while it copies a shard of
+// the tree. If it also has a method MayHold() bool, WriteTo keeps the lock and copies further
+// shards as long as that returns true.
 type Locker interface {
 	Lock()
 	Unlock()
@@ -287,8 +288,9 @@ func (n *Snapshot) copyShards(first int, shared Locker) (next int) {
 // prefetchNodes is how many small nodes fit in a core's L1 cache.
 const prefetchNodes = 64
 
-// prefetch loads nodes into the CPU cache. They are scattered over the heap, and in such a short loop
-// the CPU waits for many at once. The result only keeps the compiler from removing the loads.
+// prefetch loads nodes into the CPU cache. They are scattered over the heap, and a loop this short
+// lets the CPU overlap their cache misses. The result exists only to keep the compiler from
+// removing the loads.
 //
 //go:noinline
 func prefetch(nodes []*znode.Node) (sum byte) {

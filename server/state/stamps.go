@@ -8,7 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// checkStamps validates the stamps of a promotion step, if it has any; see [wire.MirrorCommand].Order.
+// checkStamps validates the stamps in a promotion step, if it has any. Stamps give the promoted
+// nodes new zxids in the same order as in the source; see [wire.MirrorCommand].Order.
 func (s *State) checkStamps(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
 	if c.Order == 0 {
 		return nil
@@ -36,9 +37,9 @@ func (s *State) checkStamps(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCo
 	return txn.ValidatePath(cmp.Or(b.To.Next, "/"))
 }
 
-// stampsOf returns the stamps in c, with their paths rebased to m's subtree and their ranks
-// converted to the zxids just below m.Fence. Those zxids are newer than those of any node in either
-// cluster (H-3).
+// stampsOf returns the stamps in c, with their paths rebased to m's subtree. In c, a stamp holds
+// the ranks of a node's zxids (1, 2, 3, …); stampsOf converts them to the unused zxids just below
+// m.Fence, which are higher than those of any node in either cluster (rule H-3).
 func stampsOf(m *wire.MirrorState, c *wire.MirrorCommand) (stamps znode.Stamps) {
 	if c.Order == 0 {
 		return stamps

@@ -32,15 +32,15 @@ type State struct {
 	forgotten []fingerprint
 	inherited keyTable // idempotency keys that mirrors have copied from other clusters
 	etcd      etcdState
-	deletions deletions.Record // empty below LevelBreaks
+	deletions deletions.Record // where nodes were recently deleted; empty below LevelBreaks
 	heads     heads
 	election  election
 
 	reapedQueues reapedQueues
-	refillsUntil session.Clock            // see trackRefills
+	refillsUntil session.Clock            // when all token buckets will be full; see trackRefills
 	refilling    map[string]session.Clock // when each bucket is full, by path; derived from the nodes
 
-	refounding bool // between Refound and the first entry
+	refounding bool // true between Refound and the first entry after it
 	omitsKeys  bool // see ListEtcdKeys
 
 	// The entry that is being applied, and reusable buffers.

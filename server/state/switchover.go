@@ -83,8 +83,9 @@ func (s *State) freeze(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand
 	return nil
 }
 
-// mayEvict reports whether session by may disconnect a holder. A holder that is confined to a namespace
-// has nothing to lose that the namespace's administrators could not delete anyway.
+// mayEvict reports whether session by may disconnect the session holder. It may if it could kill
+// that session, or if it administers the whole namespace that holder is confined to, because it
+// could then delete all of holder's nodes anyway.
 func (s *State) mayEvict(by, holder session.ID) bool {
 	namespace := s.NamespaceOf(holder)
 	return s.mayKill(by, holder) == nil ||
@@ -105,7 +106,9 @@ func (s *State) expiresWithin(n *znode.Node, root string) (ms int64) {
 	return lease.Record().TTLMS
 }
 
-// supersede makes a freeze final, once the holders that the sender waits for are gone.
+// supersede marks a frozen subtree as having moved to its successor for good. It fails while the
+// subtree has ephemeral nodes whose owners would expire within c.WaitMS. With c.Force, it also
+// disconnects the sessions that own ephemeral nodes there.
 func (s *State) supersede(m *wire.MirrorState, c *wire.MirrorCommand) (err *znode.Error) {
 	for _, n := range s.tree.Holders(m.Path) {
 		if c.Force && n.Lease() == 0 {
@@ -121,7 +124,8 @@ func (s *State) supersede(m *wire.MirrorState, c *wire.MirrorCommand) (err *znod
 	return err
 }
 
-// evicting returns the frozen or superseded subtree in which a session is a holder, or nil.
+// evicting returns the mirror record of a frozen or superseded subtree in which session id owns an
+// ephemeral node, or nil. Such a session may not attach again.
 func (s *State) evicting(id session.ID) *wire.MirrorState {
 	for i := range s.mirrors {
 		if m := &s.mirrors[i]; m.Outgoing() && s.tree.OwnsWithin(uint64(id), m.Path) {

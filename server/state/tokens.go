@@ -60,9 +60,10 @@ func (s *State) rotateToken(id session.ID, r *wire.Rotation) *znode.Error {
 	return failed
 }
 
-// tokenToRotate returns the newest secret of the token that was used to log in, or else of the
-// named one. A login with an already replaced secret may not rotate the token, because that secret
-// may have leaked.
+// tokenToRotate returns the token to rotate: the one that the caller logged in with, or the named
+// one if the login used no token. In either case it returns the token's newest secret. A caller
+// that logged in with an already replaced secret may not rotate the token, because that secret may
+// have leaked.
 func tokenToRotate(user access.UserRecord, credential, name string) (named access.Token, _ *znode.Error) {
 	for i, t := range user.Tokens {
 		switch own := t.Credential() == credential; {

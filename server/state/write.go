@@ -18,8 +18,8 @@ type outcome struct {
 	unmet  int          // Txn: one more than the index of the first condition that did not hold; 0 if all held
 }
 
-// write applies a session's write if its sequence number is the next one; see admit. For brief, see
-// [Batch.WriteBrief].
+// write applies a session's write if its sequence number is the next one; see admit. brief is true
+// for a ZooKeeper client's write; see [Batch.WriteBrief].
 func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool) {
 	if !s.serves() {
 		return // the migration has closed the client's connection
@@ -40,7 +40,8 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 		refusal, detail = RefusalOf(err)
 	}
 	if brief && req.Kind == wire.CloseSession && s.level >= LevelHeads {
-		// Earlier writes may have been withdrawn, and only native clients fill such a gap.
+		// Give the close the next unused sequence number. Earlier writes may have been withdrawn,
+		// and a ZooKeeper client, unlike a native one, does not resend them to fill the gap.
 		info, _ := s.sessions.Get(id)
 		req.Seq = min(req.Seq, info.Last+1)
 	}
@@ -106,7 +107,8 @@ func (s *State) admit(id session.ID, seq, ack session.Seq, brief bool) bool {
 // close handles write seq, a session's request to close. The reply must precede Ended, which makes
 // the server close the connection.
 func (s *State) close(id session.ID, seq session.Seq, brief bool) {
-	// This outcome has the same size as a brief one, so it is recorded for both kinds of client.
+	// Record the full outcome even for a ZooKeeper client, since it is no larger than the brief
+	// one.
 	s.outcome = wire.AppendOutcome(s.outcome[:0], wire.CloseSession, s.zxid+1, nil)
 	reply := slices.Clone(s.outcome)
 	s.sessions.Record(id, seq, reply)
@@ -213,7 +215,7 @@ func (s *State) limitSpace(txn *znode.Txn) {
 	}
 }
 
-// aclTargets returns the existing nodes whose ACL ops would set.
+// aclTargets returns the existing nodes that the SetACL operations in ops refer to.
 func (s *State) aclTargets(ops []znode.Op) (nodes []*znode.Node) {
 	for i := range ops {
 		if ops[i].Kind != znode.OpSetACL {
@@ -252,7 +254,7 @@ func (s *State) choose(id session.ID, req *wire.Request, limit resultLimit) outc
 		}
 	}
 	if failed := s.operate(id, branch, limit); failed != nil {
-		failed.Index += before // the index runs through the conditions and both branches
+		failed.Index += before // Index counts the conditions, then Ops, then Else
 		return failure(failed)
 	}
 	return outcome{unmet: unmet}
@@ -295,8 +297,8 @@ func onlyPath(req *wire.Request) string {
 	return ""
 }
 
-// grows reports whether operations need disk space and memory. Since [LevelStrict] the tree
-// measures actual growth instead.
+// grows reports whether ops include an operation that may need more disk space and memory. It is
+// used only below [LevelStrict]; since that level the tree measures actual growth.
 func grows(ops []znode.Op) bool {
 	return slices.ContainsFunc(ops, func(op znode.Op) bool {
 		return op.Kind == znode.OpCreate || op.Kind == znode.OpSet || op.Kind == znode.OpIncr || op.Kind == znode.OpCopyTree
