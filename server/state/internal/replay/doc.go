@@ -4,10 +4,11 @@
 // stored format. A server that applies an old log differently computes another digest, and refuses
 // to run on its own data.
 //
-// A scenario is a fixed series of log entries: scripted for messages and limits, and seeded for the
-// combinations of conditions. Its file in testdata was recorded from a release. It lists the messages
-// that occur, and for each level a running checksum of all effects and digests. constants.txt covers
-// the limits that are too large to reach.
+// A scenario is a fixed series of log entries. Some are written out to produce particular messages
+// and reach limits; others are generated from a fixed seed to cover combinations of conditions.
+// Each has a file in testdata that was recorded from a release. The file lists the messages that
+// occur, and for each level a running checksum of all effects and digests. constants.txt covers the
+// limits that are too large to reach.
 //
 // # When a replay fails
 //
