@@ -9,10 +9,10 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Backlog holds the events that [Table.Fire] has postponed. Each is stored once for all the persistent
-// watches of a path, so firing takes time in proportion to the changes plus the watchers, rather than
-// to their product. A one-shot watch costs one append; it counts against the limits until its event
-// is taken.
+// Backlog holds the events that [Table.Fire] has postponed. Each event is stored once for all the
+// persistent watches of a path, so firing takes time in proportion to the changes plus the
+// watchers, rather than to their product. A one-shot watch costs one append, and it counts against
+// the watch limits until [Table.Take] returns its event.
 //
 // A response, or an event that does not come from Fire, must be sent after the events already
 // postponed for its watcher. A watch that is removed still gets its postponed events.
@@ -23,29 +23,32 @@ type Backlog[W comparable] struct {
 
 	queues  map[*audience[W]]*eventQueue[W]
 	cursors map[W]*position[W]
-	turns   []W // round-robin queue for Next: the watchers whose position is listed
+	turns   []W // round-robin queue for Next; holds the watchers with position.listed set
 	paused  int // number of paused watchers
 	weight  int
 	bytes   int
 }
 
-// position is the state of a watcher that is behind or paused, or was so recently.
+// A position holds the cursors of one watcher that has postponed events or is paused. It may remain
+// for a while after the watcher has caught up.
 type position[W comparable] struct {
 	cursors[W]
 	listed, paused bool
 }
 
-// eventQueue is the linked list of one audience's events. Only cursors refer to the older ones.
+// An eventQueue is the linked list of postponed events for one [audience]. It points only to the
+// newest event, so older ones are freed once all cursors have passed them.
 type eventQueue[W comparable] struct {
 	audience  *audience[W]
 	last      *queuedEvent
 	total     size                  // total size of all events ever added
-	behind    readers               // watches that have a cursor
+	behind    readers               // counts the watches that have undelivered events, and so a cursor
 	wantsStat bool                  // some watch with a cursor has requested the stat
 	current   []*persistentWatch[W] // watches that are caught up, and so have no cursor
 }
 
-// size is the memory of events. Their values are kept only for the watches that want data.
+// size is the memory used by events, and separately by their node data, which is kept only for the
+// watches that request data.
 type size struct{ events, values int }
 
 // readers counts cursors, and those among them that want data.
@@ -106,7 +109,8 @@ func (e *queuedEvent) size() size {
 	return s
 }
 
-// weight is the work of delivering e to r. A large value counts as several events.
+// weight returns the work of delivering e to the readers r, counted in events. A large value counts
+// as several events.
 func (e *queuedEvent) weight(r readers) int {
 	return r.all + r.data*(e.size().values/notificationBytes)
 }
@@ -122,14 +126,16 @@ func (e *queuedEvent) oneShot() Notification {
 	return n
 }
 
-// A cursor is the next event of one watch. For a one-shot watch, only event is set.
+// A cursor points to the next undelivered event of one watch. For a one-shot watch, only event is
+// set.
 type cursor[W comparable] struct {
 	watch *persistentWatch[W]
 	queue *eventQueue[W]
 	event *queuedEvent
 }
 
-// rank orders the events of one watcher: by change, and a node's before its parent's (W-4).
+// rank returns the sort key of c's event. A watcher's events are ordered by change, and within a
+// change the node's event precedes its parent's (rule W-4).
 func (c *cursor[W]) rank() uint64 {
 	if c.event.kind == wire.EventChildrenChanged {
 		return 2*c.event.number + 1
@@ -150,7 +156,7 @@ func (h *cursors[W]) Pop() any {
 	return nil
 }
 
-// takes reports whether the next event of a must be postponed.
+// takes reports whether the next event for the watches in a must be postponed.
 func (b *Backlog[W]) takes(a *audience[W]) bool {
 	switch {
 	case len(*a) == 0:
@@ -208,7 +214,8 @@ func (b *Backlog[W]) addOneShot(w W, e *queuedEvent) {
 	b.weight++
 }
 
-// push adds a cursor at the newest event, which belongs at the end of the heap.
+// push adds c to the cursors of w. c points to the newest event, so appending it keeps the heap in
+// order.
 func (b *Backlog[W]) push(w W, c cursor[W]) {
 	p := b.positionOf(w)
 	p.cursors = append(p.cursors, c)
@@ -260,7 +267,8 @@ func (b *Backlog[W]) Resume(w W) {
 	}
 }
 
-// join must be called when s is added to a.
+// join records that s was added to a, so that it gets the events that are postponed for a from now
+// on.
 func (b *Backlog[W]) join(a *audience[W], s *persistentWatch[W]) {
 	q := b.queues[a]
 	if q == nil {
@@ -273,11 +281,12 @@ func (b *Backlog[W]) join(a *audience[W], s *persistentWatch[W]) {
 	q.current = append(q.current, s)
 }
 
-// Weight returns the number of undelivered events, where 64 bytes of node data count as another one.
+// Weight returns the number of undelivered events, counting every 64 bytes of their node data as
+// one more event.
 func (b *Backlog[W]) Weight() int { return b.weight }
 
-// Bytes estimates the memory of the persistent watches' events. Those of one-shot watches take about as
-// much as the watches, which are still charged.
+// Bytes estimates the memory of the postponed events of persistent watches. It omits those of
+// one-shot watches, which take about as much memory as the watches that are still charged for.
 func (b *Backlog[W]) Bytes() int { return b.bytes }
 
 // Laggards returns the watchers that must take events for Bytes to shrink by n: the one that is furthest

@@ -5,8 +5,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// breaksMax bounds the breaks that a ring tracks separately. Beyond it, the oldest applies to all
-// paths.
+// breaksMax is the most history breaks that a ring tracks. To make room for another, the two oldest
+// are merged into one that applies to all paths.
 const breaksMax = 256
 
 // A historyBreak records that in the subtree at root, zxids before first may come from another
@@ -16,8 +16,9 @@ type historyBreak struct {
 	first znode.Zxid
 }
 
-// Break makes the ring stop covering the subtree at root before position first, which must not
-// decrease. It requires the exclusive state lock.
+// Break records a break in the history of the subtree at root: the ring no longer covers that
+// subtree for zxids before first. first must not decrease between calls. Break requires the
+// exclusive state lock.
 func (r *Ring) Break(root string, first znode.Zxid) {
 	if root == "/" && first >= r.newest {
 		r.Reset(first)
@@ -31,7 +32,8 @@ func (r *Ring) Break(root string, first znode.Zxid) {
 	r.broken++
 }
 
-// Start returns the position of the latest break that concerns the subtree at path, or 0.
+// Start returns the zxid at which the history of the subtree at path begins after its latest break,
+// or 0 if it has had none.
 func (r *Ring) Start(path string) (first znode.Zxid) {
 	for _, b := range r.breaks {
 		if nodepath.Overlap(b.root, path) {

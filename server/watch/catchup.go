@@ -77,9 +77,9 @@ func (a Adder[W]) CatchUp(w W, since znode.Zxid, list List, lookup Lookup, deliv
 // zxid. before looks up the old state: a watch on a node that was absent there waits for its
 // creation.
 //
-// Live persistent watches get a Gap first, because a one-shot event with zxid z tells the client
-// that all its watches are complete below z. Watches that are not live yet get their Gap from
-// [Table.Step], which requires resetting the ring to zxid.
+// Live persistent watches get their Gap events first, because a one-shot event with zxid z tells
+// the client that it has received all earlier events of all its watches. Watches that are not live
+// yet get their Gap from [Table.Step], which requires resetting the ring to zxid.
 func (t *Table[W]) Resync(since, zxid znode.Zxid, before, now Lookup, deliver func(W, Notification)) {
 	t.resync("/", since, zxid, before, now, deliver)
 }

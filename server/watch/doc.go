@@ -33,9 +33,10 @@
 //     in the ring take more than half of the limit.
 //   - Otherwise the ring evicts its oldest transaction.
 //
-// A compaction or a break frees what it makes unreadable, and deleting a namespace's root discards
-// its archive at once. With or without archives, each keyspace's last evicted transaction is kept
-// outside the size limit, because response headers may still name it.
+// A compaction or a break in history frees the changes that it makes unreadable, and deleting a
+// namespace's root discards its archive at once. With or without archives, each keyspace's last
+// evicted transaction is kept outside the size limit, because etcd response headers may still
+// report its revision and clients may watch from there.
 //
 // # Invariants
 //

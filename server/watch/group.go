@@ -2,7 +2,8 @@ package watch
 
 import "fmt"
 
-// A Group is a watch limit that several watchers share. It must be synchronized with its [Table].
+// A Group is a watch limit that several watchers share. It must be guarded by the same lock as its
+// [Table].
 type Group struct {
 	Namespace string
 	Max       int64 // 0 is unlimited

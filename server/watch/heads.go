@@ -8,13 +8,13 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// headsBytesMax bounds the heads of all keyspaces, which are not charged to the ring. It holds
-// thousands of ordinary ones.
+// headsBytesMax limits the total memory of [heads], which does not count toward the ring's size
+// limit. It is enough for thousands of ordinary transactions.
 const headsBytesMax = 4 * keyspace.HeadBytesMax
 
-// heads holds, for each etcd keyspace, the last evicted transaction that changed its keys. Response
-// headers name that revision until the next such transaction, and clients watch from it, inclusive.
-// It therefore stays until the next one is evicted.
+// heads holds, for each etcd keyspace, the last evicted transaction that changed its keys (its
+// head). etcd response headers report that revision until the keys change again, and clients start
+// watches at it, inclusive. The head is therefore kept until the next such transaction is evicted.
 type heads struct {
 	byDir map[string]head // keyed by the keyspace's key directory
 	floor znode.Zxid      // keyspaces that are not in byDir have no later evicted change
@@ -27,7 +27,7 @@ type head struct {
 	bytes   int
 }
 
-// add records the next evicted change.
+// add records a change that the ring has evicted. Changes must be added in order.
 func (h *heads) add(e *entry) {
 	if dir, ok := e.deletedKeyspace(); ok {
 		h.drop(dir)

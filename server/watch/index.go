@@ -16,7 +16,7 @@ type index[W comparable] struct {
 
 	// Number of recursive watches at each depth. Ancestor lookups skip depths without any.
 	recursive [znode.MaxDepth + 1]int
-	deepest   int // the greatest depth that has any; -1 if there are none
+	deepest   int // the greatest depth with a recursive watch; -1 if there is none
 }
 
 // pathWatches holds the watches on one path.
@@ -25,7 +25,8 @@ type pathWatches[W comparable] struct {
 	persistent, recursive audience[W]
 }
 
-// audience is the persistent watches with the same path and mode, which all get the same events.
+// An audience lists the persistent watches that have the same path and mode, and so get the same
+// events.
 type audience[W comparable] []*persistentWatch[W]
 
 // persistentWatch is one persistent watch, of either mode.

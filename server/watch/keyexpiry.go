@@ -6,9 +6,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// expirySteps sets the granularity of the archives' age limit: a change can outlast the limit by
-// 1/expirySteps of it. Storing a time in each change would cost memory even on servers that have no
-// limit.
+// An archived change may be kept longer than the age limit by 1/expirySteps of that limit, because
+// times are recorded only that often. Storing a time in each change would cost memory even on
+// servers that have no age limit.
 const expirySteps = 1000
 
 // keyExpiry records when the archived changes were made.

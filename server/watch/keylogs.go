@@ -33,8 +33,8 @@ func (r *Ring) RetainsKeys() bool { return r.keys.byDir != nil }
 // ArchivedBytes returns the part of [Ring.Bytes] that only [Ring.RetainKeys] keeps.
 func (r *Ring) ArchivedBytes() int64 { return r.keys.archivedBytes }
 
-// KeysFloor is like [Ring.Floor] for the changes to the etcd keys in dir. It is lower only after
-// [Ring.RetainKeys].
+// KeysFloor is like [Ring.Floor], but for the changes to the etcd keys in dir. It can be lower than
+// Floor only if [Ring.RetainKeys] was called.
 func (r *Ring) KeysFloor(dir string) znode.Zxid {
 	if log := r.keys.byDir[dir]; log != nil {
 		return min(log.floor, r.floor)
@@ -60,9 +60,10 @@ func (r *Ring) CoversKeys(dir string, zxid znode.Zxid) bool {
 	return zxid >= max(floor, r.Start(dir))
 }
 
-// KeysSince is like [Ring.Since], but reaches back to [Ring.KeysFloor]. It also begins with transaction
-// zxid+1 if that is the last evicted one that changed the etcd keys in dir. It may omit everything
-// but the creates, sets and deletes of those keys.
+// KeysSince is like [Ring.Since], but for the etcd keys in dir, and reaches back to
+// [Ring.KeysFloor]. If transaction zxid+1 is the last evicted one that changed those keys, it is
+// included even if it is older than that. Changes other than creates, sets and deletes of those
+// keys may be omitted.
 func (r *Ring) KeysSince(dir string, zxid znode.Zxid) iter.Seq2[znode.Zxid, iter.Seq[znode.Change]] {
 	return func(yield func(znode.Zxid, iter.Seq[znode.Change]) bool) {
 		from := max(zxid, r.KeysFloor(dir))

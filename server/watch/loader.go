@@ -22,8 +22,8 @@ type Loader struct {
 	// earlier maps a path to the node's version before its oldest loaded change, if it existed.
 	earlier map[string]*znode.Node
 	floor   znode.Zxid // floor of the saved history
-	// cut is the newest transaction that did not fit or could not be linked. At and below it, only
-	// heads are kept.
+	// cut is the newest transaction that did not fit, or that [Loader.link] rejected. It and all
+	// earlier ones are left out of the ring; only each keyspace's last one is kept (see [heads]).
 	cut   znode.Zxid
 	ended bool // the savedEnd value has been read
 	done  bool
@@ -112,7 +112,8 @@ func (l *Loader) change(d *wire.Decoder) {
 	l.rewind(&e)
 }
 
-// rewind records e's old version as the result of the node's next older change.
+// rewind records the version of e's node before e. Changes are loaded newest first, so that version
+// is the result of the next change to that node that is loaded.
 func (l *Loader) rewind(e *entry) {
 	if e.old != nil {
 		l.earlier[e.path] = e.old

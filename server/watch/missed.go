@@ -32,7 +32,8 @@ func (l List) replay(since znode.Zxid, lookup Lookup) (missed []Notification, re
 	data := selectPaths(l.Data, dataChanged, lookup)
 	child := selectPaths(l.Child, childrenChanged, lookup)
 	exist := selectPaths(l.Exist, childrenChanged, func(path string) (znode.Stat, bool) {
-		// A node that was created and deleted shows only in its parent's pzxid.
+		// Check the parent's pzxid, which is the only trace of a node that was created and deleted
+		// again.
 		return lookup(nodepath.Parent(path))
 	})
 

@@ -144,9 +144,10 @@ func (p *Past) Get(tree *znode.Tree, path string) *znode.Node {
 	return tree.Get(path)
 }
 
-// Rewind converts current nodes that follow the path after to earlier ones. It yields those that have
-// not changed, and the earlier version of every node after that path that has. It preserves the order
-// of [znode.ComparePaths].
+// Rewind returns the earlier counterpart of current, a sequence of current nodes that sort after
+// the path after. It yields the nodes of current that have not changed, and the earlier version of
+// every changed node that sorts after that path, whether or not it is in current. It preserves the
+// order of [znode.ComparePaths].
 func (p *Past) Rewind(current iter.Seq[*znode.Node], after string) iter.Seq[*znode.Node] {
 	return func(yield func(*znode.Node) bool) {
 		next, found := p.find(after)

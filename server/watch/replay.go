@@ -15,8 +15,9 @@ var ErrDuplicateID = errors.New("a watch with this id is set on this connection:
 // Replay delivers missed events to persistent watches before they become live. All watches share
 // one scan of the ring; each is added to the index when the scan reaches its Since.
 type Replay[W comparable] struct {
-	// Floor, if set before the first step, returns a position before which a watch on path gets a Gap
-	// although the ring covers it.
+	// Floor, if set before the first step, returns the lowest zxid from which a watch on path may
+	// resume. A watch that resumes from an earlier zxid gets a Gap, even if the ring has its
+	// events.
 	Floor func(path string) znode.Zxid
 
 	watches []*persistentWatch[W] // ordered by Since

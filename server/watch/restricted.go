@@ -10,8 +10,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// restrictedChanges holds the newest transaction that changed a restricted node in each directory.
-// A node is restricted if it has an ACL that does not let everyone read it. Directories share slots.
+// restrictedChanges records, for each directory, the zxid of the newest transaction that changed a
+// restricted node in it. A node is restricted if it has an ACL that does not let everyone read it.
+// Directories are hashed into a fixed number of slots, so several may share one.
 type restrictedChanges [1024]znode.Zxid
 
 func (r *restrictedChanges) slot(path string) *znode.Zxid {
@@ -24,7 +25,7 @@ func (r *restrictedChanges) add(e *entry) {
 	}
 }
 
-// reset assumes that any node was restricted through zxid.
+// reset makes r assume that every directory had a change to a restricted node at zxid.
 func (r *restrictedChanges) reset(zxid znode.Zxid) {
 	for i := range r {
 		r[i] = zxid

@@ -31,8 +31,10 @@ type Ring struct {
 	newest znode.Zxid // zxid of the latest appended transaction
 	bytes  int64
 
-	// evicted holds the newest evicted change of each namespace, by [slotOf], so that a busy team
-	// causes no gaps for quiet ones. Namespaces that share a slot only see more gaps.
+	// evicted holds the zxid of the newest evicted change in each namespace, indexed by [slotOf]. A
+	// watch in a quiet namespace can thus resume without a gap, although a busy namespace has
+	// pushed older changes out. Namespaces that share a slot may see unnecessary gaps, which is
+	// safe.
 	evicted [namespaceSlots]znode.Zxid
 
 	heads      heads
@@ -73,8 +75,8 @@ func (r *Ring) evictedAt(path string) znode.Zxid {
 // rest follows from the parent's later version. path duplicates the node's, so that scans need not
 // load each node.
 //
-// Positions count all changes since the ring was created, and [Ring.Reset] counts as one, so an
-// evicted change's position is always below first.
+// A position numbers a change among all changes since the ring was created. [Ring.Reset] uses up
+// one position, so the position of an evicted change is always below Ring.first.
 type entry struct {
 	zxid     znode.Zxid
 	atMS     int64 // when it was appended
@@ -135,9 +137,10 @@ func (r *Ring) Append(zxid znode.Zxid, changes []znode.Change, nowMS int64) {
 // run on a busy server.
 const extensionMS = 5000
 
-// AppendWatched is like Append, for a transaction that watchers are about to read. It briefly raises
-// the size limit by the transaction's size, to at most twice its value. A large deletion could
-// otherwise be evicted before any watcher has run. Only the largest recent transaction counts.
+// AppendWatched is like Append, for a transaction that watchers are about to read. It briefly
+// raises the size limit by the transaction's size, at most doubling the limit. A large deletion
+// could otherwise be evicted before any watcher has run. The raises do not add up: only the largest
+// recent transaction counts.
 func (r *Ring) AppendWatched(zxid znode.Zxid, changes []znode.Change, nowMS int64) {
 	r.expireExtension(nowMS)
 	bytes := r.add(zxid, changes, nowMS)
@@ -245,7 +248,8 @@ func (r *Ring) push(e entry) {
 	r.bytes += e.weight()
 	r.restricted.add(&e)
 	r.keys.add(&e)
-	// A later namespace of that name must not inherit its history.
+	// If e deletes a namespace, drop its etcd history, so that a later namespace with the same name
+	// does not inherit it.
 	if dir, ok := e.deletedKeyspace(); ok {
 		r.heads.drop(dir)
 		r.keys.remove(dir, e.zxid)
@@ -355,8 +359,9 @@ func versionsWeight(before, after *znode.Node) int64 {
 	return n
 }
 
-// aclWeight charges each version for a large ACL, which the tree may have dropped. Small ones are
-// nearly always shared.
+// aclWeight returns the bytes charged for the ACL of a node version. The tree may no longer hold
+// that ACL, so a large one is charged. The first 512 bytes are free, because small ACLs are nearly
+// always shared between nodes.
 func aclWeight(n *znode.Node) int64 {
 	const sharedBytesMax = 512
 	return max(n.ACLFootprint()-sharedBytesMax, 0)

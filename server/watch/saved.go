@@ -34,12 +34,14 @@ const (
 	savedKeyspace
 )
 
-// savedBytesPerByte bounds a saved history, relative to the ring's size limit. A ring shares paths
-// and ACLs between versions, but each record repeats them, and they can be a hundred times larger.
+// A saved history may take up to savedBytesPerByte times the ring's size limit. A limit is needed
+// because the ring shares paths and ACLs between versions, whereas each saved record repeats them,
+// which can make it a hundred times larger.
 const savedBytesPerByte = 4
 
-// savedChangesMax bounds the time that a history adds to a restart, at about 1.5 µs per change. It
-// scales up with a ring above the default size.
+// savedChangesMax is the most changes saved from a ring of the default size or smaller. It grows in
+// proportion for a larger ring. It bounds the time that loading adds to a restart, which is about
+// 1.5 µs per change.
 const savedChangesMax = 1 << 16
 
 // Saver encodes a ring as it was at one zxid, in steps between which the ring may change.
@@ -79,7 +81,7 @@ func (r *Ring) Save(zxid znode.Zxid, nowMS int64) *Saver {
 	}
 }
 
-// Limit omits the older changes once the newer ones have taken the given bytes.
+// Limit caps the saved changes at about the given number of bytes, by omitting the older ones.
 func (s *Saver) Limit(bytes int64) { s.space = min(s.space, bytes) }
 
 // Append appends values to b until it has the given size, and reports whether more follow. It

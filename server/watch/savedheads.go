@@ -12,7 +12,8 @@ import (
 // headScanMax bounds the changes that one [Saver.Append] searches for heads, to about 2 ms.
 const headScanMax = 1 << 14
 
-// headSaver encodes the heads that a ring would have if it had evicted the changes that are not saved.
+// headSaver encodes, for each etcd keyspace, the last transaction before the saved changes. These
+// are the [heads] that the ring would have if it had evicted every change that is not saved.
 type headSaver struct {
 	heads heads
 	next  uint64 // the position of the next change to add to heads
@@ -26,7 +27,8 @@ type headSaver struct {
 // feature level 13 cannot load the result.
 func (s *Saver) IncludeHeads() { s.heads = new(headSaver) }
 
-// find advances the search for the heads at floor, which must not decrease.
+// find does one step of the search for each keyspace's last transaction up to floor, and sets
+// s.found when it is complete. floor must not decrease between calls.
 func (s *headSaver) find(r *Ring, floor znode.Zxid) {
 	if s.next <= r.first {
 		s.heads, s.next = r.heads, r.first
@@ -94,7 +96,8 @@ type cutHead struct {
 	lost bool // not all of its changes could be loaded
 }
 
-// needsForHead reports whether e, the next change beyond the cut, belongs to a cutHead.
+// needsForHead reports whether e, a change that is left out of the ring, must still be loaded
+// because it belongs to the newest omitted transaction of its keyspace.
 func (l *Loader) needsForHead(e *entry) bool {
 	space, isKey := keyspace.Of(e.path)
 	if !isKey || e.aclOnly() {

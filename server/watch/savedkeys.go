@@ -110,7 +110,9 @@ func (k *keyLoader) of(dir string) *loadedKeys {
 	return k.byDir[dir]
 }
 
-// continuedBy returns the list that e belongs to, or nil if there is none or it has ended.
+// continuedBy returns the loaded changes of the keyspace that e belongs to. It returns nil if k is
+// nil, if e is not a change to an etcd key, or if that list is closed because a newer change could
+// not be loaded.
 func (k *keyLoader) continuedBy(e *entry) *loadedKeys {
 	if k == nil || e.aclOnly() {
 		return nil
@@ -122,7 +124,8 @@ func (k *keyLoader) continuedBy(e *entry) *loadedKeys {
 	return k.of(space.Keys)
 }
 
-// add appends e to list. It ends the list instead if e is not linked or does not fit.
+// add appends e to list. If [Loader.link] rejected e (linked is false) or e does not fit, add
+// instead closes the list by setting its floor.
 func (k *keyLoader) add(list *loadedKeys, e *entry, linked bool) {
 	c := keyChange{e.zxid, e.old, e.new}
 	if !linked || c.weight() > k.capacity {

@@ -185,7 +185,8 @@ func (t *Table[W]) Remove(w W, kind wire.WatchKind, path string) bool {
 	return true
 }
 
-// passOn charges the set of watchers to an arbitrary remaining member.
+// passOn charges the memory of the shared set of watchers for k to one of its remaining members,
+// after the watcher that was charged for it has left.
 func (t *Table[W]) passOn(k key, watchers map[W]struct{}) {
 	for w := range watchers {
 		heir := t.owned[w]

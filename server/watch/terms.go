@@ -20,7 +20,8 @@ type Adder[W comparable] struct {
 	terms Terms
 }
 
-// Under returns an adder that ignores t.GroupOf, and calls t.Charge only for removals.
+// Under returns an adder that adds watches to t under the given terms, instead of using t.GroupOf
+// and t.Charge. t.Charge is still called when the watches are removed.
 func (t *Table[W]) Under(terms Terms) Adder[W] { return Adder[W]{t, terms} }
 
 // adderFor returns an adder with the terms in t's fields.
@@ -35,8 +36,9 @@ func (t *Table[W]) adderFor(w W) Adder[W] {
 	return t.Under(terms)
 }
 
-// An Account counts one watcher's watches against the limits. The table keeps its own; others are for
-// watches that another index holds. The zero value is empty.
+// An Account counts one watcher's watches against the limits. The table keeps an account for each
+// of its watchers. Callers create their own for watches that they store outside the table. The zero
+// value is empty.
 type Account struct {
 	watches   int
 	pathBytes int
@@ -49,8 +51,9 @@ func (a *Account) Len() int { return a.watches }
 // PathBytes returns the total size of their paths.
 func (a *Account) PathBytes() int { return a.pathBytes }
 
-// Admit counts one watch of another index, unless that fails as in [Table.Add]. memory is the charge for
-// all watches of the account, including this one.
+// Admit counts one watch that is stored outside the table against the limits. It fails as
+// [Table.Add] does if a limit is reached. memory is the total memory to charge for the account's
+// watches, including this one.
 func (a Adder[W]) Admit(account *Account, pathBytes, memory int) error {
 	err := a.check(account, 1, pathBytes, memory)
 	if err == nil {
@@ -59,7 +62,7 @@ func (a Adder[W]) Admit(account *Account, pathBytes, memory int) error {
 	return err
 }
 
-// Release undoes [Adder.Admit]. The caller lowers the charge.
+// Release undoes [Adder.Admit], except for the memory charge, which the caller must lower itself.
 func (t *Table[W]) Release(account *Account, pathBytes int) { t.tally(account, -1, -pathBytes) }
 
 // AddGuests does nothing and returns zeros.
@@ -67,8 +70,9 @@ func (t *Table[W]) Release(account *Account, pathBytes int) { t.tally(account, -
 // Deprecated: All watches count against the limits.
 func (t *Table[W]) AddGuests(*Group, int) (inTable int, inGroup int64) { return 0, 0 }
 
-// check moves account to the adder's group, and charges memory unless the further watches would exceed a
-// limit.
+// check returns an error if adding the given watches to account would exceed a limit. Otherwise it
+// charges memory, the new total for the account. In either case it first moves account to the
+// adder's group.
 func (a Adder[W]) check(account *Account, watches, pathBytes, memory int) error {
 	t, group := a.table, a.terms.Group
 	account.group.add(-account.watches)
