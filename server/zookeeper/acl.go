@@ -18,8 +18,9 @@ func DigestID(credentials []byte) access.ID {
 	return access.ID{Scheme: access.Digest, Name: user + ":" + base64.StdEncoding.EncodeToString(sum[:])}
 }
 
-// DigestIDs returns all identities that credentials prove. Invalid UTF-8 yields two: ZooKeeper
-// hashes it after decoding, whereas ACLs written by earlier releases have a hash of the raw bytes.
+// DigestIDs returns the digest identities that credentials prove. Credentials that are not valid
+// UTF-8 prove two: ZooKeeper hashes them after replacing the invalid bytes, whereas ACLs written by
+// earlier coxswain releases contain a hash of the raw bytes.
 func DigestIDs(credentials []byte) []access.ID {
 	if utf8.Valid(credentials) {
 		return []access.ID{DigestID(credentials)}

@@ -28,8 +28,9 @@ func permanent(path string) bool {
 	return path == builtinRoot || path == builtinConfig || path == builtinQuota
 }
 
-// The tree never contains builtinRoot, so these checks have fixed results. They replace parts of a
-// multi whose result is known in advance, which lets an earlier part fail first.
+// alwaysOK always succeeds and alwaysNoNode always fails with NoNode, because the tree never
+// contains builtinRoot. They stand in for the parts of a multi whose result is known in advance, so
+// that an earlier part can still fail first.
 var (
 	alwaysOK     = znode.Op{Kind: znode.OpCheck, Path: builtinRoot, Guard: znode.Guard{}.AndAbsent()}
 	alwaysNoNode = znode.Op{Kind: znode.OpCheck, Path: builtinRoot}

@@ -22,8 +22,9 @@ type Client struct {
 	persistent map[watchKey]wire.WatchID // the persistent watches of the connection
 	newestID   wire.WatchID
 	notified   notified // the latest live notification
-	// replayed is the latest notification of a missed change. These are tracked separately, because
-	// they may be encoded ahead of their turn.
+	// replayed is the latest notification of a missed change. It is tracked separately from
+	// notified, because missed changes may be encoded before live notifications that are sent ahead
+	// of them.
 	replayed    notified
 	newestEvent znode.Zxid // see NewestEvent
 	caughtUp    int        // one-shot watches of the current setWatches that have been restored
@@ -96,8 +97,9 @@ func (c *Client) Refused(out []byte, xid wire.Xid, f Form, code wire.Code, zxid 
 	return appendHeader(out, xid, zxid, sent), Go
 }
 
-// appendLoginReply responds to an addauth or a SASL step. It sends no zxid, because clients would
-// restore their watches from there. Java reads a SASL token even from an error response.
+// appendLoginReply appends the response to an addauth or a SASL step. It reports zxid 0, because a
+// client would take a real zxid as the point from which to restore its watches, and miss events. A
+// SASL response has a token even on an error, because the Java client always reads one.
 func appendLoginReply(out []byte, xid wire.Xid, f Form, code jute.Code) []byte {
 	out, start := beginReply(out, xid, 0, code)
 	if f.op == jute.OpSASL {

@@ -57,7 +57,8 @@ func (v *View) lookUpQuota(path string, op jute.Op) *builtinNode {
 	}
 	slices.Sort(directory.children)
 	directory.children = slices.Compact(directory.children)
-	// delquota lists the directories of a quota after deleting it, and fails on NoNode.
+	// getChildren succeeds even on a directory without quotas, because zkCli's delquota lists the
+	// directories of a quota after deleting it, and would fail on NoNode.
 	if len(directory.children) == 0 && path != builtinQuota && op != jute.OpGetChildren {
 		return nil
 	}
@@ -117,13 +118,15 @@ func (v *View) answerDerivedWrite(out []byte, xid wire.Xid, f Form) []byte {
 // noLimit is ZooKeeper's value for an unset limit.
 const noLimit = -1
 
-// formatLimits uses ZooKeeper's format, whose "=;" hides hard limits from clients before 3.7.
+// formatLimits returns the limits of q in ZooKeeper's format. The "=;" in it makes clients before
+// 3.7 ignore the hard limits that follow.
 func formatLimits(q access.Quota) string {
 	return fmt.Sprintf("count=%d,bytes=%d=;byteHardLimit=%d;countHardLimit=%d", cmp.Or(q.Nodes.Soft, noLimit),
 		cmp.Or(q.Bytes.Soft, noLimit), cmp.Or(q.Bytes.Hard, noLimit), cmp.Or(q.Nodes.Hard, noLimit))
 }
 
-// parseLimits rejects a limit of 0, which the cluster would treat as unlimited.
+// parseLimits parses quota limits in ZooKeeper's format. It rejects a limit of 0, which the cluster
+// would treat as unlimited.
 func parseLimits(text string) (q access.Quota, ok bool) {
 	limits := map[string]*int64{
 		"count": &q.Nodes.Soft, "bytes": &q.Bytes.Soft, "countHardLimit": &q.Nodes.Hard, "byteHardLimit": &q.Bytes.Hard,

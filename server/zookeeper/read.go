@@ -29,7 +29,7 @@ type View struct {
 	Identity access.Identity // the client's authenticated identity
 	Watches  Watches         // the connection's watches
 	Config   string          // the data of /zookeeper/config
-	Seen     znode.Zxid      // earlier connections of the session may have delivered events up to here
+	Seen     znode.Zxid      // earlier connections of the session may have delivered events up to this zxid
 	Room     int             // bytes of notifications that may be appended in one call
 
 	// Share, if set, offers to send the immutable value at offset at of the output without copying
@@ -185,7 +185,9 @@ func (v *View) answerEphemerals(out []byte, req *wire.Request) ([]byte, Next) {
 	if bytes > answerBytesMax {
 		return out, Close
 	}
-	if slices.ContainsFunc(paths, v.Caller.Excluded) { // anyone can resume a migrated session
+	// Owning the session is not enough to see the paths, because anyone can resume a session that
+	// was migrated from ZooKeeper.
+	if slices.ContainsFunc(paths, v.Caller.Excluded) {
 		return appendHeader(out, req.Xid, v.State.Zxid(), jute.CodeNoAuth), Go
 	}
 	out, start := beginReply(out, req.Xid, v.State.Zxid(), jute.CodeOK)

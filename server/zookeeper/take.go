@@ -16,8 +16,8 @@ import (
 type Verb uint8
 
 const (
-	// Ask means to respond from the state, in order, once the request's Level allows: see
-	// [Client.Answer].
+	// Ask means to respond from the local state with [Client.Answer], after earlier requests and
+	// once the request's consistency Level is met.
 	Ask Verb = iota
 	// Propose means to add Action.Write to the log, and respond once it is applied: see
 	// [Client.Wrote].

@@ -36,9 +36,9 @@ type notified struct {
 	path   string
 }
 
-// Told appends a notification, unless another watch has just produced the same one. If a persistent
-// watch may have missed changes, Told returns Close: the protocol has no gap event, but clients
-// reread what they watch after reconnecting.
+// Told appends the notification for a watch event, unless another watch has just produced the same
+// one. If a persistent watch may have missed changes, Told returns Close: the protocol has no gap
+// event, but clients reread what they watch after reconnecting.
 func (c *Client) Told(out []byte, n *watch.Notification) ([]byte, Next) {
 	if n.Event.Type == wire.EventGap {
 		return out, Close
@@ -46,7 +46,8 @@ func (c *Client) Told(out []byte, n *watch.Notification) ([]byte, Next) {
 	return c.notify(out, n, &c.notified), Go
 }
 
-// notify appends n unless it repeats the previous notification from the same source, which it updates.
+// notify appends n unless it is the same as *previous, the last notification from the same source.
+// It then stores n in *previous.
 func (c *Client) notify(out []byte, n *watch.Notification, previous *notified) []byte {
 	what := notified{n.Change, n.Event.Type, n.Event.Path}
 	if what == *previous {
@@ -121,8 +122,10 @@ func (c *Client) addWatches(out []byte, v *View, req *wire.Request, f Form) ([]b
 	}
 	c.caughtUp, c.replaying = 0, false
 	if f.restoresWatches() {
-		// Clients send their watches in batches, and after a disconnect restore all of them from the
-		// zxid of the latest response. A newer one would hide what the remaining batches have missed.
+		// Respond with the request's own zxid instead of the current one. Clients restore their
+		// watches in several batches, and after another disconnect they start over from the zxid of
+		// the latest response. A newer zxid would hide the events that the remaining batches have
+		// missed.
 		return appendHeader(out, req.Xid, req.Since, jute.CodeOK), Go
 	}
 	out, start := beginReply(out, req.Xid, v.State.Zxid(), jute.CodeOK)
@@ -169,7 +172,9 @@ func (c *Client) newWatches(list []wire.WatchSpec, seen znode.Zxid) []wire.Watch
 		c.newestID++
 		spec.ID = c.newestID
 		if !spec.FromNow {
-			spec.Since = max(spec.Since, seen) // Java does not advance its zxid for events
+			// The Java client does not advance its zxid on events, so skip those that it may
+			// already have received.
+			spec.Since = max(spec.Since, seen)
 		}
 		specs = append(specs, spec)
 	}

@@ -145,8 +145,8 @@ func (f *Figures) version() string {
 	return "3.9.5-" + own + ", built on " + f.Built
 }
 
-// appendServer appends all lines of the srvr response but the first. go-zookeeper parses them with
-// a single regular expression.
+// appendServer appends all lines of the srvr response but the first. Their format must not change,
+// because go-zookeeper parses them with a single regular expression.
 func (f *Figures) appendServer(out []byte) []byte {
 	out = fmt.Appendf(out, "Latency min/avg/max: %d/%.3f/%d\n", f.Latency.MinMS, f.Latency.AvgMS, f.Latency.MaxMS)
 	return fmt.Appendf(out, "Received: %d\nSent: %d\nConnections: %d\nOutstanding: %d\nZxid: 0x%x\nMode: %s\nNode count: %d\n",
