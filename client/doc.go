@@ -69,7 +69,7 @@
 //
 // A write's outcome is [Unknown] only if its session ended before the response arrived. [WriteOf]
 // returns the ID of such a write, or of a write whose caller stopped waiting. With that ID, any
-// process can call [Client.Outcome] to learn whether the write was applied, until a few minutes
+// process can call [Client.Outcome] to learn whether the write was applied, until ten minutes
 // after the session ends. Any other failure is a rejection without effect, reported as an [Error]
 // with a code, path and reason.
 //

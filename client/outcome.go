@@ -135,7 +135,8 @@ type Outcome struct {
 }
 
 // Outcome looks up the outcome of the write w, which may have been made by any session. The lookup
-// works until a few minutes after that session ends. Paths are relative to c's root.
+// works until ten minutes after that session ends, or less if the cluster runs out of space for
+// outcomes. Paths are relative to c's root.
 //
 // Besides the usual read errors, it returns [ErrNoSession] if the session's record has been
 // discarded, and [ErrForgotten] if the result was discarded because the writer had received it.

@@ -227,8 +227,8 @@ func (c *clients) isAlone(k key) bool {
 	return s != nil && time.Now().Before(s.alone) && !s.ended()
 }
 
-// markAlone makes the client with key k serve both uploads and other requests. It reports false if
-// there is no such client, or it has ended.
+// markAlone makes the client with key k serve both uploads and other requests for the duration
+// aloneFor. It returns false if that client does not exist or its session has ended.
 func (c *clients) markAlone(k key) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
