@@ -30,7 +30,7 @@ type adapter struct {
 	offerer    *offerer
 	damage     *damage
 
-	running sync.WaitGroup // probes and transfers
+	running sync.WaitGroup // goroutines that probe peers or transfer leadership
 	// chosenTerm is the latest term whose leader is known to have been chosen by an operator.
 	chosenTerm atomic.Uint64
 	progress   timing.Progress // owned by run
@@ -47,7 +47,9 @@ func (a *adapter) run() {
 	var relief timing.Relief
 	var handoff timing.Handoff
 	var placement timing.Placement
-	failures := make(chan func(), 3) // callbacks that report failed background transfers
+	// When a background leadership transfer fails, it sends its failed callback here for this loop
+	// to call.
+	failures := make(chan func(), 3)
 	transfer := func(to uint64, failed func()) {
 		a.running.Go(func() {
 			if !a.stepAside(to) {
@@ -155,8 +157,9 @@ func (a *adapter) stepAside(to uint64) bool {
 	return a.succession.handOver(a.ctx, to) == nil && !a.leads()
 }
 
-// repeatHeartbeat implements [transport.Config].RepeatHeartbeat. It allows the repeat if the leader
-// and term are unchanged and Raft has not been silent for so long that it appears stalled.
+// repeatHeartbeat reports whether the transport may repeat the last heartbeat, given that Raft has
+// produced none for the duration silent. It may if the leader and term are unchanged and silent is
+// too short to indicate a stall. See [transport.Config].RepeatHeartbeat.
 func (a *adapter) repeatHeartbeat(leader, term uint64, silent time.Duration) bool {
 	v := a.leadership.view()
 	return v.leader == leader && v.term == term && silent < timing.ElectionMax && !a.pacer.conditions.Load().Stalled(silent)

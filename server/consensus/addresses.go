@@ -176,7 +176,8 @@ func MoveServers(dataDirectory string, moved map[uint64]string) (map[uint64]stri
 	if _, err := os.Stat(dataDirectory); err != nil {
 		return nil, err
 	}
-	if !(Config{DataDir: dataDirectory}).hasIdentity() { // openDataDir would create files
+	// Check this before calling openDataDir, which would create files in an unused directory.
+	if !(Config{DataDir: dataDirectory}).hasIdentity() {
 		return nil, &Refusal{Reason: ReasonUnknownMember, Detail: fmt.Sprintf("no server has run on data directory %s yet: "+
 			"start it with its new address", dataDirectory)}
 	}

@@ -51,8 +51,9 @@ func lostDataRefusal(a peerquery.Answer, replica uint64, otherwise string) error
 		a.Replica, replica, replica, otherwise, restoreOrReplace(replica, start))}
 }
 
-// restoreOrReplace returns advice for lost data. An older copy is unsafe: its vote could undo
-// acknowledged writes. start is the latest known boot number, or 0.
+// restoreOrReplace returns the advice for a server that has lost its data. The advice warns against
+// restoring an older copy, because a server that voted with outdated data could undo acknowledged
+// writes. start is the server's latest known boot number, or 0.
 func restoreOrReplace(replica, start uint64) string {
 	var which string
 	if start != 0 {
@@ -87,7 +88,9 @@ func movedRefusal(replica uint64, at, to string) *Refusal {
 func (l *Log) refuseOtherClusters(empty bool) func(from uint64) error {
 	var grown atomic.Bool
 	return func(from uint64) error {
-		ready := l.ready.Load() // must be read before the membership
+		// Read ready before the membership. If it is true, the log has been replayed, so the
+		// membership read below is complete.
+		ready := l.ready.Load()
 		if !grown.Load() && l.raft.shardInfo().ConfigChangeIndex > max(1, l.beginning) {
 			grown.Store(true)
 		}
@@ -100,7 +103,9 @@ func (l *Log) refuseOtherClusters(empty bool) func(from uint64) error {
 			}
 			return nil
 		case !ready:
-			if empty { // without a log, it cannot have added the sender as a member
+			if empty {
+				// This replica started without a log, so it cannot have added the sender as a
+				// member. Record that another cluster has contacted it.
 				l.claim.Store(&claim{from, time.Now()})
 			}
 			return transport.ErrUndecided

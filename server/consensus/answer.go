@@ -29,7 +29,9 @@ func (l *Log) answer(q peerquery.Question) peerquery.Answer {
 	a.Info.Past = &past
 	if q.Replica == peerquery.WatchersQuery && l.cfg.Watchers != nil {
 		a.Info.Watchers = l.cfg.Watchers()
-	} else if q.Replica != 0 { // replica 0 marks a query that only tests the link
+	} else if q.Replica != 0 {
+		// Omit the health report if the query names no replica, as the dummy query that follows a
+		// real one does.
 		a.Info.Report = l.cfg.Report()
 	}
 	a.HasRun = l.transport.HasHeard(q.Replica) || past != peerquery.Past{}

@@ -42,7 +42,7 @@ type barrier struct {
 	wake    chan struct{} // capacity 1: signaled when a waiter is added
 
 	awaited atomic.Uint64 // index that the machine must reach, or 0
-	reached chan struct{} // capacity 1: awaited may have been reached
+	reached chan struct{} // capacity 1: signaled when the machine may have reached awaited
 
 	asker       *transport.ReadAsker
 	overlapping chan round     // rounds that have begun, queued for finish
@@ -136,7 +136,9 @@ func (b *barrier) finish(r round) {
 		for range len(b.overlapping) {
 			r.waiters = append(r.waiters, (<-b.overlapping).waiters...)
 			b.unfinished.Done()
-			b.awaited.Store(0) // reaching the awaited index is not enough for the added waiters
+			// The added waiters may need a later index than the awaited one, so reaching that index
+			// must not end the ReadIndex early.
+			b.awaited.Store(0)
 		}
 		if err = b.raftReadIndex(); err == nil && known {
 			b.covered = at
@@ -316,7 +318,8 @@ func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration, earlier *late
 	case <-b.closing:
 		return false, ErrClosed
 	}
-	// Raft dropped the request because the leader is not ready or has failed.
+	// Raft dropped the request because the leader is not ready or has failed. Pause before the
+	// caller retries.
 	pause := time.NewTimer(retryTicks * b.cfg.Tick)
 	defer pause.Stop()
 	select {

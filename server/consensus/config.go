@@ -101,8 +101,8 @@ type Config struct {
 	// OfferLevel is the lowest feature level at which a leader lets distant followers commit early.
 	// Zero disables that.
 	OfferLevel uint64
-	// OffersMinRTT is the round-trip time from which a follower counts as distant for the purpose
-	// of OfferLevel (default 5 ms).
+	// OffersMinRTT is the minimum round-trip time at which a follower counts as distant, and so may
+	// be allowed to commit early; see OfferLevel (default 5 ms).
 	OffersMinRTT time.Duration
 	// NeedsReplay reports whether the machine holds state that a replay of the log would rebuild
 	// but a snapshot would omit (default: false). While it returns true, the time spent applying
@@ -265,7 +265,8 @@ func (c Config) complete() (Config, error) {
 		return refuse("server %d is not among the members: give every server the same list, with its own id in it", c.ReplicaID)
 	} else if !c.Join && raftaddr.Same(context.Background(), addr, c.RaftAddr) {
 		c.Members[c.ReplicaID] = c.RaftAddr
-	} else if !c.Join && !c.hasIdentity() { // later starts ignore the list
+	} else if !c.Join && !c.hasIdentity() {
+		// The mismatch is an error only on the first start, because later starts ignore Members.
 		return refuse("the members give server %d the raft address %s, but its own raft address is %s: make them equal", c.ReplicaID, addr, c.RaftAddr)
 	}
 	return c, c.checkExposure()
@@ -323,7 +324,8 @@ func (c Config) newestLevel() uint64 { return max(c.NewestLevel, 1) }
 // deploymentID is the number by which Dragonboat distinguishes clusters.
 func (c Config) deploymentID() uint64 {
 	sum := sha256.Sum256([]byte(c.Cluster))
-	return binary.BigEndian.Uint64(sum[:8]) | 1 // 0 would mean "any"
+	// Set the low bit to avoid 0, which would mean "any deployment".
+	return binary.BigEndian.Uint64(sum[:8]) | 1
 }
 
 // raftDir is Dragonboat's own directory.

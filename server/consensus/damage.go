@@ -53,7 +53,8 @@ func (d *damage) checkSnapshot(path string) error {
 	err := disk.CheckSnapshot(path)
 	if err == nil {
 		d.verified, d.verifiedAt = path, time.Now()
-	} else if !errors.Is(err, fs.ErrNotExist) { // a newer snapshot may have replaced it
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		// A missing file is not damage, because a newer snapshot may have replaced it.
 		d.note(err)
 	}
 	return err

@@ -47,7 +47,8 @@ type dataDir struct {
 	release    string
 	starts     starts // recent boot numbers; set by nextBoot
 
-	// gap returns how many boot numbers to skip; see [peerquery.Starts]. Tests replace it.
+	// gap returns how many boot numbers to skip before the next one. It is random, so that two
+	// copies of a directory choose different numbers; see [peerquery.Starts]. Tests replace it.
 	gap func() uint64
 
 	marking  sync.Mutex
@@ -132,8 +133,9 @@ func (d *dataDir) has(name string) (bool, error) {
 	return err == nil, err
 }
 
-// beginFirstStart writes the first-start marker and cleans up after an interrupted attempt. That is
-// safe because a replica without an identity has never run.
+// beginFirstStart writes the marker file of a first start, and deletes any Raft files left by an
+// interrupted attempt. Deleting them is safe because a replica without an identity file has never
+// run.
 func (d *dataDir) beginFirstStart() error {
 	if err := d.write(startingName, []byte("a first start is under way; this replica has not run yet\n")); err != nil {
 		return err
@@ -147,7 +149,8 @@ func (d *dataDir) beginFirstStart() error {
 	return d.sync()
 }
 
-// endFirstStart removes the marker. Afterwards a missing log means data loss.
+// endFirstStart removes the marker file of a first start. From then on, a missing log means that
+// data was lost.
 func (d *dataDir) endFirstStart() error {
 	if err := d.fileSystem.Remove(d.file(startingName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

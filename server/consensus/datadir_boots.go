@@ -60,7 +60,9 @@ func (d *dataDir) nextBoot(first bool) (uint64, error) {
 		boot += d.gap()
 	}
 	if d.starts.Count == 0 {
-		d.starts.Count = last // older releases numbered boots consecutively, so last is the count
+		// There is no stored count. Older releases numbered boots consecutively, so the last boot
+		// number is also the number of boots.
+		d.starts.Count = last
 	}
 	d.starts.Count++
 	d.starts.Newest = d.starts.Newest.Add(last, boot)

@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// founding is the format of the marker file that exists while the log is being replaced.
+// founding is the format of the marker file that exists while [Survivor.Found] replaces the log
+// with that of a new cluster.
 type founding struct {
 	Old string `json:"old"` // the directory of the old log
 	// Beginning is the first index of the new log. It equals identity.Beginning once that log is

@@ -11,8 +11,9 @@ import (
 	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
 )
 
-// Data directory formats: identityFormat at feature level 1, and identityFormatMarked above it, so
-// that releases without feature levels reject the directory.
+// These are the versions of the data directory format. It is identityFormat at feature level 1 and
+// identityFormatMarked at higher levels, so that releases without feature levels reject a directory
+// that uses one.
 const (
 	identityFormat       = 1
 	identityFormatMarked = 2
@@ -140,7 +141,7 @@ func (d *dataDir) readIdentity() (*identity, error) {
 		(id.Format == identityFormatMarked) != (id.Level > 1) {
 		return nil, d.identityLost(identityName, errors.New("fields are missing"))
 	}
-	onDisk := *id // the caller may modify id
+	onDisk := *id // keep a copy, because the caller may modify id
 	d.identity = &onDisk
 	d.level.Store(max(id.Level, 1))
 	return id, nil
@@ -162,7 +163,8 @@ func (id *identity) check(c Config, now map[uint64]string) error {
 			"correct the id or choose the other directory", c.DataDir, id.Replica, c.ReplicaID)}
 	}
 	sameText := func(a, b string) bool { return raftaddr.Canonical(a) == raftaddr.Canonical(b) }
-	given := len(c.Members) > 1 // the default list contains only this server
+	// A list of one is the default, which contains only this server, so it does not count as given.
+	given := len(c.Members) > 1
 	if given && !c.Join && !id.Joined && !maps.EqualFunc(id.Members, c.Members, sameText) && !maps.EqualFunc(now, c.Members, sameText) {
 		c.Log.Warn().Interface("given", c.Members).Interface("recorded", id.Members).
 			Msg("the list of members differs from the initial list and is ignored; --members applies only on first start")

@@ -21,7 +21,8 @@ type pasts struct {
 	Sum     uint32          `json:"sum"`
 }
 
-// readPasts returns nil if the file is missing or damaged. The log still records the peers' boots.
+// readPasts returns the peers' boot numbers and promises from pasts.json, or nil if the file is
+// missing or damaged. Even then, the peers' boot numbers are still recorded in the log.
 func (d *dataDir) readPasts() map[uint64]peerquery.Past {
 	var read pasts
 	var servers map[uint64]peerquery.Past
@@ -64,8 +65,9 @@ func (d *dataDir) readAddresses(id *identity) (*addresses, error) {
 	if err == nil {
 		err = addressbook.Check(read.Servers)
 	}
-	// Compare with raftaddr.Same, because the name comes from the log, where old releases recorded
-	// the address as the operator spelled it.
+	// Check that the file belongs to this server. Its name in the file came from the log, where old
+	// releases recorded an address as the operator spelled it, so the comparison must allow for
+	// different spellings.
 	if err == nil && (!raftaddr.Same(context.Background(), read.Servers[id.Replica].Name, id.RaftAddr) || !raftaddr.Valid(read.RanAt)) {
 		err = fmt.Errorf("it does not belong to server %d, first known at %s", id.Replica, id.RaftAddr)
 	}

@@ -114,9 +114,10 @@
 // Its log begins above every index of the old cluster. A peer whose last membership change is below
 // that index therefore belongs to the old cluster, and stops when it probes the survivor.
 //
-// A change takes effect when it is committed, so knowledge of the commit must survive crashes. Each
-// replica syncs it before telling others, and a leader hands over rather than commit its own
-// removal. RemoveMember, and PromoteObserver for a voter, wait until the new majority has synced it.
+// A membership change takes effect when it is committed, so a replica must not forget that commit
+// in a crash. Each replica syncs the commit index before telling others about it, and a leader
+// transfers leadership rather than commit its own removal. RemoveMember, and PromoteObserver for a
+// voter, wait until a majority of the new voters have synced the commit.
 //
 // # Proposals
 //
@@ -130,9 +131,10 @@
 // back to Dragonboat.
 //
 // A command is not sent after its Submit has failed, and [Config].Revise can change it between
-// attempts. A copy may wait in the transport's queue, so the transport checks for both just before
-// writing it. When the leader is lost, the transport resets the connections that may still hold a
-// copy. No replica forwards another's entry.
+// attempts. Because a copy may wait in the transport's queue, the transport checks just before
+// writing it that the Submit is still waiting and that the command has not been revised. When the
+// leader is lost, the transport resets the connections that may still hold a copy. No replica
+// forwards another's entry.
 //
 // Before a large command is resent, [Config].NoOp is committed. If the first copy was only slow, or a
 // new leader has it, that copy is applied first and no other is sent. [Log.SubmitAside] has its own
@@ -200,10 +202,11 @@
 //
 // # Stuck leaders
 //
-// Heartbeats show only that a leader is alive, so the adapter also monitors its progress (see
-// internal/timing). A leader that cannot replicate, save or apply entries stops sending messages if
-// the others can elect a successor; this does not depend on the part that is stuck. A leader that
-// still commits, but has damaged data or cannot accept connections, transfers leadership.
+// Heartbeats show only that a leader is alive, so a leader also monitors its own progress (see
+// internal/timing). If it cannot replicate, save or apply entries, and the others can elect a
+// successor, it stops sending messages. Unlike a leadership transfer, that works whichever part is
+// stuck. A leader that still commits, but has damaged data or cannot accept connections, transfers
+// leadership.
 //
 // # Feature levels
 //
@@ -223,9 +226,11 @@
 //
 // # Reliance on Dragonboat's internals
 //
-// Each entry names the files, what they assume, the fault that they prevent or their gain, and the
-// planted bug (see internal/test/planted) or test that checks it. A new assumption that affects
-// safety or progress needs a planted bug that the simulation finds. Add none for speed alone.
+// This package depends on behavior that Dragonboat and its log store, tan, do not promise. Each
+// entry below names the files concerned and says what they assume and why. It ends with the test
+// that checks the assumption, or with a planted bug: a deliberate fault that the tests must detect
+// (see internal/test/planted). A new assumption that affects safety or progress needs a planted bug
+// that the simulation finds. Do not add assumptions for speed alone.
 //
 // Dragonboat stays at one commit throughout 1.x, and [Open] warns if the program links another. To
 // upgrade it after that, review each entry against the new source, update [dragonboatVersion], and
@@ -234,140 +239,164 @@
 //	make test-long simulate
 //	make suite NAME='planted power chaos'
 //
-// For safety:
+// These assumptions protect safety:
 //
-//   - transport/messagelink.go: A leader sends entries before syncing them, and Commit can be
-//     lowered in transit. Without this code, a non-voter applies an entry that a sole voter then
-//     loses. Checked by unsaved-commit-sent.
-//   - transport/messagelink.go: A sole voter also sends entries before syncing its term. Appends
-//     may be dropped. Without this code, it leads a term twice, and a non-voter diverges. Checked
-//     by unsaved-term-sent.
-//   - disk/membership.go: Membership changes on commit, and tan syncs a record that repeats the
-//     last entry. Without this code, a restart undoes a change, or a removed server exits while the
-//     others still need it. Checked by change-forgotten, change-announced-early.
-//   - members.go: A change with an outdated ID is committed and then rejected. Without this code,
-//     only the leader knows that an acknowledged change is committed. Checked by
-//     change-unconfirmed.
-//   - transport/leadership.go: An acknowledgement can be lowered in transit, an append may be
-//     dropped until the log store has seen it, and a follower obeys any TimeoutNow. Without this
-//     code, a leader commits its own removal and exits before anyone else knows. Checked by
-//     own-removal-committed, own-removal-unguarded.
-//   - disk/staletail.go: tan keeps the entries beyond an installed snapshot until the next append.
-//     Without this code, they return at a restart, and the server is refused as an older copy.
-//     Checked by stale-tail-returns.
-//   - disk/segment_tail.go: Relies on tan's record framing and checksums; at most one record is not
-//     synced. Without this code, a torn record blocks startup, or one whose fsync failed is taken
-//     for durable. Checked by failed-sync-trusted.
+//   - transport/messagelink.go: A leader sends entries before it has synced them. The transport
+//     therefore caps the commit index in outgoing messages, and assumes that Raft tolerates the
+//     lower value. Otherwise a non-voter could apply an entry that a sole voter then loses in a
+//     crash. Checked by unsaved-commit-sent.
+//   - transport/messagelink.go: A sole voter also sends entries before it has synced its new term.
+//     The transport drops those appends, and assumes that Raft tolerates their loss. Otherwise the
+//     voter could lead the same term again after a crash, and a non-voter's log would diverge.
+//     Checked by unsaved-term-sent.
+//   - disk/membership.go: Dragonboat changes the membership when the change is committed, so that
+//     commit index must be synced. The code forces the sync by saving the last entry again, and
+//     assumes that tan syncs such a record. Otherwise a restart could undo a change, or a removed
+//     server could exit while the others still need it. Checked by change-forgotten,
+//     change-announced-early.
+//   - members.go: Dragonboat commits a membership change with an outdated ID, and only then rejects
+//     it. Log.confirm proposes such a change to make a majority save the commit of the previous
+//     one. Otherwise only the leader might know that an acknowledged change is committed. Checked
+//     by change-unconfirmed.
+//   - transport/leadership.go: The transport keeps a leader from committing its own removal. It
+//     assumes that it may lower the index in an acknowledgement, that it may drop an append until
+//     the log store has seen it, and that a follower obeys any TimeoutNow. Otherwise the leader
+//     could exit before any other server knows of the commit. Checked by own-removal-committed,
+//     own-removal-unguarded.
+//   - disk/staletail.go: After a snapshot is installed, tan keeps the old entries beyond it until
+//     the next append. The code hides those entries. Otherwise they would reappear after a restart,
+//     and the data directory would be refused as an older copy. Checked by stale-tail-returns.
+//   - disk/segment_tail.go: The code repairs the end of a log file at startup. It relies on tan's
+//     record framing and checksums, and on at most one record being unsynced. Without it, a torn
+//     record would block startup, or a record whose fsync failed would be considered durable.
+//     Checked by failed-sync-trusted.
 //
-// The following code exists for speed, but also affects safety, because a wrong assumption loses
-// writes or serves stale reads:
+// The following code exists for speed, but also affects safety, because a wrong assumption would
+// lose writes or serve stale reads:
 //
-//   - readindex: Votes are sent after the term is synced, and ShardInfo changes atomically with
-//     Raft's membership. Gain: linearizable reads wait for no fsync, unless there are offers.
-//     Checked by leader-of-the-past.
-//   - disk/commitskipping.go, disk/segment.go: An update that changes only the commit index need
-//     not be saved. tan only appends to log files and reads an open file only up to its last
-//     record. Gain: one fsync per write, without metadata. Checked by term-skipped,
+//   - readindex: The package assumes that Dragonboat sends a vote only after syncing its term, and
+//     that ShardInfo changes atomically with Raft's membership. As a result, linearizable reads
+//     wait for no fsync, unless followers commit early (see internal/offers). Checked by
+//     leader-of-the-past.
+//   - disk/commitskipping.go, disk/segment.go: The code assumes that an update which changes only
+//     the commit index need not be saved. It also assumes that tan only appends to log files, and
+//     reads an open file only up to its last record. As a result, each write takes one fsync, which
+//     writes no file system metadata. Checked by term-skipped,
 //     TestEverySavedRecordIsReadWhileTheSegmentGrows.
-//   - disk/background.go: Only acknowledgements, commit indexes and Apply expose that appended
-//     entries were saved, except for the first entry of a term. Every step calls SaveRaftState.
-//     Gain: replication continues during fsyncs of 3 to 50 ms. Checked by background-ack-early,
+//   - disk/background.go: The code saves appended entries in the background, except for the first
+//     entry of a term. It assumes that only acknowledgements, commit indexes and Apply depend on
+//     those entries being on disk, and that Dragonboat calls SaveRaftState in every step. As a
+//     result, replication continues during fsyncs of 3 to 50 ms. Checked by background-ack-early,
 //     background-apply-early, background-new-term.
-//   - transport/offers.go, transport/window.go: Raft sends no NoOP with a commit index. A follower
-//     commits up to the end of an empty append that matches its log, and discards an append that
-//     starts before its commit index. Gain: a write at a follower takes one round trip. Checked by
+//   - transport/offers.go, transport/window.go: An offer is sent as a NoOP with a commit index,
+//     which Raft itself is assumed never to send. The code also assumes that a follower commits up
+//     to the end of an empty append that matches its log, and discards an append that starts before
+//     its commit index. As a result, a write at a follower takes one round trip. Checked by
 //     read-index-misses-offer, TestWindowResendsDiscardedAppend.
 //
-// For progress:
+// These assumptions keep the cluster making progress:
 //
-//   - forward.go: A proposal is an EncodedEntry with a header of one byte. If that changes, followers
-//     forward nothing. Checked by every test with several replicas.
-//   - succession.go: TimeoutNow is ignored while any committed entry is not applied, and may be
-//     repeated. Without this code, transfers under load fail after pausing writes for an election
-//     timeout. Checked by timeout-now-once.
-//   - succession.go: TimeoutNow from a later term makes a leader campaign. Without this code, a
-//     ReadIndex stays pending once one voter remains, and no server can join. Checked by
-//     read-pending-for-ever.
-//   - transport/nonvoters.go: Non-voters get no heartbeats while a ReadIndex is pending. A
-//     heartbeat may commit what its recipient has acknowledged. Without this code, a non-voter that
-//     lost one append never catches up during continuous membership reads. Checked by
-//     non-voter-starved.
-//   - transport/leadership.go: A non-voter does not forward LeaderTransfer. Without this code,
-//     transfers and leader removals hang on an observer. Checked by observer-cannot-transfer.
-//   - transport/peer.go, disk/backlog.go: RateLimit is only advice, and each saved update reports
-//     the applied index. Without this code, any slow member stops all writes, or runs out of
-//     memory. Checked by slow-member-stops-writes, backlog-unbounded.
-//   - snapshotwriter.go: The log is compacted only after a snapshot, and up to a chosen index.
-//     Without this code, a follower on a slow link never catches up. Checked by
+//   - forward.go: The code assumes that a proposal is an EncodedEntry with a one-byte header. If
+//     that changed, followers would forward no proposals. Checked by every test with several
+//     replicas.
+//   - succession.go: Dragonboat ignores TimeoutNow while any committed entry is unapplied, so the
+//     code repeats the message. Otherwise a leadership transfer under load would pause writes for
+//     an election timeout and then fail. Checked by timeout-now-once.
+//   - succession.go: A TimeoutNow from a later term makes a leader campaign. The code uses that to
+//     start a new term when only one voter remains. Otherwise a ReadIndex could stay pending
+//     forever, and no server could join. Checked by read-pending-for-ever.
+//   - transport/nonvoters.go: Dragonboat sends non-voters no heartbeats while a ReadIndex is
+//     pending, so the transport sends them instead. It assumes that a heartbeat may commit the
+//     entries that its recipient has acknowledged. Otherwise a non-voter that lost one append would
+//     never catch up while the membership is read continuously. Checked by non-voter-starved.
+//   - transport/leadership.go: A non-voter does not forward LeaderTransfer, so the transport sends
+//     the request to the leader itself. Otherwise a transfer or a removal of the leader would hang
+//     if it was requested on an observer. Checked by observer-cannot-transfer.
+//   - transport/peer.go, disk/backlog.go: The transport discards RateLimit messages, which it
+//     assumes are only advice, and each member limits its own backlog instead. That assumes that
+//     each saved update reports the applied index. Otherwise any slow member would stop all writes,
+//     or run out of memory. Checked by slow-member-stops-writes, backlog-unbounded.
+//   - snapshotwriter.go: The code keeps the entries that lagging followers need. It assumes that
+//     Dragonboat compacts the log only after a snapshot, and only up to the requested index.
+//     Otherwise a follower on a slow link would never catch up. Checked by
 //     compacted-under-follower.
-//   - transport/link.go: A snapshot counts as delivered when its last chunk is written, or on a
-//     late report about the previous one. It may be lost. Without this code, several snapshots
-//     share a slow link. Checked by snapshot-sent-twice.
-//   - barrier.go: A ReadIndex stays valid until it is applied or times out. Without this code, a
-//     lagging server never becomes ready. Checked by late-read-abandoned.
-//   - transport/progress.go: Raft ignores LogIndex and Reject in a heartbeat response. Without this
-//     code, a leader that sends heartbeats but no entries stays. Checked by stuck-leader-stays.
+//   - transport/link.go: Dragonboat considers a snapshot delivered once its last chunk is written,
+//     or when a late report about the previous snapshot arrives. The transport waits for the real
+//     delivery and drops duplicate transfers, and assumes that Raft tolerates a lost snapshot.
+//     Otherwise several snapshots would share a slow link. Checked by snapshot-sent-twice.
+//   - barrier.go: A barrier keeps waiting for its earlier ReadIndex requests when it retries. It
+//     assumes that a request stays valid until its index is applied or it times out. Otherwise a
+//     lagging server would never become ready. Checked by late-read-abandoned.
+//   - transport/progress.go: Followers report their progress in the LogIndex and Reject fields of a
+//     heartbeat response, which Raft is assumed to ignore. Otherwise a leader whose heartbeats
+//     arrive but whose entries do not would never be replaced. Checked by stuck-leader-stays.
 //
-// For speed, measured with and without each change in bench/README.md:
+// These assumptions improve speed. bench/README.md has measurements with and without each of them:
 //
-//   - transport/window.go: An append remains valid with entries stripped, and an injected
-//     Unreachable stops the leader from reading ahead. Gain: entries cross a narrow link once, so
-//     catch-up runs at its speed. Checked by stripped-append-misplaced.
-//   - transport/controllane.go, electiontimer.go: Heartbeats may be repeated, and confirm no read
-//     without a ReadIndex context. raftMu guards the election timeout, which can be set by
-//     reflection; startup fails if the fields change. Gain: no election with slow disks or links,
-//     which otherwise cause endless ones from 200 ms. Checked by
-//     TestRepeatedHeartbeatConfirmsNoRead (which would not notice a change in Dragonboat),
-//     TestElectionTimerControlsDragonboat.
-//   - transport/controllane.go: A repeated acknowledgement advances nothing, and the leader sends
-//     another append after each heartbeat response until the follower's log matches. Gain: fewer
-//     messages per write. Checked by lost-ack-not-repeated.
-//   - firstcampaign.go: A replica skips campaigns until it has applied its committed entries, and
-//     draws a new timeout when it campaigns. Gain: faster restarts. Checked by
-//     early-campaign-repeated, TestClusterCampaignsRightAfterALongReplay.
-//   - transport/peer.go, disk/boundedread.go: An acknowledgement of index 0 only marks a follower
-//     as active. A size above the limit from IterateEntries means that more entries follow. Gain: a
-//     returning follower causes no election: each log read blocks Raft for about 10 ms, or for four
-//     records if those take longer. Checked by TestReturningFollowerKeepsLeader,
-//     TestALogThatIsReadInPartsIsReplayedWhole.
-//   - dragonboat.go: entrySliceSize and minEntrySliceSize can be set with go:linkname. This affects
-//     the whole process. Gain: less allocation per commit. Checked by TestACommitAllocatesLittle.
+//   - transport/window.go: The code assumes that an append remains valid when entries are stripped
+//     from it, and that an injected Unreachable message stops the leader from reading ahead. As a
+//     result, each entry crosses a slow link only once, so a follower catches up at the speed of
+//     the link. Checked by stripped-append-misplaced.
+//   - transport/controllane.go, electiontimer.go: The code assumes that heartbeats may be repeated,
+//     and that a heartbeat without a ReadIndex context confirms no read. It also sets the election
+//     timeout by reflection while holding raftMu; startup fails if those fields change. As a
+//     result, slow disks and links cause no elections, whereas delays of 200 ms or more would
+//     otherwise cause endless ones. Checked by TestRepeatedHeartbeatConfirmsNoRead (which would not
+//     notice a change in Dragonboat), TestElectionTimerControlsDragonboat.
+//   - transport/controllane.go: The transport omits repeated acknowledgements, so that each write
+//     takes fewer messages. It assumes that a repeated acknowledgement advances nothing, and that
+//     the leader sends another append after each heartbeat response until the follower's log
+//     matches. Checked by lost-ack-not-repeated.
+//   - firstcampaign.go: The code speeds up restarts by expiring the election timer after the
+//     replay. It assumes that a replica skips campaigns until it has applied its committed entries,
+//     and draws a new timeout when it campaigns. Checked by early-campaign-repeated,
+//     TestClusterCampaignsRightAfterALongReplay.
+//   - transport/peer.go, disk/boundedread.go: The code assumes that an acknowledgement of index 0
+//     only marks a follower as active, and that IterateEntries can signal more entries by returning
+//     a size above the limit. As a result, each log read blocks Raft for only about 10 ms, or for
+//     four records if those take longer, so a returning follower causes no election. Checked by
+//     TestReturningFollowerKeepsLeader, TestALogThatIsReadInPartsIsReplayedWhole.
+//   - dragonboat.go: The code sets Dragonboat's entrySliceSize and minEntrySliceSize with
+//     go:linkname, so that each commit allocates less. This affects the whole process. Checked by
+//     TestACommitAllocatesLittle.
 //
-// For operation:
+// These assumptions matter for operating a cluster:
 //
-//   - transport/filter.go: Peers send only the allowed message types, and an empty SourceAddress is
-//     ignored. Without this code, an invalid message causes a panic. Checked by
-//     TestMessagesThatDragonboatMustNotSeeAreDropped.
-//   - transport/moved.go: Addresses are opaque names, so SourceAddress can be rewritten. Without
-//     this code, a server cannot change its address. Checked by
+//   - transport/filter.go: The filter keeps invalid messages from making Dragonboat panic. It
+//     assumes that peers send only the message types that it allows, and that Dragonboat ignores an
+//     empty SourceAddress. Checked by TestMessagesThatDragonboatMustNotSeeAreDropped.
+//   - transport/moved.go: The transport rewrites SourceAddress, and assumes that Dragonboat treats
+//     addresses as opaque names. Otherwise a server could not change its address. Checked by
 //     TestAStoppedServerMovesToAnotherAddress.
-//   - disk/hostfile.go: Relies on the dragonboat.ds format and per-host directory. Without this
-//     code, data does not open under a new host name. Checked by
-//     TestADataDirectoryGoesWithAHostThatHasAnotherName.
-//   - dragonboat.go: The deployment ID, store name and shard counts are recorded on disk and cannot
-//     change. Without this code, released data does not open. Checked by
-//     TestGoldenDataDirectoriesOpen.
-//   - dragonboat.go: NewNodeHost may panic, or return neither a host nor an error. Without this
-//     code, an unreadable log crashes the server without advice. Checked by
-//     TestAPanicWhileTheLogIsOpenedIsARefusal.
-//   - disk/manifest.go: Relies on tan's manifest format. Without this code, tan silently ignores a
-//     log file. Checked by TestALogThatTanWouldIgnoreIsRefused.
-//   - disk/snapshotfile.go: Relies on the snapshot directory layout and checksums. Without this
-//     code, a server starts with a missing or damaged snapshot. Checked by
+//   - disk/hostfile.go: The code relies on the format of dragonboat.ds, and on the log being in a
+//     directory named after the host. Without it, the data could not be opened under a new host
+//     name. Checked by TestADataDirectoryGoesWithAHostThatHasAnotherName.
+//   - dragonboat.go: Dragonboat records the deployment ID, the store name and the shard counts on
+//     disk. If any of them changed, data written by earlier releases could not be opened. Checked
+//     by TestGoldenDataDirectoriesOpen.
+//   - dragonboat.go: NewNodeHost may panic, or return neither a host nor an error. The code turns
+//     both into errors. Otherwise an unreadable log would crash the server without any advice.
+//     Checked by TestAPanicWhileTheLogIsOpenedIsARefusal.
+//   - disk/manifest.go: The code relies on tan's manifest format to check the manifest at startup.
+//     Otherwise tan could silently ignore a log file. Checked by
+//     TestALogThatTanWouldIgnoreIsRefused.
+//   - disk/snapshotfile.go: The code relies on the layout and checksums of a snapshot directory to
+//     verify it. Otherwise a server could start with a missing or damaged snapshot. Checked by
 //     TestADamagedSnapshotIsRefused, TestASnapshotThatTheLogNeedsMustBeThere.
-//   - disk/snapshotcontent.go: Relies on the snapshot file format. Without this code, a cluster
-//     without a quorum cannot be restored or recovered. Checked by TestASurvivorFoundsACluster,
-//     TestRestoredServersDoNotWaitForOneThatRuns.
-//   - loglines/dragonboat.go: The registry keeps the first address if its "inconsistent target"
-//     panic is suppressed. Without this code, an old log that spells an address in two ways does
-//     not open. Checked by TestALogWithTwoSpellingsOfOneAddressIsFollowed.
-//   - loglines/dragonboat.go: Log messages can be classified by package and text. Without this
-//     code, every election logs warnings. Checked by TestStepsOfAnElectionAreNoWarnings (which
-//     would not notice a change in Dragonboat).
-//   - startchecks.go: Dragonboat loads overrides from known files in the working directory. Without
-//     this code, a stray file changes Raft's constants. Checked by
-//     TestSettingsFilesInTheWorkingDirectoryAreRefused (which would not notice a change in
-//     Dragonboat).
+//   - disk/snapshotcontent.go: The code reads and writes Dragonboat's snapshot file format itself.
+//     Without it, a cluster that has no quorum could not be restored or recovered. Checked by
+//     TestASurvivorFoundsACluster, TestRestoredServersDoNotWaitForOneThatRuns.
+//   - loglines/dragonboat.go: The code suppresses the "inconsistent target" panic of Dragonboat's
+//     address registry, and assumes that the registry then keeps the first address. Otherwise an
+//     old log that spells an address in two ways could not be opened. Checked by
+//     TestALogWithTwoSpellingsOfOneAddressIsFollowed.
+//   - loglines/dragonboat.go: The code chooses the level of Dragonboat's log messages by their
+//     package and text. Otherwise every election would log warnings. Checked by
+//     TestStepsOfAnElectionAreNoWarnings (which would not notice a change in Dragonboat).
+//   - startchecks.go: Dragonboat loads settings from files with known names in the working
+//     directory, so the server refuses to start if they exist. Otherwise a stray file could change
+//     Raft's constants. Checked by TestSettingsFilesInTheWorkingDirectoryAreRefused (which would
+//     not notice a change in Dragonboat).
 //
 // # Concurrency
 //

@@ -56,7 +56,8 @@ func (t *electionTimer) set(timeout uint64, stagger float64) {
 	defer t.mu.Unlock()
 	old := *t.timeout
 	if *t.elapsed < old {
-		// Dragonboat panics if a leader is past its timeout when a vote request arrives.
+		// The timer has not expired yet, so keep it below the new timeout too. Dragonboat panics if
+		// a leader is past its timeout when a vote request arrives.
 		*t.elapsed = min(*t.elapsed, timeout-1)
 	}
 	*t.timeout, *t.randomized = timeout, min((*t.randomized*timeout+old/2)/old, 2*timeout)

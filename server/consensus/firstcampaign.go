@@ -3,9 +3,9 @@ package consensus
 import "time"
 
 // campaignAfterReplay starts an election as soon as a restarted replica has replayed its log, if no
-// leader is known and the replica is the only voter or the replay outlasted its election timeout.
-// Dragonboat skips campaigns during the replay, and would otherwise wait for another timeout, even
-// on a sole voter.
+// leader is known and either the replica is the only voter or the replay took longer than two
+// election timeouts. Dragonboat skips campaigns during the replay, and would otherwise wait for
+// another timeout, even on a sole voter.
 func (l *Log) campaignAfterReplay() {
 	for began := time.Now(); l.raft.timer != nil; {
 		v := l.leadership.view()

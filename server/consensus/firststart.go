@@ -24,7 +24,8 @@ type firstStart struct {
 	dir       *dataDir
 	transport *transport.Transport
 
-	// info is the bootstrap progress reported to peers. It is replaced, never modified.
+	// info holds the bootstrap progress that this replica reports to its peers. Each update stores
+	// a new value instead of modifying the old one.
 	info atomic.Pointer[peerquery.Info]
 }
 
@@ -192,8 +193,9 @@ func (s *firstStart) publish(members map[uint64]string, stage peerquery.Stage) {
 	s.info.Store(&peerquery.Info{RaftAddr: s.cfg.RaftAddr, Founders: members, Stage: stage, Beginning: s.beginning, Recovered: s.recovered})
 }
 
-// disputed returns the refusal for a conflicting member list, and includes that list in later
-// responses.
+// disputed returns the error for a peer whose initial member list conflicts with this server's. It
+// also adds that list to this server's later responses, so that the other peers learn of the
+// conflict.
 func (s *firstStart) disputed(f *peerquery.Founding, other *peerquery.Dispute) error {
 	info := *s.info.Load()
 	info.Dispute = other

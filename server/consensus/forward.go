@@ -14,7 +14,7 @@ func (s *submitter) mayForward(to uint64, e *raftpb.Entry) bool {
 	if to != s.leadership.view().leader {
 		return false
 	}
-	if e.Type != raftpb.EncodedEntry { // a membership change
+	if e.Type != raftpb.EncodedEntry { // always forward a membership change
 		return true
 	}
 	from, cmd, ok := splitEntry(e.Cmd[encodingBytes:])

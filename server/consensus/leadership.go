@@ -40,8 +40,9 @@ func (l *leadership) set(leader, term uint64) {
 	l.update()
 }
 
-// listen calls gone to learn whether the leader has timed out, and if so publishes a view without a
-// leader. Non-voters need this, because Raft never clears their leader.
+// listen calls gone to learn whether the leader has been silent for too long, and if so publishes a
+// view without a leader. Non-voters need this, because Raft never makes a non-voter forget its
+// leader.
 func (l *leadership) listen(gone func(leader uint64) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -55,8 +55,8 @@ const (
 	// proposal or ReadIndex.
 	retryDoublingsMax = 2
 
-	// backlogShare limits a follower's backlog: it stops accepting entries above
-	// Config.QueueBytes/backlogShare. The rest of the queue is for entries already in transit.
+	// A follower stops accepting entries while its unapplied entries exceed 1/backlogShare of
+	// Config.QueueBytes. The rest of the queue is for entries that are already in transit.
 	backlogShare = 4
 
 	// retainedIntervals bounds the log that a leader keeps for followers that are catching up, in
@@ -83,9 +83,10 @@ const (
 	// submitTicks is how long a proposal may take before another copy is proposed. It matters only
 	// for losses without a change of leader, such as a broken connection.
 	submitTicks = 50
-	// handOverTicks is the write timeout for forwarding an entry to the leader's packer.
+	// handOverTicks is the write timeout for sending an entry directly to the leader, which packs
+	// it with other entries.
 	handOverTicks = 2
-	// barrierTicks is the ReadIndex timeout: two elections.
+	// barrierTicks is the timeout of a ReadIndex request. It equals two election timeouts.
 	barrierTicks = 2 * electionTicks
 	// barrierRetryTicks is the first ReadIndex timeout after a leader change. A new leader silently
 	// drops ReadIndex until its first commit, which takes one round trip and one fsync.
@@ -103,7 +104,8 @@ const (
 	// removalCheckTicks is how long a leaderless member waits before checking whether it was
 	// removed. It is far longer than an election.
 	removalCheckTicks = 100
-	// askPastTicks bounds the rollback check at startup. It is far shorter than an election.
+	// askPastTicks is how long a starting replica waits for the peers' responses that show whether
+	// its data directory is an older copy. It is far shorter than an election.
 	askPastTicks = 5
 	// retryTicks is the pause after Dragonboat has rejected a request although there is a leader.
 	retryTicks = 1
@@ -146,8 +148,9 @@ const (
 	// peer's connection attempts.
 	claimWait = 2 * time.Second
 
-	// strayReportFor is how long a removed server is reported after it made contact. It spans a
-	// supervisor's restart delay and a monitoring interval.
+	// strayReportFor is how long a problem stays reported after a removed server, or a server of
+	// another cluster, last made contact. It spans a supervisor's restart delay and a monitoring
+	// interval.
 	strayReportFor = time.Minute
 
 	// monitorEvery is the monitor's polling interval.
@@ -166,8 +169,8 @@ const (
 	electionReportAfter = 10 * time.Second
 	// memberReportAfter is how long a member is silent before its leader logs it.
 	memberReportAfter = 5 * time.Second
-	// syncJudgeEvery is the window for averaging fsync times, and slowSyncMin the threshold for a
-	// slow disk. A hard disk takes 10 to 20 ms.
+	// syncJudgeEvery is the period over which fsync times are averaged. The disk is reported as
+	// slow if the average reaches slowSyncMin. For comparison, a hard disk takes 10 to 20 ms.
 	syncJudgeEvery = 10 * time.Second
 	slowSyncMin    = 100 * time.Millisecond
 
@@ -177,7 +180,8 @@ const (
 	// askEvery is the polling interval on first start. It doubles up to askEveryMax.
 	askEvery    = 20 * time.Millisecond
 	askEveryMax = time.Second
-	// The initial delay and the interval for logging missing members on first start.
+	// While a first start waits for other members, it logs which ones are missing after
+	// firstStartReportAfter, and then every firstStartReportEvery.
 	firstStartReportAfter = time.Second
 	firstStartReportEvery = 3 * time.Second
 	// After finding a member list conflict, a server stays up so that its peers can learn of it. It

@@ -93,7 +93,9 @@ type Status struct {
 func (l *Log) Status() Status {
 	v := l.leadership.view()
 	joining, observers := l.roster.learners(), l.roster.observers()
-	voters := l.raft.voters() // read last, so that a member being promoted is in one of the lists
+	// Read the voters last, so that a member that is promoted meanwhile appears in at least one of
+	// the lists.
+	voters := l.raft.voters()
 	maps.DeleteFunc(joining, func(id uint64, _ string) bool { return observers[id] != "" || voters[id] != "" })
 	return Status{
 		Replica: l.cfg.ReplicaID, Leader: v.leader, Term: v.term, Applied: l.applied.Load(),

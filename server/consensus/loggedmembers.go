@@ -8,9 +8,9 @@ import (
 )
 
 // loggedMembers works out from a stopped replica's log which servers may be members. The log also
-// holds changes that Raft rejected or never committed, so every addition counts, but a removal
-// counts only if it is known to have taken effect. Erring the other way could make a server appear
-// to be the only member, and it could then neither start nor be recovered.
+// holds changes that Raft rejected or never committed. To be safe, every addition counts, but a
+// removal counts only if it is known to have taken effect. If a member were missed, a server could
+// wrongly appear to be the only member, and could then neither start nor be recovered.
 type loggedMembers struct {
 	current map[uint64]string // Raft addresses by replica
 	voters  map[uint64]bool

@@ -50,7 +50,9 @@ func (l *Log) addMember(ctx context.Context, id uint64, raftAddr string, observe
 			l.roster.note(m)
 			return nil
 		}
-		if m.has(id, raftAddr) { // an earlier call may have returned before the promotion was confirmed
+		if m.has(id, raftAddr) {
+			// The server is already a member. The call that added or promoted it may have returned
+			// before a majority had saved that change, so wait for that now.
 			if err := l.confirm(ctx, m); err != nil {
 				return err
 			}
@@ -70,10 +72,12 @@ func (l *Log) addMember(ctx context.Context, id uint64, raftAddr string, observe
 			if own != raftAddr {
 				l.cfg.Log.Info().Uint64("member", id).Str("given", raftAddr).Str("addr", own).Msg("using the raft address that the new member advertises")
 				raftAddr = own
-				continue // repeat all checks
+				continue // repeat all checks with the advertised address
 			}
 		}
-		if l.cfg.Observes(id) != observer { // mark it first, or the leader could promote it
+		if l.cfg.Observes(id) != observer {
+			// Record whether the server is an observer before adding it. Otherwise the leader could
+			// promote an observer to a voter.
 			if err := l.cfg.SetObserves(ctx, id, observer); err != nil {
 				return err
 			}
@@ -151,7 +155,8 @@ func (l *Log) RemoveMember(ctx context.Context, id uint64) error {
 			return err
 		}
 		if _, removed := m.removed[id]; removed {
-			// An earlier call may have returned before the removal was confirmed.
+			// The server is already removed. The attempt that removed it may have ended before a
+			// majority had saved the removal, so wait for that now.
 			l.roster.note(m)
 			if err := l.confirm(ctx, m); err != nil {
 				return err
@@ -191,7 +196,9 @@ func (l *Log) RemoveMember(ctx context.Context, id uint64) error {
 // commit index that covers m. A sole voter needs no confirmation, because it syncs its commit index
 // before m can be read.
 func (l *Log) confirm(ctx context.Context, m *membership) error {
-	const nobody, outdated = math.MaxUint64, 0 // no change has the ID 0
+	// Request the removal of a replica that does not exist, with a membership version (0) that is
+	// never current. Raft commits the request and then rejects it.
+	const nobody, outdated = math.MaxUint64, 0
 	for len(m.voters) > 1 {
 		err := l.withHostFor(ctx, l.roster.queryTimeout(), func(ctx context.Context, host *dragonboat.NodeHost) error {
 			return host.SyncRequestDeleteReplica(ctx, shardID, nobody, outdated)

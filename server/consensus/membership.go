@@ -17,7 +17,7 @@ type membership struct {
 	voters   map[uint64]string // Raft addresses by ID
 	learners map[uint64]string // non-voters
 	removed  map[uint64]struct{}
-	change   uint64 // ID of the last change; a proposed change must quote it
+	change   uint64 // ID of the last change; a proposal for the next change must include it
 }
 
 // has reports whether the replica is a member at addr.

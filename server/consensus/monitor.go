@@ -106,13 +106,17 @@ func (l *Log) checkFiles() error {
 
 func (m *monitor) observe(now time.Time, s observation) {
 	if now.Sub(m.observed) > sleepMin && !m.lost {
-		m.since = now // this process was suspended, not the others
+		// This process was suspended. Restart the timer so that the gap is not blamed on the other
+		// servers.
+		m.since = now
 	}
 	m.observed = now
 	if m.role(s.leader) != m.role(m.leader) {
 		m.problems.End(now, health.NoQuorum, m.self, "quorum is back")
 		m.since, m.lost = now, false
-		if s.leader != 0 { // a leader reports silent members again if they stay silent
+		if s.leader != 0 {
+			// Clear the reports about silent members. The current leader reports them again if they
+			// stay silent.
 			clear(m.silent)
 			m.problems.Forget(health.MemberSilent)
 		}
@@ -169,7 +173,9 @@ func (m *monitor) reportQuorum(now time.Time, s observation) {
 		m.problems.Begin(health.Problem{Code: health.NoQuorum, Server: m.self, Since: m.since, What: fmt.Sprintf(what, args...), Do: do})
 	}
 	others := slices.Sorted(maps.Keys(s.others))
-	if !s.votes { // a non-voter receives messages only from a leader
+	if !s.votes {
+		// A non-voter receives messages only from a leader, so it cannot tell which voters are
+		// down.
 		report(fmt.Sprintf("check that a majority of %s is running and can reach this server", usertext.Servers(others)),
 			"no quorum: this non-voting server cannot reach a leader; it rejects reads and writes")
 		return
@@ -300,7 +306,8 @@ func reason(failure error) error {
 	return failure
 }
 
-// unreachable reports whether err is consistent with this machine being partitioned.
+// unreachable reports whether err is a timeout, a lost connection or a routing failure, any of
+// which could mean that this machine is cut off from the network.
 func unreachable(err error) bool {
 	var network net.Error
 	return errors.As(err, &network) && network.Timeout() ||

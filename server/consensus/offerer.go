@@ -28,7 +28,7 @@ type offerer struct {
 	leader   offers.Leader
 	enabled  atomic.Bool
 	withheld atomic.Bool                 // offers would be enabled if the cluster had no observer
-	synced   atomic.Pointer[syncedEntry] // last entry of the latest sync that can be offered
+	synced   atomic.Pointer[syncedEntry] // last entry of the latest sync that qualifies for an offer
 	wake     chan struct{}               // capacity 1
 }
 
@@ -46,7 +46,7 @@ func (o *offerer) adapt(c timing.Conditions, hasObserver bool) {
 	o.withheld.Store(useful && hasObserver)
 }
 
-// inUse reports whether a small write would be offered now.
+// inUse reports whether the leader would currently let its followers commit a small write early.
 func (o *offerer) inUse() bool { return o.enabled.Load() && o.followersKeepUp(o.applied.Load()) }
 
 // noteSynced wakes run to offer entries that the log store has just synced, if they qualify. It is
@@ -56,7 +56,9 @@ func (o *offerer) noteSynced(entries []raftpb.Entry) {
 	if !o.enabled.Load() || last.IsConfigChange() || len(last.Cmd) == 0 {
 		return
 	}
-	if raftpb.GetEntrySliceSize(entries) <= offerBacklogMax { // Raft may not have sent them yet
+	// Raft may not have sent these entries yet, so they would be missing from the followers'
+	// backlog. Check their size against the limit here.
+	if raftpb.GetEntrySliceSize(entries) <= offerBacklogMax {
 		o.synced.Store(&syncedEntry{term: last.Term, index: last.Index, previous: entries[0].Index - 1})
 		trySend(o.wake, struct{}{})
 	}

@@ -40,7 +40,8 @@ func Open(cfg Config, m Machine) (*Log, error) {
 		return nil, errors.Join(err, l.dir.close())
 	}
 	l.submitter.boot, l.adapter.files = l.boot, l.files
-	// Request a barrier so that the log becomes ready even if no caller does.
+	// Start the components, and request a read barrier so that the log becomes ready even if no
+	// caller requests one.
 	l.running.Go(l.barrier.run)
 	l.running.Go(func() { l.submitter.packer.Run(l.ctx, l.submitter.proposePack) })
 	l.running.Go(l.discardForwarded)

@@ -62,7 +62,9 @@ func (p *pacer) leaderChanged(now time.Time, leader, term uint64) (election bool
 			p.election.Misfire(now)
 		}
 		p.elections = append(p.elections, now)
-	case leader == 0 && p.leader == p.self: // no majority responded in time
+	case leader == 0 && p.leader == p.self:
+		// This replica has stopped leading because no majority responded in time, which suggests
+		// that the timeout is too short.
 		p.election.Misfire(now)
 	case leader == 0 && p.leader != 0:
 		p.suspect, p.suspectedAt = p.leader, now

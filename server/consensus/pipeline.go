@@ -102,8 +102,8 @@ func (s *submission) Send() {
 	if revised := s.revise(s.seq, cmd); revised != nil {
 		s.entry = appendEntry(s.entry[:0], from, revised)
 	}
-	// Wait anew for a pipelined command: the machine may have ignored an earlier copy because it
-	// arrived out of order.
+	// Register to be woken when a copy is applied. A pipelined command registers again on every
+	// send, because the machine may have ignored an earlier copy that arrived out of order.
 	if first || s.pipelined {
 		s.applied = s.submissions.await(s.seq)
 	}
@@ -123,7 +123,9 @@ func (s *submission) Wait(ctx context.Context) error {
 	if err := s.awaitCopy(ctx); err != nil || s.done {
 		return err
 	}
-	// Resending a pipelined command also resends all later ones, which may include a large one.
+	// Before resending a large command, check that it was really lost. That also applies to a
+	// pipelined command while any large command is pending, because resending it also resends all
+	// later commands.
 	resendsLarge := s.large || s.pipelined && s.submissions.large.Load() > 0
 	if !resendsLarge || s.cfg.NoOp == nil {
 		return nil

@@ -1,6 +1,7 @@
 package consensus
 
-// Proposal decides when a command is proposed to Raft again. It has no clock and no channels.
+// Proposal decides when a command is proposed to Raft again. It is a pure state machine, without a
+// clock or channels.
 //
 //	accepted ──▶ under way ── lost ───────────────▶ idle ──▶ again, as soon as a leader is known
 //	                 │ dropped                       ▲

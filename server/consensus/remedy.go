@@ -17,7 +17,9 @@ func (d *dataDir) damageRemedy() string {
 	switch {
 	case err == nil && len(known.Servers) > 1:
 		return restoreOrReplace(id.Replica, 0)
-	case err != nil || id.Joined: // a joined server may not know its peers yet
+	// The members are unknown: the addresses are unreadable, or this server joined later and may
+	// not have learned of its peers yet.
+	case err != nil || id.Joined:
 		return unknown
 	}
 	return fmt.Sprintf("restore the newest backup (coxswain restore FILE --replace --data-dir %s --id %d --raft-addr %s), "+

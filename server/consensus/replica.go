@@ -28,7 +28,9 @@ func (l *Log) newReplica(uint64, uint64) statemachine.IConcurrentStateMachine {
 // Update implements IConcurrentStateMachine. An error terminates the process, so Update fails only
 // if the local disk does.
 func (r *replica) Update(committed []statemachine.Entry) ([]statemachine.Entry, error) {
-	runtime.Gosched() // let a leader send the commit index first; followers wait longer for it
+	// Yield, so that a leader sends the new commit index to its followers before it applies the
+	// entries itself. The followers would otherwise wait even longer for it.
+	runtime.Gosched()
 	l := r.log
 	var bytes uint64
 	var started bool

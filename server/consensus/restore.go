@@ -33,7 +33,7 @@ type Beginning struct {
 // ready for [Open]. The directory must be new or empty. Restore uses only DataDir, ReplicaID,
 // RaftAddr, Members, Unlisted, OutdatedMembers, Cluster, Release and Level.
 func Restore(cfg Config, b Beginning) error {
-	cfg.InsecureRaft, cfg.Join = true, false // no port is opened here
+	cfg.InsecureRaft, cfg.Join = true, false // Restore opens no port, so it needs no TLS
 	cfg, err := cfg.complete()
 	if err != nil {
 		return err
@@ -60,7 +60,8 @@ func Restore(cfg Config, b Beginning) error {
 	if _, err := dir.nextBoot(true); err != nil {
 		return err
 	}
-	// The first start is not complete: the members have not compared what they were restored from.
+	// Leave the marker of the first start in place, because the members have yet to verify that
+	// they were restored from the same state.
 	return dir.recordBeginning(cfg, b)
 }
 

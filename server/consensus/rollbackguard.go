@@ -57,7 +57,9 @@ func (g *rollbackGuard) meet(a peerquery.Answer) error {
 	err := g.compare(a)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.met[a.Replica] = true // even if the peer has no records yet, such as a joining server
+	// Record the contact even if the peer has no records of this replica yet, as is the case for a
+	// joining server.
+	g.met[a.Replica] = true
 	return err
 }
 
@@ -89,8 +91,9 @@ func (g *rollbackGuard) compare(a peerquery.Answer) error {
 // from the cluster that this one was restored from.
 func (g *rollbackGuard) sameCluster(a peerquery.Answer) bool {
 	self, _ := g.book.Entry(g.cfg.ReplicaID)
-	// Until a restarted peer has read the membership, it knows a server that joined later only from
-	// its address book.
+	// Find the address at which the peer expects this replica. KnownAt is empty if this replica
+	// joined later and the peer has not read the membership since restarting, so fall back to the
+	// peer's address book.
 	at := raftaddr.Canonical(cmp.Or(a.Info.KnownAt, a.Info.Servers[g.cfg.ReplicaID].Addr))
 	return a.Cluster == g.cfg.Cluster && (at == raftaddr.Canonical(self.Addr) || at == raftaddr.Canonical(self.Name)) &&
 		(g.joins || len(a.Info.Founders) == 0 || a.Info.Beginning == g.beginning)

@@ -32,7 +32,7 @@ type roster struct {
 
 	newest  atomic.Pointer[membership] // nil until it has been read for the first time
 	lag     atomic.Int64               // duration of the latest query
-	changed chan struct{}              // capacity 1
+	changed chan struct{}              // capacity 1: signaled when the membership must be reread
 	ended   chan error                 // capacity 1: why this replica must stop
 
 	hasObserver atomic.Bool // cached, because Config.Observes waits for Apply
@@ -111,7 +111,9 @@ func (r *roster) run() {
 			r.promote(r.newest.Load())
 		}
 		limit := removalCheckTicks * r.cfg.Tick
-		// A removed replica can still hear from the leader, but its membership queries time out.
+		// If this replica has been out of touch with the leader for too long, ask the peers whether
+		// it was removed. Hearing from the leader is not enough: a removed replica can still do so,
+		// but its membership queries time out, so stale stays true.
 		if leader == r.cfg.ReplicaID || leader != 0 && !stale && r.transport.Silence() < limit {
 			led = time.Now()
 		} else if time.Since(led) > limit {
@@ -247,7 +249,9 @@ func (r *roster) role(replica uint64) peerquery.Role {
 		return peerquery.RoleLearner
 	}
 	if _, ok := m.voters[replica]; ok {
-		return peerquery.RoleUnknown // the replica has just been removed
+		// Raft no longer lists the replica as a voter but the cached membership does, so it has
+		// just been removed.
+		return peerquery.RoleUnknown
 	}
 	return peerquery.RoleNotMember
 }

@@ -72,7 +72,8 @@ func (s *snapshotSchedule) grown() uint64 { return s.applied.bytes - s.newest.by
 func (s *snapshotSchedule) urgency() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// The snapshot may have been overdue when it began, because a crash interrupted an earlier one.
+	// Measure the log growth since this snapshot began, or since it became due if that is more. It
+	// may have begun late because a crash interrupted an earlier attempt.
 	overdue := s.grown() - min(s.grown(), s.bytesBetween())
 	bytes := max(s.applied.bytes-s.captured.bytes, overdue)
 	byBytes := float64(bytes) / float64(s.bytesBetween()/2)
@@ -110,9 +111,10 @@ func (s *snapshotSchedule) overhead() uint64 {
 	return max(1, min(s.entriesBetween()/4, s.applied.index-s.recent[i].index))
 }
 
-// held returns the log index that compaction must not pass for the sake of lagging followers, or 0
-// if keeping overhead entries is enough. positions holds the index that each follower has reached.
-// Followers that are more than retainedIntervals snapshot intervals behind are ignored.
+// held returns the log index beyond which the log must not be compacted because a lagging follower
+// still needs those entries. It returns 0 if keeping the last overhead entries is enough. positions
+// holds the index that each follower has reached. Followers that are more than retainedIntervals
+// snapshot intervals behind are ignored.
 func (s *snapshotSchedule) held(positions []uint64, overhead uint64) (index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

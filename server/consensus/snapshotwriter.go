@@ -152,7 +152,7 @@ func (w *snapshotWriter) write(low bool) (bool, error) {
 			Msg("snapshot could not be written; the log keeps growing until one succeeds: check the disk of the data directory")
 		return false, cmp.Or(err, errors.New("aborted"))
 	}
-	return true, nil // there is nothing new since the last one
+	return true, nil // nothing has been applied since the last snapshot
 }
 
 // pacedWriter throttles the writing of a snapshot to protect client latency. After each write it

@@ -91,8 +91,8 @@ func (l *Log) expectsOtherData(id *identity, peer *peerquery.Info) bool {
 	return !same(expected.Name, id.RaftAddr) || bothFounded && !maps.EqualFunc(id.Members, peer.Founders, same)
 }
 
-// claim records that a single-server cluster received a message from another cluster, which counts
-// its server as a member.
+// A claim records that a server which runs as a single-server cluster received a message from
+// another cluster. That means that the other cluster considers this server one of its members.
 type claim struct {
 	from uint64
 	at   time.Time
@@ -116,7 +116,8 @@ func (l *Log) checkUnclaimed() error {
 		l.claim.Load().from, l.cfg.ReplicaID, l.cfg.DataDir, l.cfg.RaftAddr, restoreOrReplace(l.cfg.ReplicaID, 0))}
 }
 
-// reportClaim keeps a problem open while another cluster sends messages to this server.
+// reportClaim reports a problem for as long as another cluster keeps sending messages to this
+// server.
 func (l *Log) reportClaim(now time.Time) {
 	if c := l.claim.Load(); c != nil {
 		l.cfg.Problems.Set(now, now.Sub(c.at) < strayReportFor, health.Problem{

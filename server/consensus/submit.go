@@ -116,7 +116,9 @@ func (s *submitter) submit(ctx context.Context, cmd []byte, via *transport.Entry
 	}
 	defer sub.Close()
 	for ; err == nil && !sub.done; err = sub.Wait(ctx) {
-		if err := ctx.Err(); err != nil { // Wait may report a leader change although ctx is done
+		// Do not send another copy once ctx is done. Wait may return nil even then, if the leader
+		// has also changed.
+		if err := ctx.Err(); err != nil {
 			return err
 		}
 		sub.Send()
@@ -164,8 +166,9 @@ func (s *submitter) pack(from uint64, entry []byte, pipelined bool) bool {
 func (s *submitter) takeEntry(from uint64, entry []byte) bool     { return s.take(from, entry, false) }
 func (s *submitter) takePipelined(from uint64, entry []byte) bool { return s.take(from, entry, true) }
 
-// take packs an entry handed over by a peer. If this replica is not the known leader, it proposes
-// the entry to Dragonboat instead.
+// take adds an entry sent by the peer from to the next pack. If this replica is not the leader or
+// the entry cannot be packed, it proposes the entry to Raft instead. It returns false if the entry
+// is malformed or did not originate from that peer.
 func (s *submitter) take(from uint64, entry []byte, pipelined bool) bool {
 	if by, _, ok := splitEntry(entry); !ok || by.replica != from {
 		return false

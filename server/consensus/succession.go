@@ -38,8 +38,9 @@ func (s *succession) Campaign(leader, term uint64) {
 }
 func (s *succession) OwnRemoval() uint64 { return s.durable.OwnRemoval() }
 
-// Heir implements [transport.Leadership]. It picks a different voter every half election timeout,
-// because any one voter may be down, and asking all of them to campaign would split the vote.
+// Heir returns the voter to ask to take over while this leader's own removal is pending; see
+// [transport.Leadership]. It picks a different voter every half election timeout, because any one
+// voter may be down, and asking all of them to campaign would split the vote.
 func (s *succession) Heir() uint64 {
 	others := s.raft.voters()
 	delete(others, s.cfg.ReplicaID)
@@ -101,7 +102,8 @@ func (s *succession) handOver(ctx context.Context, to uint64) error {
 	defer close(ended)
 	defer s.underWay.Store(nil)
 	s.raft.transfer(to)
-	// Raft cannot be interrupted, so ctx does not end the wait.
+	// A transfer cannot be canceled once Raft has started it, so wait for the outcome even if ctx
+	// is done.
 	_, err := s.awaitChange(context.Background(), v, s.pacer.electionTimeout()+heartbeatTicks*s.cfg.Tick)
 	return err
 }

@@ -16,9 +16,10 @@ func (e *env) supersedes(a peerquery.Answer) bool {
 	if a.Info == nil {
 		return false
 	}
-	// The survivor may never have heard of this replica, so its member list proves nothing. Compare
-	// indexes instead: on a member of the new cluster, the last membership change is at or after
-	// that cluster's first entry.
+	// The recovered server may never have heard of this replica, so its member list proves nothing.
+	// Compare log indexes instead. Every member of the new cluster has its last membership change
+	// at or after that cluster's first entry, so a lower index means that this replica belongs to
+	// the old cluster.
 	if a.Info.Recovered {
 		if changed := e.raft.shardInfo().ConfigChangeIndex; changed > 0 {
 			return changed < a.Info.Beginning
@@ -61,7 +62,7 @@ func (s *strays) note(id uint64, now time.Time) {
 	s.seen[id] = now
 }
 
-// report keeps a problem open for each server seen within strayReportFor.
+// report reports a problem for each old member that has made contact within strayReportFor.
 func (s *strays) report(now time.Time, problems *problem.List) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

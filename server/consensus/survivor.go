@@ -79,7 +79,9 @@ func OpenSurvivor(dataDirectory string, log zerolog.Logger, m Machine) (_ *Survi
 	for voter := range members.voters {
 		s.voters[voter] = members.current[voter]
 	}
-	if known, err := dir.readAddresses(id); err == nil { // a damaged file must not prevent a recovery
+	// Use the voters' current addresses if they can be read. Ignore errors, because a damaged
+	// address file must not prevent a recovery.
+	if known, err := dir.readAddresses(id); err == nil {
 		for voter := range s.voters {
 			s.voters[voter] = cmp.Or(known.Servers[voter].Addr, s.voters[voter])
 		}

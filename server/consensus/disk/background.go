@@ -73,7 +73,9 @@ func (l *backgroundLogDB) enqueue(updates []raftpb.Update, worker uint64) bool {
 	}
 	u, idle := &updates[0], l.queued == l.saved
 	if len(u.EntriesToSave) == 0 && idle {
-		return false // only the commit index changed, which commitSkippingLogDB handles without I/O
+		// Only the commit index changed. Let the caller save it directly, since commitSkippingLogDB
+		// handles that without I/O.
+		return false
 	}
 	if l.unsaved == 0 {
 		l.unsaved = firstIndex(u)
@@ -163,8 +165,8 @@ func (l *backgroundLogDB) IterateEntries(entries []raftpb.Entry, size, shard, re
 	return l.ILogDB.IterateEntries(entries, size, shard, replica, low, high, maxSize)
 }
 
-// SaveSnapshots implements ILogDB. A queued commit index may be below the snapshot, and must not be
-// saved after it.
+// SaveSnapshots implements ILogDB. It flushes the queue first, because a queued commit index may be
+// lower than the snapshot's index and must not be saved after the snapshot.
 func (l *backgroundLogDB) SaveSnapshots(updates []raftpb.Update) error {
 	if err := l.flush(); err != nil {
 		return err

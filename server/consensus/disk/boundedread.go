@@ -13,8 +13,9 @@ import (
 // returns.
 type boundedReadLogDB struct{ raftio.ILogDB }
 
-// IterateEntries implements ILogDB. As in the underlying store, a size above bytesMax means that
-// more entries follow. Dragonboat then drops the last entry unless it is the only one.
+// IterateEntries implements ILogDB. If it stops early, it returns a size above bytesMax, which is
+// how the underlying store also signals that more entries follow. Dragonboat then drops the last
+// returned entry unless it is the only one.
 func (l boundedReadLogDB) IterateEntries(entries []raftpb.Entry, bytes, shard, replica, low, high, bytesMax uint64) ([]raftpb.Entry, uint64, error) {
 	// Pass through reads that are small already, and those that need all entries.
 	if bytesMax <= replayBytesMax || bytesMax == math.MaxUint64 {

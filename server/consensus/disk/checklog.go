@@ -28,7 +28,7 @@ func CheckLog(raftDir, newestSnapshot string) (exists bool, _ error) {
 		case err != nil || !entry.Type().IsRegular():
 			return err
 		case strings.HasPrefix(entry.Name(), bootstrapPrefix):
-			exists, home = true, filepath.Join(path, "../../..") // HOME/tandb/bootstrap/FILE
+			exists, home = true, filepath.Join(path, "../../..") // path is HOME/tandb/bootstrap/FILE
 		case entry.Name() == currentName:
 			return checkListedLogs(filepath.Dir(path))
 		case isSegment(path):

@@ -39,7 +39,9 @@ func newCommitSkippingLogDB(db raftio.ILogDB, home string) *commitSkippingLogDB 
 // SaveRaftState implements ILogDB. It neither modifies nor retains updates.
 func (l *commitSkippingLogDB) SaveRaftState(updates []raftpb.Update, worker uint64) error {
 	if sendsEntries(updates) {
-		runtime.Gosched() // let the senders run now instead of waking another thread
+		// Yield before the sync, so that the goroutines that send the entries run on this thread
+		// now instead of having to wake another.
+		runtime.Gosched()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -87,8 +89,8 @@ func (l *commitSkippingLogDB) SaveSnapshots(updates []raftpb.Update) error {
 	return l.save(snapshotWorker)
 }
 
-// snapshotWorker is the worker ID for saving snapshots. It selects buffers that only one goroutine
-// may use at a time, which mu ensures.
+// snapshotWorker is the worker ID passed to tan when saving snapshots. The ID selects buffers in
+// tan that only one goroutine may use at a time, which commitSkippingLogDB.mu ensures.
 const snapshotWorker = 1
 
 // save writes the updates in l.saves to the underlying store. After an error the disk contents are
@@ -149,8 +151,8 @@ func (l *commitSkippingLogDB) IterateEntries(entries []raftpb.Entry, size, shard
 	return l.ILogDB.IterateEntries(entries, size, shard, replica, low, high, maxSize)
 }
 
-// RemoveEntriesTo implements ILogDB. The entries precede a snapshot, which was saved with a commit
-// index that covers them.
+// RemoveEntriesTo implements ILogDB. It need not save the commit index first, because the entries
+// precede a snapshot that was saved with a commit index that covers them.
 func (l *commitSkippingLogDB) RemoveEntriesTo(shard, replica, index uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

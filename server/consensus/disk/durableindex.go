@@ -52,8 +52,8 @@ func (d *DurableIndex) Load() uint64 { return d.index.Load() }
 // before any entry that is not on disk, and before any membership change whose commit is not on
 // disk.
 func (d *DurableIndex) CommitLimit() uint64 {
-	// Load index before change. change is set before its entry is saved, so in this order the limit
-	// cannot include a membership change that is missed below.
+	// Load index before change. d.change is set before the entry of a membership change is saved,
+	// so if the loaded index includes such an entry, the load below is certain to see it.
 	limit := d.index.Load()
 	if change := d.change.Load(); change != 0 {
 		return min(limit, change-1)

@@ -12,7 +12,8 @@ func reserve(file *os.File, n int64) error {
 	return control(file, "fallocate", func(fd int) error { return unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, n) })
 }
 
-// needsSpare reports whether the file system of dir is btrfs, see [spareName].
+// needsSpare reports whether dir is on btrfs, where disk space for the log must be kept in a
+// separate file; see [spareName].
 func needsSpare(dir string) bool { return fileSystemOf(dir) == unix.BTRFS_SUPER_MAGIC }
 
 // reservesInVain reports whether dir is on ZFS or bcachefs. They are copy-on-write, so neither

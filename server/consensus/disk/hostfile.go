@@ -92,7 +92,7 @@ func AdoptHostname(raftDir, hostname string, deployment uint64, files FileSystem
 // moveLog moves the log, if there is one, to home.
 func moveLog(raftDir, home string, files FileSystem) error {
 	var found string
-	// With the separator, WalkDir follows raftDir if it is a symbolic link.
+	// The trailing separator makes WalkDir follow raftDir if it is a symbolic link.
 	err := filepath.WalkDir(raftDir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.IsDir() && entry.Name() == filepath.Base(home) {
 			found = path

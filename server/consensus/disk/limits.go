@@ -38,11 +38,11 @@ const (
 	replayBytesMax = 1 << 20
 	replayTimeMax  = 10 * time.Millisecond
 
-	// The log is read in steps, and the clock is checked after each. The number of entries per step
-	// doubles from replayStepEntriesMin to replayStepEntriesMax. The minimum is more than the one
-	// commit that triggers a read, so a lagging follower still gains ground. It must be small,
-	// because every ReadIndex that arrives during one read causes another read before the leader
-	// sends its next heartbeat.
+	// The log is read in steps, and replayTimeMax is checked after each. The number of entries per
+	// step doubles from replayStepEntriesMin to replayStepEntriesMax. Each new commit triggers one
+	// read, so the minimum must be above 1 for a lagging follower to catch up. It must also be
+	// small, because every ReadIndex that arrives during one read causes another read before the
+	// leader sends its next heartbeat.
 	replayStepEntriesMin = 4
 	replayStepEntriesMax = 64
 )

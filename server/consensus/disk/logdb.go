@@ -76,7 +76,9 @@ func checkRecordedSnapshot(known raftpb.Snapshot, newest, home string) error {
 	if newest != "" && name < filepath.Base(newest) {
 		return fmt.Errorf("a log file is damaged: the log has no record of snapshot %s", movedSnapshot(newest, home))
 	}
-	if known.Index == 0 || known.Filepath == "" || name == filepath.Base(newest) { // the newest one has been checked
+	if known.Index == 0 || known.Filepath == "" || name == filepath.Base(newest) {
+		// The log records no snapshot file, or it records newest, which the caller has already
+		// verified.
 		return nil
 	}
 	return CheckSnapshot(movedSnapshot(known.Filepath, home))

@@ -115,7 +115,8 @@ func readManifest(dir string) (path string, listed map[uint64]bool, err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	// A torn last record is harmless unless a log file was created after it.
+	// Ignore a torn last record in the manifest. It matters only if a log file was created after
+	// it, which checkManifest detects.
 	edits, _ := recordsOf(manifest)
 	listed, err = listedLogs(edits)
 	if err != nil {

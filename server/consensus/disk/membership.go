@@ -41,7 +41,8 @@ func (l *membershipLogDB) SaveRaftState(updates []raftpb.Update, worker uint64) 
 		return l.backgroundLogDB.SaveRaftState(updates, worker)
 	}
 	if len(u.EntriesToSave) == 0 {
-		// tan syncs no record that only moves the commit index, so save the last entry again.
+		// tan does not sync a record that only advances the commit index. Save the last entry again
+		// with it to force a sync.
 		last, err := l.read(u.ShardID, u.ReplicaID, l.last)
 		if err != nil {
 			return err

@@ -83,7 +83,8 @@ func (fs *RaftFS) reserve(file File) error {
 		if err == nil || !isFull(err) {
 			return err
 		}
-		// Some file systems keep a partial allocation after a failure.
+		// Release any partial allocation, which some file systems keep after a failure, and then
+		// try half the size.
 		if err := file.Truncate(0); err != nil {
 			return err
 		}
@@ -136,7 +137,9 @@ func (fs *RaftFS) CheckSegments() error {
 	for name, s := range open {
 		err := s.checkLinked()
 		fs.mu.Lock()
-		active := fs.open[name] == s // otherwise it was closed, and may have been compacted
+		// Ignore the error if the segment has been closed meanwhile, because compaction may then
+		// have deleted it.
+		active := fs.open[name] == s
 		fs.mu.Unlock()
 		if err != nil && active {
 			return err

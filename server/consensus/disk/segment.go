@@ -31,7 +31,7 @@ func isSegment(name string) bool { return strings.HasSuffix(name, segmentSuffix)
 type segment struct {
 	File
 	fs    *RaftFS
-	spare bool // a spare file keeps disk space for the log, see spareName
+	spare bool // the file system needs a spare file to keep space for the log; see spareName
 
 	written atomic.Int64
 	marked  atomic.Bool // the marker file is on disk; see mark
@@ -113,15 +113,15 @@ func (s *segment) checkLinked() error {
 	if err != nil {
 		return err
 	}
-	// Comparing open with itself skips the check on a simulated file system, where os.SameFile is
-	// always false.
+	// On a simulated file system os.SameFile is always false, even for a file and itself. The first
+	// call detects that and skips the check.
 	if open, err := s.Stat(); err == nil && os.SameFile(open, open) && !os.SameFile(open, named) {
 		return fmt.Errorf("%s was replaced", s.Name())
 	}
 	return nil
 }
 
-// markOf returns the path of a segment's marker.
+// markOf returns the path of the marker file that shows that a segment contains records.
 func markOf(segment string) string { return strings.TrimSuffix(segment, segmentSuffix) + ".used" }
 
 // Close truncates the file after its last record, syncs it and closes it. The sync is needed

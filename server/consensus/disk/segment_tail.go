@@ -33,7 +33,7 @@ func PrepareLogOn(raftDir string, files FileSystem) error {
 //
 // It also syncs the directories, whose changes a killed process may have left in the page cache.
 func cutSegments(dir string, files FileSystem) error {
-	// With the separator, WalkDir follows dir if it is a symbolic link.
+	// The trailing separator makes WalkDir follow dir if it is a symbolic link.
 	err := filepath.WalkDir(dir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -77,7 +77,8 @@ func cutSegment(path string, files FileSystem) error {
 	if _, err := file.WriteAt(record, start); err != nil && !isFull(err) {
 		return err
 	}
-	// Truncate also releases the space that is reserved after the end, which tan would keep.
+	// Cut off everything after the last record. This also releases the disk space reserved beyond
+	// it, which tan would never release.
 	if err := file.Truncate(end); err != nil {
 		return err
 	}

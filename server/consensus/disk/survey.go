@@ -26,7 +26,7 @@ func Survey(raftDir string) (Contents, error) {
 	var found Contents
 	var newestSnapshot, newestSegment string
 	var newestSegmentBytes uint64
-	// With the separator, WalkDir follows raftDir if it is a symbolic link.
+	// The trailing separator makes WalkDir follow raftDir if it is a symbolic link.
 	err := filepath.WalkDir(raftDir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil

@@ -22,7 +22,7 @@ type syncTimes struct {
 	total     time.Duration // total duration of the syncs in count
 	writing   time.Duration // time spent in writes since the last sync
 	running   int           // writes and syncs under way
-	since     time.Time     // start of the running operations, minus the time in writing
+	since     time.Time     // when the running operations began, moved back by s.writing
 }
 
 // begin records the start of a write or sync. The caller passes its result to endWrite or endSync.

@@ -35,7 +35,7 @@ type receiver struct {
 
 	mu       sync.Mutex
 	attached []*zerolog.Logger
-	limiters map[string]*Limiter // keyed by package and format string, so the map stays small
+	limiters map[string]*Limiter // keyed by package and format string, of which there are few
 }
 
 func newReceiver() *receiver { return &receiver{limiters: make(map[string]*Limiter)} }

@@ -93,7 +93,9 @@ func (p *Packer) Run(ctx context.Context, propose func(entry []byte)) {
 	var pack []byte
 	var from []uint64
 	var company Company
-	alone := make(chan []byte, 1) // buffer for a lone entry; taken while one is in flight
+	// alone holds the buffer for an entry that is proposed by itself, without waiting for it. The
+	// channel is empty while such an entry is in flight.
+	alone := make(chan []byte, 1)
 	alone <- nil
 	for p.await(ctx, &company) {
 		began := time.Now()

@@ -53,7 +53,7 @@ type Info struct {
 	// server is not preferred, or currently not fit to lead.
 	LeaderRank uint `json:"leader_rank,omitempty"`
 	// QuorumRTT is the server's round-trip time to the nearest majority. It is zero if the server
-	// has preferred leaders, or is currently not fit to lead.
+	// is configured with a list of preferred leaders, or is currently not fit to lead.
 	QuorumRTT time.Duration `json:"quorum_rtt_ns,omitempty"`
 	// Unwilling is set if the server should not lead: it has damaged data, cannot accept
 	// connections or has just given up leadership.

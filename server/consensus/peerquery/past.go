@@ -16,8 +16,9 @@ type Past struct {
 type Promise struct {
 	Term uint64 `json:"term"`
 	Vote uint64 `json:"vote,omitempty"` // the replica that it voted for, or 0 if unknown
-	// Index is the last entry of Term that it acknowledged, or 0. Entries of earlier terms do not
-	// count, because a leader commits nothing before an entry of its own term.
+	// Index is the last entry of Term that the replica acknowledged, or 0. Acknowledgements of
+	// entries from earlier terms are not recorded, because a leader commits nothing until an entry
+	// of its own term is acknowledged.
 	Index uint64 `json:"index,omitempty"`
 	// Committed is the last entry that the replica, as the leader of Term, declared committed or
 	// reported as synced. It takes the place of Index for a leader, which counts toward the quorum

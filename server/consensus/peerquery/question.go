@@ -38,7 +38,7 @@ type Answer struct {
 	Replica     uint64 // ID of the responding server
 	Cluster     string
 	FirstStart  bool // the server is in its first start
-	Final       bool // the server has caught up, so asking again would not reveal an earlier run
+	Final       bool // the server has caught up, so HasRun is reliable and need not be asked again
 	HasRun      bool // the queried replica has run before
 	WaitsToJoin bool // the server waits to be added to a cluster
 	Role        Role // role of the queried replica

@@ -100,7 +100,7 @@ func (c *contacts) sending(messages []raftpb.Message) {
 
 // received records messages from another replica. self is this replica's ID.
 func (c *contacts) received(from *contact, self uint64, messages []raftpb.Message) {
-	now := max(1, int64(time.Since(c.born))) // 0 means never
+	now := max(1, int64(time.Since(c.born))) // at least 1, because 0 means "never heard from"
 	c.newest.Store(now)
 	from.heard.Store(now)
 	for i := range messages {
@@ -150,7 +150,8 @@ func (c *contacts) last(replica uint64) time.Time {
 	return time.Time{}
 }
 
-// promise returns a replica's latest promise, or the zero value.
+// promise returns the latest term, vote and acknowledged index received from a replica, or the zero
+// value.
 func (c *contacts) promise(replica uint64) peerquery.Promise {
 	c.mu.Lock()
 	from := c.byReplica[replica]

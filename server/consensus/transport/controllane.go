@@ -16,7 +16,7 @@ import (
 type controlLane struct {
 	wake     chan struct{}       // capacity 1: send a keep-alive
 	requests chan raftpb.Message // capacity 1: a message queued by the request method
-	offers   chan raftpb.Message // capacity 1: the latest offer
+	offers   chan raftpb.Message // capacity 1: the latest offer to send; see package offers
 	overdue  *time.Timer
 
 	responseDue atomic.Bool   // Raft has sent a heartbeat since the last response

@@ -43,10 +43,10 @@ func (d *dataLane) enqueue(batch raftpb.MessageBatch, m raftpb.Message, now time
 		delayed = d.reset
 		d.reset = false
 		if n := len(queue) - 1; n >= 0 && len(queue[n].Entries) == 0 {
-			queue = queue[:n] // any later append supersedes an empty one
+			queue = queue[:n] // drop the queued empty append, which m supersedes
 		}
 	case d.proposed >= windowBytes:
-		return false, false // the proposer retries
+		return false, false // too many proposals are queued; drop this one, which its sender retries
 	default:
 		d.proposed += m.SizeUpperLimit()
 	}

@@ -47,7 +47,8 @@ func (f *messageFilter) batch(b *raftpb.MessageBatch) (refused int) {
 	refused = len(b.Requests) - len(kept)
 	b.Requests = kept
 	if !f.source(b) {
-		// Dragonboat still handles the messages, but learns no address.
+		// The source address is not verified, so clear it. Dragonboat then still handles the
+		// messages, but does not record the address.
 		b.SourceAddress = ""
 	}
 	return refused
@@ -58,7 +59,7 @@ func (f *messageFilter) message(m *raftpb.Message) bool {
 		return false
 	}
 	if !raftpb.IsEmptySnapshot(m.Snapshot) {
-		return false // snapshots come in chunks
+		return false // snapshots arrive as chunks, never inside a message
 	}
 	return m.Type != raftpb.LeaderTransfer || m.Hint != 0
 }

@@ -12,7 +12,7 @@ const entryHeadBytes = 16
 // handover is the payload of a frameEntry or framePipelined.
 type handover struct {
 	from  uint64 // the sender
-	moves uint64 // the sender's own count of its address changes
+	moves uint64 // how many times the sender's address has changed, according to the sender
 	entry []byte
 }
 

@@ -76,7 +76,9 @@ func (t *Transport) serve(raw net.Conn) {
 		ctx, cancel := context.WithTimeout(t.context, handshakeTimeout)
 		err := secured.HandshakeContext(ctx)
 		cancel()
-		if errors.Is(err, io.EOF) { // a starting peer abandons its slow handshakes
+		if errors.Is(err, io.EOF) {
+			// Do not count this as a protocol violation. A peer that is starting closes the
+			// connection if the handshake is slow.
 			t.logEnd(raw, err)
 			return
 		}
@@ -90,7 +92,8 @@ func (t *Transport) serve(raw net.Conn) {
 		t.logEnd(raw, err)
 	}
 	if c != raw {
-		c.Close() // sends the end of the TLS stream, for which a snapshot's sender waits
+		// Send the TLS close notification, for which the sender of a snapshot waits.
+		c.Close()
 	}
 }
 
@@ -126,7 +129,9 @@ func (c *inboundConn) receive() error {
 	frames := frameReader{r: bufio.NewReaderSize(c.conn, growBytes)}
 	frames.progress = func() {
 		c.conn.SetReadDeadline(time.Now().Add(frameTimeout))
-		if len(frames.buf) > readStepBytes { // part of the frame has already arrived
+		if len(frames.buf) > readStepBytes {
+			// Part of a large frame has arrived. Count it, so that the leader can be told that the
+			// transfer is making progress.
 			c.t.bulkSteps.Add(1)
 		}
 	}

@@ -16,7 +16,7 @@ type lane struct {
 	t      *Transport
 	ctx    context.Context
 	target string // the member's name in the address book
-	bulk   bool   // see link.allowStalls
+	bulk   bool   // the lane carries entries, so writes may stall for longer; see link.allowStalls
 	// changed is called with the new connection, or with nil and the reason why there is none.
 	changed func(net.Conn, error)
 	// filter returns the messages to write to an open connection. It may be nil.
@@ -42,8 +42,9 @@ func (l *lane) connect() error {
 	if l.bulk {
 		fresh.allowStalls()
 	}
-	// The peer never writes to this connection. Reading detects that it has closed, before another
-	// message is written to it and lost.
+	// The peer never writes to this connection, so the read returns only when the connection
+	// closes. That detects the closure before another message is written to the connection and
+	// lost.
 	watched := l.t.spawn(func() {
 		fresh.conn.Read(make([]byte, 1))
 		fresh.conn.Close()
@@ -110,7 +111,7 @@ func (l *lane) disconnect() {
 		return
 	}
 	if time.Since(l.tried) > reconnectAfterMax {
-		l.pause = 0 // the connection was stable
+		l.pause = 0 // the connection lasted a while, so reconnect without delay
 	}
 	l.link.close()
 	l.link = nil

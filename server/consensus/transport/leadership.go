@@ -62,11 +62,14 @@ func (c *inboundConn) divert(messages []raftpb.Message) []raftpb.Message {
 			leadership.Campaign(m.From, m.Term)
 		case raftpb.Propose:
 			if leadership.OwnRemoval() != 0 {
-				m.Type, m.Entries = raftpb.NoOP, nil // see withholdOwnRemoval; the sender retries
+				// Drop the proposal, because this leader accepts none while its own removal is
+				// pending; see withholdOwnRemoval. The sender retries.
+				m.Type, m.Entries = raftpb.NoOP, nil
 			} else if !c.control {
-				// Wait only on a connection that carries nothing but entries. Older releases use
-				// one connection, so the acknowledgement that ends a transfer would be stuck behind
-				// this proposal.
+				// Hold the proposal until any leadership transfer has ended, but only on a
+				// connection that carries nothing but entries. Older releases use one connection
+				// for everything, so the acknowledgement that ends the transfer would be stuck
+				// behind this proposal.
 				leadership.AwaitTransfer()
 			}
 		case raftpb.ReplicateResp:

@@ -39,9 +39,10 @@ func (t *Transport) meet(c net.Conn, level uint64) (peerquery.Answer, error) {
 	if level > 1 && newest < level {
 		return answer, fmt.Errorf("it runs a release that does not support feature level %d of this cluster: upgrade it", level)
 	}
-	for range 2 { // discard the second response and its Info
+	// exchange sent two queries. Discard the response to the second one and its Info frame.
+	for range 2 {
 		if answer.Info == nil {
-			break // a release without Info has sent both answers
+			break // the peer's release sends no Info, so exchange has read both responses
 		}
 		if _, _, err := frames.next(); err != nil {
 			return answer, err

@@ -19,7 +19,8 @@ const (
 	// watchersBytesMax is added to infoBytesMax for the response to a peerquery.WatchersQuery.
 	watchersBytesMax = 4 << 20
 
-	// entryBytesMax bounds the entry in a frameEntry. The log forwards only smaller ones that way.
+	// entryBytesMax is the maximum size of the entry in a frameEntry. Package consensus sends only
+	// smaller entries in such frames.
 	entryBytesMax = 1 << 20
 
 	// pipelinedBytesMax bounds a pipelined entry: the largest command and its header.
@@ -105,7 +106,8 @@ const (
 	// up to sidePauseMax.
 	sidePauseMin = 100 * time.Millisecond
 	sidePauseMax = 5 * time.Second
-	// abortAfter is how long the write of a pipelined entry blocks before it can be aborted.
+	// abortAfter is how long the write of a pipelined entry must have been blocked before a request
+	// to abort it takes effect.
 	abortAfter = 10 * time.Millisecond
 	// sideIdleMax is how long one of the [sideLinks] may be idle and still be reused. It is below
 	// idleTimeout, after which the peer closes the connection.

@@ -140,7 +140,9 @@ func (l *snapshotLink) SendChunk(chunk raftpb.Chunk) error {
 		l.finish, earlier = l.contacts.of(chunk.ReplicaID).beginSnapshot(chunk.Index)
 		if earlier != nil {
 			l.skipped = true
-			<-earlier // returning earlier would make Raft retry every second
+			// Wait for the other transfer to end. If this call returned at once, Raft would start a
+			// new transfer every second.
+			<-earlier
 		}
 	}
 	if l.skipped {

@@ -27,7 +27,9 @@ func (t *Transport) Probe(ctx context.Context, id uint64, name string, report fu
 	ticker := time.NewTicker(probeEvery)
 	defer ticker.Stop()
 	next := func() bool {
-		t.supplyHeartbeat(id, p) // even if probes fail: a joining member needs a heartbeat to start
+		// Do this even while probes fail, because a joining member needs a heartbeat before it can
+		// start.
+		t.supplyHeartbeat(id, p)
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():

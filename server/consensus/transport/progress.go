@@ -54,7 +54,8 @@ func (c *contact) noteResponse(m *raftpb.Message) {
 	case m.Term < r.term:
 	case !rejection:
 		r.heard, r.bulkSteps, r.electable = time.Now(), m.LogIndex, !m.Reject
-	case r.rejected == 0: // every reconnection causes a rejection, so the first is not progress
+	case r.rejected == 0:
+		// Every reconnection causes one rejection, so the first one does not count as progress.
 		r.rejected = m.LogIndex
 	case m.LogIndex < r.rejected:
 		r.rejected = m.LogIndex

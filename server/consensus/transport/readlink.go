@@ -68,7 +68,7 @@ func (a *ReadAsker) send(ids []uint64, limit time.Duration) (number uint64, link
 	for i, id := range ids {
 		l := a.peers[id].link
 		if l == nil {
-			return 0, nil // an earlier query has just failed
+			return 0, nil // an earlier query has just failed and closed the connection
 		}
 		l.used, links[i] = now, l
 		l.conn.SetWriteDeadline(now.Add(limit))

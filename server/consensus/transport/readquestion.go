@@ -12,7 +12,7 @@ import (
 type readQuestion struct {
 	number uint64 // unique on its connection
 	from   uint64 // the sender
-	moves  uint64 // the sender's own count of its address changes
+	moves  uint64 // how many times the sender's address has changed, according to the sender
 }
 
 func (q readQuestion) appendTo(b []byte) []byte {

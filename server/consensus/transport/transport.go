@@ -90,8 +90,9 @@ type Config struct {
 	// Reads is updated with the term that this replica leads and the commit indexes that it sends.
 	// It may be nil.
 	Reads *readindex.Record
-	// Offers holds this replica's latest offer, which outgoing ReadIndex responses must include;
-	// see package offers. It may be nil if this replica makes no offers.
+	// Offers holds the latest entry that this replica has allowed followers to commit early; see
+	// package offers. The index in outgoing ReadIndex responses is raised to include that entry.
+	// Offers may be nil if this replica makes no offers.
 	Offers *offers.Leader
 	// ReadIndex handles read index queries. If nil, this replica confirms no reads for its peers.
 	ReadIndex func() readindex.Answer

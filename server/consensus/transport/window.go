@@ -16,11 +16,11 @@ import (
 // retransmission timer is needed. A stripped append is still one that the leader could have sent,
 // so Raft's safety is unaffected.
 type window struct {
-	term       uint64 // the leader's term; 0 if there is no run
-	from, last uint64 // the run contains the entries (from, last]
+	term       uint64 // the leader's term; 0 if no entries are being tracked
+	from, last uint64 // the entries (from, last] have been sent on this connection
 	lastTerm   uint64 // term of entry last
 	began      time.Time
-	confirmed  bool // the follower has acknowledged a part of the run
+	confirmed  bool // the follower has acknowledged some of those entries
 
 	// diverged is set while the follower's log ends with entries that conflict with the leader's.
 	// The leader steps back through them one rejection at a time. Appends are empty meanwhile, or
@@ -80,7 +80,9 @@ func (w *window) respond(m *raftpb.Message, now time.Time) (lost bool) {
 		}
 		return false
 	}
-	if m.Reject && m.LogIndex <= m.Hint { // Hint is the follower's last index
+	if m.Reject && m.LogIndex <= m.Hint {
+		// Hint is the follower's last index. The follower has an entry at the rejected index, so
+		// that entry conflicts with the leader's.
 		*w = window{term: w.term, diverged: true}
 		return true
 	}
@@ -95,7 +97,9 @@ func (w *window) respond(m *raftpb.Message, now time.Time) (lost bool) {
 		return lost
 	}
 	if !w.confirmed && len(w.inFlight) > 0 && w.from < m.LogIndex && m.LogIndex < w.inFlight[0].last {
-		// A follower discards an append that starts before its commit index, and acknowledges that index.
+		// The acknowledged index lies inside the first append in flight. That means that the
+		// follower discarded the append because it started before the follower's commit index, and
+		// acknowledged that commit index instead. The entries must be sent again.
 		*w = window{}
 		return true
 	}

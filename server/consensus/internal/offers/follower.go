@@ -12,8 +12,8 @@ type Follower struct {
 	committed         uint64
 }
 
-// Offered records an offer. It returns the index of the entry of o.Term that is now committed, or
-// 0.
+// Offered records an offer from the leader. If the follower may now commit further entries, it
+// returns the new commit index, whose entry is from o.Term. Otherwise it returns 0.
 func (f *Follower) Offered(o Offer) (commit uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -22,7 +22,8 @@ func (f *Follower) Offered(o Offer) (commit uint64) {
 }
 
 // Acknowledged records that the replica has synced the log up to index and acknowledged it to the
-// leader of term. It returns the index of the entry of term that is now committed, or 0.
+// leader of term. If the follower may now commit further entries, it returns the new commit index,
+// whose entry is from term. Otherwise it returns 0.
 func (f *Follower) Acknowledged(term, index uint64) (commit uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

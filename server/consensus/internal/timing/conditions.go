@@ -6,10 +6,12 @@ import (
 )
 
 const (
-	// stallMin is the shortest sync that counts as stalled. It is well below the server lease, so
-	// clients move before their server has to stop responding.
+	// stallMin is the shortest sync that counts as stalled. It is well below the duration of a
+	// server's lease, so that clients move to another server before the lease expires and their
+	// server has to stop responding.
 	stallMin = time.Second
-	// slowFactor is how many times slower than a majority a disk must be to count as an outlier.
+	// A disk counts as unusually slow if its syncs take slowFactor times as long as those of a
+	// majority of the voters.
 	slowFactor = 4
 )
 
@@ -25,8 +27,8 @@ type Peer struct {
 	// Rank is the peer's position among the preferred leaders, from 1. It is 0 if the peer is not
 	// preferred or not fit to lead.
 	Rank uint
-	// QuorumRTT is the peer's RTT to a majority. It is 0 if the peer has preferred leaders, is not
-	// fit to lead or runs an older release.
+	// QuorumRTT is the peer's RTT to a majority. It is 0 if the peer is configured with a list of
+	// preferred leaders, is not fit to lead or runs an older release.
 	QuorumRTT time.Duration
 	Unwilling bool // the peer is unfit to lead, or has just given up leadership
 }

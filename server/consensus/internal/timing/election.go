@@ -9,9 +9,11 @@ const (
 	// ElectionMax bounds automatic growth of the election timeout. A higher minimum overrides it.
 	ElectionMax = 5 * time.Second
 
-	// roundsPerTimeout leaves time for a pre-vote, a vote and one TCP retransmission.
+	// roundsPerTimeout is the election timeout as a multiple of the measured time of one vote. It
+	// leaves time for a pre-vote, a vote and one TCP retransmission.
 	roundsPerTimeout = 3
-	// halfLife is how quickly a measured peak is forgotten.
+	// halfLife is the time in which the timeout decays by half after the measurements have
+	// improved.
 	halfLife = time.Second
 	// backoffMax bounds the factor by which misfires (see [Election.Misfire]) raise the timeout,
 	// and quietPeriod is the time without a misfire after which that factor halves.

@@ -30,6 +30,8 @@ func (r *Relief) Successor(now time.Time, self uint64, impaired bool, c Conditio
 	if len(willing) == 0 || now.Sub(r.since) < handoffAfter || !r.backoff.allow(now, handoffPauseMin, handoffPauseMax) {
 		return 0
 	}
-	r.attempts++ // rotate, since one of the peers may be the member that cannot catch up
+	// Choose a different peer each time, because any one of them may be the member that cannot
+	// catch up.
+	r.attempts++
 	return willing[r.attempts%len(willing)].ID
 }
