@@ -28,9 +28,9 @@ type Identity struct {
 type Caller struct {
 	Identity
 	grants []Grant
-	admin  bool // administrator, by role or by Super
+	admin  bool // has the admin role, or Super is set
 	open   bool // login is not required, and nodes without an ACL are open to all
-	reader bool // only grants apply; ACLs are ignored
+	reader bool // only the roles' grants apply, and ACLs are ignored; see [Reader]
 
 	users *Table // set by [Table.StrictCaller] only
 
@@ -103,15 +103,17 @@ func (c *Caller) Allowed(want Perms, path string, l List) bool {
 // AllowedThroughout reports whether c's roles give it the single permission want on the node at path
 // and on all its descendants that are not reserved, whatever their ACLs.
 func (c *Caller) AllowedThroughout(want Perms, path string) bool {
-	return c.Allowed(want, path, List{}) // an empty list admits nobody, unlike nil
+	// Pass an empty ACL, which admits nobody, so that only c's roles count. A nil ACL would admit
+	// everyone in an open cluster.
+	return c.Allowed(want, path, List{})
 }
 
-// rule is the source of a permission. Every read and write looks one up, so its description is
-// formatted only on demand.
+// A rule is the reason why a caller has a permission. Every read and write looks one up, so its
+// description is formatted only on demand.
 type rule struct {
-	entry *Entry // an entry in the node's ACL,
-	grant *Grant // a role's grant,
-	text  string // or a fixed description
+	entry *Entry // set if an entry in the node's ACL gives the permission
+	grant *Grant // set if a role's grant gives the permission
+	text  string // otherwise, a fixed description of the reason
 }
 
 func (r rule) String() string {
@@ -132,7 +134,9 @@ func (c *Caller) rule(want Perms, path string, l List) (r rule, allowed bool) {
 	case Reserved(path):
 		return rule{text: "the service publishes namespaces"}, want == Read && c.readsRecord(path)
 	case c.namespaces.containing(path) != "":
-		l = nil // ZooKeeper clients grant world:anyone by default
+		// Ignore ACLs inside a namespace. ZooKeeper clients grant world:anyone by default, which
+		// would open the node to everyone.
+		l = nil
 	case l == nil && c.open:
 		return rule{text: "the node has no access control list, and the cluster is open"}, true
 	case c.reader:

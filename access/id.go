@@ -11,7 +11,7 @@ import (
 // Identity schemes.
 const (
 	World  = "world"  // everyone: world:anyone
-	Auth   = "auth"   // when setting an ACL: the caller's identities, except its address
+	Auth   = "auth"   // stands for the identities of the client that sets the ACL, except its address
 	User   = "user"   // a cluster user, logged in with a password, token or certificate
 	Digest = "digest" // ZooKeeper's: user:base64(SHA-1(user:password))
 	IP     = "ip"     // client address or network: 10.1.2.3, 10.0.0.0/8, fd00::/8

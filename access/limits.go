@@ -17,7 +17,8 @@ type listRules struct {
 	entriesMax      int
 	emptyDigestUser bool
 
-	// These limits apply after "auth" has been expanded.
+	// These limit the entries and bytes of an ACL after each "auth" entry has been replaced by the
+	// caller's identities.
 	resolvedEntriesMax, resolvedBytesMax int
 }
 

@@ -24,7 +24,7 @@ const (
 	// cannot contain a dot, so that role never has the name of another namespace.
 	readerSuffix = ".read"
 
-	namespaceBytesMax = 63 // a DNS label
+	namespaceBytesMax = 63 // the maximum length of a DNS label
 )
 
 // A Namespace is a subtree in which only roles grant access: ACLs are ignored, even in an open

@@ -21,7 +21,8 @@ type Quota struct {
 // are rejected. 0 means unlimited.
 type Limit struct{ Soft, Hard int64 }
 
-// These values are part of feature level 9.
+// These constants determine [Quota.Allowance]. Changing one requires a new feature level; they are
+// part of level 9.
 const (
 	allowanceShare   = 4 // the allowance is 1/allowanceShare of the hard byte limit
 	allowanceMin     = 4 << 20

@@ -42,7 +42,7 @@ type Table struct {
 	version  uint64
 
 	namespaces namespaces
-	holders    map[string][]string // users by role
+	holders    map[string][]string // the users that have each role, keyed by role name
 }
 
 // Concerns reports whether path is in the subtree of access control records or of quota records.
@@ -148,7 +148,8 @@ func (t *Table) removeUser(name string) {
 // version is stale.
 func (t *Table) Version() uint64 { return t.version }
 
-// Replace advances t's version past that of before, the table that it replaces.
+// Replace must be called when t replaces the table before. It raises t's version above before's, so
+// that callers obtained from the old table are seen to be stale.
 func (t *Table) Replace(before *Table) { t.version += before.version + 1 }
 
 // Required reports whether access control is required, in which case anonymous clients are rejected
