@@ -91,8 +91,8 @@ type Report struct {
 	Relayed []Server `json:"-"`
 }
 
-// peerReport is the form in which servers exchange a report. It keeps the recursive field out of
-// the HTTP API and its schema.
+// peerReport is the form in which servers exchange a report. Only this form encodes Relayed, which
+// contains further reports, so that the HTTP API and its schema need no recursive type.
 type peerReport struct {
 	Report
 	Relayed []Server `json:"relayed,omitempty"`
@@ -222,7 +222,9 @@ func (c *Cluster) addFailoverRisk(now time.Time) {
 			continue
 		}
 		if s.Report.SpareBytes == nil {
-			return // no known memory limit, so this server can take any number of clients
+			// This server has no known memory limit, so it could take over any number of clients
+			// and no server is at risk.
+			return
 		}
 		ready = append(ready, s)
 		spare += *s.Report.SpareBytes

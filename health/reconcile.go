@@ -82,20 +82,22 @@ func (c *Cluster) responded(id uint64) bool {
 	return c.server(id).Answers || c.hasBrokenLink(id)
 }
 
-// reconcile adjusts p, which server from reported, in the light of the other servers' reports. It
-// returns false if they refute or explain p.
+// reconcile compares p, a problem that the server with ID from has reported, with the other
+// servers' reports, and returns a corrected p. It returns false if p should be dropped, because
+// those reports refute or explain it.
 func (c *Cluster) reconcile(from uint64, p Problem) (Problem, bool) {
 	switch p.Code {
 	case LinkBroken:
-		return p, false // addBrokenLinks reports these from all servers' lists
+		return p, false // addBrokenLinks reports broken links, using all servers' lists
 	case MemberSilent:
 		if c.responded(p.Server) && (from != c.Leader || c.server(from).has(DiskStalled)) {
 			return p, false
 		}
 		return c.reconcileSilence(from, p)
 	case NoQuorum:
-		// Every release's advice names an unreachable server as "server N at ADDRESS", and uses
-		// that phrase for nothing else.
+		// If p's advice blames a server that has in fact responded to some server, replace it with
+		// advice to check the reporting server's own network. Every release names an unreachable
+		// server as "server N at ADDRESS", and uses that phrase for nothing else.
 		misjudged := func(s Server) bool {
 			return strings.Contains(p.Do, fmt.Sprintf("server %d at ", s.ID)) && c.responded(s.ID)
 		}
@@ -115,7 +117,7 @@ func (c *Cluster) reconcileSilence(from uint64, p Problem) (Problem, bool) {
 		return p, false
 	}
 	if s.Starting || s.Report != nil && !s.Report.Ready && s.Report.Leader == 0 {
-		return p, false // it is reported as not ready, or as having no quorum
+		return p, false // s is already reported as not ready, or as having no quorum
 	}
 	if s.Answers {
 		p.What = fmt.Sprintf("server %d is running, but its Raft messages do not reach server %d", p.Server, from)
@@ -139,7 +141,9 @@ func (c *Cluster) failedQuery(s *Server) (Problem, bool) {
 		explains := func(s *Server) bool { return s.has(DescriptorsExhausted) || c.hasBrokenLink(s.ID) }
 		return p, !explains(s) && !explains(c.server(c.Asked))
 	}
-	if strings.Contains(s.Error, "connection refused") { // a timeout may be the asked server's fault
+	// Advise starting s only if it refused the connection. A timeout may instead be the fault of
+	// the server that sent the query.
+	if strings.Contains(s.Error, "connection refused") {
 		p.Do = fmt.Sprintf("start it or check its network; it should be at %s (%s)", s.RaftAddr, s.Error)
 	}
 	return c.reconcileSilence(c.Asked, p)

@@ -1,9 +1,10 @@
 package health
 
-// Watchers lists the clients that have watches on one server, heaviest users first.
+// Watchers lists the clients that have watches on one server, starting with those that use the
+// most.
 type Watchers struct {
 	List      []Watcher `json:"list"`
-	Truncated bool      `json:"truncated,omitempty"` // the lightest users are omitted
+	Truncated bool      `json:"truncated,omitempty"` // the clients that use the least are omitted
 }
 
 // Watcher is a client that has watches.
