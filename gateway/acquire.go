@@ -27,8 +27,9 @@ type enterFunc func(library recipes.Library, queue bool, commit recipes.CommitFu
 // acquire acquires the lock or election at path for the request's session, waiting as long as the
 // request allows.
 //
-// Only joining the queue uses that session. Waiting and withdrawing use the caller's pooled client,
-// so they neither renew the session nor reattach it here if it has moved to another server.
+// The request's session is used only to join the queue. Waiting and withdrawing use the caller's
+// pooled client instead, so that they neither renew the session nor take it back from another
+// server to which it has moved.
 func (r *request) acquire(path string, enter enterFunc) (hold, error) {
 	library, _, err := value(r, compatibleParam.name, recipes.ParseLibrary)
 	if err != nil {
@@ -67,9 +68,9 @@ func (r *request) acquire(path string, enter enterFunc) (hold, error) {
 	return holdOf(ticket), r.await(path, ticket.Via(w.client), slot, r.began.Add(w.duration))
 }
 
-// await returns nil if ticket is granted by the deadline. Otherwise it withdraws the ticket,
-// because a ticket left in the queue would acquire the lock later. If that fails, it reports the
-// outcome as unknown.
+// await waits until ticket is granted, and then returns nil. If the deadline passes first, await
+// withdraws the ticket, because a ticket left in the queue would acquire the lock later. If the
+// withdrawal fails, await reports the outcome as unknown.
 func (r *request) await(path string, ticket recipes.Ticket, slot *slot, deadline time.Time) error {
 	waiting, cancel := context.WithDeadline(r.lifetime, deadline)
 	defer cancel()

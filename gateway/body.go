@@ -14,7 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// jsonBytesMax limits a JSON body, which may encode about 1 MiB of values.
+// jsonBytesMax is the size limit for a JSON request body. Such a body may encode about 1 MiB of
+// node values.
 const jsonBytesMax = 4 << 20
 
 // body is a request body and the memory reserved for it. It is read only once, even if the gateway
@@ -22,7 +23,7 @@ const jsonBytesMax = 4 << 20
 type body struct {
 	data   []byte
 	loaded bool
-	holder *budget.Holder // nil for a small body
+	holder *budget.Holder // nil if the body is too small to need a reservation
 }
 
 // release drops the data and returns its reservation to the memory budget.
@@ -64,8 +65,9 @@ func (r *request) readBody() error {
 	if err != nil {
 		return badRequest("reading the body: %v", err)
 	}
-	// net/http cancels the request when the read deadline passes, which would cut long waits short.
-	_ = http.NewResponseController(r.w).SetReadDeadline(time.Time{}) // unsupported without a connection
+	// Clear the read deadline now that the body has been read. net/http cancels the request when
+	// that deadline passes, which would cut a long wait short.
+	_ = http.NewResponseController(r.w).SetReadDeadline(time.Time{}) // r.w may not support deadlines
 	if r.route.body == "" && r.route.method != http.MethodGet && !r.body.blank() {
 		return badRequest("this request takes no body; pass options in the query string")
 	}
@@ -85,7 +87,9 @@ func (b *body) read(r *request, source io.Reader, size, limit int64) (err error)
 	ctx, cancel := context.WithTimeout(r.ctx, bodyWaitMax)
 	defer cancel()
 	control := http.NewResponseController(r.w)
-	b.holder = r.shared.peer().NewHolder(func() { _ = control.SetReadDeadline(time.Now()) }) // unsupported without a connection
+	// If the budget evicts this holder, interrupt the read by expiring its deadline. The error is
+	// ignored because r.w may not support deadlines.
+	b.holder = r.shared.peer().NewHolder(func() { _ = control.SetReadDeadline(time.Now()) })
 	if !b.holder.Await(ctx.Done(), budget.Input, int(reserve)*budget.RequestCopies) {
 		// Drain the body before rejecting the request, because most clients read the response only
 		// after they have sent the whole body.
@@ -106,7 +110,8 @@ func (b *body) read(r *request, source io.Reader, size, limit int64) (err error)
 	return err
 }
 
-// blank reports whether the body is empty, or one of the placeholders that JSON clients send.
+// blank reports whether the body is empty, or is {}, null or "", which JSON clients send when they
+// have no data.
 func (b *body) blank() bool {
 	switch string(bytes.TrimSpace(b.data)) {
 	case "", "{}", "null", `""`:
@@ -115,9 +120,11 @@ func (b *body) blank() bool {
 	return false
 }
 
-// limitBodyTime sets a deadline for receiving the body, even if net/http will only discard it.
+// limitBodyTime sets a deadline for receiving r's body. The deadline is needed even if no handler
+// reads the body, because net/http then reads it in order to discard it.
 func limitBodyTime(w http.ResponseWriter, r *http.Request) {
-	if r.ContentLength != 0 || isMultiplexed(r) { // an HTTP/2 body can stay open with length 0
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyMax)) // unsupported without a connection
+	// An HTTP/2 client can keep the body open even if it has declared a length of 0.
+	if r.ContentLength != 0 || isMultiplexed(r) {
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyMax)) // w may not support deadlines
 	}
 }

@@ -56,7 +56,7 @@ func getChanges(r *request) error {
 
 type changesJSON struct {
 	Changed    []string `json:"changed"`
-	Unreadable []string `json:"unreadable,omitempty"` // requested paths that are not watched
+	Unreadable []string `json:"unreadable,omitempty"` // requested paths that the caller may not read
 }
 
 func (r *request) streamChanges(paths, unreadable []string, options []client.WatchOption) error {

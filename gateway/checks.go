@@ -37,7 +37,7 @@ const checkRetry = 5 * time.Second
 type checks struct {
 	clients *clients
 	prober  *healthcheck.Prober // nil if only TTL checks are enabled
-	closing context.Context     // canceled to stop all checks; [clients] waits for them
+	closing context.Context     // canceled to stop all checks; [clients.close] waits for them
 
 	mu      sync.Mutex
 	running map[sessionPath]*runningCheck
@@ -135,8 +135,8 @@ func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.
 	started := c.clients.attend(s, func() {
 		holder := s.peer().NewHolder(nil)
 		defer holder.Close()
-		// The charge is unconditional, because the memory limit was checked when the instance
-		// registered.
+		// Charge the check's memory at priority Always, which cannot fail. The memory limit was
+		// already checked when the instance registered.
 		_ = holder.Charge(checkBytes, budget.Always)
 		c.run(ctx, k)
 		c.end(k)
@@ -273,8 +273,9 @@ func (c *checks) run(ctx context.Context, k *runningCheck) {
 		case <-changed:
 			continue
 		case reported := <-k.reports:
-			if k.written != nil { // the check's last write may have overwritten the report
-				// On failure, the next report or TTL expiry writes again.
+			// Store the report again if this check has written a result, which may have overwritten
+			// it. If the write fails, the next report or TTL expiry writes again.
+			if k.written != nil {
 				_ = c.write(ctx, k, reported)
 			}
 			k.written = nil

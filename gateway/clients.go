@@ -39,20 +39,21 @@ type caller struct {
 	certificate  *x509.Certificate
 	from         net.Addr
 
-	session client.Handover // from the request's header; zero to use the pooled session
+	session client.Handover // the session named in the header; zero for the pooled one
 	token   string          // the session's token, as sent in the header
 	strict  bool            // the session was opened with renew=requests
 	pooled  bool            // the client's session belongs to the gateway's pool; set by [clients.join]
 	uploads bool            // the request has a large body; see [clients.share]
-	stale   bool            // the request reads without a session, and so needs no quorum
+	stale   bool            // the request is a stale read that names no session, and so needs no quorum
 
 	// priority is the request's priority for the memory budget. A connection opened for the request
 	// gets at least [budget.Connect].
 	priority budget.Priority
 	gateway  bool // the gateway itself, with every permission
 
-	// delegator is set if the caller is a delegate: a client that reads on behalf of all users of
-	// namespace (see [feed]). It is the connection through which the delegate is opened.
+	// delegator is set if the caller is a delegate, an internal client that reads on behalf of all
+	// users of one namespace (see [feed]). It is the existing connection whose Delegate method
+	// opens the delegate's connection.
 	delegator peer
 	namespace string
 }
@@ -117,7 +118,9 @@ func callerOf(r *http.Request) (caller, error) {
 
 // A key identifies a caller. Callers with the same key have the same permissions.
 type key struct {
-	login       [sha256.Size]byte // HMAC under a per-process key, so secrets cannot be brute-forced
+	// login is an HMAC of the credentials under a random key of this process, so that the secrets
+	// cannot be recovered from it by brute force.
+	login       [sha256.Size]byte
 	certificate [sha256.Size]byte
 	from        netip.Addr
 }
@@ -149,15 +152,15 @@ type shared struct {
 	client  *client.Client
 	err     error
 	took    time.Duration        // how long the dial took
-	lasting bool                 // the session is an HTTP user's, and outlives this client
-	reader  bool                 // the client only serves feeds, and is closed with the last one
+	lasting bool                 // the session was opened by an HTTP user, and outlives this client
+	reader  bool                 // the client only reads for feeds, and is closed with its last feed
 	end     atomic.Pointer[peer] // the server's end of the client's latest connection
 
 	// Guarded by clients.mu.
 	users int         // reference count
 	idle  *time.Timer // closes the client; set only while users is 0
 	since time.Time   // when it became idle
-	lost  bool        // another server has taken the session while it was in use
+	lost  bool        // another server took over the session while it was in use here
 	// alone is the time until which this client serves both uploads and other requests. See
 	// [clients.share].
 	alone time.Time
@@ -382,7 +385,8 @@ func (c *clients) close(ctx context.Context) {
 	all := c.open
 	c.open, c.closed = nil, true
 	c.mu.Unlock()
-	// Do not wait long: pooled sessions own no ephemeral nodes, so they can be left to expire.
+	// Limit the time spent closing the clients. Their pooled sessions own no ephemeral nodes, so it
+	// is harmless to let those sessions expire instead.
 	ctx, cancel := context.WithTimeout(ctx, shutdownGrace)
 	defer cancel()
 	context.AfterFunc(ctx, c.cancelCleanup)

@@ -143,8 +143,8 @@ func (r *request) followConfig(path string) error {
 	})
 }
 
-// configSnapshots adapts watch to a feed source. opened is the mzxid that the configuration's node
-// had when the watch started.
+// configSnapshots wraps watch so that it can be the source of a [feed]. opened is the mzxid that
+// the configuration's node had when the watch started.
 func configSnapshots(watch *recipes.ConfigWatch[json.RawMessage], path string, opened client.Zxid) *snapshots {
 	return &snapshots{
 		watched: watch,
@@ -154,7 +154,7 @@ func configSnapshots(watch *recipes.ConfigWatch[json.RawMessage], path string, o
 			value := func(instanceFilter) any { return newVersion(path, &v) }
 			return snapshot{value: value, bytes: len(v.Value), err: v.Err, changed: changed}
 		},
-		// The watch keeps its last value after the node is deleted. A new follower must not see
+		// The watch keeps its last value after the node is deleted. A new stream must not be sent
 		// that value, so it may share the watch only if the watch has caught up with the node.
 		current: func(_ *request, node client.Stat, _ client.Zxid) bool {
 			v, _ := watch.Value()

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// excessMax is how many connections beyond the limit stay open to receive an error response.
+// excessMax is the number of connections over the limit that are kept open so that they can be sent
+// an error response.
 const excessMax = 32
 
 // stallMax is how long a client may stop reading a response before its connection or stream slot
@@ -60,7 +61,9 @@ func yieldIfStalled(r *http.Request, bytes int) (done func()) {
 	}
 }
 
-// admit implements [http.Server].ConnContext.
+// admit is the [http.Server].ConnContext hook, which registers a new connection. At the limit it
+// closes the longest-idle connection to make room. If none is idle, it marks the returned context
+// with excessKey, so that the new connection's requests are rejected.
 func (c *connections) admit(ctx context.Context, conn net.Conn) context.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,24 +93,25 @@ func (c *connections) closeOldest(queue *list.List) {
 
 func closeSocket(conn net.Conn) {
 	if secure, ok := conn.(*tls.Conn); ok {
-		conn = secure.NetConn() // sending the TLS close alert could block
+		conn = secure.NetConn() // close the socket directly, because sending a TLS alert could block
 	}
 	_ = conn.Close() // fails only if it is closed already
 }
 
-// track implements [http.Server].ConnState.
+// track is the [http.Server].ConnState hook. It keeps the list of idle connections up to date, and
+// forgets connections that have closed.
 func (c *connections) track(conn net.Conn, state http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	element, ok := c.open[conn]
 	if element != nil {
-		c.idle.Remove(element) // no effect unless it is in this list
+		c.idle.Remove(element) // no effect if element is in c.excess instead
 	}
 	switch {
 	case !ok:
 	case state == http.StateIdle && !c.rejected[conn]:
-		// A rejected connection must not join the idle list, although over HTTP/2 it starts out
-		// idle.
+		// Record that the connection is idle. Rejected connections are excluded because they must
+		// stay in c.excess, even though an HTTP/2 connection is reported as idle when it starts.
 		c.open[conn] = c.idle.PushBack(conn)
 	case state == http.StateClosed:
 		if element != nil {

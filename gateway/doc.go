@@ -26,8 +26,9 @@
 // Health checks fail closed: they verify the credentials that were last used with the session, and
 // mark a failing instance critical even if its user may no longer write it.
 //
-// If a session loses its server, the leader's [Listener] runs the session's checks until that
-// server or the client returns (see orphans.go). The leader skips targets on another machine's
+// If a session becomes detached from its server, that server's [Listener] keeps running the
+// session's checks until the client returns or the session expires (see orphans.go). If that server
+// has lost its lease, the leader runs them instead. The leader skips targets on another machine's
 // loopback interface or outside its own --check-networks, and restarts each TTL check with its full
 // TTL.
 //
@@ -44,9 +45,10 @@
 // the budget for its buffers. If the budget is exhausted, such buffers may use a further 8 MiB,
 // which is also divided among client addresses.
 //
-// Streams share one cache per service, configuration or election, and the server confirms the
-// permissions of each follower. A logged-in user whose roles do not cover the whole subtree that a
-// feed reads shares the feed only with requests from the same login and address.
+// Event streams that follow the same service, configuration or election share one cache of it, and
+// the server confirms the permissions of each stream. If a logged-in user's roles do not cover the
+// whole subtree that the cache reads, that user's streams share a cache only with streams from the
+// same login and address.
 //
 // At most 64 HTTP and TCP checks run at a time in each namespace, and another 64 outside
 // namespaces. The limit on the number of checks does not apply to a session that fails over to this

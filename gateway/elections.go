@@ -46,7 +46,7 @@ type termJSON struct {
 	Term     uint64 `json:"term,omitempty"` // increases with each leader; absent if none
 	Session  string `json:"session,omitempty"`
 	Hold     string `json:"hold,omitempty"`   // value for the Coxswain-Hold header
-	Ticket   string `json:"ticket,omitempty"` // set if the campaign used a ticket
+	Ticket   string `json:"ticket,omitempty"` // set if the leader campaigned with ?ticket=
 	valueJSON
 	At     string `json:"at,omitempty"`     // zxid as of which this state is reported
 	Missed bool   `json:"missed,omitempty"` // there may have been other leaders since the last event
@@ -149,7 +149,7 @@ func (r *request) followElection(path string) error {
 		},
 		join: func(j *journal) bool { return j.attach(&from.cursor, false) },
 		serve: func(j *journal, seat *seat) error {
-			_ = send() // a write error is kept in the stream, where streamJournal finds it
+			_ = send() // streamJournal will find any write error in the stream
 			return r.streamJournal(j, seat, from)
 		},
 	})

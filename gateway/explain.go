@@ -10,7 +10,8 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// explainedMax limits the nodes in one response, which is built in the server's memory.
+// explainedMax is the maximum number of nodes in one explain response. The limit is needed because
+// the whole response is built in the server's memory.
 const explainedMax = 200_000
 
 var explainRoutes = []route{{
@@ -35,7 +36,9 @@ type explanationsJSON struct {
 
 // explanationBytes estimates the maximum size of the explain response for path.
 func explanationBytes(p peer, path string) int {
-	if keyspace.IsLock(path) { // the contenders for an etcd lock are siblings of its path
+	// The contenders for an etcd lock are siblings of path rather than its children, so measure the
+	// parent.
+	if keyspace.IsLock(path) {
 		path = nodepath.Parent(path)
 	}
 	nodes, bytes := p.SubtreeBytes(path)

@@ -42,10 +42,10 @@ type topicKey struct {
 	path, kind string
 }
 
-// topic holds the feeds of the same content. It has several only if a follower could not join an
-// existing feed, for example because it resumed from an earlier position.
+// A topic holds the feeds that read the same content. It has more than one feed only if a stream
+// could not join an existing feed, for example because it resumed from an earlier position.
 type topic struct {
-	opening chan struct{} // capacity 1; full while a feed is being opened
+	opening chan struct{} // a lock that is held while a feed is being opened
 
 	// Guarded by feeds.mu.
 	refs  int
@@ -59,11 +59,13 @@ type subscription[S source] struct {
 	// delegate's feed even if its user may not read the whole subtree.
 	filters bool
 
-	// open creates a source, which must not retain the request.
+	// open creates the source for a new feed. The source may outlive the request, and so must not
+	// keep a reference to it.
 	open func(reader *client.Client, holder *budget.Holder) (S, error)
 	// join reports whether a source that another stream has opened can serve this one.
 	join func(S) bool
-	// serve streams events. It returns errRejoin to continue with an older feed.
+	// serve sends the source's events to the client. It returns errRejoin if the stream should
+	// switch to an older feed of the same topic.
 	serve func(S, *seat) error
 }
 
@@ -72,10 +74,10 @@ var errRejoin = errors.New("an older feed can serve this stream")
 // A seat is the state of one stream while it follows a feed.
 type seat struct {
 	r     *request
-	path  string // absolute
+	path  string // absolute path of the node that the stream follows
 	topic *topic
-	// borrowed is set if the feed's reader is not the follower's own client, and delegated if that
-	// reader is a delegate.
+	// borrowed is set if the feed reads through a client other than this stream's own. delegated is
+	// set if that client is a delegate; see [feed].
 	borrowed, delegated bool
 	filtered            bool // the feed has had an event that the follower may not see
 }

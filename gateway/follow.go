@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// A stream probes the cluster every probeInterval and closes if that takes longer than
-	// probeTimeout, which allows for a leader election.
+	// An event stream checks every probeInterval that its server can still read from the cluster.
+	// The stream is closed if a check takes longer than probeTimeout, which is long enough for a
+	// leader election.
 	probeInterval = 2 * time.Second
 	probeTimeout  = 5 * time.Second
 )
@@ -34,7 +35,8 @@ func (r *request) follow(paths []string, serve func() error) error {
 	}
 	defer done()
 	if r.shared.lasting {
-		// Use the pooled client, so that the stream continues when the session moves.
+		// Switch from the client of the request's session to the caller's pooled client, so that
+		// the stream continues if the session moves to another server.
 		if err := r.client.Ping(r.ctx); err != nil {
 			return err
 		}
@@ -58,8 +60,8 @@ func (r *request) follow(paths []string, serve func() error) error {
 	if err := serve(); r.events == nil {
 		return err
 	}
-	// The error is not returned, because the response has begun. The client gets it when it
-	// reconnects.
+	// Do not return the error, because the response has already begun and its status cannot be
+	// changed. The client gets the error when it reconnects.
 	r.events.end()
 	return nil
 }
@@ -69,7 +71,7 @@ func (r *request) follow(paths []string, serve func() error) error {
 func (r *request) position() (zxid client.Zxid, resumed bool, err error) {
 	if zxid, resumed, err = r.since(); resumed && err == nil {
 		return zxid, true, r.client.Ping(r.ctx, client.AtLeast(zxid))
-	} else if err == nil { // read locally: follow has just made a linearizable read
+	} else if err == nil { // a local read suffices, because follow has just made a linearizable one
 		err = r.client.Ping(r.ctx, client.AtLevel(client.Session), client.WithZxid(&zxid))
 	}
 	return zxid, false, err
@@ -107,7 +109,8 @@ func (r *request) streamLatest(from *snapshots, seat *seat, filter instanceFilte
 		case err != nil:
 			return err
 		case isClosed(from.Done()):
-			// The source has stopped, so its last state may only reflect that shutdown.
+			// The source has stopped. Do not send its last state, which may be only a result of
+			// stopping.
 			return from.Err()
 		case seat.borrowed && errors.Is(stale, client.ErrNoAuth):
 			return stale

@@ -174,13 +174,13 @@ func (g *Gateway) unknownPath(r *http.Request) *problem {
 
 // Timeouts.
 const (
-	answerMax = 10 * time.Second // waiting for the cluster's response
-	bodyMax   = 30 * time.Second // reading a request body
-	openMax   = 5 * time.Second  // opening a caller's client
+	answerMax = 10 * time.Second // for a response from the cluster
+	bodyMax   = 30 * time.Second // for reading a request body
+	openMax   = 5 * time.Second  // for opening a caller's client
 	idleMax   = 2 * time.Minute  // idle time before a caller's client is closed
 	yieldMax  = time.Second      // longest pause before taking a session back from another server
 
-	shutdownGrace = 2 * time.Second // cleaning up during shutdown
+	shutdownGrace = 2 * time.Second // for cleaning up during shutdown
 )
 
 // answer serves a request to a route. If another server takes the request's session in the

@@ -21,7 +21,8 @@ const (
 	ifNoneMatch = "If-None-Match"
 )
 
-// tagsMax limits the ETags in the If-Match header of a write, each of which may cost a transaction.
+// tagsMax is the maximum number of ETags in the If-Match header of a write. It is limited because
+// the gateway may have to try one transaction for each ETag.
 const tagsMax = 16
 
 // checkGuards rejects guard headers that are empty, repeated or not supported by the route. Ignoring
@@ -31,7 +32,8 @@ func (r *request) checkGuards() error {
 		sessionHeader, holdHeader, keyHeader, ifMatch, ifNoneMatch, "If-Unmodified-Since", "If-Modified-Since", "If-Range", "If",
 	} {
 		values := r.Header.Values(name)
-		// Caches add these headers to reads, where a full response is always correct.
+		// Allow these headers on a GET even if the route does not support them. Caches add them to
+		// reads, and ignoring them is safe because a full response is always correct.
 		harmless := r.route.method == http.MethodGet && slices.Contains([]string{keyHeader, ifNoneMatch, "If-Modified-Since", "If-Range"}, name)
 		switch {
 		case len(values) == 0, harmless:

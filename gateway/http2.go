@@ -17,15 +17,16 @@ const (
 	// multiplexedMax limits the HTTP/2 requests in progress on a port.
 	multiplexedMax = 10_000
 
-	// multiplexedStreamsMax limits how many of those requests are event streams or lock waits. It
-	// is below the number of requests that one address may have, so a proxy that has reached it can
-	// still send session renewals and lock releases.
+	// multiplexedStreamsMax is how many of a port's HTTP/2 requests may be event streams or lock
+	// waits. It is lower than the number of requests that one address may have in progress, so a
+	// proxy that has reached this limit can still send session renewals and lock releases.
 	multiplexedStreamsMax = multiplexedMax - multiplexedMax/4
 
 	// connectionRequestsMax limits the requests in progress on one connection.
 	connectionRequestsMax = 500
 
-	// rejectionsMax limits the rejected requests that wait for their client to read the response.
+	// rejectionsMax is the maximum number of rejected HTTP/2 requests whose error response the
+	// client has not read yet. Further rejected requests have their streams reset instead.
 	rejectionsMax = 500
 
 	// receiveWindowBytes bounds the part of a request body that is buffered before it is read.
@@ -36,12 +37,13 @@ const (
 	// exceeds the 4 MiB that Go documents as the maximum, so a test checks that it takes effect.
 	connectionWindowBytes = connectionRequestsMax * receiveWindowBytes
 
-	// unreadBytesMax limits the bytes that large bodies may buffer on a port while the memory
-	// budget is exhausted.
+	// unreadBytesMax is how many bytes of large request bodies a port may buffer outside the memory
+	// budget while that budget is exhausted.
 	unreadBytesMax = 8 << 20
 
-	// bufferCopies multiplies the memory charged for a body's buffer. The margin covers the buffers
-	// of rejected uploads, which stay in memory until they are garbage collected.
+	// bufferCopies is the factor by which the size of a body's buffer is multiplied when it is
+	// charged to the memory budget. The extra amount covers the buffers of rejected uploads, which
+	// stay in memory until they are garbage collected.
 	bufferCopies = 2
 
 	// frameBytesMax is the smallest frame size limit that the protocol allows.
@@ -137,7 +139,8 @@ func unreadBytes(r *http.Request) int {
 		io.Reader
 		io.Closer
 	}{ahead, r.Body}
-	// If Peek fails, the handler's read returns the error again.
+	// If Peek fails, the body has ended or broken within the bytes in head. The error need not be
+	// handled here, because the handler gets it again when it reads the body.
 	if head, err := ahead.Peek(smallBodyBytes + 1); err != nil {
 		return len(head)
 	}

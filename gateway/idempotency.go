@@ -94,8 +94,9 @@ func (r *request) once(operation func(commit recipes.CommitFunc) error) (replaye
 // fingerprint returns a hash of everything that determines the request's effect.
 func (r *request) fingerprint() []byte {
 	query := r.query
-	// Leave out the wait parameter where a retry may change it. Other requests must keep it,
-	// because their first attempt may have been recorded by an older server, which hashes it.
+	// Leave the wait parameter out of the hash if a retry of this request may change it. For other
+	// requests it must stay in the hash, because their first attempt may have been recorded by an
+	// older server, which includes it.
 	if r.query.Has(ticketParam.name) || r.route.waitMayVary {
 		query = maps.Clone(query)
 		query.Del(waitParam.name)
@@ -120,16 +121,16 @@ func (r *request) conclusive(err error) bool {
 // delayed duplicate of the request could still be applied, and for example acquire a lock after the
 // client was told 409. If a duplicate was applied first, seal returns its zxid.
 func (r *request) seal(key string, fingerprint []byte, result error) (earlier client.Zxid, err error) {
-	// Record the key with a transaction that does nothing. It runs on the client without a
-	// namespace, because its condition needs no permission at the top of the tree but would inside
-	// a namespace.
+	// Record the key by sending it with a transaction that changes nothing. Use the client that is
+	// not confined to the request's namespace, because the transaction's condition needs no
+	// permission on a top-level path, but would need one inside a namespace.
 	noop := client.If(client.AbsentOp(fmt.Sprintf("/%x", fingerprint)))
 	switch _, err := r.shared.client.Txn(client.WithIdempotencyKey(r.ctx, key), noop); {
 	case errors.Is(err, client.ErrKeyReused):
 		return r.client.Once(r.ctx, key, fingerprint, func(context.Context) error { return err })
 	case err != nil:
 		return 0, err
-	case errors.Is(result, client.ErrKeyReused): // the key was sealed before this attempt's write
+	case errors.Is(result, client.ErrKeyReused): // an earlier attempt had already sealed the key
 		return 0, errCompleted
 	}
 	return 0, result

@@ -133,8 +133,8 @@ func putInstance(r *request) error {
 	})
 	switch {
 	case err != nil:
-		// If the outcome is unknown, the instance may have been registered anyway, and then needs
-		// its check.
+		// If the outcome is unknown, the instance may have been registered despite the error. Read
+		// its record in the background, and start its health check if it exists.
 		if outcome(err) != "" && r.shared.lasting {
 			r.gateway.clients.attend(r.shared, func() { checks.load(checks.closing, r.shared, r.caller, key.path) })
 		}

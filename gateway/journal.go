@@ -12,20 +12,21 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// A journal drops entries that a slow follower has not read only when both their count and their
-// size exceed these limits. journalBytesRoomy applies while the namespace has plenty of memory for
-// output, and the Tight limits while that memory is exhausted.
+// These limits bound the entries that a journal keeps for a slow follower. It drops unread entries
+// only when both their count and their size exceed the limits. journalBytesRoomy applies while the
+// namespace has plenty of memory for responses, and the Tight limits apply while that memory is
+// exhausted.
 const (
 	journalBytesRoomy                      = 64 << 20
 	journalEntries, journalBytes           = 16, 4 << 20
 	journalEntriesTight, journalBytesTight = 2, 1 << 20
 
-	eventBytes = 128 // a [wire.Event] with a typical path
+	eventBytes = 128 // estimated size of a [wire.Event] with a typical path
 )
 
-// A journal is a feed source for followers that need every change. It holds the encoded
-// transactions that some follower has not read yet. A follower that falls too far behind misses the
-// oldest ones.
+// A journal is the source of a [feed] whose followers (event streams) need every change. It holds
+// the encoded transactions that some follower has not read yet. A follower that falls too far
+// behind misses the oldest ones.
 type journal struct {
 	holder  *budget.Holder
 	stop    context.CancelFunc
@@ -47,9 +48,9 @@ type journal struct {
 type entry struct {
 	zxid   client.Zxid
 	data   []byte       // one line of JSON per event
-	events []wire.Event // the type and absolute path of each; nil if they are not changes to nodes
+	events []wire.Event // each event's type and absolute path; nil unless they are node changes
 
-	unread int // followers that have yet to take it; guarded by journal.mu
+	unread int // number of followers that have not read it; guarded by journal.mu
 }
 
 // cursor is a follower's position in a journal.
@@ -225,8 +226,9 @@ func (r *request) streamJournal(j *journal, seat *seat, from *journalReader) err
 // client that reconnects after receiving part of a transaction gets all of it again.
 func (from *journalReader) send(s *stream, seat *seat, e *entry, missed bool) error {
 	if seat.filtered && (missed || len(e.events) > 0 && e.events[0].Type == wire.EventGap) {
-		// Changes hidden from the follower may have caused the gap. Fall back on the follower's own
-		// client, which does not receive them.
+		// Events were missed, possibly because of changes that this follower may not see. Return
+		// ErrNoAuth so that the stream falls back on the follower's own client, which does not
+		// receive such changes.
 		return client.ErrNoAuth
 	}
 	if missed {

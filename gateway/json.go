@@ -41,8 +41,8 @@ func decodeJSON(body []byte, v any) error {
 		return badRequest("the body contains an unpaired UTF-16 surrogate; use base64 for binary values")
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
-	// Decode into a RawMessage first. That enforces a nesting limit, which bounds the recursion in
-	// checkValue.
+	// Decode into a RawMessage first, so that encoding/json rejects a body that is nested too
+	// deeply. That bounds the recursion in checkValue.
 	var first json.RawMessage
 	if err := d.Decode(&first); err != nil {
 		return invalidJSON(err)
@@ -101,7 +101,7 @@ func checkValue(d *json.Decoder, field jsonField) error {
 	t, limit := indirect(field.typ), elementsMax
 	switch t {
 	case rawJSONType:
-		limit = math.MaxInt // stored without decoding
+		limit = math.MaxInt // raw JSON is stored without being decoded, so it needs no limit
 	case reflect.TypeFor[[]operationJSON]():
 		limit = wire.OpsMax
 	}

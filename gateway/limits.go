@@ -48,8 +48,8 @@ type limits struct {
 	multiplexed streamCount // HTTP/2 streams
 }
 
-// streamCount divides a limit among several owners, which are namespaces or client addresses. It
-// counts either streams or the bytes that they buffer.
+// A streamCount enforces a limit that is shared by several owners, which are namespaces or client
+// addresses. It tracks each owner's usage, which is a number of streams or of buffered bytes.
 type streamCount struct {
 	max int
 
@@ -113,8 +113,9 @@ func (r *request) admitStream() (release func(), err error) {
 // If so, streams whose clients have stopped reading are closed.
 func (l *limits) streamsScarce() bool { return max(l.dedicated.load(), l.multiplexed.load()) > 0.75 }
 
-// add reserves n units for owner and reports whether they fit within the returned limit. A
-// non-empty owner may use seven eighths of the capacity that other owners are not using.
+// add reserves n units for owner if they fit, and returns the limit that applied and whether they
+// did. Unless owner is "", it may use only seven eighths of the capacity that other owners are not
+// using.
 func (l *streamCount) add(owner string, n int) (limit int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -36,8 +36,9 @@ const (
 	longHeadsBytesMax = 32 << 20
 )
 
-// FilesPerConnection is the number of file descriptors budgeted per HTTP connection: one for its
-// socket, and one for the client through which the gateway sends its requests to the server.
+// FilesPerConnection is the number of file descriptors set aside for each HTTP connection. One is
+// for its socket. The other is an allowance for the gateway's own connections to the server, which
+// are socket pairs that the requests of one caller share.
 const FilesPerConnection = 2
 
 // Listener serves a gateway on a port.
@@ -97,7 +98,7 @@ func serve(socket net.Listener, connections int, config *tls.Config) *Listener {
 	l.http = http.Server{
 		ConnContext: l.conns.admit, ConnState: l.conns.track, DisableGeneralOptionsHandler: true,
 		Handler: l, ReadHeaderTimeout: headerTimeout, IdleTimeout: keepAlive, MaxHeaderBytes: headerBytesMax,
-		ErrorLog: log.New(io.Discard, "", 0), // any client could flood the log
+		ErrorLog: log.New(io.Discard, "", 0), // discard net/http's log, which any client could flood
 	}
 	l.certs.Install(&l.http, "HTTP")
 	enableHTTP2(&l.http)
@@ -133,7 +134,8 @@ func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
 // ServeHTTP implements [http.Handler].
 func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 	w := &countingWriter{ResponseWriter: to, listener: l}
-	defer w.count(http.StatusOK) // counts event streams, which never call WriteHeader
+	// Count the response as a 200 if WriteHeader is never called, as for an event stream.
+	defer w.count(http.StatusOK)
 	limit, admitted := 0, true
 	if isMultiplexed(r) {
 		var release func()

@@ -18,8 +18,8 @@ const (
 	feedBytes   = 32 << 10 // a feed without its data
 	entryBytes  = 512      // a listed node without its value, decoded and as JSON
 
-	// blockedResponseBytes is a blocked response's memory overhead, including the kernel's send
-	// queue.
+	// blockedResponseBytes is the memory that a response uses besides its data while it waits for
+	// the client to read. It includes the kernel's send queue.
 	blockedResponseBytes = 128 << 10
 
 	// responseCopies is the number of copies made of data between the server and the encoded
@@ -138,7 +138,8 @@ type meteredWriter struct {
 // reset, which cannot be sent if the client has stopped reading the whole connection. So if the
 // write is still blocked after [budget.StallMax], interrupt closes the socket.
 func (w *meteredWriter) interrupt(r *http.Request) {
-	_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(time.Now()) // unsupported without a connection
+	// Expire the write deadline. The error is ignored because w may not support deadlines.
+	_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(time.Now())
 	if c, ok := r.Context().Value(connectionKey{}).(connection); ok && isMultiplexed(r) {
 		time.AfterFunc(budget.StallMax, func() {
 			if w.writing.Load() {
@@ -169,7 +170,8 @@ func (w *meteredWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 func (w *meteredWriter) block(write func() error) error {
 	w.writing.Store(true)
 	defer w.writing.Store(false)
-	// Eviction expires the write deadline, but a later write may have extended it again.
+	// Do not write after an eviction. The eviction made the write deadline expire, but the deadline
+	// may have been extended again since.
 	if w.holder.Evicted() {
 		return http.ErrAbortHandler
 	}

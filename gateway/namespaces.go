@@ -29,7 +29,9 @@ func (r *request) enterNamespace() error {
 	}
 	scope := namespace.Scope(r.query.Get(namespaceParam.name))
 	view, err := scope.Enter(r.ctx, r.client)
-	if _, unknown := errors.AsType[*namespace.UnknownError](err); unknown { // a 404 would be mistaken for an absent node or lock
+	// Do not report an unknown namespace with status 404, which a client would take to mean that
+	// the node or lock is absent.
+	if _, unknown := errors.AsType[*namespace.UnknownError](err); unknown {
 		return &problem{Status: http.StatusBadRequest, Code: "NoNamespace", Detail: err.Error() + "; see GET /v1/namespaces"}
 	} else if err != nil {
 		return err
@@ -45,8 +47,9 @@ func (r *request) mayOmitNamespace() bool {
 }
 
 // hintNamespace adds a suggestion to use ?namespace= to err, if the user is confined to namespaces
-// and has selected none. It applies to 403 errors, and to 404 errors of writes, the only requests
-// for which the server tells such a user that a node is absent.
+// and has selected none. It does so for 403 errors, and for the 404 errors of writes. Other
+// requests need no hint for a 404, because the server tells such a user that a node is absent only
+// in response to a write.
 func (r *request) hintNamespace(err error) error {
 	if err == nil || !r.mayOmitNamespace() {
 		return err

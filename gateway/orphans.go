@@ -25,8 +25,8 @@ const (
 	// health check can have.
 	adoptEvery = time.Second
 
-	// handoverMax is how long after a check starts here that a write from the server that ran it
-	// before may still be applied.
+	// handoverMax is the time, from when a check starts on this server, during which a late write
+	// from the server that previously ran the check may still be applied.
 	handoverMax = 2 * answerMax
 )
 
@@ -55,8 +55,8 @@ func (g *Gateway) adopt(o inprocess.Orphan) (stop context.CancelFunc) {
 	g.clients.work.Go(func() {
 		holder := g.pool().NewHolder("", nil)
 		defer holder.Close()
-		// The charge is unconditional, because the memory limit was checked when the instance
-		// registered.
+		// Charge the check's memory at priority Always, which cannot fail. The memory limit was
+		// already checked when the instance registered.
 		_ = holder.Charge(checkBytes, budget.Always)
 		g.checks.runOrphan(ctx, o)
 	})
@@ -100,7 +100,8 @@ func targetsLoopback(spec *healthcheck.Spec) bool {
 
 // writeOrphan writes an instance's health if it has changed and the session is still detached.
 func (c *checks) writeOrphan(ctx context.Context, k *runningCheck, health assessment) error {
-	if ctx.Err() != nil { // the cancellation may have made the probe fail
+	// Do not store the result after a cancellation, which may itself have made the probe fail.
+	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerMax)

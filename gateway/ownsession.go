@@ -59,7 +59,7 @@ type ownSessionJSON struct {
 	ID         string   `json:"id"`
 	TTLMS      int64    `json:"ttl_ms"`
 	Ephemerals []string `json:"ephemerals,omitzero"`
-	Lost       []string `json:"lost,omitzero"` // the lost holds among those named in a renewal
+	Lost       []string `json:"lost,omitzero"` // those of the holds in the renewal request that were lost
 }
 
 // Session renewal modes. renewRequests is safer, because an open connection does not prove that its
@@ -231,7 +231,7 @@ func (r *request) keepSession() (stop func()) {
 		for {
 			select {
 			case <-every.C:
-				_ = r.renewSession(ctx) // the next tick retries
+				_ = r.renewSession(ctx) // on failure, the next tick tries again
 			case <-ctx.Done():
 				return
 			}

@@ -24,7 +24,7 @@ type problem struct {
 	Detail string `json:"detail"`
 	Code   string `json:"code"`             // a service or gateway error code
 	Path   string `json:"path,omitempty"`   // the node that caused the error
-	Branch string `json:"branch,omitempty"` // the failed transaction branch: if, then or else
+	Branch string `json:"branch,omitempty"` // the transaction's branch that failed: if, then or else
 	// Operation is the zero-based index of the failed operation in Branch.
 	Operation *int `json:"operation,omitempty"`
 	// Outcome is "unknown" if the change may have been applied, or may still be.
@@ -114,7 +114,8 @@ func (r *request) problem(err error) *problem {
 	return p
 }
 
-// lostContact is the response when a pooled session has expired.
+// lostContact returns the response to a request that failed because the gateway's pooled session
+// has expired.
 func lostContact() *problem {
 	return problemOf(wire.CodeNoQuorum, "this server lost contact with the cluster; retry")
 }

@@ -59,7 +59,9 @@ var notInLabelName = regexp.MustCompile(`[^a-zA-Z0-9_]`)
 func targetLabels(instance *recipes.ServiceInstance) map[string]string {
 	const prefix = "__meta_coxswain_"
 	labels := map[string]string{prefix + "service": instance.Name, prefix + "id": instance.ID, prefix + "health": string(instance.Health)}
-	if len(instance.Tags) > 0 { // the outer commas let one pattern match a tag in any position
+	// Join the tags with a comma at both ends too, so that one regular expression can match a tag
+	// in any position.
+	if len(instance.Tags) > 0 {
 		labels[prefix+"tags"] = "," + strings.Join(instance.Tags, ",") + ","
 	}
 	for _, key := range slices.Sorted(maps.Keys(instance.Metadata)) {

@@ -20,7 +20,7 @@ import (
 
 const (
 	queuesListedMax = 1000
-	itemsCountedMax = 100_000 // items counted by state in one listing, across all queues
+	itemsCountedMax = 100_000 // most items that one listing counts, across all queues
 	itemsPerState   = 50      // items listed per state on each page
 	readyListedMax  = 1000    // ready items across all pages; each page rereads them in delivery order
 	payloadBytesMax = 4 << 10 // largest payload shown, so that a page's payloads fit in one MultiRead
@@ -211,7 +211,8 @@ func getItems(r *request) error {
 		}
 		answer.Counts.add(item)
 		if item.State == recipes.ItemReady {
-			if rank[item.Name] == 0 && len(rank) < readyListedMax { // the item became ready after the ranks were read
+			// An item without a rank has become ready since the ranks were read. Rank it last.
+			if rank[item.Name] == 0 && len(rank) < readyListedMax {
 				rank[item.Name] = len(rank) + 1
 			}
 			if rank[item.Name] > rank[after] {
@@ -244,8 +245,8 @@ type itemOrder struct{ byDue bool }
 
 var dueCursor = regexp.MustCompile(`^\d{15}-`)
 
-// orderAfter returns the sort order of the listing that cursor continues. A cursor from release
-// 0.7.0, which sorts all items by name, keeps that order.
+// orderAfter returns the sort order to use for the page after cursor. If the cursor comes from
+// release 0.7.0, which sorted all items by name, the listing continues in that order.
 func orderAfter(cursor string) itemOrder {
 	return itemOrder{byDue: cursor == "" || dueCursor.MatchString(cursor)}
 }

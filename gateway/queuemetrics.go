@@ -59,7 +59,8 @@ func (list *queuesJSON) metrics(now time.Time) []byte {
 		items.add(state(recipes.ItemBlocked), q.Counts.Blocked)
 		var age time.Duration
 		if q.Counts.Ready > 0 {
-			age = max(now.Sub(time.UnixMilli(q.Counts.OldestMS)), 0) // the leader's clock may be ahead
+			// Keep the age from being negative if the leader's clock is ahead of this server's.
+			age = max(now.Sub(time.UnixMilli(q.Counts.OldestMS)), 0)
 		}
 		oldest.add(queue, float64(age.Milliseconds())/1000)
 	}

@@ -29,7 +29,7 @@ type request struct {
 	body   *body
 	hold   hold  // from holdHeader
 	match  match // from If-Match
-	writes int   // number of idempotency keys used
+	writes int   // number of calls of [request.nextKey] so far
 
 	lifetime context.Context // canceled when the client disconnects or the gateway closes
 	ctx      context.Context // for calls to the cluster; expires at the deadline, except in a stream
@@ -226,8 +226,8 @@ func (r *request) freshness() ([]client.ReadOption, error) {
 		options = append(options, client.AtLeast(client.Zxid(least)))
 	}
 	if err == nil && r.shared.lasting && (given || r.query.Get("level") == "session") {
-		// Ping first: the session may have moved to another server and written there without this
-		// server knowing yet.
+		// Ping the session before reading locally, to check that it is still attached here. It may
+		// have moved to another server and written there without this server knowing yet.
 		err = r.client.Ping(r.ctx)
 	}
 	return options, err

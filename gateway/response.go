@@ -40,8 +40,9 @@ func (r *request) replyEmpty(status int) error {
 	return nil
 }
 
-// send sends a response with the given body. A large response to a GET can be rejected for lack of
-// memory. Other responses never are, because their write has already been applied.
+// send sends a response with the given body. If memory is short, it may reject a large response to
+// a GET. It never rejects a response to another method, because that request's write has already
+// been applied.
 func (r *request) send(status int, contentType string, data []byte) error {
 	return r.sendCharged(status, contentType, data, cap(data))
 }
@@ -109,7 +110,7 @@ func write(w http.ResponseWriter, r *http.Request, status int, contentType strin
 		err := writeChunks(w, chunk)
 		resumed()
 		if err != nil {
-			return // net/http closes the connection
+			return // the response cannot be completed; net/http closes the connection
 		}
 	}
 }
@@ -125,5 +126,6 @@ func writeChunks(w http.ResponseWriter, data []byte) error {
 }
 
 func extendWriteDeadline(w http.ResponseWriter) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(budget.PauseMax)) // unsupported without a connection
+	// The error is ignored because w may not support deadlines.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(budget.PauseMax))
 }

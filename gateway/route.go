@@ -11,7 +11,7 @@ type route struct {
 	summary      string // one line for the OpenAPI document
 	params       []param
 	body         string   // description of the request body; empty if there is none
-	public       bool     // needs no client, and so no login
+	public       bool     // the route needs no login, because it does not use a client
 	session      bool     // requires the Coxswain-Session header
 	id           string   // OpenAPI operationId
 	guards       []string // supported guard headers; others are rejected

@@ -105,7 +105,7 @@ func (s schemas) ofStruct(t reflect.Type, request bool) object {
 			required = append(required, f.name)
 		}
 	}
-	// Later releases may add fields to responses.
+	// Allow additional properties in a response, because later releases may add fields.
 	return object{"type": "object", "properties": properties, "required": required, "additionalProperties": !request}
 }
 

@@ -52,7 +52,8 @@ func getSessions(r *request) error {
 		return err
 	}
 	user := r.caller.user
-	if r.scope != "" && user == "" { // a certificate may name the user
+	// The caller may have logged in with a certificate, so ask the server for the user's name.
+	if r.scope != "" && user == "" {
 		who, err := r.client.WhoAmI(r.ctx)
 		user = who.User
 		if err != nil {

@@ -15,14 +15,15 @@ type watched interface {
 	Close()
 }
 
-// snapshots is a feed source for followers that need only the latest state. Each state is encoded
-// once per filter, by the first follower that asks for it.
+// snapshots is the source of a [feed] whose followers (event streams) need only the latest state.
+// Each state is encoded once per filter, by the first follower that asks for it.
 type snapshots struct {
 	watched
 	holder *budget.Holder
 	load   func() snapshot
-	// current reports whether the state is at least as new as a read, made at zxid, that returned
-	// the given stat for the followed node. It may wait for the state to catch up.
+	// current reports whether the state is up to date. node is the stat that a read of the followed
+	// node returned at zxid, and the state must be at least that new. current may wait for the
+	// state to catch up.
 	current func(r *request, node client.Stat, zxid client.Zxid) bool
 
 	mu        sync.Mutex

@@ -14,11 +14,12 @@ import (
 )
 
 const (
-	// streamAlive is the longest a stream stays silent. Proxies close idle connections, often after
-	// a minute.
+	// streamAlive is the longest time that a stream goes without sending anything. It is needed
+	// because proxies close idle connections, often after a minute.
 	streamAlive = 15 * time.Second
 
-	// reconnectDelay is the retry field that EventSource receives after a transient error.
+	// reconnectDelay is how long a browser's EventSource is told to wait before it reconnects after
+	// a transient error.
 	reconnectDelay = time.Second
 
 	// streamBufferBytes is how much a stream collects before it writes. Larger events are not copied.
@@ -41,8 +42,9 @@ func (r *request) stream() *stream {
 	if r.events == nil {
 		h := r.w.Header()
 		h.Set("Content-Type", mediaEvents)
-		h.Set("X-Accel-Buffering", "no")   // stop nginx from buffering events
-		closeAfterResponse(r.w, r.Request) // the stream's deadlines must not affect later requests
+		h.Set("X-Accel-Buffering", "no") // stop nginx from buffering events
+		// Do not reuse the connection, because the stream's deadlines would affect later requests.
+		closeAfterResponse(r.w, r.Request)
 		r.events = &stream{r: r}
 		if r.Method == http.MethodHead {
 			r.events.err = http.ErrBodyNotAllowed

@@ -63,8 +63,9 @@ func (r *request) contend(path string, purpose recipes.Purpose, join joinFunc, g
 	} else {
 		ticket, err = r.findTicket(path, purpose)
 	}
-	// When a semaphore grants permits, the waiter's ticket is exchanged for a holder's. A missing
-	// ticket may therefore mean that an earlier attempt succeeded, which once detects below.
+	// When a semaphore grants permits, it replaces the waiter's ticket with a holder's ticket. A
+	// missing ticket may therefore mean that an earlier attempt of this request succeeded. Continue
+	// in that case, so that the call of r.once below can find out.
 	exchanges := purpose == recipes.PurposeSemaphore
 	if err != nil && !(exchanges && errors.Is(err, recipes.ErrLost)) {
 		return r.ticketError(path, err)
@@ -206,9 +207,9 @@ func (w *wait) end() {
 	}
 }
 
-// interrupted replaces err with the given substitute if err only means that the wait is over. It
-// also prevents an expired pooled session from being reported as the expiry of the request's own
-// session.
+// interrupted returns the error to report for err. If err only means that the wait is over, that is
+// the second argument. If only the pooled session has expired, it is [lostContact], so that the
+// client does not conclude that its own session has expired.
 func (w *wait) interrupted(err, instead error) error {
 	switch state, _ := w.owner.State(); {
 	case w.waits && w.ctx.Err() != nil && errors.Is(err, w.ctx.Err()) && outcome(err) == "":

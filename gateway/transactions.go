@@ -184,7 +184,7 @@ func postTransaction(r *request) error {
 // the then branch, but their results are not reported.
 func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 	var parts [3][]client.Op
-	var starts [3][]int // the index in parts of each of the request's operations
+	var starts [3][]int // for each of the request's operations, the index in parts at which it starts
 	read := 0           // total size of the values read, in bytes
 	for i, part := range [3][]operationJSON{t.If, t.Then, t.Else} {
 		for at := range part {

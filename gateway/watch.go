@@ -29,7 +29,8 @@ type eventJSON struct {
 	From string `json:"from,omitempty"` // in a gap, the changes in (From, Zxid] are missing
 }
 
-// watchIdleEvery is how often the position of a watch advances while its nodes do not change.
+// watchIdleEvery is how often a watch whose nodes do not change advances the zxid from which its
+// clients would resume.
 const watchIdleEvery = 5 * time.Second
 
 // feedBacklogBytes is the size of the buffer for events that arrive while earlier ones are being
@@ -94,7 +95,8 @@ func (r *request) followChanges(path string, recursive, data bool) error {
 	})
 }
 
-// visibleChanges implements [journalReader].visible.
+// visibleChanges returns which of e's events the follower may see, or nil if it may see all. It is
+// used as [journalReader].visible.
 func visibleChanges(seat *seat, e *entry) (visible []bool, known bool, _ error) {
 	if seat.authorized() == nil {
 		return nil, true, nil
@@ -102,8 +104,9 @@ func visibleChanges(seat *seat, e *entry) (visible []bool, known bool, _ error) 
 	r := seat.r
 	visible, known = r.shared.peer().Visible(e.zxid, e.events)
 	if !known {
-		// The follower's client may be reconnecting or have lost its login. The probe waits for the
-		// reconnection or returns the error.
+		// The server could not decide, perhaps because the follower's client is reconnecting or has
+		// lost its login. Make a read through that client, which waits for the reconnection or
+		// returns the login error, and then ask again.
 		if err := r.probe(r.ctx, []string{r.node()}); err != nil {
 			return nil, false, err
 		}

@@ -41,7 +41,8 @@ func (n *Networks) allow(to netip.AddrPort, serverPorts []uint16) bool {
 	if slices.Contains(n.named, netip.AddrPortFrom(addr, to.Port())) {
 		return true
 	}
-	// Dialing the unspecified address would reach this machine.
+	// Reject the server's own ports, and also the unspecified address (0.0.0.0 or ::), because
+	// dialing it would reach this machine.
 	if addr.IsUnspecified() || slices.Contains(serverPorts, to.Port()) {
 		return false
 	}

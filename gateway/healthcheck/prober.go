@@ -11,7 +11,7 @@ import (
 	"syscall"
 )
 
-// probesMax limits the concurrent probes per group.
+// probesMax is the maximum number of probes that run at once in each group; see [Prober.ProbeFor].
 const probesMax = 64
 
 // A Prober runs HTTP and TCP checks. A nil *Prober means that they are disabled.
@@ -24,8 +24,8 @@ type Prober struct {
 }
 
 // NewProber returns a prober restricted to networks, or nil if networks is empty. serverPorts lists
-// this server's ports, which its peers usually use too. They are probed only if networks lists the
-// exact address and port.
+// this server's ports, which its peers usually use too. Those ports are probed only if networks
+// lists the exact address and port.
 func NewProber(networks Networks, serverPorts []uint16) *Prober {
 	if networks.Empty() {
 		return nil
@@ -77,7 +77,7 @@ func (p *Prober) ProbeFor(ctx context.Context, group string, plan *Plan) string 
 		if err != nil {
 			return reason(err)
 		}
-		_ = c.Close() // nothing was sent
+		_ = c.Close() // nothing was sent, so a failed close loses nothing
 		return ""
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, plan.url, nil)

@@ -16,7 +16,8 @@ const (
 	// drop a removed instance within about a second.
 	ttlSeconds = 1
 
-	// queryBytesMax is the largest UDP query, and the size that responses advertise.
+	// queryBytesMax is the size of the largest UDP query that the server accepts. Responses
+	// advertise it to the client.
 	queryBytesMax = 1232
 
 	// aliasesMax bounds a chain of CNAMEs within the zone.
@@ -65,12 +66,15 @@ func (c *catalog) respond(request *dns.Msg, udp bool, local net.Addr) *dns.Msg {
 	answers := len(q.Answer)
 	q.Truncate(q.size)
 	if q.qtype == dns.TypeSRV {
-		// Shuffle after truncating, so that a client that does not retry over TCP sees a stable subset.
+		// Shuffle the records only after truncating the response, so that a client that does not
+		// retry over TCP always sees the same subset of them.
 		rand.Shuffle(len(q.Answer), func(i, j int) { q.Answer[i], q.Answer[j] = q.Answer[j], q.Answer[i] })
-		q.Truncate(q.size) // the order affects compression
+		q.Truncate(q.size) // the new order may compress less well, and no longer fit
 	}
 	q.Compress = true
-	q.Truncated = len(q.Answer) < answers // records in the other sections are optional
+	// Mark the response as truncated only if answers were dropped. The records in the other
+	// sections are optional.
+	q.Truncated = len(q.Answer) < answers
 	return q.Msg
 }
 
@@ -141,7 +145,7 @@ func (q *query) addBelow(labels []string) bool {
 	}
 	last := len(labels) - 1
 	if last < 0 {
-		return true // a namespace has no records, but the names below it do
+		return true // a namespace's name exists without records, because names below it do
 	}
 	if labels[last] != "service" {
 		return false

@@ -34,8 +34,8 @@ type catalog struct {
 	domain  string // fully qualified, with a trailing dot
 	udpSize int    // see Config.UDPSize
 
-	namespaces atomic.Pointer[map[string]*catalog]    // only in the top-level catalog
-	moves      atomic.Pointer[inprocess.MoveReporter] // only in the top-level catalog
+	namespaces atomic.Pointer[map[string]*catalog]    // by namespace; set only in the top-level catalog
+	moves      atomic.Pointer[inprocess.MoveReporter] // see [catalog.moved]; set only in the top-level catalog
 
 	mu       sync.RWMutex
 	cache    *recipes.Cache      // mirrors layout.ServicesRoot; nil until the first load
@@ -165,8 +165,12 @@ func newService(all []recipes.ServiceInstance, domain string) *service {
 			s.groupBelow(label).add(healthy[i])
 		}
 	}
-	ids := maps.Clone(s.below) // an instance ID, as an SRV target, takes precedence over a tag
-	newest := map[string]int{} // maps a tag to 1 + the index of the last instance added, to skip duplicates
+	// Remember which labels are instance IDs. A tag with the same label is ignored, because SRV
+	// records use the ID's name as their target.
+	ids := maps.Clone(s.below)
+	// newest maps a tag's label to 1 + the index of the last instance added under it, so that no
+	// instance is added twice.
+	newest := map[string]int{}
 	for i := range all {
 		for _, tag := range all[i].Tags {
 			for _, label := range labelsOf(tag) {
@@ -237,11 +241,12 @@ func newInstance(s *recipes.ServiceInstance, domain string) *instance {
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
 		i.ip, i.target = ip.Unmap(), Label(s.ID)+"."+Label(s.Name)+".service."+domain
-		if len(i.target) > nameBytesMax { // only a namespace's longer domain can cause this
+		// The name can be too long only in a namespace, whose domain is longer.
+		if len(i.target) > nameBytesMax {
 			i.target, i.port = "", 0 // keep the address records, but omit the SRV record
 		}
 		if ip.Zone() != "" {
-			return nil // a zoned address is meaningful only on one machine
+			return nil // an IPv6 address with a zone is meaningful only on one machine
 		}
 		return i
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// namespaceLabel separates a namespace from the domain: web.service.pay.ns.coxswain.
+// namespaceLabel is the DNS label between a namespace's name and the domain. For example,
+// web.service.pay.ns.coxswain is the service web in the namespace pay.
 const namespaceLabel = "ns"
 
 // followNamespaces maintains a catalog for each published namespace until ctx is done or c fails.
