@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// A Priority says what Resident memory is requested for. Once the pool is full, work with a higher
-// priority may use more of the reserve.
+// A Priority ranks the kinds of work that request [Resident] memory. Once the pool is full, work is
+// charged to a fixed reserve, and work with a higher priority may use more of that reserve.
 type Priority int
 
 const (
@@ -21,8 +21,8 @@ const (
 	// delete data and so free memory.
 	Connect
 	// Contend is for what a connected client needs to acquire a lock: a lease, a wait, or a watch
-	// on the preceding contender. It is admitted up to the memory use at which new data is
-	// rejected.
+	// on the preceding contender. Such work is admitted until memory is so short that writes of new
+	// data are rejected too.
 	Contend
 	// Restore is for a watch or stream that a client sets up again, for example after a failover.
 	Restore
@@ -36,14 +36,14 @@ const (
 	Always
 )
 
-// reserveParts holds, for each priority, the reserve usage at which it is rejected, in 128ths of
-// the memory limit. The data, the pool and a full reserve add up to 79% of the limit. With a small
-// limit, the garbage collector starts to fall behind at 80%.
+// reserveParts is how much of the reserve each priority may use, in 128ths of the memory limit. The
+// largest value keeps data and clients together within 79% of the limit, because with a small limit
+// the garbage collector starts to fall behind at 80%.
 var reserveParts = [Always]int64{Ordinary: 0, Burst: 2, Connect: 3, Contend: 4, Restore: 6, Resume: 7, Repair: 8}
 
-// 1/WithheldShare of the memory limit is subtracted from the pool's room for Resident memory, so
-// that clients are rejected before writes are. Returning lock holders may exceed the reserve by
-// 1/returningShare of the limit.
+// These constants divide the memory limit. Resident memory may not use the last 1/WithheldShare of
+// the limit in the pool, so that new client work is rejected before writes are. Lock holders that
+// reconnect may exceed the reserve by 1/returningShare of the limit; see [Pool.ReturningHolder].
 const (
 	WithheldShare  = 32
 	returningShare = 8
@@ -83,7 +83,8 @@ func (p *Pool) Configure(limit, capacity int64, shared bool) {
 
 // ReturningHolder returns the priority at which to charge a client that reconnects to this server
 // and still holds a lock. Other work may have taken the client's memory in the meantime, so the
-// result is [Always] until such charges reach 1/8 of the memory limit, and then [Resume].
+// result is normally [Always]. It is [Resume] once the memory that was charged at priority Always,
+// for any purpose, and did not fit in the pool has reached 1/8 of the memory limit.
 func (p *Pool) ReturningHolder() Priority {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -93,8 +94,9 @@ func (p *Pool) ReturningHolder() Priority {
 	return Resume
 }
 
-// share returns how many more bytes an account may take from the pool or the reserve, whose size is
-// given. total is what all accounts use of it, and own is what this account uses.
+// share returns how many more bytes an account may take from the pool or from the reserve. size is
+// the size of that pool or reserve, total is how much of it all accounts use, and own is how much
+// this account uses.
 func (p *Pool) share(size, total, own int64) int64 {
 	available := size - (total - own)
 	if p.shared {
@@ -137,9 +139,10 @@ func (p *Pool) admit(a *account, n int64, priority Priority) error {
 	return nil
 }
 
-// overdraw adds n to a's overdraft, the Resident memory that did not fit in the pool. A negative n
-// first reduces the part that was admitted at priority Always. Otherwise that part would remain
-// while the reserve filled up again.
+// overdraw adds n to a's overdraft, which is its Resident memory that did not fit in the pool. A
+// negative n first reduces a.forced, the part of the overdraft that was admitted at priority
+// Always. That part does not count against the reserve, so if it were reduced last, new work could
+// fill the reserve again on top of it.
 func (p *Pool) overdraw(a *account, n int64) {
 	repaid := min(max(-n, 0), a.forced)
 	a.forced -= repaid

@@ -82,7 +82,8 @@ func (p *Pool) abandon(l *loan) {
 		h.endLoan(l)
 		h.index()
 	}
-	for _, h := range holders { // in a separate loop, because settle can evict holders
+	// Settle the accounts in a separate loop, because settle can evict holders.
+	for _, h := range holders {
 		p.settle(h.account.Load())
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// reclaim does nothing unless a's Output is above the eviction threshold. It then evicts holders
-// until a is back within its Output limit. It spares the last holder, so that a response of any
-// size can be sent to a client that keeps reading.
+// reclaim evicts holders if a's Output is above the eviction threshold (see reclaimShare), and
+// continues until a is back within its normal Output limit. It never evicts the last holder, so
+// that a response of any size can be sent to a client that keeps reading.
 func (p *Pool) reclaim(a *account) {
 	if !p.flooded(a) {
 		return
@@ -90,8 +90,8 @@ func (p *Pool) reviewReaders(a *account) {
 	for _, s := range suspects {
 		if s.stalled >= StallMax {
 			a.stalled += s.ownOutput()
-			// Stop counting this Output as having bypassed the queue, so that responses to clients
-			// that do read can still bypass it.
+			// Small responses may bypass the queue only up to a total size. Stop counting this
+			// stalled client towards that total, so that it does not hold up clients that do read.
 			s.setPassed(0)
 		}
 	}

@@ -29,13 +29,13 @@ type Holder struct {
 	reserved [kinds]reservation
 	pins     [][]byte // oldest first
 	pinned   int64    // total size of pins
-	passed   int64    // bytes of Output granted ahead of the queue; see [Pool.mayPass]
+	passed   int64    // Output that bypassed the queue of waiting responses; see [Pool.mayPass]
 	loans    map[*loan]struct{}
 }
 
 type reservation struct {
 	bytes   int64
-	waiting *list.Element // nil once granted
+	waiting *list.Element // the place in the account's queue; nil once the memory is granted
 	wake    chan<- struct{}
 }
 
@@ -66,8 +66,9 @@ func (h *Holder) update(f func()) {
 	}
 }
 
-// index keeps h in its account's busy set exactly while h holds Input or Output. It also lowers
-// h.passed to the Output that h still holds, so that other responses can bypass the queue.
+// index adds h to its account's busy set if h holds Input or Output, and removes it otherwise. It
+// also lowers h.passed to the Output that h still holds, so that other responses can bypass the
+// queue.
 func (h *Holder) index() {
 	h.setPassed(min(h.passed, h.holds(Output)))
 	if a := h.account.Load(); !h.closed && h.holds(Input)+h.holds(Output) > 0 {
@@ -109,8 +110,8 @@ func (h *Holder) set(k Kind, n int64) { h.pool.charge(h.account.Load(), k, n-h.u
 // Fits reports whether h's account is within its Input or Output limit with n more bytes.
 func (h *Holder) Fits(k Kind, n int) bool { return h.pool.fits(h.account.Load(), k, int64(n)) }
 
-// Flooded reports whether h's account holds so much Output that large responses must wait even if
-// the excess belongs to stalled readers.
+// Flooded reports whether h's account holds so much Output that large responses must wait, even if
+// that Output belongs to clients that have stopped reading.
 func (h *Holder) Flooded() bool {
 	return h.account.Load().held[Output].Load() > h.pool.outputMax(generousShare)
 }
@@ -141,7 +142,7 @@ func (h *Holder) Minor(k Kind) bool { return 8*h.account.Load().held[k].Load() <
 // If not, h keeps its place in the queue, and wake is signaled when Reserve should be called again.
 // A holder has at most one reservation of each kind.
 func (h *Holder) Reserve(k Kind, n int, wake chan<- struct{}) (granted bool) {
-	granted = true // a closed holder must not wait
+	granted = true // if h is closed, update does nothing, and the caller must not wait
 	h.update(func() {
 		r, a := &h.reserved[k], h.account.Load()
 		switch {
@@ -188,7 +189,9 @@ func (h *Holder) serve(k Kind) {
 }
 
 func (h *Holder) take(k Kind, n int64) {
-	if k == Output { // cap n: it is only an estimate, and must not cause evictions
+	// Cap a reservation of Output. n is only an estimate of the response's size, and must not cause
+	// other holders to be evicted.
+	if k == Output {
 		n = min(n, max(h.pool.Free()/generousShare, Quantum))
 	}
 	h.reserved[k] = reservation{bytes: n}

@@ -46,9 +46,10 @@ const (
 	PauseMax = time.Hour
 
 	// These are limits on an account's Output, as multiples of the free memory. If the Output above
-	// the normal limit belongs to stalled readers, responses are still admitted up to
-	// generousShare. Above reclaimShare, holders are evicted at once. That threshold is high enough
-	// that two accounts which fill up one after the other only just reach it.
+	// the normal limit belongs to clients that have stopped reading, responses are still admitted
+	// up to generousShare. Above reclaimShare, holders are evicted at once. If two accounts fill up
+	// to generousShare one after the other, the first ends up holding 12 times the free memory,
+	// which is still below reclaimShare.
 	generousShare = 3
 	reclaimShare  = 15
 
@@ -68,7 +69,7 @@ const (
 	// unlimitedBytes bounds Input and Output on a server without a memory limit.
 	unlimitedBytes = 1 << 30
 
-	// PacedBytes is the size from which a write should call [Holder.Pace].
+	// PacedBytes is the size at or above which a writer should call [Holder.Pace] before it writes.
 	PacedBytes = 16 << 10
 
 	// reviewEvery is how often the pool looks for stalled holders to evict while memory is short.
@@ -80,17 +81,17 @@ type Pool struct {
 	// Written under mu.
 	capacity  atomic.Int64
 	held      [kinds]atomic.Int64
-	overdraft atomic.Int64 // sum over all accounts
+	overdraft atomic.Int64 // sum of account.overdraft over all accounts
 
 	mu        sync.Mutex
 	limit     int64
 	shared    bool
-	forced    int64               // sum over all accounts
+	forced    int64               // sum of account.forced over all accounts
 	accounts  map[string]*account // by namespace; only accounts with holders
 	loans     map[*byte]*loan     // keyed by the first byte of the buffer
-	holders   uint64              // number created so far
+	holders   uint64              // number of holders created so far
 	peak      int64
-	reviewing bool // a review is scheduled
+	reviewing bool // a call of [Pool.review] is scheduled
 
 	turns chan struct{} // see [Holder.Pace]; made with the first holder
 }
@@ -103,7 +104,7 @@ type account struct {
 	overdraft int64 // Resident memory that did not fit in the pool
 	forced    int64 // part of overdraft admitted at priority Always, outside the reserve
 	stalled   int64 // Output of stalled holders, as of the latest review
-	passed    int64 // Output granted ahead of the queue; see [Pool.mayPass]
+	passed    int64 // Output that bypassed the queue; see [Pool.mayPass]
 	holders   int
 	busy      map[*Holder]struct{} // holders with Input or Output
 	pinned    map[*byte]int        // pin counts, by the first byte of the buffer
@@ -151,9 +152,10 @@ func (p *Pool) admits(a *account, k Kind, n int64) bool {
 	return k == Output && a.draining() <= p.Free() && a.held[k].Load()+n <= generousShare*(p.Free()-n)
 }
 
-// mayPass reports whether a response of n bytes may be granted at once, although a is at its limit
-// or has responses waiting for memory. That keeps slow readers of large responses from delaying
-// ordinary ones. The larger the response, the less memory other such responses may already hold.
+// mayPass reports whether a response of n bytes may bypass the queue and get its memory at once,
+// although account a is at its limit or has other responses waiting. This keeps clients that read
+// large responses slowly from delaying small responses. The larger n is, the less memory the
+// responses that have already bypassed the queue may hold.
 func (p *Pool) mayPass(a *account, n int64) bool {
 	return a.passed+passingMargin*n <= p.Free()/passingShare
 }
@@ -216,7 +218,9 @@ func (p *Pool) unpin(a *account, buffer []byte) {
 // Output, and grants the waiting reservations that now fit.
 func (p *Pool) settle(a *account) {
 	if p.flooded(a) {
-		for _, a := range p.byOutput() { // another account may be the cause
+		// Check every account, because another one may have used up the free memory on which a's
+		// limit depends.
+		for _, a := range p.byOutput() {
 			p.reclaim(a)
 		}
 	}

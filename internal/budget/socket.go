@@ -17,15 +17,16 @@ const (
 	fixedBufferBytes = 1 << 20
 )
 
-// LimitSockets returns a listener whose connections do not buffer megabytes in the kernel. Those
-// copies would escape the budget, yet count against a container's memory limit, and heartbeats
-// would wait behind them.
+// LimitSockets returns a listener whose connections keep little unsent data in the kernel, instead
+// of megabytes. Such data would not be charged to the budget, yet would count against a container's
+// memory limit, and heartbeats would have to wait behind it.
 func LimitSockets(l net.Listener) net.Listener { return limitedListener{l} }
 
 type limitedListener struct{ net.Listener }
 
-// Accept sets the limit on each connection, because those of a Multipath TCP listener, which is Go's
-// default, do not inherit it.
+// Accept limits the unsent data of each new connection. Setting the limit once on the listener
+// would not work, because the connections of a Multipath TCP listener, which is Go's default, do
+// not inherit it.
 func (l limitedListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if socket, ok := c.(*net.TCPConn); ok && limitUnsent(socket, unsentBytes) != nil {
