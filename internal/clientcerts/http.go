@@ -87,7 +87,7 @@ func (h *HTTP) closed(conn *tls.Conn, c *httpConn, port string) {
 	if c.untrack != nil {
 		c.untrack()
 	}
-	err := conn.Handshake() // returns the result of the first call
+	err := conn.Handshake() // the handshake is not repeated; this only returns its result
 	if t := h.tracker.Load(); t != nil && err != nil && !isDisconnect(err) {
 		t.Failed(port, conn.RemoteAddr(), err)
 	}

@@ -44,7 +44,7 @@ type trackedUse struct {
 	Use
 	open     int       // number of open connections
 	closed   time.Time // when a connection last closed
-	replaced bool      // the holder has since presented a longer-lived certificate
+	replaced bool      // the same subject and host have since presented a longer-lived certificate
 }
 
 // Tracker records the outcomes of handshakes. It is safe for concurrent use.
@@ -67,7 +67,7 @@ func (t *Tracker) Failed(port string, from net.Addr, err error) {
 	t.countFailure()
 	sampler, _ := t.samplers.LoadOrStore(port, &zerolog.BurstSampler{Burst: logBurst, Period: logPeriod})
 	log := t.log.Sample(sampler.(zerolog.Sampler))
-	// The client controls these strings, so they are truncated.
+	// Truncate the error and the name, because the client controls their contents.
 	event := log.Warn().Str("port", port).Stringer("client", from).Str("cause", fmt.Sprintf("%.300s", err))
 	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(e.UnverifiedCertificates) > 0 {
 		event.Str("claimed_name", fmt.Sprintf("%.64s", e.UnverifiedCertificates[0].Subject.CommonName))
