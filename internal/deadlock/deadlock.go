@@ -18,8 +18,8 @@ const (
 	// locks.js.
 	Stall = 5 * time.Second
 
-	// pollEvery is the interval at which [Confirm] checks the cycles. Even a harmless cycle
-	// therefore delays a report by this long.
+	// pollEvery is the interval at which [Confirm] checks whether the cycles still exist. A cycle
+	// that turns out to be harmless therefore still delays Confirm by at least this long.
 	pollEvery = 250 * time.Millisecond
 )
 
@@ -37,7 +37,9 @@ func Confirm(ctx context.Context, c *client.Client, all []recipes.Explanation, t
 		if err := sleep.For(ctx, pollEvery); err != nil {
 			return nil, err
 		}
-		watched = time.Since(began) // measured before the reads, which may be slow
+		// Take the time before the reads, so that slow reads do not count as time for which the
+		// cycles have lasted.
+		watched = time.Since(began)
 		written, err := lastWrites(ctx, c, waits, timeout)
 		if err != nil {
 			return nil, err

@@ -23,8 +23,9 @@ type resource struct {
 	election bool
 }
 
-// A wait is a request that cannot be granted while the holders of the resource have more than spare
-// permits in total. For a lock, each holder counts as one permit and spare is 0.
+// A wait is a request for a lock, a leadership or permits. It cannot be granted while the holders
+// of the resource together have more permits than the number in spare. For a lock, each holder
+// counts as one permit and spare is 0.
 type wait struct {
 	recipes.Claim
 	on    *resource
@@ -53,16 +54,22 @@ func waitsIn(all []recipes.Explanation) []wait {
 			continue
 		}
 		for _, c := range e.Waiters() {
-			switch on := held[ahead.first(c.Path)]; { // nested etcd locks share a queue
-			case on == nil: // waiting for a lock delay
+			// Find the resource through the head of c's queue. It may differ from e's own, because
+			// nested etcd locks share one queue.
+			switch on := held[ahead.first(c.Path)]; {
+			case on == nil: // nobody holds the lock; c is waiting for a lock delay to end
 			case !on.election:
 				waits = append(waits, wait{Claim: c, on: on})
-			case c.Lease == "": // etcd service registrations look like candidates, but do not wait
+			case c.Lease == "":
+				// Keys with an etcd lease are left out, because service registrations look like
+				// candidates but do not wait.
 				candidates = append(candidates, wait{Claim: c, on: on})
 			}
 		}
 	}
-	return prune(append(waits, candidates...)) // in this order, so that cycles prefer locks
+	// Put the candidates last, so that the reported cycles go through locks rather than elections
+	// where possible.
+	return prune(append(waits, candidates...))
 }
 
 func permitWaits(e recipes.Explanation, on *resource) (waits []wait) {
@@ -72,7 +79,9 @@ func permitWaits(e recipes.Explanation, on *resource) (waits []wait) {
 	}
 	spare := max(taken, e.Permits) - 1
 	for _, c := range e.Waiters() {
-		if e.Permits > 0 { // a large request also blocks those behind it
+		// Waiters are served in order, so spare only decreases: a request for many permits also
+		// blocks the waiters behind it.
+		if e.Permits > 0 {
 			spare = min(spare, e.Permits-permitsOf(c))
 		}
 		waits = append(waits, wait{c, on, max(spare, 0)})
@@ -89,13 +98,16 @@ func (q queues) first(path string) string {
 	if !waits {
 		return path
 	}
-	delete(q, path) // prevent endless recursion: reads made at different times could form a loop
+	// Remove the entry during the recursion, so that it ends even if the entries form a loop. They
+	// can, because they were read at different times.
+	delete(q, path)
 	q[path] = q.first(next)
 	return q[path]
 }
 
-// prune repeatedly removes the holders whose owners are not waiting, since they can release, and
-// the waits that could then end. Every remaining wait is on a cycle or leads to one.
+// prune returns the waits that are on a cycle or lead to one. It repeatedly removes the holders
+// whose owners are not waiting for anything, because those can release what they hold, and then the
+// waits that such a release would end.
 func prune(waits []wait) []wait {
 	for {
 		waiting := map[owner]bool{}
