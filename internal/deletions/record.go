@@ -25,8 +25,9 @@ const (
 const terminator = "\x00"
 
 // An Entry holds the zxids of the two newest transactions that deleted a path with the given
-// prefix, or 0. Previous can show that a watch has missed no evicted deletion, even though Newest
-// is after the watch's revision, so that the watch can resume from the history.
+// prefix, or 0 if there are none. Previous is needed for a watch that resumes from before Newest.
+// If Newest is still in the change history and Previous is older than the watch's revision, the
+// watch has missed no deletion that the history has evicted.
 type Entry struct {
 	Prefix           string
 	Newest, Previous znode.Zxid
