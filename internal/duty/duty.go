@@ -51,7 +51,9 @@ func (d *Duty) begin(limit time.Duration) {
 	watchdog = time.AfterFunc(limit, func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if d.watchdog == watchdog { // otherwise the attempt has just finished
+		// Report a stall only if this timer is still the current one. Otherwise the attempt has
+		// just finished.
+		if d.watchdog == watchdog {
 			d.failing = true
 			d.report(fmt.Errorf("no progress for %v; the file system may be hanging", limit))
 		}
