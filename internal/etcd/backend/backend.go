@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// LargeBytes is the size from which a request must wait for memory.
+	// LargeBytes is the size at or above which a request must wait for memory.
 	LargeBytes = 16 << 10
-	// LargeResponseBytes is the size from which a response must wait for memory. The memory that is
-	// charged for every call already covers a smaller response.
+	// LargeResponseBytes is the size at or above which a response must wait for memory. The memory
+	// that is charged for every call already covers a smaller response.
 	LargeResponseBytes = 4 << 10
 	// UnreadBytesMax is how much of a request a transport may buffer while the request waits for
 	// memory. It is gRPC's smallest flow control window.
@@ -124,10 +124,10 @@ type Client interface {
 	// ChargeCall charges the memory for a [LongCall], [LockWait] or [Renewals] until release is
 	// called or the connection closes. It fails if no memory is available.
 	ChargeCall(CallKind) (release func(), err error)
-	// AwaitCall is like ChargeCall for a [ShortCall] or [Release]. If no memory is available, the
-	// call waits for up to [RequestTimeout] for a place in the semaphore slots. A call that has
-	// such a place needs no charge, because the connection's own charge covers it. AwaitCall fails
-	// immediately only if there is not even enough memory for the call to wait.
+	// AwaitCall is like ChargeCall for a [ShortCall] or [Release]. If no memory is available, it
+	// waits for up to [RequestTimeout] to acquire the semaphore slots, which represents the calls
+	// that the connection's own charge already covers. A call that acquires it is not charged.
+	// AwaitCall fails immediately only if there is not even enough memory for the call to wait.
 	AwaitCall(ctx context.Context, kind CallKind, slots chan struct{}, requestBytes func() int) (release func(), err error)
 	// Admit waits until there is memory for a request. It fails if too many requests are waiting.
 	Admit(ctx context.Context, bytes int) (Admission, error)

@@ -59,7 +59,7 @@ type Space struct {
 // At returns the keyspace at root.
 func At(root string) Space {
 	if root == defaultRoot {
-		return Space{defaultRoot + "/" + KeysName} // saves an allocation per request
+		return Space{defaultRoot + "/" + KeysName} // a constant, which saves an allocation per request
 	}
 	return Space{root + "/" + KeysName}
 }
@@ -71,10 +71,11 @@ func Of(path string) (s Space, ok bool) {
 	return s, ok && IsRoot(root) && IsKey(nodepath.Name(path))
 }
 
-// HeadBytesMax limits the total [ChangeBytes] of a revision that later response headers keep
-// reporting as current. Clients may start a watch at that revision, so servers must retain its
-// events. The limit is large enough for an overwrite of the largest value. HeadBytesMax and
-// ChangeBytes are part of feature level 13.
+// HeadBytesMax is the largest total [ChangeBytes] that a revision may have if later response
+// headers are to keep reporting it as the current revision. The limit is needed because clients may
+// start a watch at the revision in a header, so servers must retain that revision's events. It is
+// large enough for an overwrite of the largest value. HeadBytesMax and ChangeBytes are part of
+// feature level 13.
 const HeadBytesMax = 4 << 20
 
 // ChangeBytes estimates the size of a change to a key. Either version may be nil.

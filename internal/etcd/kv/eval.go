@@ -33,7 +33,7 @@ func (v *View) Write(op *Op, extraDeletes int, editor Editor) (*Result, *znode.E
 type evaluation struct {
 	View
 	editor   Editor
-	budget   int // keys that may still be visited
+	budget   int // number of keys that the request may still visit
 	changes  int
 	advances bool // the changes so far give response headers a new revision
 
@@ -176,8 +176,9 @@ func (e *evaluation) pastOf(in interval, revision znode.Zxid) (past, *znode.Erro
 	if was, known := e.rewind(in, revision, &e.budget); known {
 		return was, nil
 	} else if e.budget < 0 && e.History.ArchivedSince(in.dir, revision) == 0 {
-		// If the history has older changes to keys in its archive, report a compaction instead,
-		// because clients know how to recover from that.
+		// The read would have to visit too many changes. If some of them are archived (retained
+		// beyond the rest of the history), the code below reports a compaction instead, because
+		// clients know how to recover from that.
 		return nil, in.tooWide()
 	}
 	return nil, &znode.Error{Code: CodeCompacted}

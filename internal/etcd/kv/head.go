@@ -36,7 +36,7 @@ func (v *View) quietSince(revision znode.Zxid) bool {
 }
 
 // recoverStart reconstructs the events of w's start revision from the tree, and moves w past them.
-// The Go client and jetcd need that, because until a watch has had an event they resume it at the
+// The Go client and jetcd need this: if a watch has had no event yet, they resume it at the
 // revision at which it was created, however old that is. recoverStart fails if the history has lost
 // later events for w, or if w needs a key's previous version, which the tree lacks.
 func (w *Watch) recoverStart(v *View, start znode.Zxid, scanned *int) (events []Event, ok bool) {
@@ -111,8 +111,8 @@ func (v *View) deletedAt(in interval, revision znode.Zxid, was past, budget *int
 		return nil, true
 	}
 	paths, known = v.Deletions.At(in.from, in.to, revision, budget)
-	// v.Deletions also lists metadata changes, so a key that still existed makes the result
-	// unreliable.
+	// v.Deletions records metadata changes as deletions too. If one of the paths still existed
+	// after the revision, the list may contain such changes, so report the deletions as unknown.
 	return paths, known && !slices.ContainsFunc(paths, existed)
 }
 

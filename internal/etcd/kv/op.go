@@ -7,7 +7,8 @@ import (
 
 // These values are part of feature level 10.
 const (
-	// FirstRevision is the revision of an empty cluster. To clients, 0 means the current revision.
+	// FirstRevision is the revision of an empty cluster. It cannot be 0, because clients use 0 to
+	// mean the current revision.
 	FirstRevision = 1
 
 	// OpsMax is etcd's default limit on a transaction's conditions and on each of its branches.
@@ -77,7 +78,7 @@ const (
 type Compare struct {
 	Span
 	Field                Field
-	Less, Equal, Greater bool // the outcomes that satisfy it
+	Less, Equal, Greater bool // which results of the comparison satisfy the condition
 	Number               int64
 	Value                []byte
 }

@@ -18,7 +18,7 @@ import (
 type View struct {
 	keyspace.Space
 	Tree      *znode.Tree
-	History   *watch.Ring       // nil in Apply, because it differs between replicas
+	History   *watch.Ring       // nil while a log entry is applied, because it differs between replicas
 	Deletions *deletions.Record // nil below feature level 11
 	Caller    *access.Caller
 	Revision  znode.Zxid // the cluster's zxid; clients see [View.Header]
@@ -163,8 +163,9 @@ func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool
 	if v.quietSince(revision) {
 		return past{}, true
 	}
-	// Proving that an interval did not change requires visiting its keys. Prefer that if there are
-	// fewer keys than archived changes.
+	// Older changes to keys are kept in the history's archive. If the interval has fewer keys than
+	// there are archived changes to scan, first try the cheaper way: visit the keys to prove that
+	// none of them changed in the archived period.
 	if int64(v.History.ArchivedSince(in.dir, revision)) > v.count(in) {
 		floor := v.History.Floor()
 		if was, ok := v.changedSince(in, floor, budget); ok && v.unchanged(in, revision, floor, was, budget) {
@@ -185,7 +186,7 @@ func (v *View) rewind(in interval, revision znode.Zxid, budget *int) (past, bool
 // changedSince returns the [past] of an interval as of a revision, which must not be below the
 // history's KeysFloor. It returns false if budget runs out.
 func (v *View) changedSince(in interval, revision znode.Zxid, budget *int) (past, bool) {
-	const changedKeyCost = 4 // a changed key is also hashed and sorted
+	const changedKeyCost = 4 // a changed key costs more of the budget, because it is also hashed and sorted
 	was := past{}
 	for _, changes := range v.History.KeysSince(in.dir, revision) {
 		for c := range changes {
@@ -239,7 +240,8 @@ func (v *View) unchanged(in interval, revision, until znode.Zxid, was past, budg
 	case exists && in.to == "":
 		return true
 	}
-	// In the tree, a deleted key leaves no trace but the pzxid of its nearest remaining ancestor.
+	// Finally, check that no key was deleted. The only trace that a deletion leaves in the tree is
+	// the pzxid of the key's nearest remaining ancestor.
 	above := in.dir
 	for v.Tree.Get(above) == nil {
 		above = nodepath.Parent(above)

@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// One [Stream.Poll] ends at the first transaction boundary after this many changes or bytes.
+// [Stream.Poll] stops at the end of a transaction once it has read this many changes or bytes.
 const pollChangesMax, pollBytesMax = 4096, 128 << 10
 
 // shortScanMax is the most changes that a stream may have to scan before [Stream.FarBehind] reports
@@ -32,7 +32,7 @@ type Watch struct {
 
 	next    znode.Zxid // first revision whose events are still needed
 	last    znode.Zxid // latest revision so far that may have events for this watch
-	behind  bool       // in stream.behind; otherwise all events have been delivered
+	behind  bool       // the watch is in stream.behind, and may have undelivered events
 	resumed bool       // next is the client's start revision and has not been checked yet
 	foreign bool       // next is not a revision of the current history, so the watch must end
 }
@@ -137,8 +137,9 @@ func (x *Index) Remove(w *Watch) {
 // it releases the state lock.
 func (x *Index) Notify(zxid znode.Zxid, changes []znode.Change) (watched bool) {
 	for length := range x.lengths {
-		// Successive changes tend to share a bucket, so remember which of its watches have not been
-		// woken yet, and visit only those.
+		// Successive changes tend to affect the same bucket of watches. Remember which of that
+		// bucket's watches this transaction has not woken yet, and visit only those for the next
+		// change.
 		var prefix string
 		var idle []*Watch
 		for i := range changes {
@@ -344,7 +345,8 @@ func (w *Watch) recover(v *View, scanned *int) bool {
 	}
 	budget := readScanMax
 	defer func() { *scanned += readScanMax - budget }()
-	// Most watches that resume have missed nothing, and the tree shows that without a scan.
+	// Most watches that resume have missed nothing. Try to prove that from the tree, which avoids
+	// scanning the history.
 	if v.unchanged(w.interval, w.next-1, v.Revision, nil, &budget) {
 		w.next = max(w.next, v.Revision+1)
 		return true

@@ -19,9 +19,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// burstBytes is the batch size (see [kv.Batch.Bytes]) from which watchers share one encoding of
-// their events. A revision must be sent in one response, so each slow watcher would otherwise keep
-// its own copy of a large deletion.
+// burstBytes is the batch size (see [kv.Batch.Bytes]) at or above which watchers share one encoding
+// of their events. A revision must be sent in one response, so each slow watcher would otherwise
+// keep its own copy of a large deletion.
 const burstBytes = 32 << 10
 
 // encoded is a message that has already been marshaled in its stream's format, protobuf or JSON.
@@ -40,7 +40,7 @@ type burstKey struct {
 	request     [sha256.Size]byte // see [digestOf]
 	watchID     int64
 	json        bool
-	firstPath   string // includes the keyspace
+	firstPath   string // path of the first event's key, which also identifies the keyspace
 	first, last znode.Zxid
 	events      int
 }
@@ -96,7 +96,9 @@ func (w *watchStream) sendBurst(ctx context.Context, watcher *watcher, batch *kv
 	if isNew {
 		done = w.encodeBurst(b, watcher, batch)
 	}
-	batch.Events = nil // free them: a thousand watchers may be waiting for the encoding
+	// Free this watcher's copy of the events now, because a thousand watchers may be waiting for
+	// the same encoding.
+	batch.Events = nil
 	select {
 	case <-b.ready:
 	case <-ctx.Done():
@@ -126,8 +128,9 @@ func (w *watchStream) sendBurst(ctx context.Context, watcher *watcher, batch *kv
 // stays reserved until done is called.
 func (w *watchStream) encodeBurst(b *burst, watcher *watcher, batch *kv.Batch) (done func()) {
 	defer close(b.ready)
-	b.err = errBurstFailed // the result after a panic
-	// Other streams depend on the result, so keep waiting even if this stream ends.
+	b.err = errBurstFailed // the result if this function returns early or panics
+	// Wait for memory with the port's context rather than this stream's. Other streams depend on
+	// the result, so the wait must continue even if this stream ends.
 	reservation, err := w.client.Reserve(w.closing, batch.Bytes())
 	if err != nil {
 		return func() {}

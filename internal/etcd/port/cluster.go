@@ -49,7 +49,8 @@ func (s clusterService) MemberList(ctx context.Context, _ *pb.MemberListRequest)
 	if denied == nil {
 		response.Header = s.currentHeader(ctx)
 	}
-	for _, server := range s.server.Cluster(context.WithoutCancel(ctx)).Servers { // other callers share the result
+	// Do not let this call's cancellation abort the query, because other callers share its result.
+	for _, server := range s.server.Cluster(context.WithoutCancel(ctx)).Servers {
 		m := &pb.Member{ID: server.ID, Name: "coxswain-" + strconv.FormatUint(server.ID, 10), IsLearner: server.Role == "joining"}
 		if denied == nil {
 			m.PeerURLs = []string{"raft://" + server.RaftAddr}
@@ -93,7 +94,9 @@ func withHost(text, raftAddr, reached string) string {
 // reachedAddr returns the address at which a call's client has reached this server.
 func reachedAddr(ctx context.Context) string {
 	dialed := metadataOf(ctx, ":authority")
-	if host, _, _ := net.SplitHostPort(dialed); addr.IsLoopback(host) { // it may be a forwarded port
+	// If the client dialed a loopback address, return that address rather than the socket's,
+	// because the client may have connected through a forwarded port.
+	if host, _, _ := net.SplitHostPort(dialed); addr.IsLoopback(host) {
 		return dialed
 	}
 	return connOf(ctx).LocalAddr().String()

@@ -51,7 +51,7 @@ func kindOf(method string, streaming bool) backend.CallKind {
 // calls counts the calls of one kind that are in progress on a connection.
 type calls struct {
 	count atomic.Int32
-	free  chan struct{} // semaphore for the calls without a charge
+	free  chan struct{} // semaphore for the calls that the connection's own memory charge covers
 }
 
 // enter counts a call as in progress until leave is called, and charges it to the memory budget
@@ -87,7 +87,9 @@ func (c *calls) admit(ctx context.Context, kind backend.CallKind, n int32, reque
 	}
 	switch {
 	case err != nil && n <= allowances[kind].unknown:
-		return func() {}, nil // the method itself fails if it needs a login
+		// Admit a limited number of calls without a valid login. The method itself fails later if
+		// it needs one.
+		return func() {}, nil
 	case err != nil:
 		return nil, err
 	case kind == backend.ShortCall || kind == backend.Release:

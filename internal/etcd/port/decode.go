@@ -50,10 +50,13 @@ var lineBreaks = strings.NewReplacer(`\\`, `\\`, `\n`, "", `\r`, "")
 // but rejects unknown enum names. protojson would ignore those too, so a misspelled comparison
 // would silently test something else. It also rejects numbers that were rounded; see [isRounded].
 func unmarshalJSON(text []byte, m proto.Message) error {
-	if bytes.Count(text, []byte("{")) > messagesMax { // keys and values are base64, without braces
+	// Count the messages by their opening braces. Keys and values are in base64, and so contain
+	// none.
+	if bytes.Count(text, []byte("{")) > messagesMax {
 		return rpctypes.ErrGRPCTooManyOps
 	}
-	// Ruby's and Perl's encoders wrap base64 in lines. Only a login has strings that are not base64.
+	// Remove the line breaks that Ruby's and Perl's encoders insert into base64. Skip login
+	// requests, the only ones whose strings are not base64.
 	if _, login := m.(*pb.AuthenticateRequest); !login && bytes.Contains(text, []byte(`\n`)) {
 		text = []byte(lineBreaks.Replace(string(text)))
 	}
@@ -117,7 +120,7 @@ func checkField(d *json.Decoder, fields protoreflect.FieldDescriptors) error {
 // that omits some of them, as Lua does. A rounded revision would make a watch skip events.
 func isRounded(number string) bool {
 	mantissa, _, scientific := strings.Cut(strings.ToLower(number), "e")
-	value, _ := strconv.ParseFloat(number, 64) // protojson has accepted it
+	value, _ := strconv.ParseFloat(number, 64) // cannot fail, because protojson has accepted the number
 	written := len(strings.Replace(mantissa, ".", "", 1))
 	return scientific && value >= 1e14 && written < len(strconv.FormatFloat(value, 'f', 0, 64))
 }

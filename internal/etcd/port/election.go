@@ -63,7 +63,7 @@ func (p *Port) campaign(ctx context.Context, r *campaignRequest) (*campaignRespo
 	r.Lease = granted.ID
 	won, err := p.contend(ctx, r)
 	if err != nil {
-		// If the revocation fails, the lease expires.
+		// Revoke the lease that was granted above. If that fails, the lease expires on its own.
 		_, _ = do(context.WithoutCancel(ctx), &kv.Op{Kind: kv.Revoke, Lease: r.Lease}, false)
 	}
 	return won, err
@@ -80,9 +80,10 @@ func (p *Port) contend(ctx context.Context, r *campaignRequest) (*campaignRespon
 	r.Value = nil
 	releaseRequest(ctx)
 	created := int64(put.Revision)
-	// withdraw deletes the key if the wait fails. Several calls may share the key, and one must not
-	// delete a lock that another was granted, so only the latest call deletes it. If the key
-	// existed before this call, it is deleted only while it is not first in the queue.
+	// withdraw is the operation that deletes the key if the wait fails. Several calls may share the
+	// key, and none may delete a lock that another was granted. The delete therefore applies only
+	// if this call was the last to write the key. If the key existed before this call, it is also
+	// deleted only while it is not first in the queue.
 	withdraw := kv.Op{Kind: kv.Txn, If: keyIs(key, kv.FieldMod, int64(put.Revision)), Then: []kv.Op{{Kind: kv.Delete, Span: kv.Span{Key: key}}}}
 	if len(put.Nodes) > 0 {
 		created = kv.FieldCreate.Of(put.Nodes[0])
@@ -104,8 +105,9 @@ func (p *Port) contend(ctx context.Context, r *campaignRequest) (*campaignRespon
 			err = p.follow(ctx, spans, queue.Revision+1, func(e kv.Event) (bool, error) { return e.New == nil, nil })
 		}
 	}
-	if p.closing.Err() == nil { // if the port is closing, keep the key for the client's retry elsewhere
-		// If the withdrawal fails, the key lasts as long as its lease.
+	// Leave the queue, unless the port is closing: the client then retries on another server, and
+	// keeps its place. If the withdrawal fails, the key lasts as long as its lease.
+	if p.closing.Err() == nil {
 		_, _ = do(context.WithoutCancel(ctx), &withdraw, false)
 	}
 	return nil, err
@@ -152,7 +154,9 @@ func (p *Port) follow(ctx context.Context, spans []kv.Span, start znode.Zxid, vi
 		}
 		for _, b := range batches {
 			if b.Err != nil {
-				return nil // the caller reads the keys again, and so meets any error except a compaction
+				// Return nil so that the caller reads the keys again. That read recovers from a
+				// compaction, and returns any other error.
+				return nil
 			}
 			for _, e := range b.Events {
 				if done, err := visit(e); done || err != nil {

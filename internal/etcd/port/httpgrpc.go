@@ -32,7 +32,8 @@ func (p *Port) serveGRPC(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", grpcContentType)
 	s := &httpStream{w: w, request: r}
 	result := status.Convert(p.callMethod(s))
-	var prefix string // without a message, the status is in the headers
+	// Send the status in trailers if a message was sent, and otherwise in the headers.
+	var prefix string
 	if s.sent {
 		prefix = http.TrailerPrefix
 	}

@@ -70,7 +70,7 @@ type input struct {
 	raw    rawStream
 	single bool // the client sends exactly one message
 
-	// The next message's header, or why it could not be read, once peeked is set.
+	// Once peeked is set, these hold the next message's header or the error from reading it.
 	peeked    bool
 	header    [5]byte
 	headerErr error
@@ -85,7 +85,8 @@ func newInput(stream grpc.ServerStream, single bool) (*input, error) {
 	if in.raw.RecvCompress() == "" {
 		return in, nil
 	}
-	return in, grpc.SetSendCompressor(ctx, encoding.Identity) // a compressed copy would escape the budget
+	// Never compress responses, because the compressed copy would not be charged to the budget.
+	return in, grpc.SetSendCompressor(ctx, encoding.Identity)
 }
 
 var errCardinality = status.Error(codes.Internal, "cardinality violation: the call takes exactly one request message")

@@ -114,7 +114,8 @@ func (p *Port) serveJSON(w http.ResponseWriter, r *http.Request) {
 		err = p.serveHealth(s, r.URL.Query().Get("serializable") == "true")
 	case slices.Contains(probePaths, r.URL.Path):
 		err = serveProbe(s, p.checkProbe(r.URL))
-	case r.Header.Get("Origin") != "": // any web page could otherwise write to a loopback port
+	// Reject requests from browsers, or any web page could write to a loopback port.
+	case r.Header.Get("Origin") != "":
 		err = status.Error(codes.PermissionDenied, "coxswain: requests from web pages are not accepted")
 	case r.URL.Path == "/metrics":
 		err = p.serveMetrics(s, r)
@@ -143,9 +144,13 @@ type jsonStream struct {
 	control           *http.ResponseController
 	encoders          encoders
 	streaming, sent   bool
-	multiplexed       bool                // other requests share the connection
-	response          backend.Reservation // replaces [conn].response if multiplexed
-	started           sync.Once           // clears the read deadline after a stream's first request, unless the stream has ended
+	multiplexed       bool // other requests share the connection
+	// response is the reservation for the message being written if multiplexed is set. Otherwise
+	// [conn].response holds it.
+	response backend.Reservation
+	// started clears the read deadline once, after a stream's first request, unless the stream has
+	// already ended.
+	started sync.Once
 
 	reading sync.Mutex    // held during a read, which may outlast the handler
 	decoder *json.Decoder // reads from s; nil once the request is over
@@ -194,7 +199,7 @@ func (s *jsonStream) awaitMemory() error {
 	if s.streaming {
 		return s.await(s.ctx, s.size)
 	}
-	_ = s.control.SetReadDeadline(time.Time{}) // if this fails, so does the call below
+	_ = s.control.SetReadDeadline(time.Time{}) // if this fails, so does the second SetReadDeadline call
 	err := s.await(s.ctx, s.size)
 	return cmp.Or(err, s.control.SetReadDeadline(time.Now().Add(jsonReadTimeout)))
 }
@@ -207,13 +212,13 @@ func (s *jsonStream) serveUnary(r route, intercept grpc.UnaryServerInterceptor) 
 		if err := s.RecvMsg(request); err != nil && err != io.EOF {
 			return err
 		}
-		// net/http notices a client's disconnect only after the body was read to its end.
+		// Read the body to its end, because net/http notices a client's disconnect only after that.
 		if _, err := s.decoder.Token(); err != io.EOF {
 			return cmp.Or(s.rejected, status.Error(codes.InvalidArgument, "coxswain: the body must be one JSON object"))
 		}
 		s.received()
 		s.decoder = nil                               // frees its buffer
-		return s.control.SetReadDeadline(time.Time{}) // a lock call may wait indefinitely
+		return s.control.SetReadDeadline(time.Time{}) // clear the deadline: a lock call may wait indefinitely
 	}, intercept)
 	if err != nil {
 		return err
@@ -283,7 +288,9 @@ func (s *jsonStream) SendMsg(m any) error {
 	if err != nil {
 		return err
 	}
-	if reservation != nil && !s.streaming { // not for a stream, whose handler may still reference the events
+	// Reduce the reservation to the size of the encoded text. A streaming call keeps its full
+	// reservation, because its handler may still reference the events.
+	if reservation != nil && !s.streaming {
 		reservation.Encoded(cap(text))
 	}
 	return s.write(text)
@@ -317,7 +324,8 @@ func marshalJSON(m proto.Message, asResult bool) ([]byte, error) {
 	if asResult {
 		spaced = fmt.Appendf(nil, `{"result":%s}`, spaced)
 	}
-	var text bytes.Buffer // protojson adds random spaces
+	// Compact the JSON into text, because protojson inserts spaces at random.
+	var text bytes.Buffer
 	err = json.Compact(&text, spaced)
 	return text.Bytes(), err
 }
@@ -334,7 +342,9 @@ func (s *jsonStream) write(text []byte) error {
 	if err := s.control.Flush(); err != nil || !s.multiplexed {
 		return err
 	}
-	return s.control.SetWriteDeadline(time.Time{}) // otherwise HTTP/2 resets the stream at the deadline, even if idle
+	// Clear the deadline. Otherwise HTTP/2 would reset the stream when it passes, even if no write
+	// is in progress.
+	return s.control.SetWriteDeadline(time.Time{})
 }
 
 // fail sends an error response. Its body has the fields of both etcd 3.5's error format and that of
@@ -351,7 +361,7 @@ func (s *jsonStream) fail(failure *status.Status) {
 	if !s.sent {
 		s.w.WriteHeader(code)
 	}
-	text, _ := json.Marshal(body) // strings and numbers cannot fail
+	text, _ := json.Marshal(body) // marshaling strings and numbers cannot fail
 	if s.streaming {
 		text = append(text, '\n')
 	}

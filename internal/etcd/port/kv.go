@@ -74,7 +74,8 @@ func (s kvService) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.Co
 }
 
 func keyOf(n *znode.Node) []byte {
-	key, _ := keyspace.AppendKey(make([]byte, 0, len(n.Name())), n.Name()) // package kv returns only keys
+	// Decoding the name cannot fail, because package kv returns only nodes that are keys.
+	key, _ := keyspace.AppendKey(make([]byte, 0, len(n.Name())), n.Name())
 	return key
 }
 

@@ -35,7 +35,9 @@ func send(stream grpc.ServerStream, m any, done func()) error {
 		m, q.reservation = r.message, r.Reservation
 	}
 	err := stream.SendMsg(outgoing{m, q})
-	if err != nil || stream.Context().Err() != nil { // gRPC never frees a message that races with a reset
+	// Free the message here if sending failed or the stream has ended, because gRPC never frees a
+	// message that is sent while the stream is being reset.
+	if err != nil || stream.Context().Err() != nil {
 		q.Put(nil)
 	}
 	return err

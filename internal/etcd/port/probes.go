@@ -13,15 +13,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// serveHealth serves /health. With serializable set it is a liveness probe, which must not restart
-// servers for the lack of a quorum.
+// serveHealth serves /health. If serializable is set, the request is a liveness probe and succeeds
+// even without a quorum, because a failure would get the server restarted.
 func (p *Port) serveHealth(s *jsonStream, serializable bool) error {
 	health := map[string]string{"health": "true", "reason": ""}
 	if err := p.server.Status().Err; err != nil && !serializable {
 		health["health"], health["reason"] = "false", statusOf(err).Message()
 		s.w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	body, _ := json.Marshal(health) // strings cannot fail
+	body, _ := json.Marshal(health) // marshaling strings cannot fail
 	return s.write(body)
 }
 
@@ -78,7 +78,9 @@ func (s healthService) Watch(r *healthpb.HealthCheckRequest, stream healthpb.Hea
 	select {
 	case <-stream.Context().Done():
 		return stream.Context().Err()
-	case <-s.closing: // a client counts the server as unhealthy once the call has ended
+	// When the port closes, it is enough to end the call, because the client then counts the server
+	// as unhealthy.
+	case <-s.closing:
 		return rpctypes.ErrGRPCStopped
 	}
 }

@@ -18,7 +18,8 @@ var (
 		pb.RangeRequest_MOD: kv.FieldMod, pb.RangeRequest_VALUE: kv.FieldValue,
 	}
 
-	// etcd treats an unknown comparison as true, which would leave a write unguarded.
+	// errUnknownCompare rejects a comparison with an unknown target or result. etcd treats such a
+	// comparison as true, which would leave a write unguarded.
 	errUnknownCompare = status.Error(codes.InvalidArgument, "coxswain: unknown target or result in a comparison")
 )
 
@@ -132,9 +133,10 @@ type footprint struct {
 	deletes []kv.Span
 }
 
-// footprintOf returns what a transaction may write. It returns false if some execution may put a
-// key that it also puts or deletes elsewhere. Checking deletes, nested transactions and puts in
-// that order makes it exactly as lenient as etcd.
+// footprintOf returns the keys that a transaction may put and the spans that it may delete. It
+// returns false if some execution may put a key that it also puts or deletes elsewhere. It checks
+// deletes, nested transactions and puts in that order, so that it accepts exactly the transactions
+// that etcd accepts.
 func footprintOf(txn *kv.Op) (either footprint, ok bool) {
 	either.puts = map[string]bool{}
 	for _, branch := range [...][]kv.Op{txn.Then, txn.Else} {

@@ -28,9 +28,10 @@ const (
 	backoffMin, backoffMax = 20 * time.Millisecond, 60 * time.Millisecond
 	backoffEvery           = 4
 
-	// Attempts are held once a series has a score of holdAfter for each of its calls. That many
-	// attempts include three backoffs. In that time, the deadlines of independent calls would
-	// differ by more than backoffMax, which would put them in different series.
+	// holdAfter is the score, per concurrent call, at which the port starts to delay the attempts
+	// of a series. That many attempts include three backoffs. Over that time, the deadlines of
+	// independent calls would drift apart by more than backoffMax, which would put those calls in
+	// different series.
 	holdAfter = 3*backoffEvery + 1
 
 	// latePenalty is subtracted from the score of a single call if an attempt arrives too late to
@@ -57,7 +58,9 @@ type series struct {
 	failed   []time.Time // times of the failures that no retry has followed yet, oldest first
 	joinedAt time.Time   // arrival of the latest attempt that did not follow a failure
 	score    int         // attempts that looked like retries
-	hurried  int         // recent attempts that no backoff has accounted for yet
+	// hurried counts the recent attempts that followed a failure. Each backoff reduces it by
+	// backoffEvery, so it grows only if the client backs off less often than the Go client does.
+	hurried int
 	// stranded means that the client seems to have no other server. It is set when the score
 	// reaches holdAfter per call, and stays set while the score is at least holdAfter.
 	stranded bool
@@ -80,7 +83,9 @@ func (s *series) begin(now time.Time, state backend.QuorumState) {
 	}
 	pause := now.Sub(s.failed[0])
 	s.failed = s.failed[1:]
-	if state == backend.QuorumLost { // other servers without a quorum may have delayed it
+	// Other servers without a quorum may each have delayed the attempt by failoverWait. Leave those
+	// delays out of the pause.
+	if state == backend.QuorumLost {
 		pause %= failoverWait
 	}
 	s.hurried++

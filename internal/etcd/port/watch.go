@@ -64,7 +64,9 @@ type watchStream struct {
 	nextID         int64
 	progressWanted bool
 	loginFailed    bool
-	resumed        bool // the client has requested a watch without a revision, so it has finished resuming
+	// resumed is set once the client has requested a watch without a start revision, which shows
+	// that it has finished resuming its earlier watches.
+	resumed bool
 }
 
 func (s watchService) Watch(out pb.Watch_WatchServer) error {
@@ -75,8 +77,9 @@ func (s watchService) Watch(out pb.Watch_WatchServer) error {
 		}
 	}()
 	err := w.run()
-	// Clients abandon their watches on etcd's "no leader" error, which only clients that require a
-	// leader expect. On any other Unavailable error they resume at the next server.
+	// Report a lost quorum as a plain Unavailable error, on which clients resume their watches at
+	// the next server. On etcd's "no leader" error they would abandon their watches, unless they
+	// require a leader and so expect that error.
 	if failed, ok := err.(*znode.Error); ok && wire.Code(failed.Code) == wire.CodeNoQuorum && !requiresLeader(out.Context()) {
 		return status.Error(codes.Unavailable, "coxswain: "+failed.Detail)
 	}
@@ -93,7 +96,7 @@ func (w *watchStream) run() (err error) {
 		select {
 		case r, open := <-requests:
 			if !open {
-				requests = nil // the watches outlive the client's last request
+				requests = nil // stop reading requests, but keep serving the existing watches
 			} else {
 				queued.Release(r.bytes)
 				err = w.handle(r.WatchRequest, r.arrival)
@@ -163,7 +166,8 @@ func (w *watchStream) create(r *pb.WatchCreateRequest, arrival backend.Arrival) 
 		return w.out.Send(&pb.WatchResponse{Header: w.currentHeader(), WatchId: noWatch, Created: true, Canceled: true, CancelReason: reason})
 	}
 	span := kv.Span{Key: cmp.Or(string(r.Key), "\x00"), End: string(r.RangeEnd)}
-	switch { // the rejections use etcd's wording
+	// Reject an invalid request with the same text as etcd.
+	switch {
 	case r.StartRevision < 0:
 		return reject(rpctypes.ErrCompacted.Error())
 	case span.End != "" && span.End != kv.Unbounded && span.End <= span.Key:
@@ -174,7 +178,9 @@ func (w *watchStream) create(r *pb.WatchCreateRequest, arrival backend.Arrival) 
 	watcher, now := &watcher{WatchCreateRequest: r, digest: digestOf(r), quiet: true}, znode.Zxid(0)
 	if w.watches == nil {
 		priority := budget.Connect
-		if r.StartRevision != 0 { // the watch may be moving from a failed server
+		// A watch with a start revision may be moving here from a failed server, so it gets a
+		// higher priority.
+		if r.StartRevision != 0 {
 			priority = budget.Restore
 		}
 		if w.client, err = logIn(w.out.Context(), priority); err == nil {
@@ -209,7 +215,9 @@ func (w *watchStream) create(r *pb.WatchCreateRequest, arrival backend.Arrival) 
 	}
 	watcher.watch.PreviousOfPuts = r.PrevKv && !slices.Contains(r.Filters, pb.WatchCreateRequest_NOPUT)
 	watcher.watch.PreviousOfDeletes = r.PrevKv && !slices.Contains(r.Filters, pb.WatchCreateRequest_NODELETE)
-	r.Key, r.RangeEnd = nil, nil // drop the keys, because only the backend's copy is charged to the budget
+	// Drop the request's copy of the keys, because only the backend's copy is charged to the memory
+	// budget.
+	r.Key, r.RangeEnd = nil, nil
 	w.byID[r.WatchId], w.byWatch[watcher.watch] = watcher, watcher
 	return w.out.Send(&pb.WatchResponse{Header: w.header(now), WatchId: r.WatchId, Created: true})
 }
@@ -229,11 +237,14 @@ func (w *watchStream) add(span kv.Span, start znode.Zxid, arrival backend.Arriva
 func (w *watchStream) reportLimit(reason string) error {
 	switch agent := metadataOf(w.out.Context(), "user-agent"); {
 	case len(w.byID) == 0, strings.Contains(agent, "grpc-node"):
-		// etcd3 for Node creates no further watch on this stream, but resumes its watches on the next.
-		return status.Error(codes.Unavailable, reason) // other codes would end queued watches too
+		// End the stream. etcd3 for Node creates no further watch on a stream after a cancellation,
+		// but resumes its watches on a new stream. Use Unavailable, because any other code would
+		// also end the watches that the client has queued.
+		return status.Error(codes.Unavailable, reason)
 	case strings.Contains(agent, "grpc-python"):
-		// python-etcd3 and aetcd ignore cancellations, and drop all watches after a stream's error.
-		// A compaction is the only error that they report for a single watch.
+		// Report the cancellation as a compaction, which is the only error that python-etcd3 and
+		// aetcd report for a single watch. They ignore other cancellations, and drop all their
+		// watches if the stream fails.
 		header := w.currentHeader()
 		return w.out.Send(&pb.WatchResponse{
 			Header: header, WatchId: noWatch, Canceled: true, CancelReason: reason, CompactRevision: max(header.Revision, 1),
@@ -313,7 +324,7 @@ func fragmentLength(events []*mvccpb.Event) int {
 func (w *watcher) eventsOf(b *kv.Batch, limit encoders) (events []*mvccpb.Event) {
 	release := limit.acquire(len(b.Events))
 	defer release()
-	var before map[string]kv.Event // by path, the key's first event in its latest revision
+	var before map[string]kv.Event // for each path, the first event in the key's latest revision
 	if w.PrevKv && len(b.Events) > 1 {
 		before = map[string]kv.Event{}
 	}
@@ -323,7 +334,8 @@ func (w *watcher) eventsOf(b *kv.Batch, limit encoders) (events []*mvccpb.Event)
 			event.Type, filter = mvccpb.Event_DELETE, pb.WatchCreateRequest_NODELETE
 			event.Kv = &mvccpb.KeyValue{Key: keyOf(e.Old), ModRevision: int64(e.Revision)}
 		}
-		// If a revision changes a key twice, the previous value is still that of an earlier revision.
+		// If a revision changes a key twice, report the value from before that revision as the
+		// previous value in both events.
 		first := e
 		if path := cmp.Or(e.New, e.Old).Path(); before[path].Revision == e.Revision {
 			first = before[path]

@@ -10,9 +10,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
 )
 
-// A watch stream keeps reading requests while it waits for a read barrier, so that one further
-// barrier serves all requests that have arrived meanwhile. It buffers no more than the transport
-// would.
+// A watch stream keeps reading requests while it waits for a read barrier, so that a single further
+// barrier serves all requests that have arrived meanwhile. readAheadBytes limits the size of those
+// requests to what the transport would buffer anyway.
 const (
 	readAheadBytes    = backend.UnreadBytesMax
 	watchRequestBytes = 256 // memory per request, excluding its keys
