@@ -82,7 +82,7 @@ type Line struct {
 	Base64     []byte `json:"base64,omitempty"`
 	Null       bool   `json:"null,omitempty"`
 	Unreadable bool   `json:"unreadable,omitempty"` // if set, only Path is valid
-	Incomplete string `json:"incomplete,omitempty"` // see [Incomplete]; excludes Path
+	Incomplete string `json:"incomplete,omitempty"` // see [Incomplete]; never set together with Path
 }
 
 // rootPath is the path of the root in a line. No node can have this name.
