@@ -81,7 +81,9 @@ func read(file, password string) (*store, error) {
 
 // decode returns nil if data is not a binary key store.
 func decode(data []byte, password string) (_ *store, err error) {
-	defer func() { // a damaged file must not crash a server that reloads it
+	// Turn a panic in a decoder into an error, so that a damaged file cannot crash a server that
+	// reloads it.
+	defer func() {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("%v", cause)
 		}
