@@ -62,8 +62,9 @@ func SplitSequence(name string) (prefix, sequence string) {
 	return prefix, name[len(prefix):]
 }
 
-// NextSequence returns the sequence number of a node's next child, given two fields of its stat.
-// That is the number of children created so far; cversion counts both creates and deletes.
+// NextSequence returns the sequence number of a node's next child, which is the number of children
+// created so far. cversion is creates plus deletes, and numChildren is creates minus deletes, so
+// half their sum is the number of creates.
 func NextSequence(cversion, numChildren int64) int64 { return (cversion + numChildren) / 2 }
 
 // ParseContender parses the name of a node that package recipes or a ZooKeeper library has put in a

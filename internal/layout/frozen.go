@@ -19,7 +19,8 @@ const SequenceDigits = 10
 // lock-delay.
 const MarkName = "held"
 
-// A Once has the nodes PATH/locks/key-KEY and PATH/results/key-KEY.
+// These are the names in the paths PATH/locks/key-KEY and PATH/results/key-KEY, which recipes.Once
+// uses for each key.
 const (
 	OnceLocksName   = "locks"
 	OnceResultsName = "results"

@@ -10,7 +10,7 @@ const (
 	ConfigRoot     = "/config"
 )
 
-// Node names within recipes, by which servers recognize work in progress.
+// These are names of nodes within recipes. Servers use them to recognize work in progress.
 const (
 	WaitersName   = "queue"     // parent of a semaphore's waiters
 	PermitsName   = "permits"   // parent of a semaphore's permits
@@ -21,5 +21,6 @@ const (
 	DelayName     = "delay"     // child of a lock that has a lock-delay
 )
 
-// HTTPSessionPrefix starts the name that the gateway gives a session whose client chose none.
+// HTTPSessionPrefix is the start of the name that the gateway gives to a session if its client has
+// not chosen a name.
 const HTTPSessionPrefix = "HTTP client at "
