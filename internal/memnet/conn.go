@@ -19,7 +19,7 @@ type conn struct {
 
 	// Guarded by net.mu.
 	read, write deadline
-	discards    bool // set by SetLinger(0)
+	discards    bool // Close resets the connection; set by SetLinger(0)
 	writing     bool // a Write is in progress; as on a socket, writes do not interleave
 }
 

@@ -64,7 +64,7 @@ func (s *stream) discardPending() {
 	}
 }
 
-// transmit launches unsent chunks as fast as the route's bandwidth allows.
+// transmit puts unsent chunks in flight, as fast as the route's bandwidth allows.
 func (s *stream) transmit() {
 	for r := s.route; len(s.unsent) > 0 && !s.transmitting && !r.stalled; {
 		c := s.unsent[0]
