@@ -12,19 +12,19 @@ type Op uint8
 // Version.
 const (
 	Begin       Op = iota + 1 // reserve a new cluster for a take-over: Members
-	Report                    // Member, Condition, Number (the reporting server)
+	Report                    // record a condition: Member, Condition, Number (reporting server)
 	Follow                    // replace the follower and drop the copied sessions: Member, Epoch
-	Copy                      // Follower, Number (from 0), and the fields from Zxid onward
-	Arm                       // Follower
+	Copy                      // store a part: Follower, Number (from 0), Zxid and later fields
+	Arm                       // enter the phase Armed: Follower
 	Disarm                    // the copy cannot be completed: Follower
-	Retire                    // Member
-	DeclareDead               // Member
+	Retire                    // allow the operator to stop a member: Member
+	DeclareDead               // promise that a member will not run again: Member
 	Open                      // start serving: Follower
 	Abort                     // give up before the switch
 	Ready                     // a hand-back command is waiting: Member, Number
 	Freeze                    // stop serving
 	Thaw                      // give up a hand-back
-	Stage                     // Member, Number (the State.Freezes of its snapshot)
+	Stage                     // a snapshot is on disk: Member, Number (its State.Freezes)
 	Release                   // make the hand-back irrevocable
 )
 

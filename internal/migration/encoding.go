@@ -9,7 +9,8 @@ import (
 // ListMax is the longest list in a [Command].
 const ListMax = wire.ImportNodesMax
 
-// Array lengths. A new field requires a feature level.
+// These are the numbers of fields in the encoded arrays. Adding a field requires a new feature
+// level.
 const commandFields, stateFields, memberFields, sessionFields = 14, 14, 9, 2
 
 // AppendTo appends c as one value.

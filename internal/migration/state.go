@@ -50,14 +50,14 @@ type Member struct {
 	ID        uint64
 	Voter     bool
 	Condition Condition
-	Server    uint64 // the server that reported the condition, or 0
+	Server    uint64 // the coxswain server that reported Condition, or 0
 	// Verified is set once the member has been reported as Active, which proves that the coxswain
 	// server beside it is probing the right port.
 	Verified bool
 	Retired  bool   // the operator may stop the member
 	Dead     bool   // the operator has promised that the member will not run
 	Ready    uint64 // heartbeat counter of the hand-back command on the member's machine
-	Staged   bool   // its snapshot of the frozen state is on disk
+	Staged   bool   // the snapshot for handing back to this member is on disk
 }
 
 // Gone reports whether m can take no part in a quorum.
@@ -213,7 +213,9 @@ func (s *State) report(m *Member, observed Condition, nowMS int64) {
 	if m.ID == s.Source && observed == Fenced && s.Phase.BeforeSwitch() {
 		for i := range s.Members {
 			if other := &s.Members[i]; other.Condition == Idle {
-				other.Condition = Unknown // it may have rejoined the source since that report
+				// The member may have rejoined the source since it was reported as Idle, so that
+				// report can no longer be trusted.
+				other.Condition = Unknown
 			}
 		}
 	}
@@ -233,7 +235,9 @@ func (s State) Restored() State {
 	switch {
 	case s.Phase.BeforeSwitch():
 		s = s.Next(&Command{Op: Abort}, 0)
-		s.ID++ // ZooKeeper's files may be outdated, so abort must not restore myid
+		// Change the ID, so that aborting this migration does not restore the members' myid files.
+		// ZooKeeper's files may be outdated by now.
+		s.ID++
 	case s.Phase == Frozen:
 		s = s.Next(&Command{Op: Freeze}, 0)
 		for i := range s.Members {
