@@ -25,8 +25,8 @@ type Access interface {
 }
 
 // ErrPendingRevocation means that the source still has a user or right that was revoked in the
-// standby. A switch-over does not delete it unasked, because a revocation records only a name, and
-// the source's entry with that name may be a valid replacement.
+// standby. A switch-over deletes it from the source only if forced. A revocation records only a
+// name, so the source's entry with that name may be a valid replacement for the revoked one.
 var ErrPendingRevocation = errors.New("a switch-over would delete from the source what was revoked only in the standby")
 
 var errAccessNeeded = errors.New("this mirror also copies the users, so the command needs an administrator outside any namespace")
@@ -87,7 +87,7 @@ func (s *switchOver) freezeAccess(ctx context.Context) error {
 		return nil
 	}
 	err := s.back.send(ctx, wire.MirrorCommand{Action: wire.MirrorClaimAccess})
-	if errors.Is(err, client.ErrNodeExists) { // the source gets its users from elsewhere
+	if errors.Is(err, client.ErrNodeExists) { // another mirror already copies users to the source
 		return nil
 	}
 	return err
@@ -102,7 +102,9 @@ func (l *link) followAccess(ctx context.Context) error {
 	if l.accessChanges != nil {
 		select {
 		case <-l.accessChanges.C():
-			l.accessChanges.Close() // the copy covers the remaining events; a new watch skips them
+			// Close the watch instead of draining it. The copy below covers its remaining events,
+			// and the new watch does not repeat them.
+			l.accessChanges.Close()
 			l.accessChanges = nil
 		default:
 			return nil
@@ -159,7 +161,7 @@ func (l *link) checkDiverged(ctx context.Context) error {
 		return nil
 	}
 	if claimed, err := l.accessRecord(ctx, l.target); err != nil || claimed != nil {
-		return err // another mirror copies the target's users
+		return err // if err is nil, a mirror already copies users to the target
 	}
 	s, err := newSwitchOver(ctx, l, Patience{})
 	if err != nil || !copied.Source.Related(s.to.cluster) {

@@ -17,7 +17,8 @@ import (
 
 const (
 	// pollInterval is the minimum time between fetches once the mirror has caught up. It bounds the
-	// load on both clusters, and adds to the lag only if the round trip is shorter.
+	// load on both clusters. It adds to the standby's lag only if a round trip to the source takes
+	// less time than that.
 	pollInterval = 25 * time.Millisecond
 
 	// heartbeatInterval is how often an idle mirror advances its checkpoint, which keeps the reported
@@ -28,7 +29,7 @@ const (
 // batch is a fetched batch.
 type batch struct {
 	wire.MirrorBatch
-	requested time.Time // the batch is at least as recent as this time
+	requested time.Time // when the fetch began; the batch is at least this recent
 }
 
 // follow fetches and applies the batches after state's checkpoint, until an error occurs.
@@ -41,7 +42,7 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 	var fetcher errgroup.Group
 	defer func() {
 		cancel()
-		_ = fetcher.Wait() // the fetcher uses l.source
+		_ = fetcher.Wait() // wait for the fetcher to stop, because it uses l.source
 	}()
 	fetcher.Go(func() error {
 		defer close(batches)
@@ -115,7 +116,8 @@ func (l *link) fetch(ctx context.Context, source wire.Cluster, from wire.Checkpo
 	b.MirrorBatch, err = l.source.MirrorBatch(ctx, l.Source.Path, source, from)
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == wire.CodeMismatch {
 		return b, fmt.Errorf("%w: it follows cluster %v, and %s", ErrOtherSource, source, e.Detail)
-	} else if errors.Is(err, client.ErrUnimplemented) { // replace the client's error, which does not advise an upgrade
+	} else if errors.Is(err, client.ErrUnimplemented) {
+		// The client's error does not advise an upgrade, so return one that does.
 		return b, &SourceError{errors.New("it cannot be mirrored; upgrade the source's servers, which also need feature level 2 or higher")}
 	} else if err != nil {
 		return b, &SourceError{err}

@@ -61,7 +61,8 @@ func (m *Mirror) CanSwitch(ctx context.Context) (can bool, _ error) {
 		case obstacle == nil:
 			can = true
 		case target.record.Outgoing() && source.is(wire.MirrorPromoted):
-			// The successor has the newer writes.
+			// The target has already handed the subtree over to the source, so the source has the
+			// newer writes.
 			return obstacle
 		case !target.pairedWith(source), source.is(wire.MirrorStandby) && !source.pairedWith(target):
 			return obstacle

@@ -53,8 +53,8 @@ type Mirror struct {
 	last     Event // latest state event, to suppress repeats
 	rejected int64 // number of rejected writes to the standby that have been reported
 
-	nextShrink time.Time       // earliest time for the next shrink
-	shrunkAt   wire.Checkpoint // start of the batch that caused the last complete shrink
+	nextShrink time.Time       // earliest time at which [link.shrink] may run again
+	shrunkAt   wire.Checkpoint // where the batch that caused the last complete shrink started
 }
 
 // An Event is a change in a mirror's state, or a warning.
@@ -117,10 +117,14 @@ func (m *Mirror) announce(e Event) {
 type link struct {
 	*Mirror
 	target *client.Client
-	source *client.Client // nil until the first fetch, so that the target can record a failed dial
+	// source is nil until the first fetch. It is dialed late so that a failure to reach the source
+	// can be recorded in the target.
+	source *client.Client
 
-	accessChanges *client.PersistentWatch // watches the source; nil unless the last copy succeeded
-	accessFirst   bool                    // set by a reset, which copies users before nodes
+	// accessChanges watches the source's users, roles, quotas and namespaces. It is nil unless the
+	// last attempt to copy them succeeded.
+	accessChanges *client.PersistentWatch
+	accessFirst   bool // set by a reset, which copies users before nodes
 }
 
 func (m *Mirror) connected(ctx context.Context, f func(*link, context.Context) error) error {
@@ -152,9 +156,9 @@ func (l *link) run(ctx context.Context) error {
 		}
 		state, err = l.standby(ctx)
 		if failed != nil && err != nil {
-			// Starting failed, and no other mirror has started the standby either. The target
-			// rejects this report because it has no such standby, but its servers still note the
-			// problem.
+			// Starting the standby failed, and no other mirror has started it either. Report the
+			// failure to the target anyway. The target rejects the report because it has no such
+			// standby, but its servers still note the problem.
 			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: failed.Error()})
 			return failed
 		}
@@ -166,7 +170,7 @@ func (l *link) run(ctx context.Context) error {
 		l.started = true
 		err = l.follow(ctx, state)
 		if !errors.Is(err, client.ErrMismatch) {
-			// Ignore a failure to record the problem, because Run also reports it.
+			// Record the problem in the target. If that fails, Run still reports the problem.
 			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: err.Error()})
 			if crowded, ok := errors.AsType[*crowdedError](err); ok {
 				if failed := l.shrink(ctx, state.Source, crowded); failed != nil {
@@ -197,7 +201,9 @@ func (l *link) start(ctx context.Context, action wire.MirrorAction, settled clie
 	full.Settled = settled
 	empty := full
 	empty.Batch.To, empty.Batch.Listed, empty.Batch.Deltas = wire.Checkpoint{Zxid: b.To.Zxid, Next: "/"}, "", nil
-	switch { // a mistyped source path must not empty the target
+	// Fail if the source has no nodes, unless a switch-over is reversing its direction. Otherwise a
+	// mistyped source path would empty the target.
+	switch {
 	case len(b.Deltas) > 0 && action == wire.MirrorStart && l.Access != nil:
 		if err := l.checkFirstCopy(ctx); err != nil {
 			return err
@@ -210,7 +216,7 @@ func (l *link) start(ctx context.Context, action wire.MirrorAction, settled clie
 	case len(b.Deltas) > 0, settled != 0 && b.To.Complete():
 		err := l.send(ctx, full)
 		if action == wire.MirrorReset && lacksSpace(err) && !b.To.Complete() {
-			return l.send(ctx, empty) // Run can then shrink the old nodes
+			return l.send(ctx, empty) // Run can then delete old nodes to make room
 		}
 		return err
 	case b.To.Complete():
@@ -226,8 +232,8 @@ func (l *link) standby(ctx context.Context) (wire.MirrorState, error) {
 	defer cancel()
 	state, err := Find(ctx, l.target, l.Target.Path)
 	if l.started && errors.Is(err, ErrNoMirror) {
-		// The record may be missing because the standby was promoted and its record then forgotten.
-		// Only sending a command reveals that.
+		// The record may be missing because the standby was promoted and its record then deleted.
+		// To find out, send an empty report, which fails with ErrMismatch in that case.
 		if errors.Is(l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}), client.ErrMismatch) {
 			return state, ErrPromoted
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// shrinkRest is the pause after a shrink, as a multiple of its duration. Each shrink may read the
-// whole source, and achieves nothing if the standby is simply too small.
+// After [link.shrink] has run, it does not run again for shrinkRest times as long as it took. Each
+// run may read the whole source, and achieves nothing if the standby is simply too small.
 const shrinkRest = 5
 
 // A crowdedError means that a batch of a resynchronization does not fit in the standby, which still
@@ -35,12 +35,15 @@ func (l *link) shrink(ctx context.Context, source wire.Cluster, crowded *crowded
 	defer func() { l.nextShrink = time.Now().Add(shrinkRest * time.Since(began)) }()
 	from := crowded.to
 	if crowded.from == l.shrunkAt {
-		// The batch may itself be outdated, so start over at the source's current state.
+		// The same batch still does not fit after a complete shrink. The batch may itself be
+		// outdated, so compare the whole subtree with the source's current state this time.
 		from.Next = "/"
 	}
 	for !from.Complete() {
 		b, err := l.fetch(ctx, source, from)
-		if err != nil || b.To == from { // the source may be resynchronizing itself
+		// Stop if the fetch made no progress, which can happen while the source is itself a standby
+		// that is resynchronizing.
+		if err != nil || b.To == from {
 			return err
 		}
 		from = b.To

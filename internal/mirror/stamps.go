@@ -21,7 +21,7 @@ const (
 	// stampsMax is how many nodes the target promotes in one step.
 	stampsMax = 10_000
 
-	// stampBytes bounds an encoded stamp without its path.
+	// stampBytes is the maximum encoded size of a stamp, not counting its path.
 	stampBytes = 48
 )
 
@@ -83,7 +83,8 @@ func (s *switchOver) rank(ctx context.Context) (*ranking, error) {
 		if err != nil {
 			return nil, &SourceError{err}
 		}
-		if b.To.Next == next { // another switch-over has made the source a standby
+		// No progress means that another switch-over has made the source a standby.
+		if b.To.Next == next {
 			return nil, wire.CodeMismatch
 		}
 		for _, d := range b.Deltas {

@@ -49,9 +49,9 @@ func (m *Mirror) Switch(ctx context.Context, p Patience) error {
 // ErrPromotedLater means that the source has been promoted again after its standby.
 var ErrPromotedLater = errors.New("the source was promoted later, and may have the newer data")
 
-// Supersede makes the source of a promoted standby read-only, and disconnects the clients that hold
-// ephemeral nodes or leases there. It works even if the source has since been restored from a
-// backup. force overrides [ErrPromotedLater].
+// Supersede makes the source of a promoted standby read-only, and evicts every session that owns an
+// ephemeral node in the source's subtree. Leases are left to expire. It works even if the source
+// has since been restored from a backup. force overrides [ErrPromotedLater].
 func (m *Mirror) Supersede(ctx context.Context, force bool) error {
 	return m.connected(ctx, func(l *link, ctx context.Context) error {
 		s, err := newSwitchOver(ctx, l, Patience{Force: true})
@@ -87,7 +87,7 @@ type switchOver struct {
 	from, to *site
 	back     *switchOver // the switch-over in the opposite direction
 
-	frozenAt time.Time // when this process first waited for holders
+	frozenAt time.Time // when this process began to wait for the source's sessions and leases
 	ranking  *ranking  // nil until the promotion
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// A site is one side of a switch-over, with its record at some instant.
+// A site is the source or the target of a switch-over, with its mirror record as it was last read.
 type site struct {
 	Side
 	cluster wire.Cluster
@@ -23,7 +23,8 @@ func (s *site) follows(other *site) bool {
 	return s.record.Source == other.cluster && s.record.SourcePath == other.Path
 }
 
-// followsLineageOf is like follows, but other may have been restored or recovered since.
+// followsLineageOf is like follows, but also reports true if other's cluster has since been
+// restored or recovered.
 func (s *site) followsLineageOf(other *site) bool {
 	return s.record.Source.Related(other.cluster) && s.record.SourcePath == other.Path
 }

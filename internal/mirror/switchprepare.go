@@ -25,7 +25,8 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	if err := s.checkRevocations(ctx); err != nil {
 		return err
 	}
-	// Send an empty report to check that the caller has permission to promote.
+	// Check that the caller has permission to promote the target, by sending it a report that
+	// contains no problem.
 	if err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}); err != nil {
 		return err
 	}
@@ -40,7 +41,9 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	if !s.to.is(wire.MirrorStandby) {
 		return ErrPromoted
 	}
-	target, err := s.back.probe(ctx) // a standby's level is at most its source's
+	// Check the target's feature level. That covers the source too, because a standby's level is at
+	// most its source's.
+	target, err := s.back.probe(ctx)
 	if err == nil && target.Level < switchLevel {
 		return fmt.Errorf("a switch-over needs feature level %d in both clusters; see coxswain members level", switchLevel)
 	}

@@ -63,7 +63,9 @@ func (s *switchOver) promote(ctx context.Context) error {
 	if err := s.addStamps(ctx, &c); err != nil {
 		return err
 	}
-	if s.to.is(wire.MirrorStandby) { // a right may have been revoked during the wait for holders
+	// Copy the users once more before the promotion begins, because a right may have been revoked
+	// during the wait for the source's sessions and leases.
+	if s.to.is(wire.MirrorStandby) {
 		if err := s.syncAccess(ctx); err != nil {
 			return err
 		}
@@ -72,7 +74,9 @@ func (s *switchOver) promote(ctx context.Context) error {
 		}
 	}
 	err := s.send(ctx, c)
-	if errors.Is(err, client.ErrNotReached) { // a resynchronization has begun since the read
+	// ErrNotReached means that a resynchronization has begun since the target's record was read.
+	// Return nil, so that the caller plans the next step again.
+	if errors.Is(err, client.ErrNotReached) {
 		return nil
 	}
 	return err
@@ -104,7 +108,7 @@ func (s *switchOver) carry(ctx context.Context) error {
 	return s.apply(ctx, wire.MirrorApply, b)
 }
 
-// tellSource sends a step to the source.
+// tellSource sends c, the command for a step of the switch-over, to the source.
 func (s *switchOver) tellSource(ctx context.Context, c wire.MirrorCommand) error {
 	c.Settled, c.WaitMS = s.from.record.Settled, s.Wait.Milliseconds()
 	return s.back.send(ctx, c)
@@ -125,8 +129,8 @@ func (s *switchOver) freeze(ctx context.Context) error {
 }
 
 // supersede makes the source give up the subtree permanently. It fails with [client.ErrNotEmpty]
-// while sessions or leases that s must wait for still own nodes there. If evict is set, it
-// disconnects all such owners.
+// while sessions or leases that s must wait for still own nodes there. If evict is set, it evicts
+// every session that owns an ephemeral node there. Leases are left to expire.
 func (s *switchOver) supersede(ctx context.Context, evict bool) error {
 	return s.tellSource(ctx, wire.MirrorCommand{Action: wire.MirrorSupersede, Force: evict})
 }
