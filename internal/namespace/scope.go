@@ -41,8 +41,8 @@ func (s Scope) Root() string {
 	return access.NamespacePath(string(s))
 }
 
-// Enter returns the view of c that is rooted in s. The namespace must exist, or a typo would create
-// an unprotected subtree.
+// Enter returns the view of c that is rooted in s. It fails if the namespace does not exist,
+// because a mistyped name would otherwise create an unprotected subtree.
 func (s Scope) Enter(ctx context.Context, c *client.Client) (*client.Client, error) {
 	view, err := c.Namespace(ctx, string(s))
 	if errors.Is(err, client.ErrNoNode) {
@@ -63,9 +63,9 @@ func (s Scope) Lists(e client.SessionEntry, user string) bool {
 	return s == "" || e.Namespace == string(s) || e.User != "" && e.User == user
 }
 
-// CheckSession fails with [client.ErrNoSession] if a session is neither listed in s nor owns a node
-// there. It accepts a session that the caller cannot see, which the server will reject. view is the
-// result of Enter.
+// CheckSession fails with [client.ErrNoSession] unless session id is listed in s or owns a node
+// there. It returns nil for a session that the caller cannot see, because the server itself rejects
+// requests for such a session. view is the result of Enter.
 func (s Scope) CheckSession(ctx context.Context, view *client.Client, id client.SessionID) error {
 	if s == "" {
 		return nil
