@@ -99,7 +99,8 @@ func decode(data []byte) ([]*pem.Block, error) {
 		case strings.Contains(strings.TrimRight(text, "\x00"), "\x00"):
 			return nil, err
 		}
-		// The text between blocks may use any 8-bit encoding.
+		// Otherwise ignore the decoding error and use the raw bytes, because the text between PEM
+		// blocks may be in any 8-bit encoding.
 	}
 	text = strings.ReplaceAll(text, "\ufeff", "")
 	text = strings.ReplaceAll(text, "-----"+begin, "-----\n"+begin)
