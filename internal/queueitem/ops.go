@@ -48,7 +48,8 @@ func delayOp(item string, delay time.Duration, acl access.List) client.Op {
 
 // An Item is what is needed to recreate a queue item under another name.
 //
-// A transaction that ends a claim must check the claim node's czxid before the item's operations.
+// A transaction that ends a claim must first check the czxid of the claim node, and only then apply
+// the operations that Item's methods return.
 type Item struct {
 	path string
 	data []byte
@@ -67,7 +68,8 @@ func Read(ctx context.Context, c *client.Client, path string) (Item, error) {
 	if errors.Is(err, client.ErrUnimplemented) { // the cluster has no ACLs
 		return item, nil
 	}
-	// Keep the ACL non-nil. With nil, a client that has a default ACL would apply it to the copy.
+	// Make the ACL non-nil even if it is empty. If it were nil, a client that has a default ACL
+	// would apply that default to the copy of the item.
 	item.acl = append(access.List{}, acl...)
 	return item, err
 }
@@ -109,8 +111,9 @@ func (i Item) RefundOps() []client.Op {
 	interruptions := min(Interruptions(i.path, attempt), SuspectInterruptions)
 	path := retryPath(id, attempt-1-interruptions)
 	ops := i.replaceOps(path)
-	// [Attempt] derives the delivery count from the number of children ever created. So create and
-	// delete one child for the delay node that the name implies, and one per interruption.
+	// Give the new item the right delivery count, which [Attempt] derives from the number of
+	// children ever created. Create and delete one child for the delay node that the item's name
+	// implies, and one for each interruption.
 	for range 1 + interruptions {
 		ops = append(ops, delayOp(path, time.Millisecond, i.acl), client.DeleteOp(nodepath.Join(path, NotDueName)))
 	}
@@ -124,7 +127,8 @@ func (i Item) MoveOps(queue string, delay time.Duration) ([]client.Op, error) {
 		return nil, fmt.Errorf("%w: copying the item's ACL needs its admin permission", client.ErrNoAuth)
 	}
 	ops := []client.Op{client.DeleteOp(i.path, client.IfMzxid(i.stat.Mzxid))}
-	if len(i.acl) > 0 { // create the queue separately, so that it does not inherit the item's ACL
+	// Create the queue's nodes in a separate operation, so that they do not get the item's ACL.
+	if len(i.acl) > 0 {
 		items := nodepath.Join(queue, layout.ItemsName)
 		ops = append(ops, client.CreateOp(items, nil, client.Container(), client.ContainerParents(), client.IfAbsent()))
 	}
