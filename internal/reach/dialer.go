@@ -15,7 +15,8 @@ import (
 // HeadStart is how long an attempt runs alone before the next one starts, as RFC 8305 recommends.
 const HeadStart = 250 * time.Millisecond
 
-// ErrOvertaken is the timeout of an attempt that was still pending when a later one succeeded.
+// ErrOvertaken is the error for a connection attempt that was still pending when a later attempt
+// succeeded. It counts as a timeout.
 var ErrOvertaken = fmt.Errorf("another address responded first: %w", context.DeadlineExceeded)
 
 // DialFunc opens a connection, as [net.Dialer.DialContext] does.
@@ -92,7 +93,7 @@ func (d *Dialer) Run(ctx context.Context, r Race) (net.Conn, Target, time.Durati
 	}
 	next := time.NewTimer(r.HeadStart)
 	defer next.Stop()
-	due := true // the newest attempt has ended, or has had its head start
+	due := true // whether the next attempt may start: the last has ended or had its head start
 	for queue := slices.Clone(r.Targets); len(queue)+len(pending) > 0 && ctx.Err() == nil; {
 		if due && len(queue) > 0 {
 			t := queue[0]

@@ -11,8 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/addr"
 )
 
-// lookupTimeout lets the system resolver wait its default 5 s for each of two name servers and
-// still reach a third.
+// lookupTimeout limits the time for a lookup. It lets the system resolver wait its default 5 s for
+// each of two name servers, and still reach a third.
 const lookupTimeout = 12 * time.Second
 
 // name is what a dialer knows about a host name. It is guarded by Dialer.mu.
@@ -94,7 +94,9 @@ func (d *Dialer) refresh(host string) *name {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if dns, ok := errors.AsType[*net.DNSError](err); err == nil || ok && dns.IsNotFound {
-			n.known = ips // forget a deleted name, whose addresses may be reassigned
+			// Store the result. If the name no longer exists, this forgets its addresses, which may
+			// be reassigned to other hosts.
+			n.known = ips
 		}
 		n.lookup, l.err = nil, err
 		close(l.done)

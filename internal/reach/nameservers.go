@@ -31,7 +31,7 @@ func lookupHost(ctx context.Context, system *net.Resolver, host string) ([]strin
 	}
 	results := make(chan result, 1+nameServersMax)
 	query := func(r *net.Resolver) {
-		// Unlike LookupHost, LookupIPAddr returns as soon as ctx is cancelled.
+		// Use LookupIPAddr because, unlike LookupHost, it returns as soon as ctx is canceled.
 		found, err := r.LookupIPAddr(ctx, host)
 		if err != nil && r != system {
 			return
