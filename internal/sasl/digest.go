@@ -47,7 +47,8 @@ func (e *digestExchange) step(token []byte) (challenge []byte, name string, err 
 	user := d["username"]
 	e.user = user
 	password, known := e.passwords[user]
-	// Java hashes Latin-1 where possible, as the RFC requires. kazoo always hashes UTF-8.
+	// Try the credentials in both encodings. Java hashes them in Latin-1 where possible, as the RFC
+	// requires, but kazoo always hashes them in UTF-8.
 	for _, login := range [][2]string{{latin1(user), latin1(password)}, {user, password}} {
 		want := d.proof(login[0], login[1], "AUTHENTICATE")
 		if subtle.ConstantTimeCompare([]byte(want), []byte(d["response"])) == 1 && known {

@@ -196,7 +196,8 @@ func (e *Exchange) Password() *Password {
 // JAAS file at most once. A missing or inaccessible file revokes all entries. An invalid one revokes
 // nothing, because it may be half written.
 func (s *Server) Revocations() func(*Password) bool {
-	// Use a closure rather than a method value, because s is nil without SASL.
+	// Use a closure rather than the method value s.section.load, which would dereference s at once.
+	// s is nil if SASL is disabled.
 	load := sync.OnceValues(func() (*secrets, error) { return s.section.load() })
 	return func(p *Password) bool {
 		current, err := load()

@@ -84,7 +84,9 @@ func (a *Acceptor) acceptTicket(token []byte) ([]byte, error) {
 		return nil, errMalformed
 	}
 	keys := a.keytab.open(&request.Ticket)
-	// Like Java, ignore the ticket's addresses, which differ from the peer's behind NAT.
+	// Ignore the client addresses in the ticket, as Java does, because behind NAT they differ from
+	// the address that the client connects from. To pass the library's check, give it one of the
+	// ticket's own addresses.
 	var from types.HostAddress
 	if listed := request.Ticket.DecryptedEncPart.CAddr; len(listed) > 0 {
 		from = listed[0]
@@ -115,7 +117,8 @@ func (a *Acceptor) acceptTicket(token []byte) ([]byte, error) {
 	return a.offerLayer()
 }
 
-// mutualReply encodes an AP-REP, which gokrb5 can only decode.
+// mutualReply encodes the AP-REP message by which the server authenticates itself to the client.
+// gokrb5 can decode that message, but not encode it.
 func (a *Acceptor) mutualReply(authenticator *types.Authenticator, sessionKey types.EncryptionKey) ([]byte, error) {
 	part, err := marshalApplication(asnAppTag.EncAPRepPart, messages.EncAPRepPart{
 		CTime: authenticator.CTime, Cusec: authenticator.Cusec, SequenceNumber: int64(a.sequence),

@@ -30,7 +30,8 @@ func LoadKeytab(file, principal string) (*Keytab, error) {
 func parseKeytab(data []byte, principal string) (_ *Keytab, err error) {
 	defer recoverMalformed(&err)
 	var all keytab.Keytab
-	if all.Unmarshal(data) != nil { // the library's error can contain the keys
+	// Do not pass on the library's error, which can contain the keys.
+	if all.Unmarshal(data) != nil {
 		return nil, errors.New("not a keytab, or truncated")
 	}
 	k := new(Keytab)

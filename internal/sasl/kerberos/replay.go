@@ -11,7 +11,8 @@ const (
 	// clockSkewMax is how far a client's clock may differ from the server's. It is the default of
 	// MIT Kerberos and Java.
 	clockSkewMax = 5 * time.Minute
-	// replayWindow is how long one authenticator can pass the clock check.
+	// replayWindow is the length of the period in which an authenticator's timestamp is within
+	// clockSkewMax of the server's clock, and so in which it could be replayed.
 	replayWindow = 2 * clockSkewMax
 	// generationMax is the most entries in each of the cache's two generations. It limits the cache
 	// to about 40 MB, and allows a sustained 660 logins per second.
