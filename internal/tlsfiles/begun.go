@@ -5,8 +5,8 @@ import (
 	"net"
 )
 
-// recordHandshake is the first byte of a TLS connection. None of our protocols begins with it: in
-// the client protocol it would announce a frame of 352 MiB.
+// recordHandshake is the first byte of every TLS connection. None of coxswain's plaintext protocols
+// begins with that byte: in the client protocol it would announce a frame of 352 MiB.
 const recordHandshake = 0x16
 
 // Begun waits for the first byte of an accepted connection, and reports whether it starts a TLS

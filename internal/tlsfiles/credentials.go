@@ -43,7 +43,7 @@ type Credentials struct {
 	log      zerolog.Logger
 
 	reading  sync.Mutex   // held during file access, which may hang; acquired before mu
-	stamps   [3]fileStamp // as of the latest load attempt, successful or not
+	stamps   [3]fileStamp // the files' state at the latest load attempt, successful or not
 	rejected time.Time    // time of the latest attempt if it failed; otherwise zero
 	overdue  atomic.Int32 // running refreshes that have exceeded refreshWait
 
@@ -88,7 +88,8 @@ func load(files Files, port, peerHost string, log zerolog.Logger) (c *Credential
 	if c.loaded, err = readBundle(files); err != nil {
 		return nil, err
 	}
-	// Not fatal: the server's other ports may work, and it picks up corrected files while it runs.
+	// Only log an invalid certificate. The server's other ports may still work, and it loads
+	// corrected files without a restart.
 	if err := c.Validate(); err != nil {
 		log.Error().Err(err).Msgf("TLS handshakes on the %s will fail", port)
 	}
@@ -188,7 +189,8 @@ func (c *Credentials) CAExpiresFirst() bool {
 // noteHost remembers by which of the certificate's names a client reached the server.
 func (c *Credentials) noteHost(hello *tls.ClientHelloInfo) {
 	host := hello.ServerName
-	if host == "" { // clients send no name for an IP address
+	// A client that dials an IP address sends no server name, so use the address that it reached.
+	if host == "" {
 		host, _, _ = net.SplitHostPort(hello.Conn.LocalAddr().String())
 	}
 	c.mu.Lock()

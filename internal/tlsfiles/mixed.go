@@ -37,7 +37,7 @@ func (l *mixedListener) run(silent chan struct{}) {
 		socket, err := l.Listener.Accept()
 		if err != nil {
 			select {
-			case l.errs <- err: // the caller decides when to retry
+			case l.errs <- err: // Accept returns err, and its caller decides when to retry
 				continue
 			case <-l.ctx.Done():
 				return
