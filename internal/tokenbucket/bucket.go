@@ -15,12 +15,14 @@ const bytesMax = 24 << 10
 // A Bucket is the data of a rate limiter's node. It is stored as JSON that older clients can read,
 // so a negative level appears as "debt" beside "tokens":0.
 type Bucket struct {
-	Rate    float64 // tokens added per second
-	Burst   int64   // the highest level
-	Limit   int64   // changed to make older clients discard the refill that they have counted
+	Rate  float64 // tokens added per second
+	Burst int64   // the most tokens that the bucket can hold
+	// Limit is a counter, not a limit. Changing it makes older clients discard the refill that they
+	// have counted so far.
+	Limit   int64
 	DrawsMS int64   // the timestamp of the latest Yield; older clients preserve it
-	Level   float64 // the tokens available
-	Taken   int64   // the tokens ever reserved
+	Level   float64 // the tokens available; negative if there is debt
+	Taken   int64   // the total number of tokens ever reserved
 	WallMS  int64   // the timestamp of the latest refill
 	Idle    bool    // a client has found that nothing was taken between WallMS and the node's mtime
 
@@ -29,7 +31,9 @@ type Bucket struct {
 	RefilledMS int64  // the latest refill, on that cluster's clock
 	Yielding   bool   // an older client is waiting for the debt to be paid
 	Free       []Span // canceled token numbers that can be reserved again, in ascending order
-	Reused     int64  // the end of the tokens that the latest request took from Free, or 0
+	// Reused is the token number that follows those which the latest request took from Free, or 0
+	// if it took none from Free.
+	Reused int64
 }
 
 // Parse decodes a bucket and reports whether it is valid. It does not use encoding/json, because

@@ -9,15 +9,17 @@ import (
 	"strings"
 )
 
-// freeMax is the most spans of canceled tokens that a bucket stores. The tokens of further spans go
-// unused. It suffices for about 2,000 reservations that are canceled in random order.
+// freeMax is the most spans of canceled tokens that a bucket stores. The tokens of further spans
+// are never reused. The limit is enough for about 2,000 reservations that are canceled in random
+// order.
 const freeMax = 512
 
 // A Span is the tokens with numbers in [From, To).
 type Span struct{ From, To int64 }
 
-// place returns the first number of the earliest n consecutive tokens that can be reserved, and
-// their index in b.Free, or -1 if they are new ones.
+// place finds the earliest n consecutive tokens that can be reserved, and returns the number of the
+// first. index is the position in b.Free of the span that contains them, or -1 if they are new
+// tokens rather than canceled ones.
 func (b Bucket) place(n int64) (from int64, index int) {
 	for i, s := range b.Free {
 		s = b.unexpired(s)
@@ -58,7 +60,7 @@ func (b *Bucket) dropExpired() {
 // refund makes the tokens of s available again. Later reservations keep their times.
 func (b *Bucket) refund(s Span) {
 	if s.From < 0 || s.From >= s.To || s.To > b.Taken {
-		return // the bucket was edited
+		return // s was never reserved from this bucket, so the bucket must have been edited
 	}
 	var apart []Span
 	for _, other := range b.Free {

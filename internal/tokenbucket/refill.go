@@ -28,7 +28,9 @@ func (b *Bucket) refill(now Time, mtimeMS int64) {
 	switch {
 	case byWall >= -now.SlackMS && byWall <= byClock+now.SlackMS:
 		b.advance(max(byWall, byClock-now.SlackMS))
-		b.WallMS = max(b.WallMS, now.WallMS) // a distant server's entries arrive late
+		// Never move WallMS back. An entry from a distant server arrives late, and so may have an
+		// older timestamp.
+		b.WallMS = max(b.WallMS, now.WallMS)
 	case abs(byWall) > now.SlackMS && byClock <= 0:
 		// Refill nothing. This entry's timestamp disagrees with those of another server, which have
 		// already brought the bucket up to date.
@@ -58,7 +60,8 @@ func (b *Bucket) advance(ms int64) {
 
 // LevelAfter returns the level after refilling for the given time.
 func (b Bucket) LevelAfter(seconds float64) float64 {
-	// The conversion keeps the compiler from fusing the two operations, which rounds differently.
+	// The float64 conversion keeps the compiler from fusing the multiplication and the addition,
+	// which would round differently on some processors.
 	return min(b.Level+float64(seconds*b.Rate), float64(b.Burst))
 }
 

@@ -12,13 +12,16 @@ const (
 	// CallsMax is the most calls in one request. It bounds the work of Apply.
 	CallsMax = 1 << 14
 
-	// yieldMS is how long clients refill a bucket after [Yield].
+	// yieldMS is how long after a [Yield] older clients keep refilling the bucket themselves,
+	// before the cluster may take over again.
 	yieldMS = 5 * 60 * 1000
 
-	// takenMax is where token numbers start over. In practice only an edit by hand reaches it.
+	// takenMax is the token number above which numbering restarts at 0. In practice it is reached
+	// only if the bucket is edited by hand.
 	takenMax = 1 << 62
 
-	// roundingMS, a nanosecond, keeps a rounding error from denying a token that is due.
+	// roundingMS is a tolerance of one nanosecond in waiting times. It keeps a rounding error from
+	// denying a token that is already due.
 	roundingMS = 1e-6
 )
 
@@ -30,9 +33,9 @@ var (
 
 // A request is a series of unsigned varints: one of these actions, followed by its arguments.
 const (
-	actionReserve  = 1 // tokens and patience, for each call
-	actionRefund   = 2 // from, to
-	actionSetLimit = 3 // the IEEE 754 bits of the rate, burst
+	actionReserve  = 1 // arguments: Tokens and PatienceMS of each [Call]
+	actionRefund   = 2 // arguments: From and To of the [Span]
+	actionSetLimit = 3 // arguments: the IEEE 754 bits of the rate, and the burst
 	actionYield    = 4
 )
 
@@ -88,15 +91,16 @@ func decodeRequest(request []byte) (action byte, args []int64) {
 type Node struct {
 	Data        []byte
 	MtimeMS     int64
-	OlderWaiter bool // an older client is queued below it
+	OlderWaiter bool // an older client is waiting for tokens in a child node
 }
 
 // Apply refills the bucket in n and runs request on it. It returns the bucket to store, and the
 // request's count.
 func Apply(n Node, request []byte, now Time) (b Bucket, count int64, err error) {
 	b, valid := Parse(n.Data)
-	// Clients before 0.7.0 drop DrawsMS when they write. If it is missing, the node's mtime is
-	// therefore the time of such a client's latest write.
+	// Check whether older clients have used the bucket recently. DrawsMS normally says when, but
+	// clients before 0.7.0 drop it when they write. If it is missing, the node's mtime is therefore
+	// the time of such a client's latest write.
 	yielded := n.OlderWaiter || now.WallMS-cmp.Or(b.DrawsMS, n.MtimeMS) < yieldMS
 	if !valid || b.Cluster == 0 && yielded {
 		return Bucket{}, 0, ErrClientsRefill
