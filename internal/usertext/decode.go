@@ -53,15 +53,16 @@ func decodeUTF16(b []byte, order binary.ByteOrder) (string, error) {
 		units[i] = order.Uint16(b[2*i:])
 	}
 	characters := utf16.Decode(units)
-	// utf16.Decode replaces unpaired surrogates with U+FFFD, so they do not survive a round trip.
+	// Detect unpaired surrogates by encoding the text again. utf16.Decode replaces them with
+	// U+FFFD, so the result then differs from the input.
 	if len(b)%2 != 0 || !slices.Equal(utf16.Encode(characters), units) {
 		return "", errors.New("the text contains invalid UTF-16: save the file as UTF-8")
 	}
 	return strings.TrimPrefix(string(characters), "\ufeff"), nil
 }
 
-// firstInvalid returns the index of the first byte that is invalid UTF-8 or NUL, which no editor
-// writes, or -1 if there is none.
+// firstInvalid returns the index of the first byte that is invalid UTF-8 or is NUL, or -1 if there
+// is none. NUL counts as invalid because no editor writes it.
 func firstInvalid(text string) int {
 	for i := 0; i < len(text); {
 		r, size := utf8.DecodeRuneInString(text[i:])
