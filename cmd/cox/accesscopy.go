@@ -47,7 +47,9 @@ func (c *call) readAccess(cl *client.Client) (*accessState, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !who.Administrator { // a listing omits unreadable nodes, which would look deleted
+	if !who.Administrator {
+		// Only an administrator can read every record. A listing omits unreadable ones, which would
+		// then look as if they had been deleted.
 		return nil, errors.New("copying users and quotas needs an administrator's login")
 	}
 	s := &accessState{nodes: map[string]client.Entry{}, own: nodepath.Join(access.UserRoot, who.User)}
@@ -162,7 +164,7 @@ type accessCopy struct {
 	Kept      []string `json:"kept"` // the records that still differ from the source
 
 	deletes  bool   // whether to delete records that the source lacks
-	spared   string // a record that is neither changed nor deleted
+	spared   string // path of a record that must be neither changed nor deleted
 	from, to *accessState
 	batches  [][]client.Op // each batch is committed as one transaction
 	ops      int           // operations that still fit in the last batch

@@ -127,7 +127,7 @@ func holdVariables(h *recipes.Hold) []string {
 // leased returns an error instead. For a semaphore, status is the exit status of that error.
 func (c *call) leased(cl *client.Client, a acquisition, status int) (*recipes.Claim, error) {
 	if len(c.shell.leases) == 0 && c.shell.shared == nil {
-		return nil, nil // no earlier command can hold anything
+		return nil, nil // without leases or a shared session, earlier commands hold nothing
 	}
 	ctx, cancel := c.requestContext()
 	defer cancel()
@@ -139,7 +139,7 @@ func (c *call) leased(cl *client.Client, a acquisition, status int) (*recipes.Cl
 	if err != nil {
 		return nil, err
 	}
-	// A command that was interrupted while it waited may have left its node in the queue.
+	// Remove any node that an earlier command left in the queue of waiters when it was interrupted.
 	for _, t := range tickets {
 		if slices.ContainsFunc(e.Waiters(), func(w recipes.Claim) bool { return w.Path == t.Path() }) {
 			if err := t.Release(ctx, cl.Multi); err != nil {

@@ -72,7 +72,8 @@ func runAddWatch(c *call) error {
 	}
 	c.noteBlindSpots(c.ctx, cl, path, false)
 	list := &c.shell.watches.list
-	c.shell.printEvents() // flush the events of a watch that this one may replace
+	// Print pending events first, because the new watch may replace the one that holds them.
+	c.shell.printEvents()
 	earlier := slices.IndexFunc(*list, func(w watch) bool { return w.persistent() && w.path == path })
 	if earlier >= 0 {
 		if old, ok := (*list)[earlier].eventSource.(*client.PersistentWatch); ok && !c.Has(sinceOption.Long) {

@@ -79,8 +79,8 @@ func runBarrier(c *call) error {
 	return c.print(&barrierRecord{path, action == "raise", action})
 }
 
-// awaitBarrier waits until the barrier is lifted. After a timeout it checks once more, because the
-// wait may have expired before any request was sent.
+// awaitBarrier waits until the barrier is lifted. After a timeout it checks the barrier once more,
+// because a short timeout may have expired before the first request was sent.
 func (c *call) awaitBarrier(ctx context.Context, cl *client.Client, path string) error {
 	stop := c.reportWait(cl, path)
 	err := recipes.NewBarrier(cl, path).Wait(ctx)
@@ -103,7 +103,8 @@ func (c *call) awaitBarrier(ctx context.Context, cl *client.Client, path string)
 // setBarrier raises or lifts a barrier. It fails if the node is not a barrier.
 func setBarrier(ctx context.Context, cl *client.Client, path, action string) error {
 	barrier := recipes.NewBarrier(cl, path)
-	if action == "raise" { // Raise leaves an existing node unchanged
+	if action == "raise" {
+		// Raising before the check is safe, because Raise leaves an existing node unchanged.
 		if err := barrier.Raise(ctx); err != nil {
 			return err
 		}
@@ -113,7 +114,8 @@ func setBarrier(ctx context.Context, cl *client.Client, path, action string) err
 		return err
 	}
 	err := barrier.Lift(ctx)
-	// A child was created after the check. Check again to report that it is not a barrier.
+	// ErrNotEmpty means that the node gained a child after the check above. Check again, so that
+	// the error says that it is not a barrier.
 	if errors.Is(err, client.ErrNotEmpty) {
 		return checkBarrier(ctx, cl, path)
 	}

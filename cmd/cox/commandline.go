@@ -43,7 +43,8 @@ func globalFlags() []cli.Flag {
 		case o.Value == "":
 			flags = append(flags, &cli.BoolFlag{Name: o.Long, Aliases: aliasesOf(o)})
 		case o.Env == namespaceVariable:
-			// configureNamespace reads this option's environment variable itself.
+			// Do not bind this flag to its environment variable, which configureNamespace reads
+			// itself.
 			flags = append(flags, &cli.StringFlag{Name: o.Long, Aliases: aliasesOf(o)})
 		default:
 			flags = append(flags, &cli.StringFlag{Name: o.Long, Aliases: aliasesOf(o), Value: o.Default, EnvVars: strings.Fields(o.Env)})

@@ -180,7 +180,8 @@ func (c *call) configGet(path string) error {
 	if err != nil {
 		return err
 	}
-	// Reject -v -1, which a user might expect to mean the previous version.
+	// Reject -v -1 instead of treating it as "latest", because a user might expect it to mean the
+	// previous version.
 	if !chosen && c.Has("version") {
 		return c.Misuse("-v takes a version from config history; omit it for the latest")
 	}

@@ -118,7 +118,8 @@ func (d *deletion) deleteInParts(path string) error {
 		if errors.Is(err, client.ErrNoNode) {
 			return nil // deleted by another session
 		}
-		// ErrTooMany means that other sessions have added nodes meanwhile, so go around again.
+		// ErrTooMany means that other sessions have added nodes meanwhile, so repeat the loop to
+		// delete those too.
 		if !errors.Is(err, client.ErrTooMany) {
 			return err
 		}

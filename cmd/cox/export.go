@@ -60,7 +60,9 @@ func runExport(c *call) error {
 	begun, ephemerals := false, int64(0)
 	for n, err := range c.nodes(root, &unreadable, append(options, client.WithZxid(&zxid))...) {
 		if err != nil {
-			if begun { // mark the output, so that a reader cannot mistake it for a full export
+			if begun {
+				// Mark the partial output as incomplete, so that a reader cannot mistake it for a
+				// full export.
 				_ = c.out.PrintJSON(export.Incomplete{Reason: err.Error()})
 				_ = c.out.Flush() // a flush error is ignored in favor of err
 			}

@@ -88,7 +88,8 @@ func (s *shell) describe(err error) render.Failure {
 	case errors.Is(err, client.ErrAuthFailed):
 		return s.describeFailedLogin(err)
 	case errors.Is(err, client.ErrSessionExpired):
-		// Watches and the session report expiry without wrapping it in a *client.Error.
+		// Watches and the session report expiry without a *client.Error, so build one to get the
+		// usual description.
 		return s.describeServerError(&client.Error{Code: client.ErrSessionExpired.(client.Code)})
 	case errors.Is(err, errClosed), errors.Is(err, client.ErrClosed):
 		f.Name = "Closed"

@@ -85,7 +85,7 @@ func (c *call) conditions() (all []condition, err error) {
 			return nil, c.Misuse("-name takes a pattern such as 'job-*', not %q", glob)
 		}
 		all = append(all, func(e client.Entry) bool {
-			ok, _ := path.Match(glob, path.Base(e.Path)) // glob was validated above
+			ok, _ := path.Match(glob, path.Base(e.Path)) // the error is ignored because glob was validated above
 			return ok
 		})
 	}

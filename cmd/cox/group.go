@@ -118,7 +118,9 @@ func runGroup(c *call) error {
 }
 
 func (c *call) joinGroup(path string) error {
-	c.shell.renew = c.shell.mode == oneShot // the member rejoins in a new session
+	// For a single command, replace the session if it expires. The member then rejoins in the new
+	// one.
+	c.shell.renew = c.shell.mode == oneShot
 	cl, program, err := c.holder(c.ctx)
 	if err != nil {
 		return err

@@ -74,7 +74,8 @@ func (h *history) save() error {
 	}
 	lines := append(readHistory(h.path), kept...)
 	lines = slices.Compact(lines[max(0, len(lines)-historyLines):])
-	// Replace the file by renaming, so that it is always complete and has CreateTemp's permissions.
+	// Write a temporary file and rename it, so that the history file is always complete and has the
+	// mode 0600 that CreateTemp sets.
 	f, err := os.CreateTemp(filepath.Dir(h.path), ".history-*") // 0600
 	if err != nil {
 		return err

@@ -102,7 +102,8 @@ func (c *call) hold(h *run.Holding, p *run.Program, variables []string, held ren
 	if p == nil {
 		return releaseErr
 	}
-	// Only print the error, so that cox still exits with the program's status.
+	// Print the error from the release instead of returning it, so that cox still exits with the
+	// program's status.
 	c.out.Note("%v", releaseErr)
 	return nil
 }

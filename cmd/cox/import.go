@@ -159,7 +159,7 @@ func runImport(c *call) error {
 
 // confirmTrailingDeletes warns, and on a terminal asks for confirmation, if --delete would remove
 // nodes that sort after the last one in the file. An export is sorted and has no end marker, so
-// that is the only sign that it was truncated at a line boundary.
+// such nodes are the only sign that the file was truncated at a line boundary.
 func (p *importPlan) confirmTrailingDeletes() error {
 	c := p.call
 	if len(p.trailing) == 0 || p.file.Foreign != "" || c.Has("yes") {

@@ -49,8 +49,8 @@ func (p *importParent) sequenceOf(path string) (sequence int64, ok bool) {
 		return sequence, err == nil
 	}
 	if layout.IsItem(path) {
-		// A queue item with a longer number was numbered by the cluster, not by the parent's
-		// counter.
+		// This queue item has a longer number, which came from the cluster rather than from the
+		// parent's counter, so ignore it.
 		return 0, false
 	}
 	sequence, ok = znode.SequenceOf(path)
@@ -141,7 +141,8 @@ func (p *importPlan) raiseCounters() error {
 	return nil
 }
 
-// raise rewrites a node's current data in order to set the counters in step.
+// raise sets the counters in step on an existing node. Counters can be set only as part of a write,
+// so it writes the node's current data again.
 func (p *importPlan) raise(step importStep) error {
 	node, err := p.call.readEntry(p.call.shell.client, step.path)
 	if err != nil {

@@ -58,8 +58,8 @@ func (p *importPlan) carryOutForEtcd(space keyspace.Space) error {
 	} else if err != nil {
 		return err
 	}
-	// Touch the compaction marker. While its data is empty, all revisions before its last change
-	// count as compacted.
+	// Write empty data to the node that records etcd compaction. All revisions before that write
+	// then count as compacted.
 	if _, err := cl.Multi(ctx, client.CreateOp(space.Compacted(), nil, client.Parents(), client.IfAbsent()), client.SetOp(space.Compacted(), nil)); err != nil {
 		return err
 	}

@@ -110,7 +110,7 @@ func (p *importPlan) make() error {
 		}
 	}
 	p.finishParents("")
-	slices.Reverse(deletes) // children before their parents
+	slices.Reverse(deletes) // delete children before their parents
 	p.steps = append(p.steps, deletes...)
 	return p.report()
 }

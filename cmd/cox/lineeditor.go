@@ -91,7 +91,7 @@ func (e *lineEditor) readCommand(prompt string) (string, error) {
 		line, err := e.state.Prompt(prompt)
 		if errors.Is(err, io.EOF) && e.quote != 0 {
 			fmt.Fprintln(os.Stdout)
-			break // the parser reports the missing quote
+			break // return the incomplete command; the parser reports the missing quote
 		}
 		if err != nil {
 			return "", err

@@ -135,7 +135,8 @@ func (c *call) listReadableQuotas() error {
 	}
 	var all []client.QuotaUse
 	for _, q := range usage.Quotas {
-		// Unlike Usage, Quotas also returns the overhead, such as the bytes of paths and ACLs.
+		// Query each quota again with Quotas, because Usage omits the overhead, such as the bytes
+		// of paths and ACLs.
 		above, err := cl.Quotas(c.ctx, q.Path)
 		if err != nil {
 			return err

@@ -33,7 +33,8 @@ func runCommandLine(args []string, stdin io.Reader, stdout, stderr io.Writer) in
 		Writer: stdout, ErrWriter: io.Discard,
 		Flags: globalFlags(),
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			s.out.JSON = slices.Contains(args, "--json") // parsing failed, so check directly
+			// The flags could not be parsed, so look for --json in the raw arguments.
+			s.out.JSON = slices.Contains(args, "--json")
 			hint := "cox help lists the options"
 			if strings.HasSuffix(err.Error(), ": -client-configuration") { // a zkCli option
 				hint = "--ca, --cert and --key are for TLS, --user logs in"

@@ -158,7 +158,8 @@ func (c *call) explainMirror(err error) error {
 	default:
 		return err
 	}
-	// Drop the error's type: the hints printed for it would refer to the wrong cluster or command.
+	// Return a plain error with the same text. cox derives hints from an error's type, and here
+	// they would refer to the wrong cluster or command.
 	return errors.New(err.Error())
 }
 
@@ -176,15 +177,15 @@ func (c *call) newMirror(path string) (*mirror.Mirror, error) {
 	}
 	m := &mirror.Mirror{
 		Source: source.mirrorSide(from), Target: c.shell.mirrorSide(path), Timeout: c.timeout,
-		// A logging failure must not stop the mirror.
+		// Ignore print errors, which must not stop the mirror.
 		Notify: func(e mirror.Event) { _ = c.print(mirrorEventRecord(e)) },
 	}
 	switch whole := source.root == "" && c.shell.root == ""; {
 	case c.Has("access") && !whole:
 		return nil, c.Misuse("--access applies to whole clusters; remove the namespace, and the path from the server addresses")
 	case c.Has("access"), c.Args[0] != "run" && whole:
-		// Actions other than run have no --access option. They copy users and quotas only if the
-		// mirror was set up to do so.
+		// Actions other than run have no --access option, so always provide the copier. They use it
+		// to copy users and quotas only if the mirror was set up to do so.
 		m.Access = accessMirror{c, m.Notify}
 	}
 	return m, nil

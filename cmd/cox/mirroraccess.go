@@ -76,8 +76,9 @@ func (a accessMirror) plan(source, target *client.Client, root string) (*accessC
 	if err != nil {
 		return nil, err
 	}
-	// Check the phase after reading the records. If the target is still a standby, none of them was
-	// written after a promotion, and the plan's preconditions fail for any that change later.
+	// Check that the target is still a standby, and do so after reading its records. If it is, none
+	// of the records was written after a promotion. If one changes later, the plan's preconditions
+	// fail.
 	ctx, cancel := a.call.requestContext()
 	defer cancel()
 	m, err := mirror.Find(ctx, target, root)
@@ -90,9 +91,9 @@ func (a accessMirror) plan(source, target *client.Client, root string) (*accessC
 	return planAccessCopy(from, to, "", true), nil
 }
 
-// keepRevocations removes from the records in from whatever was revoked in the standby m, so that
-// copying them does not undo those revocations. If the source has made a revocation too, it tells
-// target that the revocation no longer needs to be tracked.
+// keepRevocations edits the source's records in from so that copying them does not restore access
+// that was revoked directly in the standby m. If the source has since made the same revocation, it
+// tells target to stop tracking that revocation.
 func (c *call) keepRevocations(from *accessState, target *client.Client, m *wire.MirrorState) error {
 	pending := map[string]bool{}
 	revoked := func(name string) bool {

@@ -32,7 +32,7 @@ func (c *call) warnOfOmittedKeyspaces(m *mirror.Mirror) {
 			return nil, err
 		}
 		once.Do(func() {
-			// Leave half of the timeout for the mirror.
+			// Spend at most half of the timeout on this check, so that the mirror has the rest.
 			ctx, cancel := context.WithTimeout(ctx, c.timeout/2)
 			defer cancel()
 			if omitted := c.withoutMirrored(ctx, namespacesWithKeys(ctx, source)); len(omitted) > 0 {

@@ -31,7 +31,7 @@ type mirrorRecord struct {
 	PromotionLagMS  *int64             `json:"promotion_lag_ms,omitempty"`
 	Lossless        bool               `json:"lossless,omitempty"` // the promotion lost no writes
 	CopiesAccess    bool               `json:"copies_access,omitempty"`
-	Revoked         []string           `json:"revoked,omitempty"` // revoked here, but not in the source
+	Revoked         []string           `json:"revoked,omitempty"` // access revoked in the standby but not in the source
 	MovedTo         string             `json:"moved_to,omitempty"`
 	DirectWrites    int64              `json:"direct_writes"`
 	LastDirectWrite *directWriteRecord `json:"last_direct_write,omitempty"`
@@ -146,7 +146,8 @@ func (c *call) mirrorStatus(path string) error {
 	if err != nil {
 		return err
 	}
-	// Listing "/" needs no permission, so an empty result may only mean that mirrors are hidden.
+	// Listing the mirrors under "/" needs no permission and omits those that the user cannot read.
+	// If the list is empty and the root is unreadable, say that some may be hidden.
 	if len(mirrors) == 0 && path == "/" {
 		if _, _, err := cl.Exists(ctx, path); err != nil {
 			c.out.Note("mirrors whose root you cannot read are not shown")

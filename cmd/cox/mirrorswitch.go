@@ -36,8 +36,8 @@ func (c *call) switchMirror(m *mirror.Mirror) (err error) {
 		c.shell.hint = "revoke that in the source too, and issue any replacement under another name; mirror switch --force revokes it in both clusters"
 	}
 	if err != nil {
-		// Drop the error's type: the hints printed for it would refer to the wrong cluster or
-		// command.
+		// Return a plain error with the same text. cox derives hints from an error's type, and here
+		// they would refer to the wrong cluster or command.
 		return errors.New(err.Error())
 	}
 	m.Notify(mirror.Event{Kind: "switched", Message: fmt.Sprintf("point the clients at %s; %s is its standby", m.Target.Address, m.Source.Address)})
@@ -72,13 +72,14 @@ func (c *call) promoteMirror(path string) (err error) {
 	if before.Outgoing() {
 		hint = takeBackHint
 	}
-	// If this cluster has handed over to a successor, the successor has newer writes. In that case
-	// --force does not skip the check of whether the other cluster responds.
+	// --force normally skips the check of whether the other cluster responds. It does not if this
+	// cluster has already switched over to that one, which then has newer writes.
 	forced := c.Has("force") && known && !before.Outgoing()
 	if withSource != nil && forced && before.Phase == wire.MirrorStandby && withSource.Source.Path != before.SourcePath {
 		mismatch := fmt.Sprintf("%s is a standby of %s, not of %s", before.Path, before.SourcePath, withSource.Source.Path)
-		// Fail if the source responds, because with the wrong --from-path its real subtree would
-		// stay writable. If the source is unusable, only warn, so that the failover is not delayed.
+		// --from-path names the wrong subtree. Fail if the source responds, because the subtree
+		// that is really mirrored would stay writable there. If the source is unusable, only warn,
+		// so that the failover is not delayed.
 		_, err := withSource.CanSwitch(c.ctx)
 		if _, unusable := errors.AsType[*mirror.SourceError](err); !unusable {
 			c.shell.hint = "check --from-path"
@@ -100,7 +101,8 @@ func (c *call) promoteMirror(path string) (err error) {
 			return fmt.Errorf("nothing was promoted: %w", err)
 		case err != nil:
 			c.shell.hint = "check the addresses and logins, and see mirror status in both clusters; if the source's data is lost, " + hint
-			if unusable { // hide the source's error code, which would look like this cluster's
+			if unusable {
+				// Drop the source's error code, which would look as if it came from this cluster.
 				err = errors.New(err.Error())
 			}
 			return fmt.Errorf("nothing was promoted: %w", err)
@@ -121,7 +123,8 @@ func (c *call) promoteMirror(path string) (err error) {
 	if withSource != nil && sourceErr == nil {
 		sourceErr = withSource.Supersede(c.ctx, c.Has("force"))
 		if after, known := c.mirrorRecord(cl, c.shell.wholePath(path)); known {
-			// Superseding the source may have cleared the problem that both clusters accept writes.
+			// Report the mirror's current problem, if any. Superseding the source may have resolved
+			// the earlier one, that both clusters accept writes.
 			m.Problem = after.Problem
 		}
 	}
@@ -172,7 +175,7 @@ func isSourceDown(err error) bool {
 func (c *call) mirrorRecord(cl *client.Client, path string) (wire.MirrorState, bool) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	m, err := mirror.Find(ctx, cl, path) // the caller's next request reports what is wrong
+	m, err := mirror.Find(ctx, cl, path) // the error is ignored because the caller's next request reports it
 	return m, err == nil
 }
 

@@ -111,7 +111,7 @@ func runNamespace(c *call) error {
 		err = namespaces.Create(c.ctx, spec)
 	case "set":
 		r.done = "Changed namespace " + name
-		err = namespaces.Change(c.ctx, name, func(s *admin.NamespaceSpec) { _ = c.applyLimits(s) }) // validated above
+		err = namespaces.Change(c.ctx, name, func(s *admin.NamespaceSpec) { _ = c.applyLimits(s) }) // the limits were validated above
 	default:
 		r.done, r.Deleted = "Deleted namespace "+name, true
 		err = namespaces.Delete(c.ctx, name)

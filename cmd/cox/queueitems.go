@@ -151,7 +151,7 @@ func (c *call) moveItems(from string) error {
 	var stayed int64
 	for _, item := range items {
 		switch err := c.moveItem(queue, from, item.ID(), to); {
-		case err == nil, errors.Is(err, client.ErrNoNode): // ErrNoNode: a consumer finished it
+		case err == nil, errors.Is(err, client.ErrNoNode): // ErrNoNode means that a consumer finished the item
 		case errors.Is(err, recipes.ErrHeld), errors.Is(err, client.ErrNotEmpty):
 			stayed++
 		default:

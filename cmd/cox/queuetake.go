@@ -93,9 +93,8 @@ func (c *call) takeItem(path string) error {
 		return err
 	}
 	if policy.failedQueue != "" {
-		// Never refund an attempt once the item has been delivered, even if a signal interrupts
-		// cox. The signal may come from timeout(1), and a job that always hangs must eventually
-		// reach the failed queue.
+		// Count every delivery as an attempt, even if a signal interrupts cox. The signal may come
+		// from timeout(1), and a job that always hangs must eventually reach the failed queue.
 		ctx = queueitem.WithRefunds(ctx, func() bool { return false })
 	}
 	take := recipes.NewQueue(cl, path).Take

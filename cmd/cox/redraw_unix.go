@@ -21,7 +21,7 @@ func giveColumns() {
 	terminal := int(os.Stdout.Fd())
 	if size, err := unix.IoctlGetWinsize(terminal, unix.TIOCGWINSZ); err == nil && size.Col == 0 {
 		size.Col = 80
-		// On failure, the prompt reports an error.
+		// Ignore the error. If the width is still unset, the prompt reports that.
 		_ = unix.IoctlSetWinsize(terminal, unix.TIOCSWINSZ, size)
 	}
 }

@@ -27,7 +27,7 @@ func (c *call) rotateToken() error {
 	}
 	grace := client.TokenGraceDefault
 	if text, given := c.Values["grace"]; given {
-		if grace, err = usertext.Duration(text); err != nil { // unlike other durations, it may be zero
+		if grace, err = usertext.Duration(text); err != nil { // unlike other durations, --grace may be zero
 			return c.Misuse("--grace: %v", err)
 		}
 	}

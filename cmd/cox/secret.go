@@ -52,7 +52,8 @@ func newLogin(prefix, user, passwordFile, tokenFile string) (login, error) {
 	if err != nil {
 		return l, &parse.UsageError{Text: err.Error()}
 	}
-	// Reread only regular files, because a pipe can be read only once.
+	// Read the file again to look for a likely mistake in the password. Do so only for a regular
+	// file, because a pipe can be read only once.
 	if info, err := os.Stat(passwordFile); err == nil && info.Mode().IsRegular() {
 		content, _ := os.ReadFile(passwordFile) // errors are ignored: this is only for a hint
 		l.doubt = usertext.PasswordDoubt(content)

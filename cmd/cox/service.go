@@ -219,7 +219,9 @@ func (c *call) registerService() error {
 	case !c.Has("check"):
 		return c.Misuse("--ttl needs a --check")
 	}
-	c.shell.renew = c.shell.mode == oneShot // the instance re-registers in a new session
+	// For a single command, replace the session if it expires. The instance then registers again in
+	// the new one.
+	c.shell.renew = c.shell.mode == oneShot
 	cl, program, err := c.holder(c.ctx)
 	if err != nil {
 		return err

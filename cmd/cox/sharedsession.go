@@ -16,9 +16,10 @@ import (
 )
 
 // sharedSession is the file through which successive cox commands share one session. It is locked
-// while a command runs. Between commands it holds the token that the last command exported. During
-// a command it holds a lasting token (see [client.Handover.Lasting]), which stays valid even if the
-// command is killed or loses its server.
+// while a command runs. Between commands it holds the handover token that the last command
+// exported. During a command it holds a "lasting" token instead (see [client.Handover.Lasting]),
+// with which the next command can resume the session even if this one is killed or loses its
+// server.
 type sharedSession struct {
 	path   string
 	create bool     // the command creates the session
@@ -131,9 +132,10 @@ func (s *shell) takeOver(ctx context.Context) (client.Handover, error) {
 	return h, err
 }
 
-// recoverToken returns a token on which a command can run. If h is the lasting token left by an
-// interrupted command, it resumes the session and exports a fresh token, because a client that uses
-// a lasting token sends no heartbeats. Any other token is returned unchanged.
+// recoverToken returns a handover token with which a command can use the session. If h is the
+// lasting token (see [sharedSession]) left by an interrupted command, it resumes the session and
+// exports a fresh token, because a client that uses a lasting token sends no heartbeats. Any other
+// token is returned unchanged.
 func (s *shell) recoverToken(ctx context.Context, h client.Handover) (client.Handover, error) {
 	if h.IsZero() || h != h.Lasting() {
 		return h, nil
@@ -147,8 +149,9 @@ func (s *shell) recoverToken(ctx context.Context, h client.Handover) (client.Han
 	defer cl.Detach()
 	switch _, err := cl.WhoAmI(ctx); {
 	case errors.Is(err, client.ErrUnimplemented):
-		// Give up the session: below feature level 3, a delayed write from the interrupted command
-		// could be mistaken for one of this command's.
+		// The cluster is below feature level 3 and cannot resume the session safely: a delayed
+		// write from the interrupted command could be mistaken for one of this command's. Close the
+		// session.
 		return h, cmp.Or(cl.Close(ctx), client.ErrSessionExpired)
 	case err != nil:
 		return h, err
@@ -187,7 +190,7 @@ func (s *shell) leaveSession() error {
 	}
 	s.client = nil
 	s.watches.list = nil
-	// If the session has expired, the next command reports that.
+	// Ignore an expired session here, because the next command reports it.
 	if err != nil && !errors.Is(err, client.ErrSessionExpired) {
 		return fmt.Errorf("the session in %s could not be renewed, and pending changes may still apply: %w", s.shared.path, err)
 	}

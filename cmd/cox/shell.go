@@ -141,8 +141,9 @@ func (s *shell) finish(status int) int {
 	s.printEvents()
 	if err := s.leaveSession(); err != nil {
 		s.out.Note("%v", err)
-		// A failed close changes the exit status, unless the status is that of the user's program
-		// or the command may have just revoked its own login.
+		// A failure to close the session makes cox exit with an error, with two exceptions. The
+		// exit status of the user's program is kept, and an authentication failure is ignored
+		// because the command may have just revoked its own login.
 		if !s.programRan && !errors.Is(err, client.ErrAuthFailed) {
 			return max(status, s.errorStatus())
 		}

@@ -47,7 +47,7 @@ func runStat(c *call) error {
 	case err != nil:
 		return err
 	case !there:
-		c.keepWatch(w, dataWatch) // the watch fires when the node is created
+		c.keepWatch(w, dataWatch) // keep the watch, which fires when the node is created
 		return absent(c.Args[0])
 	}
 	err = c.print(&foundRecord{c.Args[0], render.NewStatJSON(stat), stat})

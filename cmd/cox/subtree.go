@@ -23,7 +23,8 @@ func (c *call) subtree(root string, visit func(client.Entry) error, with ...clie
 		return z, err
 	}
 	gaps.leave("")
-	// The service's own subtree is always hidden from ordinary users, which is not worth a warning.
+	// Warn if any node was skipped. Missing children of "/" need a closer look, because the
+	// service's own subtree is always hidden from ordinary users, which is not worth a warning.
 	incomplete := slices.ContainsFunc(gaps.parents, func(parent counted) bool {
 		return parent.path != "/" || c.findUnreadable(parent, &gaps) != nil
 	})
@@ -58,8 +59,8 @@ func (c *call) listSubtree(root string, visit func(client.Entry) error, with ...
 			return 0, err
 		}
 		if after == "" {
-			// Later pages read the same snapshot, so only the events received by now must precede
-			// the output.
+			// Print pending watch events before the first page only. Later pages come from the same
+			// snapshot, so events that arrive after this need not precede them.
 			c.shell.printEvents()
 		}
 		for _, entry := range page.Entries {
@@ -100,7 +101,8 @@ func (c *call) readEntry(cl *client.Client, path string, options ...client.ReadO
 	if err != nil {
 		return client.Entry{}, err
 	}
-	// The listing omits the node itself if the user may read only its descendants.
+	// The listing omits the node itself if the user may read only its descendants. Report that as a
+	// permission error.
 	if len(page.Entries) == 0 || page.Entries[0].Path != path {
 		return client.Entry{}, &client.Error{Code: client.ErrNoAuth.(client.Code), Op: "get", Path: path}
 	}

@@ -45,7 +45,7 @@ func (s *shell) candidates(before []parse.Word, partial string) []string {
 		case open != nil:
 			return optionValues(*open, partial)
 		case s.reconfigure(options) != nil:
-			return nil // running the command reports the error
+			return nil // offer nothing; running the command reports the invalid options
 		case len(command) == 0 && strings.HasPrefix(partial, "-"):
 			return completed(partial, optionNames(globalOptions))
 		}

@@ -23,8 +23,8 @@ func newTerminal() *terminal {
 		t.relay, _ = paste.NewRelay()
 	}
 	if t.relay != nil {
-		// liner cannot be given an input, but it keeps the value that os.Stdin has when it is
-		// created. Replace os.Stdin until then.
+		// liner has no option for its input, and reads from whatever os.Stdin is when the editor is
+		// created. Point os.Stdin at the relay until then.
 		stdin := os.Stdin
 		os.Stdin = t.relay.Input
 		defer func() { os.Stdin = stdin }()

@@ -212,13 +212,14 @@ func (c *call) changeUser(name, done string, roles []string, change func(admin.U
 	if err != nil {
 		return err
 	}
-	before, _ := users.Get(c.ctx, name) // on failure, change reports the error
+	before, _ := users.Get(c.ctx, name) // the error is ignored because change would report it too
 	if err := change(users); err != nil {
 		return err
 	}
 	u, err := users.Get(c.ctx, name)
 	if errors.Is(err, client.ErrAuthFailed) && before.Name == name {
-		// The change replaced the password or revoked the token that this connection uses.
+		// The change replaced the password or revoked the token that this connection uses, so the
+		// user cannot be read again. Show the earlier record instead, without the revoked token.
 		before.Tokens = slices.DeleteFunc(before.Tokens, func(t access.Token) bool { return t.Name == c.Values["revoke"] })
 		u, err = before, nil
 	}

@@ -22,7 +22,8 @@ func (c *call) warnOfKeyspaceMove(before, after access.UserRecord) {
 	defer cancel()
 	cl := c.shell.cluster
 	from, err := etcdRootsOf(ctx, cl, before)
-	// With several keyspaces, the etcd port rejected this user even before the change.
+	// Do not warn if the user had several keyspaces, because the etcd port then rejected this user
+	// even before the change.
 	if err != nil || len(from) > 1 {
 		return
 	}

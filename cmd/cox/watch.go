@@ -220,7 +220,8 @@ func (c *call) runEventProgram(program *run.EventProgram, e client.Event, earlie
 func (c *call) readInto(cl *client.Client, e *client.Event) error {
 	node, err := c.nodeAsOf(cl, e.Path, e.Zxid)
 	e.Data, e.Stat = node.Data, node.Stat
-	// That history is gone, so use the current data. The events that led to it will follow.
+	// If the history at e.Zxid has been discarded, use the current data instead. The events that
+	// led to it will follow.
 	if errors.Is(err, client.ErrCompacted) {
 		ctx, cancel := c.requestContext()
 		defer cancel()

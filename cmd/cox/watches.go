@@ -18,7 +18,7 @@ import (
 // relayEvents prints events as they arrive.
 type watches struct {
 	list     []watch
-	silent   bool      // printwatches off
+	silent   bool      // events are not printed, after "printwatches off"
 	deadline time.Time // when a single command with -w stops waiting; zero means never
 }
 

@@ -159,7 +159,7 @@ func filesOf(config server.Config) (findings []preflight.Finding) {
 		case file.err == nil:
 			findings = append(findings, preflight.New(file.setting, preflight.OK, "%s can be used", file.name))
 		case file.setting == "super-user-file" && errors.Is(file.err, fs.ErrNotExist):
-			// The file may be created later.
+			// A missing file is only a warning, because it may be created later.
 			findings = append(findings, preflight.New(file.setting, preflight.Warning, "%v: it cannot be used to log in", file.err))
 		default:
 			findings = append(findings, preflight.New(file.setting, preflight.Problem, "%v", file.err))

@@ -62,7 +62,8 @@ func flagsFirst(args []string, commands []*cli.Command) []string {
 	}
 	if len(command.Flags) == 0 {
 		// This command has no flags of its own, so its first operand is the subcommand, even if
-		// flags precede it. None of its operands starts with a dash, so "--" can be dropped.
+		// flags precede it. None of its operands starts with a dash, so a "--" separator is
+		// unnecessary and is dropped.
 		rest = slices.DeleteFunc(slices.Clone(rest), func(a string) bool { return a == "--" })
 		subcommand = 1
 	}

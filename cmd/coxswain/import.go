@@ -116,7 +116,7 @@ func importClient(c *cli.Context) (config client.Config, err error) {
 		if err != nil {
 			return config, err
 		}
-		// AdvertisedAddr maps a wildcard address to loopback.
+		// If the server listens on a wildcard address, connect to it over loopback.
 		if servers, err = consensus.AdvertisedAddr(o.ClientAddr, "", true); err != nil {
 			return config, err
 		}

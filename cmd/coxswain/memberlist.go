@@ -60,7 +60,7 @@ func rows(status server.Status, levels []server.MemberLevel) []row {
 		for text, addr := range members {
 			id, err := strconv.ParseUint(text, 10, 64)
 			if err != nil || slices.ContainsFunc(all, func(r row) bool { return r.ID == id }) {
-				continue // a voter may still be listed as joining
+				continue // skip invalid IDs and duplicates: a voter may still be listed as joining
 			}
 			r := row{ID: id, RaftAddr: addr, Role: role, This: id == status.Server}
 			if id == status.Leader && role == "voter" {

@@ -41,7 +41,8 @@ func memoryLimit(text string) (uint64, error) {
 		if container == 0 {
 			return 0, nil
 		}
-		// Leave a tenth for the page cache and sockets.
+		// Use nine tenths of the container's limit, leaving the rest for the page cache and
+		// sockets.
 		return max(container-container/10, overload.MemoryLimitMin), nil
 	}
 	limit, err := usertext.Size(text)
@@ -77,8 +78,9 @@ func containerMemory(root fs.FS) uint64 {
 		default:
 			continue
 		}
-		// Ancestor cgroups limit the process too. In a container, the path may be the host's, in
-		// which case only the top-level directory exists.
+		// Check this cgroup and all its ancestors, whose limits also apply. In a container, the
+		// path may be the one that the host sees, in which case only the top-level directory
+		// exists.
 		for group := slashes.Join("/", part[2]); ; group = slashes.Dir(group) {
 			for _, file := range files {
 				text, err := fs.ReadFile(root, slashes.Join(top, group, file))

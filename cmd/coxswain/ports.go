@@ -70,7 +70,8 @@ func (p *adminPorts) waiting(what string) {
 		p.port.Waiting(what)
 	}
 	if p.socket == nil {
-		// On failure, the control method tries again later and reports the error.
+		// Ignore the error. If the socket cannot be opened now, adminPorts.control tries again
+		// later and reports it.
 		_ = p.openSocket()
 	}
 	if p.socket != nil {
@@ -154,7 +155,7 @@ const httpConnectionsMax = 10_000
 // the port is disabled.
 func httpConnections(o *options) int {
 	var files unix.Rlimit
-	// If Getrlimit fails, the server reports that when it starts.
+	// A Getrlimit error is ignored here, because the server reports it when it starts.
 	if o.httpAddr == "" || unix.Getrlimit(unix.RLIMIT_NOFILE, &files) != nil {
 		return 0
 	}
@@ -170,7 +171,7 @@ func (o *options) listenAddrs() map[string]string {
 	for _, name := range listenSettings {
 		addrs[name] = o.texts[name]
 	}
-	addrs["admin-addr"] = o.adminAddr // the text may be "off"
+	addrs["admin-addr"] = o.adminAddr // use the parsed address, because the text may be "off"
 	return addrs
 }
 

@@ -132,7 +132,8 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	defer signal.Stop(hangups)
 
 	config := o.Config
-	// Check this first, or a second server would only report that a port is in use.
+	// Check that the data directory is unused before opening any port. Otherwise a second server on
+	// the same directory would only report that a port is in use.
 	if err := consensus.CheckUnused(config.DataDir); err != nil {
 		return err
 	}
@@ -240,7 +241,8 @@ func serveUntil(s *server.Server, awaitReady func(context.Context) error, stop c
 	for {
 		select {
 		case <-alive:
-			// Status blocks if the server is stuck, so that the watchdog is not notified.
+			// Call Status as a liveness check. If the server is stuck, the call blocks and the
+			// watchdog is not notified.
 			s.Status()
 			notify(log, daemon.SdNotifyWatchdog)
 		case err := <-ready:

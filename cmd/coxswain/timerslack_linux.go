@@ -26,7 +26,7 @@ func raiseTimerSlack() {
 		return // already re-executed, or inherited from the parent
 	}
 	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0); err != nil || slack() != timerSlack {
-		return // real-time threads have no timer slack
+		return // the slack could not be set, as for a real-time thread, which has none
 	}
 	if path, err := os.Executable(); err == nil {
 		_ = syscall.Exec(path, os.Args, os.Environ()) //nolint:gosec // this program again; returns only if it fails

@@ -144,7 +144,7 @@ func initTLS(c *cli.Context) error {
 		}
 	}
 	if c.IsSet("stateful-set") {
-		servers = nil // the chart sets these flags
+		servers = nil // do not print the flags for each server, which the Helm chart sets
 	}
 	for _, s := range servers {
 		fmt.Fprintf(c.App.Writer, "Server %d (%s):\n  --tls-cert %s --tls-key %s --tls-client-ca %s\n  --raft-cert %s --raft-key %s --raft-ca %s\n", s.id, strings.Join(s.hosts, ", "),

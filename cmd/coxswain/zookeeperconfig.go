@@ -93,7 +93,7 @@ func equivalentOf(c *cli.Context, local *zoocfg.Server) (*equivalent, error) {
 	}
 	audit, e := auditOf(c, local), &equivalent{settings: map[string]string{}, passwords: map[string]string{}}
 	server := &zoocfg.Settings{}
-	// Ignore errors here, because translating zoo.cfg reports them.
+	// Ignore a read error here, because the translation of zoo.cfg reports it.
 	myid, _ := zoocfg.ReadMyID(local.DataDir)
 	if myid.RetiredBy != 0 && !audit.Trust {
 		if server, err = serverSettings(c, local); err != nil {

@@ -139,7 +139,8 @@ func (f *File) read() error {
 	switch {
 	case mistakes.Count > 0 || len(f.index) > 0:
 	case f.options.Etcd && f.Revision > 0:
-		// Even without keys, the import must still raise the cluster's revision.
+		// The export has no keys, but the import must still raise the cluster's revision. Give it a
+		// root node instead of failing.
 		f.index = []entry{{implied: true}}
 	case f.Leased > 0:
 		return errors.New("all its keys have a lease, and leased keys are not imported")
@@ -191,7 +192,9 @@ func (f *File) readHeader(line []byte) error {
 		return err
 	}
 	if f.Root == "" || f.Root == h.Root {
-		f.Root, f.Zxid = h.Root, zxid // the zxid is meaningless under a different root
+		// Keep the zxid only if the subtree is imported at its original root. It is meaningless
+		// elsewhere.
+		f.Root, f.Zxid = h.Root, zxid
 	}
 	return nil
 }

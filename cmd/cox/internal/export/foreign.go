@@ -87,8 +87,8 @@ func decodeConsul(value []byte) (Node, error) {
 	if err := json.Unmarshal(value, &kv); err != nil {
 		return Node{}, explainType(err)
 	}
-	// Only etcd entries have this field. They cannot be read as Consul's, because their keys are in
-	// base64 and they may have leases.
+	// Reject an entry with a revision, which only etcd entries have. They must not be read as
+	// Consul entries, because their keys are in base64 and they may have leases.
 	if kv.Revision != nil {
 		return Node{}, errors.New(`this is a list of etcd keys; import the whole output of "etcdctl get --prefix -w json"`)
 	}

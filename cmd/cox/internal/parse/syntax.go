@@ -128,7 +128,8 @@ func (s *Syntax) Parse(words []Word) (Command, error) {
 	}
 	for i := s.FirstPath; i < min(s.FirstPath+s.Paths, len(c.Args)); i++ {
 		path := c.Args[i]
-		// The user probably meant the global option -s HOST:PORT, not this command's -s.
+		// If -s was given and the path looks like a server address, the user probably meant the
+		// global option -s HOST:PORT, not this command's -s.
 		if (c.Has("stat") || c.Has("sequential")) && namesServers(path) {
 			return c, s.serversMisplaced()
 		}

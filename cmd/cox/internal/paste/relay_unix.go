@@ -56,7 +56,8 @@ func (r *Relay) Start() (stop func()) {
 	}()
 	return func() {
 		var token [1]byte
-		// Unblock a write, since a long paste fills the pipe.
+		// Expire the write deadline to unblock the relay, which may be stuck writing a long paste
+		// to a full pipe.
 		_ = r.editor.SetWriteDeadline(time.Now())
 		_, _ = r.waking.Write(token[:])
 		<-done

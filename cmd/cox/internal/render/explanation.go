@@ -43,9 +43,11 @@ func (r *explanation) PrintText(o *Output) {
 
 func claimRow(e recipes.Explanation, c recipes.Claim) []string {
 	dir := e.Path
-	if c.Lease != "" && c.Path != e.Path { // the keys of an etcd lock are not its children
+	if c.Lease != "" && c.Path != e.Path {
+		// The keys of an etcd lock are not children of the lock's node.
 		dir = nodepath.Parent(c.Path)
-	} else if !nodepath.Within(c.Path, dir) { // a kazoo semaphore's queue is its sibling
+	} else if !nodepath.Within(c.Path, dir) {
+		// The waiters of a kazoo semaphore are stored under a sibling of the semaphore's node.
 		dir = nodepath.Parent(dir)
 	}
 	state := "holds"

@@ -107,8 +107,8 @@ func (h *Holding) Run(ctx context.Context, p *Program, variables []string) (Exit
 		case note := <-h.notes:
 			h.session.Out.Note("%s", note)
 		case <-interrupted:
-			// A signal that arrived just before the call to Notify shows up only as ctx's
-			// cancellation.
+			// If a signal arrived just before the call to Notify, it shows up only as the
+			// cancellation of ctx. Forward it to the program now.
 			interrupted = nil
 			if i, ok := context.Cause(ctx).(*interruption); ok && !passed {
 				expected = i.signal
@@ -150,7 +150,7 @@ func (h *Holding) grace() time.Duration {
 		return programEndMax
 	}
 	if !errors.Is(context.Cause(h.ctx), client.ErrSuspect) {
-		return 0 // another session may hold it already
+		return 0 // no grace period, because another session may hold the resource already
 	}
 	info := h.session.Client.Session()
 	most := info.Timeout / graceDivisor

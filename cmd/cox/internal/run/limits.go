@@ -4,16 +4,16 @@ import "time"
 
 const (
 	// sameRequestMax is the interval within which several signals count as one termination request.
-	// timeout(1) signals cox and then its process group. Closing a terminal sends SIGHUP, and so
-	// does the shell in it.
+	// Duplicates are common: timeout(1) signals cox and then its process group, and when a terminal
+	// closes, both the kernel and the shell send SIGHUP.
 	sameRequestMax = 200 * time.Millisecond
 
 	// programEndMax is how long a program has to end after SIGTERM before it is killed.
 	programEndMax = 5 * time.Second
 
-	// A program may run for 1/graceDivisor of the session timeout after its lock becomes uncertain.
-	// At that point 1/8 of the timeout remains until another session can get the lock. Half of that
-	// goes to the program, and half allows for clock drift.
+	// A program may keep running for 1/graceDivisor of the session timeout after cox can no longer
+	// be sure that it holds the lock. At that point 1/8 of the timeout remains until another
+	// session can get the lock. Half of that goes to the program, and half allows for clock drift.
 	graceDivisor = 16
 
 	// resumeEvery is the interval between attempts to give the terminal to a program that needs it.

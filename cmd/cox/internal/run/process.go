@@ -40,7 +40,9 @@ func (p *Program) start(variables []string) (*process, error) {
 		// Subscribe before starting the program, which may be stopped immediately.
 		notifyStopped(r.stopped)
 	}
-	runtime.LockOSThread() // The kernel kills the program when the thread that started it exits.
+	// Keep this thread alive, because the kernel kills the program when the thread that started it
+	// exits.
+	runtime.LockOSThread()
 	if err := cmd.Start(); err != nil {
 		r.close()
 		return nil, p.startError(err)

@@ -51,7 +51,8 @@ func (p *Process) launch(args []string) (options []string, _ error) {
 	for i, expandedTo := 0, 0; i < len(args); i++ {
 		switch arg := args[i]; {
 		case strings.HasPrefix(arg, "@") && !strings.HasPrefix(arg, "@@") && i >= expandedTo:
-			// @files do not nest.
+			// Replace the argument with the content of the file. As in Java, an @file inside that
+			// content is not expanded.
 			content, err := p.readOptions(arg[1:], true)
 			if err != nil {
 				return nil, err

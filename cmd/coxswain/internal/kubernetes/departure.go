@@ -36,8 +36,8 @@ func (p *Pod) DelayStop(ctx context.Context, s Server, signals <-chan os.Signal)
 }
 
 // apiPatience is how long a stopping server retries an unavailable API server before it assumes an
-// ordinary restart. It is also how long a server that is being scaled away retries after a 401 or
-// 403 before it assumes that the Helm release was uninstalled.
+// ordinary restart. It is also how long a server that is being removed by a scale-down retries
+// after a 401 or 403 before it assumes that the Helm release was uninstalled.
 const apiPatience = 15 * time.Second
 
 func (p *Pod) awaitDeparture(ctx context.Context, s Server, signals <-chan os.Signal) {

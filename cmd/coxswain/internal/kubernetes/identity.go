@@ -63,7 +63,7 @@ func (s *Set) Prepare(ctx context.Context, config *server.Config) (*Pod, error) 
 		id, err = p.unusedID(ctx, len(config.Members) > 0 && !config.Join && !wasRemoved, len(config.Members) == 1)
 	}
 	if id != 0 {
-		// Join has no effect if the server already has data.
+		// Always set Join, which the server ignores if it already has data.
 		config.ID, config.Join, config.Members = id, true, nil
 	}
 	return p, err

@@ -94,7 +94,8 @@ func (r *Rollout) plan(ctx context.Context) (int, podState, error) {
 	}
 	all, unreachable := r.observe(ctx, pods)
 	if all != nil {
-		// An older chart lacks the ConfigMap, which must not block its rollouts.
+		// Only warn if this fails. An older chart lacks the ConfigMap, and that must not block its
+		// rollouts.
 		if err := r.set.recordFormed(ctx); err != nil && ctx.Err() == nil {
 			r.warnings.print(zerolog.WarnLevel, "cannot record that the cluster was formed, so losing all volumes may start an empty one: "+err.Error())
 		}
@@ -138,7 +139,8 @@ func nextReplacement(replicas int, revision string, pods map[int]podState, all m
 		return 0, err
 	}
 	n := outdated[0]
-	if all.at(n).leads && len(outdated) > 1 { // the leader goes last, to transfer leadership only once
+	if all.at(n).leads && len(outdated) > 1 {
+		// Replace the leader last, so that leadership is transferred only once.
 		n = outdated[1]
 	}
 	if others, _ := all.votersExcept(n); others == 1 && all.at(n).votes {

@@ -161,10 +161,11 @@ func (a *Agent) step(ctx context.Context, s *server.Server, st *migration.State)
 	myid, unreadable := zoocfg.ReadMyID(a.local.DataDir)
 	switch {
 	case myid.RetiredBy != 0 || st.Phase == migration.Serving && !self.Retired:
-		// Bind the ports only once the member's myid is retired or coxswain is serving. Binding
-		// earlier would keep a ZooKeeper member that is merely restarting from coming back. If the
-		// state says retired but myid is valid, do not bind: this cluster may have been restored
-		// from a backup taken before a hand-back to ZooKeeper.
+		// Bind ZooKeeper's ports only once the member can no longer restart (its myid file is
+		// retired) or coxswain is serving. Binding earlier would keep a member that is merely
+		// restarting from coming back. Do not bind if the migration state says that the member is
+		// retired but its myid file is valid: this cluster may have been restored from a backup
+		// taken before it handed the data back to ZooKeeper.
 		if err := a.bindPorts(); err != nil && !errors.Is(err, syscall.EADDRINUSE) {
 			return err
 		}
@@ -194,8 +195,8 @@ func (a *Agent) step(ctx context.Context, s *server.Server, st *migration.State)
 	return s.Migrate(ctx, &migration.Command{ID: newID(), Op: migration.Report, Version: st.Version, Member: self.ID, Number: cmp.Or(a.config.ID, 1), Condition: *observed})
 }
 
-// checkPortsTaken verifies that binding fails while ZooKeeper runs, since a successful bind later
-// counts as proof that it has stopped.
+// checkPortsTaken verifies that ZooKeeper's ports cannot be bound while ZooKeeper runs. That
+// matters because a successful bind later counts as proof that ZooKeeper has stopped.
 func (a *Agent) checkPortsTaken() error {
 	for addr, p := range a.ports {
 		listener, err := net.Listen("tcp", p.addr.String())
@@ -246,7 +247,8 @@ func (a *Agent) observe(ctx context.Context, st *migration.State, retired bool) 
 	a.probedAt = time.Now()
 	observed := conditionOf(a.prober.word(ctx, "srvr"))
 	if observed == migration.Idle && (a.local.ReadOnlyMode || a.config.ZooKeeper.ReadOnly) {
-		// With read-only mode, a member that looks idle may start serving reads after a delay.
+		// If read-only mode is enabled, a member that looks idle may start serving reads after a
+		// delay, so its condition is not known.
 		observed = migration.Unknown
 	}
 	return &observed

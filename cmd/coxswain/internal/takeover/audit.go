@@ -55,9 +55,9 @@ func conflicts(running *zoocfg.Running, settings *zoocfg.Settings) []string {
 }
 
 // checkLogin fails if ZooKeeper and the server disagree on whether to serve a client that does not
-// log in. marker shows how ZooKeeper treated such a test session, and required lists the
-// authentication schemes that the server requires. On a TLS-only member, the test session presented
-// the server's certificate.
+// log in. marker shows how ZooKeeper treated a test session without a login, and required lists the
+// authentication schemes that the server requires. If the member has only a TLS port, the test
+// session presented a certificate, and so counts as authenticated by x509.
 func checkLogin(marker zookeeper.Marker, local *zoocfg.Server, required []string) error {
 	admitted := len(required) == 0 || slices.Contains(required, access.IP) || local.Addr == "" && slices.Contains(required, access.X509)
 	switch {

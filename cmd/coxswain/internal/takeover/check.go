@@ -230,7 +230,8 @@ func (c *checker) nodes(files *source) {
 		c.add("memory", preflight.Problem, "the nodes exceed two thirds of --memory-limit")
 	}
 	if free, err := consensus.FreeDisk(preflight.Existing(c.config.DataDir)); !c.failed("disk", err) {
-		// Subtract the size twice, because the nodes are stored in both the log and a snapshot.
+		// Subtract twice the data size from the free space, because the nodes are stored in both
+		// the log and a snapshot.
 		c.findings = append(c.findings, preflight.Space(free-min(free, 2*size), c.config.DiskWatermark))
 	}
 }
@@ -255,7 +256,8 @@ func (c *checker) sessions(timeouts map[uint64]int32, mode string) {
 	fromLeader := switchPause + time.Duration(len(timeouts))*pausePerSession
 	pause := fromLeader
 	if mode == "follower" {
-		// The leader needs up to half a tick to notice that it has lost its quorum.
+		// If this member is a follower, the leader needs up to half a tick to notice that it has
+		// lost its quorum, which lengthens the pause.
 		pause += c.local.Tick / 2
 	}
 	pause = pause.Round(100 * time.Millisecond)

@@ -27,8 +27,8 @@ type view struct {
 	MyID       string        // content of the myid file, or the error from reading it
 	HoldsPorts bool
 	Servers    int // number of servers in the cluster
-	// Settings is nil if the server runs an earlier release. Those do not serve the srvr request
-	// either.
+	// Settings are the server's settings. They are nil if the server runs an earlier release, which
+	// does not serve the srvr request either.
 	Settings *zoocfg.Settings
 }
 

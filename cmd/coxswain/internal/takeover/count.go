@@ -12,8 +12,8 @@ import (
 
 const (
 	// countTries is how many times the node counts are compared before a mismatch is an error. A
-	// single comparison can fail because of a write between srvr's zxid and node count lines, or
-	// because of a quota change.
+	// single comparison can fail if a write occurs while ZooKeeper prints the zxid and the node
+	// count in its response to srvr, or because of a quota change.
 	countTries = 3
 	// countWait bounds the wait for the files and the running server to reach each other's zxid.
 	countWait = 15 * time.Second
@@ -59,8 +59,9 @@ func (s *source) servedCount(ctx context.Context, srvr func() (string, error), p
 		if err := poll(); err != nil {
 			return 0, err
 		}
-		// A zxid whose counter is 0 marks the start of an epoch. No transaction has it, so the
-		// files will never reach it.
+		// Accept the count once the files have reached the zxid that ZooKeeper reported. Also
+		// accept a zxid whose low 32 bits are 0: it marks the start of an epoch and belongs to no
+		// transaction, so the files would never reach it.
 		if zxid := znode.Zxid(served); first <= zxid && (zxid <= s.Zxid() || uint32(zxid) == 0) {
 			return count, nil
 		}

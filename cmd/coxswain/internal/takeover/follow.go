@@ -62,9 +62,9 @@ func (o *Operator) Follow(ctx context.Context, ignoreDigest bool) error {
 	return errors.Join(err, o.withView(ctx, func(v *view) error { return f.disarm(ctx, v) }))
 }
 
-// disarm is called when follow fails. It disarms the take-over and returns an error that tells the
-// operator not to stop the source member. If the source has already stopped it does nothing,
-// because disarming would then only prevent another attempt.
+// disarm is called when follow fails. It withdraws the readiness to switch (see [follower.arm]),
+// and returns an error that tells the operator not to stop the source member. If the source has
+// already stopped it does nothing, because disarming would then only prevent another attempt.
 func (f *follower) disarm(ctx context.Context, v *view) error {
 	if !v.Phase.BeforeSwitch() || v.Follower != f.id || v.Member(v.Source).Gone() {
 		return nil
@@ -138,8 +138,8 @@ func (f *follower) resync(ctx context.Context, v *view) error {
 		if f.source, err = loadSource(f.Local, epoch); err != nil {
 			return f.readFailed(v, err)
 		}
-		// Verify the reloaded files now. The check is normally part of arming, which has already
-		// happened.
+		// Verify the digest of the reloaded files now. That is normally done when the take-over is
+		// armed, but this one has been armed already.
 		if v.Phase == migration.Armed {
 			if err := f.verifyDigest(); err != nil {
 				return err
@@ -147,8 +147,8 @@ func (f *follower) resync(ctx context.Context, v *view) error {
 		}
 	}
 	if early {
-		// Before failing, wait until ZooKeeper serves and audit again, because it may have
-		// restarted while its files were being read.
+		// If the audit fails, wait until ZooKeeper serves and then repeat it, because ZooKeeper may
+		// have restarted while its files were being read.
 		if f.audit(v, f.source) != nil {
 			if _, err := f.mark(ctx, v); err != nil {
 				return err
@@ -198,8 +198,9 @@ func (f *follower) catchUp(ctx context.Context, v *view, stopped bool) ([]uint64
 	if err != nil {
 		return nil, f.readFailed(v, err)
 	}
-	// Once the source has stopped, only a successful final read resets the failure count. An
-	// ordinary read is more lenient, so its success does not show that the final one can succeed.
+	// Reset the count of read failures. Once the source has stopped, only a successful final read
+	// resets it, because an ordinary read is more lenient, and its success does not show that the
+	// final one can succeed.
 	if stopped || !v.Member(v.Source).Gone() {
 		f.failures = 0
 	}
@@ -289,8 +290,9 @@ func (f *follower) mark(ctx context.Context, v *view) (uint64, error) {
 	return marker.Session, checkLogin(marker, f.Local, v.Settings.RequiredSchemes())
 }
 
-// arm arms the take-over after verifying the copy. It opens a ZooKeeper session and looks for it in
-// the source's log. Finding it proves that the files belong to the running member, and that they
+// arm verifies the copy and then arms the take-over, after which stopping the source member makes
+// coxswain serve. To verify it, arm opens a ZooKeeper session and looks for that session in the
+// source's log. Finding it proves that the files belong to the running member, and that they
 // contain every transaction committed earlier, even those committed without the source.
 func (f *follower) arm(ctx context.Context, v *view) error {
 	marker, err := f.mark(ctx, v)

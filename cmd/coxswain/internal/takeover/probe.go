@@ -51,7 +51,8 @@ func newProber(local *zoocfg.Server, keys tlsfiles.Files) (*prober, error) {
 	if p.tls, err = credentials.ClientConfig(p.addr); err != nil {
 		return nil, err
 	}
-	// The listen address is not a name in the certificate, so pin the certificate instead.
+	// The listen address is not a name in the certificate, so the usual verification would fail.
+	// Instead, require the server to present the certificate from ZooKeeper's own key store.
 	p.tls.MinVersion, p.tls.InsecureSkipVerify = tls.VersionTLS12, true
 	p.tls.VerifyConnection = func(s tls.ConnectionState) error {
 		if !bytes.Equal(s.PeerCertificates[0].Raw, p.tls.Certificates[0].Certificate[0]) {
@@ -112,7 +113,7 @@ func (p *prober) mark(ctx context.Context) (zookeeper.Marker, error) {
 // connectStringAdvice returns a warning about the clients connected to the member, given its
 // response to srvr.
 func connectStringAdvice(srvr string) string {
-	connections, _ := strconv.Atoi(field(srvr, "Connections:")) // including the probe
+	connections, _ := strconv.Atoi(field(srvr, "Connections:")) // this count includes the probe's own connection
 	return fmt.Sprintf("clients connected to this member: %d; any whose connect string lists no other member loses its session if this one stops before the switch",
 		max(connections-1, 0))
 }

@@ -59,8 +59,8 @@ func (o *Operator) Retire(ctx context.Context) error {
 	})
 }
 
-// checkClients reports how stopping the local member affects its clients. It fails only while the
-// switch can still be postponed at no cost.
+// checkClients reports how stopping the local member affects its clients. It can fail only while
+// the switch to coxswain can still be postponed at no cost.
 func (o *Operator) checkClients(ctx context.Context, v *view) error {
 	if v.Member(o.Local.ID).Condition != migration.Active || !v.Phase.BeforeSwitch() || v.Member(v.Source).Retired {
 		return nil
@@ -79,9 +79,9 @@ func (o *Operator) checkClients(ctx context.Context, v *view) error {
 	return nil
 }
 
-// checkServerReads fails unless the coxswain server reads the same content from the myid file as
-// myid. A server that cannot read the file would not notice the retirement, and would not bind
-// ZooKeeper's ports.
+// checkServerReads fails unless the coxswain server's view of the myid file equals myid. A server
+// that cannot read the file would not notice that the ZooKeeper member has been retired, and would
+// not bind ZooKeeper's ports.
 func (o *Operator) checkServerReads(ctx context.Context, myid zoocfg.MyID) error {
 	v, err := o.view(ctx)
 	if err == nil && v.MyID != myid.String() {

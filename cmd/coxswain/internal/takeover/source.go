@@ -121,8 +121,8 @@ func asStored(n *datadir.Node) znode.Record {
 }
 
 func checkNode(r znode.Record) error {
-	// Hide the kind from Unsupported, because a take-over accepts ephemeral nodes and an import
-	// does not.
+	// Check the node as if it were persistent. Unsupported is written for an import, which rejects
+	// ephemeral nodes, but a take-over accepts them.
 	r.Kind = znode.Persistent
 	if reason := zookeeper.Unsupported(&r); reason != "" {
 		return errors.New(zookeeper.Problem{Path: r.Path, Reason: reason}.String())

@@ -60,7 +60,8 @@ func (s staging) check(bytes int64) error {
 		}
 	}
 	free, err := consensus.FreeDisk(s.local.DataDir)
-	if err == nil && free < uint64(2*bytes) { // ZooKeeper soon writes a second snapshot
+	if err == nil && free < uint64(2*bytes) {
+		// Space for two snapshots is needed, because ZooKeeper writes another soon after it starts.
 		err = fmt.Errorf("%s has %d MiB free, and needs %d", s.local.DataDir, free>>20, 2*bytes>>20)
 	}
 	return errors.Join(err, checkMyIDWritable(s.local.DataDir))

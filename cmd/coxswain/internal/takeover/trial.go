@@ -30,8 +30,8 @@ func Try(ctx context.Context, local *zoocfg.Server, config *server.Config, offse
 	if err != nil {
 		return err
 	}
-	// No port is bound before the copy is complete. The native port is never bound, because
-	// ZooKeeper's login requirements do not cover it.
+	// Create the listeners unbound, and bind them only once the copy is complete. The native port
+	// is never bound, because ZooKeeper's login requirements do not cover it.
 	ports := map[string]*port{}
 	trial.Listen = func(_, addr string) (listener net.Listener, err error) {
 		ports[addr], err = newPort(addr)

@@ -84,8 +84,8 @@ var (
 		`DigestAuthenticationProvider\.(?:enabled=true|digestAlg=SHA-?1)$`,
 	}, "|") + `)`)
 
-	// inactive matches security keys that are left untranslated only if the feature they configure
-	// is disabled or superseded, so ignoring them is safe.
+	// inactive matches security keys that the translation normally consumes. If one is left over,
+	// the feature that it configures is disabled or superseded, so ignoring it is safe.
 	inactive = regexp.MustCompile(`^(?:sslQuorum$|quorum\.auth\.|enforce\.auth\.(?:enabled|schemes)$|ssl\.(?:quorum\.)?` +
 		`(?:keyStore\.|trustStore\.|(?:clientAuth|protocol|enabledProtocols|ciphersuites|hostnameVerification)$))`)
 )

@@ -117,7 +117,7 @@ func (t *translator) checkScripts(dir string) {
 		case protects(key, value) && !t.tolerates(script):
 			t.fail(key, "set in %s, which is not executed; export it in SERVER_JVMFLAGS, or see coxswain zookeeper config", script)
 		case key == maxBufferKey:
-			t.values[key] = value // leftovers reports it along with its effect
+			t.values[key] = value // keep the key, so that leftovers reports it and its effect
 		default:
 			t.warn("ignored key %q in %s", key, script)
 		}

@@ -109,7 +109,7 @@ func acceptsTLS12(addr string) (accepted bool, _ error) {
 	_ = tls.Client(socket, &tls.Config{MaxVersion: tls.VersionTLS12, InsecureSkipVerify: true, VerifyConnection: func(tls.ConnectionState) error {
 		accepted = true
 		return errors.New("probe complete")
-	}}).HandshakeContext(ctx) // fails in either case
+	}}).HandshakeContext(ctx) // the error is ignored, because the handshake is always aborted
 	return accepted, ctx.Err()
 }
 
@@ -122,8 +122,8 @@ func (r *Running) checkProcess(p *jvm.Process, file string, values map[string]st
 		r.Doubts = append(r.Doubts, fmt.Sprintf("ZooKeeper was started with %q, which is unreadable or differs from %s", p.Args[0], file))
 	}
 	readOnce := slices.Clone(p.Files)
-	// Skip zoo.cfg if there is a dynamic configuration, because ZooKeeper then rewrites it while
-	// running.
+	// zoo.cfg must not have changed since the start either, unless there is a dynamic
+	// configuration. ZooKeeper then rewrites zoo.cfg while it runs.
 	if values["dynamicConfigFile"] == "" {
 		readOnce = append(readOnce, p.Args[0])
 	}

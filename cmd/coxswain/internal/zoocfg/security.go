@@ -105,8 +105,9 @@ func (t *translator) clientTLS() {
 		if auth == "want" {
 			t.set("zookeeper-tls-client-auth", "optional")
 		} else if _, waived := t.given["zookeeper-tls-client-ca"]; t.setting("zookeeper-tls-client-ca") == "" && !(waived && t.takeOver) {
-			// A take-over may set the CA explicitly to "", because it later checks that against the
-			// ssl.clientAuth of the running JVM.
+			// A client CA is required. The exception is a take-over that explicitly sets it to "",
+			// because the take-over later checks that against the ssl.clientAuth of the running
+			// JVM.
 			t.fail("ssl.trustStore.location", "required to verify client certificates")
 		}
 	case "none":
@@ -137,14 +138,15 @@ func (t *translator) tlsVersions() {
 	}
 	t.running.servesTLS = true
 	if slices.Contains(protocols, "TLSv1.3") && !only13 {
-		// Set 1.2 explicitly, because a server that reads only ssl.protocol from zoo.cfg would
-		// require 1.3.
+		// Set the minimum version to 1.2 explicitly. A coxswain server that sees only ssl.protocol
+		// in zoo.cfg would otherwise require 1.3.
 		t.set("zookeeper-tls-min-version", "1.2")
 	}
 	if slices.ContainsFunc(protocols, oldProtocol.MatchString) {
 		t.running.Losses[key] = "clients that lack TLS 1.2 are rejected"
 	}
-	// Only the names of suites before TLS 1.3 contain _WITH_.
+	// Report a loss if TLS 1.2 is allowed but coxswain supports none of the listed suites for it.
+	// Those are the suites whose names contain _WITH_.
 	if !only13 && strings.Contains(suites, "_WITH_") && !supportedSuite.MatchString(suites) {
 		t.running.Losses["ssl.ciphersuites"] = "TLS 1.2 clients are rejected, because no suite combines ECDHE with AES-GCM or ChaCha20"
 	}
@@ -155,7 +157,9 @@ func (t *translator) quorumSecurity() {
 		return
 	}
 	if t.boolean("sslQuorum", false) {
-		// A CA that also signs other services' certificates would admit them to the cluster.
+		// ZooKeeper checks its peers' host names, but the Raft port does not. Require an explicit
+		// CA, because one that also signs other services' certificates would admit those services
+		// to the cluster.
 		if t.boolean("ssl.quorum.hostnameVerification", true) && t.given["raft-ca"] == "" {
 			t.fail("sslQuorum", "the Raft port accepts any server certificate from its CA; set --raft-ca to a CA that signs only cluster members")
 		}

@@ -42,7 +42,7 @@ func ReadServer(file string, getenv func(string) string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.takeOver = true // even if myid is not retired yet
+	t.takeOver = true // translate as for a take-over, even if myid is not retired yet
 	t.assumeScripts(filepath.Dir(file))
 	s := &Server{file: file, DataDir: t.dataDir(), Tick: time.Duration(t.number("tickTime", defaultTickMS, math.MaxInt32)) * time.Millisecond}
 	s.LogDir = cmp.Or(t.take("dataLogDir"), s.DataDir)

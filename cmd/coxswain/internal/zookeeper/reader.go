@@ -174,7 +174,8 @@ func (r *Reader) run(take taker) error {
 				return err
 			}
 		}
-		// Wait until half of the window is free, so that requests are sent in batches.
+		// Read responses until at most half of inFlightMax are outstanding, so that the next
+		// requests are sent in a batch.
 		least := min(len(r.todo), inFlightMax/2)
 		for _, c := range r.conns {
 			for len(c.inFlight) > least {
@@ -290,7 +291,7 @@ func created(s *jute.Stat) int64 { return int64(uint32(s.Cversion+s.NumChildren)
 
 func (r *Reader) takeACL(path string, acl []jute.ACL) {
 	n := r.nodes[path]
-	if n == nil { // since deleted, or recreated as an ephemeral node
+	if n == nil { // the node has since been deleted, or recreated as an ephemeral node
 		return
 	}
 	r.encoded = jute.AppendACLs(r.encoded[:0], acl)

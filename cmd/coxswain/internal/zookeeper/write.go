@@ -96,7 +96,9 @@ func (c *Copy) Compare(ctx context.Context, cl *client.Client, most int) (first 
 // the child count and pzxid, because ephemeral nodes are not copied.
 func difference(want *znode.Record, e *client.Entry) string {
 	s := &e.Stat
-	root := e.Path == "/" // the cluster's root may have had children before
+	// The root is compared more leniently, because it may have had children in the cluster before
+	// the import.
+	root := e.Path == "/"
 	created := layout.NextSequence(s.Cversion, s.NumChildren)
 	var other []string
 	for _, field := range []struct {
