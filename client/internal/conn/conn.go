@@ -61,7 +61,8 @@ func (c *Conn) Err() error {
 	return c.err
 }
 
-// Revoke implements [patience.Revoker]. It does nothing for a server in another process.
+// Revoke tells a server in the same process that the caller has abandoned the write seq; see
+// [patience.Revoker]. It does nothing for a server in another process.
 func (c *Conn) Revoke(seq, acked session.Seq) {
 	if server, ok := c.nc.(patience.Revoker); ok {
 		server.Revoke(seq, acked)

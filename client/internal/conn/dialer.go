@@ -44,7 +44,7 @@ type Dialer struct {
 	next      int // index of the server to try next
 	preferred int // number of preferred servers, at the front of servers
 
-	failures    int  // consecutive servers that gave no connection lasting steadyAfter
+	failures    int  // consecutive servers that failed, or disconnected within steadyAfter
 	roundFailed bool // the latest failures completed a round of all servers
 	timeouts    int  // handshake timeouts since the last connection that lasted steadyAfter
 	// falseStarts counts the times that an address connected ahead of one dialed earlier and then
@@ -68,7 +68,7 @@ func NewDialer(servers []string, dial reach.DialFunc) *Dialer {
 	d.Timeout = dialTimeout
 	d.penalties = make([]penalty, len(servers))
 	for _, server := range servers {
-		// The list may have been split at commas that are followed by spaces.
+		// Trim the spaces that remain if a list such as "a, b" was split at its commas.
 		d.servers = append(d.servers, strings.TrimSpace(server))
 	}
 	rand.Shuffle(len(d.servers), func(i, j int) { d.servers[i], d.servers[j] = d.servers[j], d.servers[i] })
@@ -201,7 +201,9 @@ func (d *Dialer) handshake(ctx context.Context, nc net.Conn, t reach.Target, att
 	responsive = stopProbing()
 	stop()
 	if err == nil {
-		return c, false, nil, nil // if a probe has just closed nc, the caller reconnects
+		// A probe may have just closed nc. Return c anyway; the caller then sees it fail and
+		// reconnects.
+		return c, false, nil, nil
 	}
 	_ = nc.Close()
 	if responsive != nil && !final {
@@ -216,7 +218,7 @@ func (d *Dialer) handshake(ctx context.Context, nc net.Conn, t reach.Target, att
 // noAddress reports whether err means that package net rejected the address without dialing it.
 func noAddress(err error) bool {
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
-		return strings.HasPrefix(dns.Name, "tcp/") // unknown port name, not unknown host
+		return strings.HasPrefix(dns.Name, "tcp/") // the port name is unknown, as opposed to the host name
 	}
 	_, malformed := errors.AsType[*net.AddrError](err)
 	op, ok := errors.AsType[*net.OpError](err)

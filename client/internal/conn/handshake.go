@@ -56,7 +56,8 @@ func Handshake(nc net.Conn, hello *wire.Hello, patience time.Duration) (*Conn, *
 	if err != nil {
 		return nil, nil, fmt.Errorf("not a coxswain server: %w", err)
 	}
-	// After a rejection the server closes the connection, so SetDeadline might fail.
+	// Clear the deadline only if the server accepted the hello. After a rejection it closes the
+	// connection, so SetDeadline might fail.
 	if welcome.Code == wire.CodeOK {
 		if err := nc.SetDeadline(time.Time{}); err != nil {
 			return nil, nil, err

@@ -44,7 +44,8 @@ const (
 	penaltyMemory = 24 * time.Hour
 	sameOutage    = 10 * time.Second
 
-	// probeRoundTrips is the duration of a probe: one round trip each for TCP, TLS and the hello.
+	// probeRoundTrips is the number of round trips that a probe takes: one each for TCP, TLS and
+	// the hello.
 	probeRoundTrips = 3
 
 	// A server must be better in surveyRounds consecutive rounds of probes, so that latency noise

@@ -23,7 +23,8 @@ func (d *Dialer) Seek(ctx context.Context, c *Conn, leave func(wire.Capabilities
 	if len(d.servers) == 1 || c.server < d.preferred || d.preferred == 0 && !d.Nearest {
 		return
 	}
-	// A slow handshake may mean that many clients are connecting, and probes would add to the load.
+	// Wait longer before probing if the handshake was slow. That may mean that many clients are
+	// connecting, and probes would add to the load.
 	d.surveyPause = max(d.surveyPause, surveyPauseMin, min(surveyPausePerHandshake*c.rtt, surveyPauseMax))
 	for d.preferred > 0 || c.rtt > nearMargin {
 		pause := d.surveyPause

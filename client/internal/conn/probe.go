@@ -46,8 +46,9 @@ func (d *Dialer) probeIfSlow(ctx context.Context, t reach.Target, rtt func() tim
 			if first == t || ctx.Err() != nil {
 				return
 			}
-			// If the estimate has changed, t has responded meanwhile and is merely farther away
-			// than assumed, so the race is repeated.
+			// Abort the handshake only if the round-trip estimate is unchanged. If it has changed,
+			// t has responded meanwhile and is merely farther away than assumed, so the race is
+			// repeated.
 			if rtt() == assumed {
 				winner <- &first
 				abort()

@@ -61,7 +61,7 @@ func Private(nc net.Conn) bool {
 	}
 	to := nc.RemoteAddr()
 	if to == nil || !strings.HasPrefix(to.Network(), "tcp") {
-		return to != nil // a Unix socket, or a pipe
+		return to != nil // a Unix socket or a pipe is local, and so private
 	}
 	server, err := netip.ParseAddrPort(to.String())
 	return err == nil && server.Addr().Unmap().IsLoopback()

@@ -32,7 +32,8 @@ func (s *Session) Leave(can wire.Capabilities, now time.Time) {
 	s.link.leaveBy = s.now.Add(leavePatience)
 	s.link.nextCan = can
 	kind := wire.Sync
-	// A client that only reads stale data gets no events and may not send Sync, so it uses Ping.
+	// Send a request, so that there is a reply after which to leave. A client that only reads stale
+	// data may not send Sync, but it gets no events, so Ping is enough.
 	if s.config.Stale {
 		kind = wire.Ping
 	}

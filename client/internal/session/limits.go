@@ -18,7 +18,8 @@ const (
 	callsBehindEventsMax = 4000
 
 	// leavePatience is how long a move to a better server waits for the calls in flight to
-	// complete. If no suitable reply arrives within twice that time, the move is abandoned.
+	// complete. If no reply after which it is safe to disconnect arrives within twice that time,
+	// the move is abandoned.
 	leavePatience = 2 * time.Second
 
 	// leaveTimeoutMin is the shortest session timeout with which a client moves to a better server.
@@ -42,9 +43,9 @@ const (
 	// the session timeout.
 	never = 1000 * time.Hour
 
-	// quietMax, or a sixth of the session timeout if less, is how long requests may go unanswered
-	// before the server is pinged. Servers reply to pings immediately, even while writes await a
-	// quorum.
+	// The client pings the server once requests have gone unanswered for quietMax, or for a sixth
+	// of the session timeout if that is less. Servers reply to pings immediately, even while writes
+	// await a quorum.
 	quietMax = 500 * time.Millisecond
 
 	// silenceMin and silenceMax clamp how long a server may stay silent with requests outstanding

@@ -68,7 +68,8 @@ func (s *Session) expectReply(outstanding bool) {
 	if len(s.link.pings) > 0 {
 		return
 	}
-	s.link.quietSince = s.now // the server had nothing to respond to until now
+	// Start measuring the server's silence now, because until now it had nothing to respond to.
+	s.link.quietSince = s.now
 	if s.link.idle {
 		s.link.idle = false
 		s.tickIn(quietLimit(s.timeout) / 2)
@@ -143,8 +144,9 @@ func (s *Session) checkServer() (time.Duration, error) {
 	silence, idle := s.now.Sub(l.quietSince), s.now.Sub(l.sentAt)
 	switch {
 	case !outstanding && idle >= every && s.queue.unacked >= session.WindowShareBytes && !s.exporting:
-		// Not while the session is being handed over, because this write would invalidate the write
-		// count in the handover token.
+		// Let the service discard the large replies that it keeps for this idle session. That takes
+		// a write, so it is not done during a handover, where it would invalidate the write count
+		// in the handover token.
 		s.acknowledge()
 	case len(l.pings) == 0 && (outstanding && silence >= quiet || idle >= every):
 		s.ping()

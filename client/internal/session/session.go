@@ -117,7 +117,7 @@ func (s *Session) Hello(now time.Time) *wire.Hello {
 	}
 	lastZxid := s.lastZxid
 	if s.config.Stale {
-		lastZxid = 0 // accept a server however far behind it is
+		lastZxid = 0 // stale reads accept a server no matter how far behind it is
 	}
 	attempt := s.attemptBase + s.belief.Begin(s.reading())
 	if s.lasting() {
@@ -174,9 +174,9 @@ func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 		return fmt.Errorf("the server rejected a new session: %v", w.Code)
 	case w.Code != wire.CodeOK:
 		if w.Code == wire.CodeLateAttempt {
-			// The service has seen a higher attempt number than this process has sent. If this
-			// process took over the session, that attempt came from another process. Otherwise the
-			// service has just applied this attempt twice.
+			// The service has seen a higher connection attempt number than this process has sent.
+			// If this process took over the session, that attempt came from another process, which
+			// now has the session. Otherwise the service has merely applied this attempt twice.
 			s.foreign = s.attemptBase != 0
 		}
 		if w.Code == wire.CodeVersionMismatch && s.config.Stale {
@@ -188,8 +188,8 @@ func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 	case s.id == 0:
 		s.id, s.password = w.SessionID, w.Password
 	case s.unnumbered:
-		// Continue from the server's write count. The previous owner has received its replies or
-		// stopped waiting for them.
+		// Number this process's writes from the last sequence number that the server reports. The
+		// session's previous owner has received its replies or stopped waiting for them.
 		s.unnumbered = false
 		s.queue.acked, s.queue.lastSeq, s.queue.sentSeq = w.LastSeq, w.LastSeq, w.LastSeq
 	case w.LastSeq > s.queue.acked && s.lasting():

@@ -36,10 +36,12 @@ func (s *Session) notified(e *wire.Event) error {
 		return errors.New("the server sent an event without a zxid")
 	}
 	if e.Type == wire.EventGap {
-		// A gap event proves nothing about other watches, whose gap events may still follow.
+		// Do not mark any zxid as complete. Other watches may have missed the same events, and
+		// their gap events may still follow.
 		s.saw(e.Zxid, 0)
 	} else {
-		// The connection may break before the rest of this transaction's events arrive.
+		// Only the transactions before this one are known to be complete, because the connection
+		// may break before the rest of this one's events arrive.
 		s.saw(e.Zxid, e.Zxid-1)
 	}
 	// An event counts as progress on the pending requests, because their replies are queued behind

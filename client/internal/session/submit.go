@@ -30,8 +30,9 @@ func (s *Session) Abandon(cl *Call, now time.Time) bool {
 		cl.place = outside
 		s.admit() // later calls may fit now
 	case inFlight:
-		// A write with a sequence number must still be sent, to leave no gap. A read that was sent
-		// stays in the queue, so that its reply can be matched.
+		// The call is already in flight. A write has a sequence number and must still be sent, so
+		// that the numbers have no gap. A read that was sent stays in the queue, so that its reply
+		// can be matched.
 		cl.abandoned, cl.Watch = true, nil
 		if cl.seq != 0 && cl.Revocable {
 			s.queue.revoke(cl)
@@ -75,7 +76,9 @@ func (s *Session) launch(cl *Call) {
 	s.queue.push(cl)
 	if s.link.up {
 		s.send(cl, true)
-		s.post(pipelined || cl.abandoned) // with no caller waiting, batch it with the next request
+		// If no caller waits for the reply, there is no hurry, so let the request be batched with
+		// the next one.
+		s.post(pipelined || cl.abandoned)
 	}
 }
 
