@@ -26,7 +26,7 @@ const (
 	headerTimeout  = 5 * time.Second
 	requestTimeout = 10 * time.Second
 	idleTimeout    = time.Minute
-	headerBytesMax = 3*znode.MaxLongPathBytes + 8<<10 // the console escapes paths in URLs
+	headerBytesMax = 3*znode.MaxLongPathBytes + 8<<10 // fits the longest path, percent-encoded in a console URL
 	// changeTimeout bounds one membership change or leadership transfer. It is many times longer
 	// than an election.
 	changeTimeout = 30 * time.Second
@@ -43,7 +43,7 @@ type Listener struct {
 	err   error // the error from Serve; valid once ended is closed
 }
 
-// handler wraps http.Handlers, because an atomic.Value needs one concrete type.
+// handler wraps an http.Handler, because all values in an atomic.Value must have the same type.
 type handler struct{ http.Handler }
 
 // Listen serves the status of s on addr (host:port; port 0 picks a free one). If s is nil, the

@@ -16,7 +16,8 @@ const backupStallMax = time.Minute
 func backupHandler(s *server.Server) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		out := &backupWriter{w: w, control: http.NewResponseController(w)}
-		// The request's read timeout would cancel its context.
+		// Clear the read deadline. It would otherwise cancel the request's context during a long
+		// backup.
 		err := out.control.SetReadDeadline(time.Time{})
 		if err == nil {
 			err = s.Backup(r.Context(), out)

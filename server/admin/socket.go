@@ -54,7 +54,8 @@ func ListenSocket(dataDir string, s *server.Server, reload func() (Reloaded, err
 	if err != nil {
 		return nil, fmt.Errorf("admin socket: %w", err)
 	}
-	// Until this call, the umask and the directory's permissions protect the socket.
+	// Restrict the socket to its owner. Until then, only the umask and the directory's permissions
+	// protect it.
 	if err := os.Chmod(path, 0o600); err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}

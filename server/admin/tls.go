@@ -43,8 +43,9 @@ func listenTLS(addr string, s *server.Server, config *tls.Config, plaintext bool
 	}
 	l.http.ErrorLog = log.New(withoutHandshakes{os.Stderr}, "", log.LstdFlags)
 	if plaintext {
-		// As on a plaintext port, idle connections are limited only by a timeout. If their number
-		// were limited, they could use up the slots and delay health probes.
+		// Do not limit the number of connections that have sent nothing yet; as on a plaintext
+		// port, they just time out. With a limit, idle connections could use up the slots and delay
+		// health probes.
 		l.run(tlsfiles.NewMixedListener(budget.LimitSockets(listener), config, math.MaxInt32))
 		return l, nil
 	}

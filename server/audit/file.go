@@ -71,7 +71,7 @@ func CheckFile(name string) error {
 	}
 	try, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".check-")
 	if err != nil {
-		// Unwrap to omit the temporary name.
+		// Unwrap the error, so that the message omits the temporary file's name.
 		return fmt.Errorf("%s cannot be created: %w", name, errors.Unwrap(err))
 	}
 	return errors.Join(try.Close(), os.Remove(try.Name()))
@@ -79,7 +79,7 @@ func CheckFile(name string) error {
 
 // openRegular opens a regular file for appending, with the given additional flags.
 func openRegular(name string, flags int) (*os.File, error) {
-	// Opening a pipe could block forever.
+	// Check the file's type first, because opening a pipe could block forever.
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", name)
 	}

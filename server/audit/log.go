@@ -112,7 +112,9 @@ func (l *Log) AnsweredBriefly(w *Write, code wire.Code, zxid znode.Zxid, results
 
 func (l *Log) add(r record, bytes int) {
 	r.time = time.Now()
-	bytes = min(bytes, queueBytesMax/2) // an etcd range delete can exceed the whole queue
+	// Cap the size that is counted, because the record of one etcd range delete can exceed the
+	// queue's whole limit.
+	bytes = min(bytes, queueBytesMax/2)
 	l.mu.Lock()
 	if l.bytes+bytes > queueBytesMax && len(l.queue) > 0 {
 		l.lost++

@@ -70,7 +70,7 @@ type record struct {
 	outcome  []byte
 	replayed bool
 	lost     int // if positive, the number of dropped records
-	next     int // the first operation of write that has no line yet
+	next     int // index of the first operation in write that has not been formatted yet
 }
 
 // line is one line of the file.
@@ -91,7 +91,8 @@ type line struct {
 	Replayed  bool   `json:"replayed,omitempty"` // a retry that changed nothing
 }
 
-// appendTo appends the next lines of r, until b holds about linesBytes.
+// appendTo formats the remaining lines of r into b. It stops early if b reaches about linesBytes,
+// and reports whether r is complete.
 func (r *record) appendTo(b *bytes.Buffer) (complete bool) {
 	l := line{Time: r.time.UTC().Format("2006-01-02T15:04:05.000000Z"), User: r.client.User, Super: r.client.Super, Address: r.client.Address, Result: r.result.Name(), Replayed: r.replayed}
 	if r.client.Session != 0 {

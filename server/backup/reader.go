@@ -172,7 +172,7 @@ func (b *Reader) finish() error {
 	return err
 }
 
-// errEnough stops reading nodes when the caller breaks out of the loop.
+// errEnough makes state.ReadNodes stop when the caller of [Reader.Nodes] breaks out of its loop.
 var errEnough = errors.New("enough")
 
 // Nodes iterates over the backup's nodes in the order of [znode.CompareStored]. It streams them, so

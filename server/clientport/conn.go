@@ -14,8 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/tlsfiles"
 )
 
-// handshakeTimeout bounds the TLS handshake, from the client's first byte. It also covers writes
-// that block, which the read deadline does not.
+// handshakeTimeout limits the duration of the TLS handshake, counted from the client's first byte.
+// Unlike the read deadline, it also interrupts a blocked write.
 const handshakeTimeout = 5 * time.Second
 
 // listener accepts TLS and plaintext.

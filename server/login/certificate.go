@@ -37,7 +37,7 @@ type attributeSET []struct {
 	Value asn1.RawValue
 }
 
-// keywords are the attribute types of RFC 2253, section 2.3.
+// keywords maps the OIDs of attribute types to their names in RFC 2253, section 2.3.
 var keywords = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O",
 	"2.5.4.11": "OU", "0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID",

@@ -74,7 +74,9 @@ type Attempt struct {
 	Principal   string            // already verified by SASL; empty if there is none
 	Addr        netip.Addr        // the client's address; invalid if it has none
 
-	staleTicket bool // Secret comes from an invalid ticket, so it is wrong but not a guess
+	// staleTicket is set if Secret comes from an invalid ticket. The login then fails, but does not
+	// count as a password guess.
+	staleTicket bool
 }
 
 // Cluster provides the cluster's replicated login settings and users.
@@ -161,8 +163,8 @@ func (d *Door) checkSecret(a Attempt, cluster Cluster, proof *Proof) error {
 	}
 	who := d.passwords.visitor(a)
 	if wait := d.passwords.mustWait(who); wait > 0 {
-		// Reject a wrong token with AuthFailed, because a client does not try its next token after
-		// Busy.
+		// During the backoff, reject a wrong token with AuthFailed rather than Busy. A client that
+		// has several tokens does not try the next one after Busy.
 		if tokentext.Matches(a.User, string(a.Secret)) {
 			return wrongSecret(a.User)
 		}

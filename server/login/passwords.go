@@ -50,7 +50,7 @@ type passwords struct {
 
 	mu    sync.Mutex
 	right map[sum]sum  // each user's last accepted password, keyed by user
-	wrong map[sum]bool // passwords known to be wrong, with the same keys as checking
+	wrong map[sum]bool // passwords known to be wrong; keyed like checking below
 	// checking holds the checks in progress, keyed by the HMAC of user, stored hash and password.
 	checking map[sum]*check
 	slow     slowdown
@@ -136,7 +136,7 @@ func (p *passwords) check(ctx context.Context, v visitor, phc string, password w
 	}
 	if c := p.checking[s]; c != nil {
 		p.mu.Unlock()
-		<-c.done // bounded: the login that started the check queues for at most waitMax
+		<-c.done // this wait is short, because the check is queued for at most waitMax
 		return c.right, c.err
 	}
 	// Count the attempt as a failure until it succeeds, so that concurrent attempts cannot bypass

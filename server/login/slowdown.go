@@ -57,8 +57,8 @@ func waitAfter(failures int) time.Duration {
 	return min(firstWait<<min(failures-freeFailures-1, 10), longestWait)
 }
 
-// attempted counts a password as a failure, unless it repeats the previous attempt: a client that
-// retries while the server is overloaded must not lock itself out.
+// attempted counts a login attempt as a failure, unless its password is the same as in the previous
+// attempt. Otherwise a client that retries while the server is overloaded would lock itself out.
 func (s *slowdown) attempted(place, password sum) {
 	if e := s.entries[place]; e == nil || e.Value.(*failures).latest != password {
 		s.failed(place)

@@ -125,7 +125,7 @@ func parseSuperUser(content string) (string, error) {
 	if len(content) > superFileMax {
 		return "", fmt.Errorf("it is larger than %d bytes", superFileMax)
 	}
-	if text, err := usertext.Decode([]byte(content)); err == nil { // otherwise the password is raw bytes
+	if text, err := usertext.Decode([]byte(content)); err == nil { // if it is not valid text, use the raw bytes
 		content = text
 	}
 	line, rest, _ := strings.Cut(strings.TrimLeft(content, "\ufeff \t\r\n"), "\n")

@@ -55,8 +55,8 @@ func (d *Door) OpenTicket(ticket string, cluster Cluster) (a Attempt, ok bool) {
 	verifiers := []string{record.Password}
 	if password, super := strings.CutPrefix(line, a.User+":"); super {
 		ok = true
-		// Compare sealed tickets: decrypting would leak the length of a forged secret through
-		// timing.
+		// Seal the expected ticket and compare the two. Decrypting the client's ticket instead
+		// would leak the length of a forged secret through timing.
 		if hmac.Equal([]byte(ticket), []byte(seal(a.User, password, line))) {
 			a.Secret = wire.Secret(password)
 		}

@@ -15,7 +15,8 @@ import (
 
 var start = time.Now()
 
-// Now returns the monotonic time since the process started. It is twice as fast as [time.Now].
+// Now returns the monotonic time since the process started. A call takes half as long as one of
+// [time.Now].
 func Now() time.Duration {
 	if d := time.Since(start); d >= 0 {
 		return d

@@ -46,7 +46,9 @@ func (m *Memory) Look(limit, data uint64, heap Heap) (changed bool) {
 	}
 	used := m.live + data
 	used -= min(used, m.data)
-	used = max(used, data) // nodes that share data now will each have a copy after a restart
+	// Count at least the full size of the data. Nodes that now share a value in memory will each
+	// have their own copy after a restart.
+	used = max(used, data)
 	room := limit / 3 * 2
 	m.used.Store(used)
 	m.room.Store(room)

@@ -41,8 +41,8 @@ func (w *Work) InFlight() (requests, bytes int64) {
 	return w.requests.Load(), w.bytes.Load()
 }
 
-// OneByOne reports whether a connection must wait for a response before its next request is
-// accepted.
+// OneByOne reports whether the server is so busy that each connection must get its response before
+// its next request is accepted. That is the case from half of either limit.
 func (w *Work) OneByOne() bool {
 	requests, bytes := w.InFlight()
 	return w != nil && (requests >= w.requestsMax.Load()/2 || bytes >= w.bytesMax.Load()/2)

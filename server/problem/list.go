@@ -54,8 +54,8 @@ func (l *List) begin(e entry) {
 	event.Str("problem", string(e.Code)).Uint64("server", e.Server).Str("do", e.Do).Msg(e.What)
 }
 
-// End removes a server's problem, and logs the text in over together with the problem's duration.
-// It does nothing if there is no such problem.
+// End removes a server's problem. It logs the message over, followed by how long the problem
+// lasted, unless the problem was added with Follow. It does nothing if there is no such problem.
 func (l *List) End(now time.Time, code health.Code, server uint64, over string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

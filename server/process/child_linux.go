@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// childAttr has the kernel kill a server when the thread that started it exits, and hence when this
-// process does. A separate process group shields the server from Ctrl-C, because this process may
-// still need to query it.
+// childAttr returns attributes that make the kernel kill a server when the thread that started it
+// exits, and hence when this process does. They also put the server in its own process group, so
+// that it survives a Ctrl-C, after which this process may still need to query it.
 func childAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }

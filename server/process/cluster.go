@@ -104,7 +104,7 @@ func (c *Cluster) Run(i int) error {
 	case !m.added:
 		args = append(args, "--members", c.members)
 	case m.cmd == nil:
-		args = append(args, "--join") // at the first start only
+		args = append(args, "--join") // an added server needs this only for its first start
 	}
 	command := slices.Concat(m.Through, []string{cmp.Or(m.binary, c.binary)}, args, c.extra)
 	m.cmd = exec.Command(command[0], command[1:]...)

@@ -137,7 +137,9 @@ func (f *front) admit(socket net.Conn) {
 	late := f.listener == nil || f.refusing
 	f.net.mu.Unlock()
 	p.start()
-	if late { // shut or cut may have run before p was registered
+	// The proxy was shut or began refusing clients during the dial, and may have closed its
+	// connections before p was registered.
+	if late {
 		p.close()
 	}
 }
@@ -155,8 +157,8 @@ func (n *clientNet) swallow(p *passage) *drop {
 	return d
 }
 
-// pingAll pings on behalf of every connected session that is not stalled, and waits for the
-// replies.
+// pingAll sends a heartbeat on behalf of every connected session that no fault has stalled, and
+// waits for the replies.
 func (n *clientNet) pingAll() {
 	n.mu.Lock()
 	var all []*passage

@@ -63,7 +63,9 @@ func WithNewestLevel() Option { return func(c *server.Config) { c.NewestLevel = 
 // the test ends.
 func Start(t testing.TB, n int, options ...Option) *Cluster {
 	t.Helper()
-	if now := time.Now(); now == now.Round(0) { // only in a synctest bubble does time.Now lack a monotonic reading
+	// Detect a synctest bubble. Only there does time.Now lack the monotonic reading that Round(0)
+	// strips.
+	if now := time.Now(); now == now.Round(0) {
 		t.Fatal("Start uses real sockets, which stop the clock of a synctest bubble; use StartVirtual")
 	}
 	addrs, err := ports.Free(2 * n)
@@ -202,7 +204,9 @@ func (c *Cluster) Client(t testing.TB, change ...func(*client.Config)) *client.C
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if t == c.t { // the whole test has ended, not a subtest
+		// Lift all faults so that the client can close its session, but only when the whole test
+		// has ended, not a subtest.
+		if t == c.t {
 			c.liftAll()
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)

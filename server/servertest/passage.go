@@ -72,7 +72,8 @@ func (p *passage) stalled() bool {
 	return p.front.paused || held[p.session] || held[p.asked]
 }
 
-// receive reads frames from src and queues those that keep accepts.
+// receive reads frames from src and sends them to the channel to, except those for which keep
+// returns false.
 func (p *passage) receive(src io.Reader, to chan<- piece, keep func(body []byte) bool) {
 	buffered, framed := bufio.NewReader(src), true
 	for {
@@ -176,7 +177,7 @@ func (p *passage) toServer(next piece, count int) error {
 			p.asked = hello.SessionID
 		}
 	} else if next.frame {
-		if _, xid, seq, _, ok := wire.PeekHeader(next.bytes[4:]); ok && seq != 0 { // a write, with or without a key
+		if _, xid, seq, _, ok := wire.PeekHeader(next.bytes[4:]); ok && seq != 0 { // only writes have a sequence number
 			p.writes[xid] = struct{}{}
 		}
 	}

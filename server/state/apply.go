@@ -34,7 +34,8 @@ func (s *State) Begin(entry []byte) (Header, int) {
 // command requires a new [Level].
 func (s *State) Step() []Effect {
 	s.effects, s.replacedACLs = s.effects[:0], nil
-	clear(s.changes) // drop the references to nodes, also if the last command failed
+	// Drop the references to nodes, including those left by a command that failed.
+	clear(s.changes)
 	if cap(s.changes) > changesKeepMax {
 		s.changes = nil
 	}
@@ -56,7 +57,7 @@ func (s *State) Step() []Effect {
 	if kind > commandRaise && s.level < LevelZooKeeper || kind > commandIdentify && s.level < LevelObservers ||
 		kind > commandObserve && s.level < LevelMigration || kind > commandMigrate && s.level < LevelEtcd ||
 		kind > commandEtcd && s.level < LevelHeads {
-		kind = 0 // unknown, as in earlier releases
+		kind = 0 // at this level, treat the command as unknown, as earlier releases do
 	}
 	switch kind {
 	case commandWrite:
@@ -105,7 +106,8 @@ func (s *State) Step() []Effect {
 		want = 3
 		id, attempt := session.ID(d.Uint()), session.Attempt(d.Uint())
 		if d.Err() == nil && !s.serves() {
-			// Detach the session instead, because its server will not propose the expiry again.
+			// The session cannot expire while a migration keeps the cluster from serving clients.
+			// Detach it instead, because its server will not propose the expiry again.
 			s.sessions.Detach(id, attempt)
 		} else if d.Err() == nil && s.sessions.Expire(id, attempt) {
 			s.endSession(id, wire.CodeSessionExpired, "no heartbeat within the session timeout")
@@ -128,7 +130,8 @@ func (s *State) Step() []Effect {
 			want, slack = 7, session.Clock(d.Int())
 		}
 		if revision != Revision {
-			// Skip the digest comparison, because another revision's state may differ.
+			// Skip the digest comparison. The proposer runs a different Revision of the state
+			// machine, so its digest may legitimately differ.
 			mark = Mark{Clock: -1}
 		}
 		if d.Err() == nil && s.serves() {
@@ -219,8 +222,9 @@ func decodeName(d *wire.Decoder) string {
 // passed, and a TTL must never expire early (guarantee M-9).
 func (s *State) paddedClock() session.Clock { return s.sessions.Clock() + s.sessions.Slack() }
 
-// txn returns the parameters of the next transaction by session owner. Its zxid is used up only if
-// the caller commits it, which the caller does only if something changes.
+// txn returns the parameters for the next transaction of session owner. It does not advance the
+// zxid. That happens only when the caller commits the transaction, which it does only if something
+// has changed.
 func (s *State) txn(owner session.ID) znode.Txn {
 	return znode.Txn{
 		Zxid: s.zxid + 1, TimeMS: s.header.TimeMS, ClockMS: int64(s.paddedClock()), Owner: uint64(owner),
@@ -232,7 +236,8 @@ func (s *State) txn(owner session.ID) znode.Txn {
 	}
 }
 
-// commit makes txn the newest transaction and reports its changes.
+// commit advances the zxid to txn's. If there are changes, it reports them in a Changed effect and
+// updates the state that is derived from the tree.
 func (s *State) commit(txn znode.Txn, changes []znode.Change) {
 	s.skipTo(txn.Zxid)
 	if len(changes) > 0 {
@@ -263,7 +268,8 @@ func (s *State) open(number uint64, o session.Open, who access.Identity) {
 	full := s.openLimit(&who)
 	txn := s.txn(0)
 	if s.migration.Phase == migration.Serving {
-		// Skip the IDs of sessions adopted from ZooKeeper, which are not zxids.
+		// Session IDs are normally zxids. Sessions adopted from ZooKeeper keep their own IDs, so
+		// skip any zxid that is already in use as an ID.
 		for s.sessions.Used(session.ID(txn.Zxid)) {
 			txn.Zxid++
 		}
@@ -292,7 +298,7 @@ func (s *State) open(number uint64, o session.Open, who access.Identity) {
 }
 
 func (s *State) attach(id session.ID, secret session.Secret, a session.Attempt, who access.Identity, name string) {
-	code := wire.CodeSessionExpired // the same code as for a wrong password
+	code := wire.CodeSessionExpired // an unknown session and a wrong password both get this code
 	before, exists := s.sessions.Get(id)
 	// Attaching an anonymous session charges it to the user's namespace, which may be full.
 	if full := s.sessionLimit(who.User, s.UserOf(id)); full != "" && exists && s.MayUse(id, who) {
@@ -315,7 +321,9 @@ func (s *State) attach(id session.ID, secret session.Secret, a session.Attempt, 
 		if k := s.callers.known[id]; k != nil {
 			e.Replaced = &k.identity
 		}
-		if before.Attempt != a || s.level < LevelPipelined { // a duplicate must not undo a later login
+		// Update the identity unless this Attach is a duplicate, which must not undo a login that
+		// the client has made since.
+		if before.Attempt != a || s.level < LevelPipelined {
 			s.identify(id, who)
 		}
 		if name != "" {

@@ -25,8 +25,8 @@ const (
 	// long zxid after a break.
 	zxidsPerMS = 1000
 
-	// Zxids are divided into eras of zxidEra values. One era holds the long zxids up to the year
-	// 2255. Only zxids in the first era are exact as JSON numbers.
+	// zxidEra is the size of an era, a range of consecutive zxids. One era is large enough for the
+	// long zxids up to the year 2255. Only zxids in the first era are exact as JSON numbers.
 	zxidEra = 1 << 53
 
 	// clockFloorMS is 2020-01-01. An earlier time, as from a clock that was never set, is raised to
@@ -51,10 +51,10 @@ func clockZxid(last znode.Zxid, nowMS int64) znode.Zxid {
 	return next
 }
 
-// zxidAfterBreak returns the zxid at which the cluster continues after replacing a copy whose
-// highest known zxid is last (H-1). It is a short zxid unless last is too high for that, or this
-// cluster or the source of one of its standbys is below [LevelBreaks] and may have issued long
-// zxids.
+// zxidAfterBreak returns the zxid at which the cluster continues after it replaces a copy of the
+// data whose highest known zxid is last (rule H-1). The result is normally a short zxid. It is a
+// long one if the short one would not exceed last, or if this cluster or the source of one of its
+// standbys is below [LevelBreaks] and so may have issued long zxids.
 func (s *State) zxidAfterBreak(last znode.Zxid, nowMS int64) znode.Zxid {
 	level := s.level
 	for i := range s.mirrors {

@@ -21,9 +21,9 @@ import (
 // as in [Batch.Write].
 //
 // Its [Replied] effect carries values instead of an encoded reply, and is omitted if the session
-// has been reattached. The code is [wire.CodeForgotten] if the write was already applied, and one
-// that does not consume the number ([wire.Code.UsesNumber]) if the write is out of sequence; the
-// connection must then be closed. WriteBrief has no effect below [LevelZooKeeper].
+// has been reattached. The code is [wire.CodeForgotten] if the write was already applied, and a
+// code for which [wire.Code.UsesNumber] is false if the write is out of sequence. The connection
+// must then be closed. WriteBrief has no effect below [LevelZooKeeper].
 func (b *Batch) WriteBrief(id session.ID, a session.Attempt, refusal wire.Code, request []byte) {
 	b.begin(commandWriteBrief, 4)
 	b.commands = wire.AppendUint(b.commands, uint64(id))
@@ -32,10 +32,11 @@ func (b *Batch) WriteBrief(id session.ID, a session.Attempt, refusal wire.Code, 
 	b.commands = wire.AppendBytes(b.commands, request)
 }
 
-// Identify adds a command that sets the identity of a session's attachment a to who. It counts as
-// the session's write number seq. The session's owner does not change, so the client can later
-// reattach before it authenticates; until it does, the session has the identity of the new
-// connection. Replies, numbering and reattachment work as in [Batch.WriteBrief].
+// Identify adds a command that logs session id in as who, provided that a is still the session's
+// latest attach attempt. It counts as the session's write number seq. The session's owner does not
+// change, so the client can later reattach before it authenticates; until it does, the session has
+// the identity of the new connection. Replies, numbering and reattachment work as in
+// [Batch.WriteBrief].
 func (b *Batch) Identify(id session.ID, a session.Attempt, seq session.Seq, who *access.Identity) {
 	b.begin(commandIdentify, 4)
 	b.commands = wire.AppendUint(b.commands, uint64(id))
@@ -44,7 +45,7 @@ func (b *Batch) Identify(id session.ID, a session.Attempt, seq session.Seq, who 
 	b.commands = wire.AppendIdentity(b.commands, who)
 }
 
-// identifyAs applies an Identify.
+// identifyAs applies a [Batch.Identify] command, which changes the identity of session id to who.
 func (s *State) identifyAs(id session.ID, seq session.Seq, who access.Identity) {
 	if s.admit(id, seq, seq-min(seq, 1), true) && !s.endOverLimit(id, seq, &who) {
 		s.setIdentity(id, who, s.callers.owner(id))
@@ -52,7 +53,8 @@ func (s *State) identifyAs(id session.ID, seq session.Seq, who access.Identity) 
 	}
 }
 
-// recordBrief records the outcome of write seq and replies to it.
+// recordBrief records the result code and zxid of a ZooKeeper client's write number seq, and
+// replies to the write.
 func (s *State) recordBrief(id session.ID, seq session.Seq, o outcome) {
 	s.outcome = wire.AppendBriefOutcome(s.outcome[:0], o.code, s.zxid)
 	s.sessions.Record(id, seq, slices.Clone(s.outcome))

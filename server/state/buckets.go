@@ -39,12 +39,13 @@ func (s *State) yieldToOlderClient(id session.ID, req *wire.Request, limit resul
 	if failed != nil {
 		failed.Index = len(req.If) + last
 	}
-	s.changes = nil // the Yield transaction's effect still refers to the slice
+	s.changes = nil // start a new slice, because the Yield transaction's effect still uses the old one
 	return failed
 }
 
-// dropsClusterFields reports whether op replaces a bucket that the cluster refills by one that
-// clients refill.
+// dropsClusterFields reports whether op would overwrite a token bucket that the cluster refills
+// with one in the older format, which clients refill themselves. If so, it also returns both
+// buckets.
 func (s *State) dropsClusterFields(op *znode.Op) (stored, proposed tokenbucket.Bucket, drops bool) {
 	proposed, valid := tokenbucket.Parse(op.Data)
 	if op.Kind != znode.OpSet || !valid || proposed.Cluster != 0 {

@@ -20,7 +20,7 @@ import (
 type callers struct {
 	table  access.Table
 	known  map[session.ID]*caller // omits sessions without an identity
-	byUser map[string]int         // number of sessions of each user, without pooled ones
+	byUser map[string]int         // number of sessions of each user, excluding the gateway's pooled sessions
 	digest uint64                 // sum of the hashes of all known identities
 	nobody caller                 // shared by sessions without an identity
 }
@@ -30,7 +30,8 @@ type caller struct {
 	owner    string // the session's owner; differs from identity.User only after an Identify
 	hash     uint64
 
-	// The identity's permissions, cached as of version.
+	// access caches the identity's permissions. It is valid while version equals
+	// [State.AccessVersion].
 	access  *access.Caller
 	version uint64
 }
@@ -200,7 +201,9 @@ func (s *State) checkAccess(ops []znode.Op) *znode.Error {
 		}
 		check, detail := check, ""
 		if s.level >= LevelAccounts && nodepath.Parent(op.Path) == access.RoleRoot {
-			check = access.Check // exports from before level 7 may contain any literal pattern
+			// Check roles by the older, more lenient rules, because exports from before level 7 may
+			// contain any literal path pattern.
+			check = access.Check
 		}
 		if err := check(op.Path, op.Data); err != nil {
 			detail = err.Error()

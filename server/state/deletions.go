@@ -25,7 +25,8 @@ func (s *State) recordDeletions(changes []znode.Change) {
 		switch c := &changes[i]; {
 		case c.New != nil:
 		case s.level >= LevelHeads && rootAround(c.Path) != "":
-			// An etcd watch may need to replay the event.
+			// The node may be an etcd key. Record its whole path, because an etcd watch may need to
+			// replay the deletion.
 			s.deletions.AddWhole(c.Path, s.zxid)
 		default:
 			s.deletions.Add(c.Path, s.zxid)
@@ -46,8 +47,8 @@ func (s *State) recordMetadata(before []*znode.Node) {
 	}
 }
 
-// forgetDeletions records that it is unknown which nodes were deleted in the subtree at root up to
-// the current zxid.
+// forgetDeletions marks the deletion history of the subtree at root as unknown up to the current
+// zxid.
 func (s *State) forgetDeletions(root string) {
 	if s.level >= LevelBreaks && s.zxid > 0 {
 		s.deletions.Forget(root, s.zxid)

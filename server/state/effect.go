@@ -26,8 +26,9 @@ const (
 	// Previous, TimeoutMS, Last, Zxid, Code, Replaced.
 	Attached
 	// Ended reports that a session ended and its ephemeral nodes were deleted. Fields: Session,
-	// Zxid, and the reason in Code and Detail, which are OK and empty if its client closed it.
-	// Session need not be the writer's; see wire.KillSession.
+	// Zxid, and the reason in Code and Detail, which are OK and empty if its client closed it. One
+	// session can end another with wire.KillSession, so Session is not always the one that sent the
+	// command.
 	Ended
 	// Renewed reports that a server's lease was renewed. Fields: Server, Boot, Number.
 	Renewed
@@ -50,8 +51,9 @@ const (
 	// Unsupported reports that this release does not support the cluster's feature level, so the
 	// server must stop. Field: Detail.
 	Unsupported
-	// Refounded reports that a restored cluster skipped the zxids that its predecessors may have
-	// used. Like Imported, it is a break in history, and it has the same fields.
+	// Refounded reports that a cluster restored from a backup has skipped the zxids that the
+	// original cluster, or an earlier restore, may have used. Like Imported, it is a break in
+	// history, and it has the same fields.
 	Refounded
 	// Migrated reports that a [Batch.Migrate] was applied. Fields: Number (the command's ID),
 	// Detail (its error, or empty).
@@ -85,16 +87,16 @@ type Effect struct {
 	Server    session.Server
 	Boot      session.Boot
 	Attempt   session.Attempt
-	Previous  session.Attempt  // the attachment that Attempt replaces
+	Previous  session.Attempt  // the attach attempt that Attempt replaces
 	Replaced  *access.Identity // identity of the previous attachment, or nil; immutable
 	TimeoutMS int64
 	Last      session.Seq
 	Number    uint64
 	Reply     []byte
 	Results   []znode.Result // one per operation: the path, and the stat right after it
-	Failed    *znode.Error   // the error and its operation; non-nil if Code is not OK
+	Failed    *znode.Error   // the error and the index of the failed operation; non-nil if Code is not OK
 	Detail    string
-	Etcd      *kv.Result // may be retained
+	Etcd      *kv.Result // result of an etcd write; remains valid after the next Step
 }
 
 // Rejection returns the code and detail of a [Replied] effect, whether or not its reply is encoded.

@@ -37,8 +37,8 @@ func (s *State) elected(term uint64) {
 	}
 }
 
-// Reprieved reports whether n is an etcd lease whose TTL was restarted by an election and has not
-// elapsed again.
+// Reprieved reports whether n is an etcd lease that must not expire yet, because the latest leader
+// election restarted its TTL and that TTL is still running.
 func (s *State) Reprieved(n *znode.Node) bool {
 	deadline, restarted := kv.LeaseDeadline(n, s.election.clockMS)
 	return restarted && int64(s.sessions.Clock()) <= deadline

@@ -46,9 +46,9 @@ type Batch struct {
 	capacity int64
 }
 
-// SetCapacity sets the largest [State.Footprint] that this entry's writes may grow the state to; 0
-// is no limit. The limit travels with the writes, so unlike a Beat that reports low memory, it
-// cannot arrive too late to stop a burst. It has no effect below [LevelStrict].
+// SetCapacity limits the [State.Footprint] to which this entry's writes may grow the state; 0 means
+// no limit. The limit is in the same entry as the writes, so it always applies to them, whereas a
+// Beat that reports low memory may arrive after a burst. It has no effect below [LevelStrict].
 func (b *Batch) SetCapacity(bytes int64) { b.capacity = bytes }
 
 // Len returns the number of commands, and Bytes their size.
@@ -168,7 +168,8 @@ func (b *Batch) AttachNamed(id session.ID, secret session.Secret, a session.Atte
 	}
 }
 
-// Expire adds the expiry of a session. It has no effect if the session was reattached.
+// Expire adds a command that expires session id. It has no effect if the session was reattached
+// after attempt a.
 func (b *Batch) Expire(id session.ID, a session.Attempt) {
 	b.begin(commandExpire, 2)
 	b.commands = wire.AppendUint(b.commands, uint64(id))
@@ -182,7 +183,8 @@ func (b *Batch) Beat(number uint64, lowDisk bool) {
 	b.commands = wire.AppendBool(b.commands, lowDisk)
 }
 
-// Advance adds a step of the cluster clock. mark is [State.Mark] as of clock value from.
+// Advance adds a command that moves the cluster clock forward. mark is the proposer's [State.Mark]
+// at clock value from, which replicas compare with their own.
 func (b *Batch) Advance(from, to session.Clock, mark Mark) { b.advance(from, to, mark, 5) }
 
 // AdvanceWithSlack is like Advance, and sets [session.Table.Slack]. Below [LevelProgress], the slack
@@ -201,8 +203,8 @@ func (b *Batch) advance(from, to session.Clock, mark Mark, fields int) {
 	b.commands = wire.AppendUint(b.commands, Revision)
 }
 
-// Reap adds the removal of a container or TTL node that has expired. Since [LevelPromptReap], an
-// empty path denotes the parent of the node that the entry's previous Reap names.
+// Reap adds a command that deletes an expired container or TTL node. Since [LevelPromptReap], an
+// empty path means the parent of the node in the entry's previous Reap command.
 func (b *Batch) Reap(e znode.Expiry) { b.reap(e, 4) }
 
 // ReapTimed is like Reap, but for a node whose TTL has elapsed on the proposer's own clock. The
@@ -226,8 +228,8 @@ func (b *Batch) reap(e znode.Expiry, fields int) {
 // node, so it changes no state in any release.
 func (b *Batch) Watching(path string) { b.Reap(znode.Expiry{Path: path, Created: -1}) }
 
-// Raise adds a feature level increase, which has no effect unless the level is still from. cluster
-// becomes the cluster's ID if it has none.
+// Raise adds a command that raises the feature level. It has no effect unless the level still
+// equals from. If the cluster has no ID yet, cluster becomes its ID.
 func (b *Batch) Raise(from, to Level, cluster ClusterID) {
 	b.begin(commandRaise, 3)
 	b.commands = wire.AppendUint(b.commands, uint64(from))

@@ -10,14 +10,15 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// foreignRevisionMax is the highest zxid to which a non-administrator may advance a cluster that
-// requires no login, to continue after an etcd revision. etcd itself would need three years at
-// 10,000 writes per second to reach it.
+// foreignRevisionMax limits how far a non-administrator may advance the zxid to continue from an
+// etcd cluster's revision, which is allowed only if no login is required. etcd itself would need
+// three years at 10,000 writes per second to reach this revision.
 const foreignRevisionMax = 1 << 40
 
 const etcdFields = 3 // fields in a snapshot record, including the section number
 
-// etcdState is all that etcd clients need besides the tree. It is empty below [LevelEtcd].
+// etcdState holds the replicated state for etcd clients that is not stored in the tree. It is empty
+// below [LevelEtcd].
 type etcdState struct {
 	// epoch is the zxid after the latest jump in the zxid sequence. Earlier revisions may be those
 	// of another cluster.
@@ -58,7 +59,8 @@ func (b *Batch) Etcd(number uint64, client session.ID, who *access.Identity, roo
 	b.commands = wire.AppendBytes(wire.AppendString(b.commands, root), request)
 }
 
-// Keyspace returns caller's view of the etcd keyspace at root, without a history.
+// Keyspace returns the etcd keyspace at root as caller may see it. The view has no history of past
+// changes.
 func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
 	v := kv.View{
 		Space: keyspace.At(root), Tree: s.tree, Deletions: s.Deletions(), Caller: caller,
@@ -95,7 +97,8 @@ func (s *State) revokeLeases() {
 		})
 	}
 	for i := range revoke {
-		// This fails only for a lease with children, whose data must not be lost.
+		// The delete fails only if the lease node has children. Keep such a lease, so that their
+		// data is not lost.
 		_, changes, _ := s.tree.Apply(znode.Txn{Zxid: s.zxid}, revoke[i:i+1], nil, nil)
 		s.tree.EndLeases(s.zxid, changes)
 	}
@@ -198,15 +201,15 @@ func (s *State) transactEtcd(editor *recordingEditor, who access.Identity, root 
 	if failed != nil {
 		return nil, failed
 	}
-	// A request that changed nothing is a read. Reject it if the keys have moved to another
-	// cluster, because the data here is stale.
+	// A request that changed nothing is in effect a read. Reject it if the keys have moved to
+	// another cluster, because the data here is stale.
 	if len(s.changes) == 0 && s.level >= levelReadOnly && s.Superseded(view.Keys, false) != nil {
 		return nil, txn.Veto.Veto(view.Keys)
 	}
 	if own := len(s.changes); own > 0 {
 		first := len(s.effects)
 		s.commit(txn, s.changes)
-		leased := s.effects[first].Changes[own:] // the keys of a revoked lease
+		leased := s.effects[first].Changes[own:] // keys that commit deleted along with a revoked lease
 		editor.recordKeys(len(leased), func(i int) string { return leased[i].Path })
 	}
 	return result, nil

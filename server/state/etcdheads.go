@@ -87,7 +87,9 @@ func rootAround(path string) string {
 	if rest, ok := strings.CutPrefix(path, access.NamespaceParent+"/"); ok {
 		name, below, _ := strings.Cut(rest, "/")
 		if !strings.HasPrefix(below, "etcd") && below != "" {
-			return "" // saves an allocation
+			// The path is outside the namespace's etcd subtree. Return early, because building the
+			// root would allocate.
+			return ""
 		}
 		return keyspace.Root(name)
 	}
@@ -97,28 +99,31 @@ func rootAround(path string) string {
 	return ""
 }
 
-// emptyRevision returns the next zxid, for use as a keyspace's head revision that has no events.
-// That is needed if the servers cannot replay the events of the keyspace's real latest revision.
-// Since [levelWatchableHeads], it also reserves that zxid, so that the revision exists by the end
-// of the command and a watch can start there.
+// emptyRevision returns the next zxid, which the caller reports to etcd clients as a keyspace's
+// latest revision, one in which no key changed. That is needed if the servers cannot replay the
+// events of the keyspace's real latest revision. Since [levelWatchableHeads], it also reserves that
+// zxid, so that the revision exists by the end of the command and a watch can start there.
 func (s *State) emptyRevision() znode.Zxid {
-	if s.level >= levelWatchableHeads && s.zxid > 0 { // a new cluster is at [kv.FirstRevision] already
+	// At zxid 0 nothing needs to be reserved, because etcd clients already see [kv.FirstRevision].
+	if s.level >= levelWatchableHeads && s.zxid > 0 {
 		s.reserved = s.zxid + 1
 	}
 	return s.zxid + 1
 }
 
-// startHeads initializes all heads to a revision after the current zxid, which clients may have
-// seen in a response header.
+// startHeads sets the latest revision of every etcd keyspace to the next zxid. It must be above the
+// current zxid, which clients may have seen in a response header.
 func (s *State) startHeads() {
 	s.heads = heads{others: s.emptyRevision()}
 	if len(s.etcd.writes) > 0 {
-		s.zxid++ // otherwise the next lease renewal would advance the header to that revision
+		// Advance the zxid to that revision now. Otherwise the next lease renewal would do so, and
+		// change the revision in response headers.
+		s.zxid++
 	}
 }
 
-// breakHeads gives the keyspaces that overlap the subtree at path a new head revision, which lies
-// after a break in the subtree's history.
+// breakHeads is called after a break in the history of the subtree at path. It moves the latest
+// revision of each etcd keyspace that overlaps the subtree past the break.
 func (s *State) breakHeads(path string) {
 	switch root := rootAround(path); {
 	case s.level < LevelHeads:
@@ -148,7 +153,8 @@ func (s *State) advanceHeads(changes []znode.Change) {
 		}
 		switch head, parent := s.heads.of(root), nodepath.Parent(c.Path); {
 		case parent == space.Keys && head.Revision > s.zxid:
-			// This transaction has already moved the head to emptyRevision.
+			// An earlier change in this transaction has already moved the head past the current
+			// zxid (see emptyRevision), so leave it there.
 		case parent == space.Keys && keyspace.IsKey(nodepath.Name(c.Path)):
 			if head.Revision < s.zxid || !head.Changed {
 				head = kv.Head{Revision: s.zxid, Changed: true}
@@ -166,8 +172,8 @@ func (s *State) advanceHeads(changes []znode.Change) {
 			}
 			s.heads.set(root, head)
 		case parent == root && nodepath.Name(c.Path) == keyspace.CompactedName:
-			// Only an import or a client of another protocol can compact beyond the header
-			// revision.
+			// The compaction revision has changed. If it is now above the revision in response
+			// headers, advance the latter. Only an import or a non-etcd client can cause that.
 			if v := s.Keyspace(root, nil); v.CompactedAt() > v.Header() {
 				s.heads.set(root, kv.Head{Revision: s.emptyRevision()})
 			}

@@ -22,8 +22,9 @@ func conditional(req *wire.Request) bool {
 	return req.Kind == wire.Txn && slices.ContainsFunc(req.If, func(op znode.Op) bool { return op.Guard != znode.Guard{} })
 }
 
-// acquires reports whether req creates an ephemeral node, and adds nothing else that it does not
-// need for that, such as a semaphore's own node.
+// acquires reports whether req looks like the acquisition of a lock or similar resource: it creates
+// an ephemeral node, and otherwise only checks, reads, deletes, or creates nodes if they are absent
+// (such as a semaphore's own node).
 func acquires(req *wire.Request) bool {
 	addsData := func(op znode.Op) bool {
 		if op.Kind == znode.OpCreate {
@@ -35,9 +36,9 @@ func acquires(req *wire.Request) bool {
 }
 
 // FitsKeyHeadroom reports whether user may record an idempotency key for req although
-// [State.KeyRefusal] would reject it. Only requests that acquire something, such as a lock, may.
-// They can use about half of the space between the point where KeyRefusal starts rejecting and the
-// hard limit. The rest is kept for releases.
+// [State.KeyRefusal] would reject it. Only requests that acquire something, such as a lock,
+// qualify. They can use about half of the space between the point where KeyRefusal starts rejecting
+// and the hard limit. The other half is kept for requests that release something.
 func (s *State) FitsKeyHeadroom(user string, req *wire.Request) bool {
 	a := s.account(user, heldKeys)
 	return s.level >= levelHeadroom && acquires(req) && a.used < a.limit/8*7 && s.ledger.users[user][heldKeys] < a.limit/16*9

@@ -38,9 +38,9 @@ type keyRecord struct {
 	expires  session.Clock
 	reply    []byte // empty after [State.discardReplies]
 
-	// These are zero below [LevelBreaks].
+	// zxid and scope are zero below [LevelBreaks].
 	zxid  znode.Zxid // zxid of the write or, if that changed nothing, of the next transaction
-	scope string     // see [scopeOf]
+	scope string     // root of a subtree that contains the write's paths; see [scopeOf]
 }
 
 // fingerprint is a truncated SHA-256 hash.
@@ -97,7 +97,9 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 		return s.encode(req.Kind, failure(s.reject(limit.account))), false
 	}
 	if s.level >= levelHeadroom && req.Idempotency.Operation != "" {
-		limit.bytes = 0 // the key does not retain the results, such as a claimed queue item
+		// Do not limit the result size. For a named operation, such as claiming a queue item, the
+		// results are not stored with the key.
+		limit.bytes = 0
 	}
 	before := s.zxid
 	o := s.carryOut(id, req, cmp.Or(s.replyLimit(id), limit))
@@ -286,7 +288,8 @@ func (t *keyTable) remove(r *keyRecord) {
 	t.digest -= r.hash()
 }
 
-// precedes reports whether a write with the given sequence number may replace r.
+// precedes reports whether a write that reuses r's key with the given sequence number is a new
+// request, which may replace r. That requires r to have a nonzero, lower sequence number.
 func (r *keyRecord) precedes(sequence uint64) bool { return 0 < r.sequence && r.sequence < sequence }
 
 func (r *keyRecord) size() int64  { return int64(keyOverheadBytes + len(r.reply)) }

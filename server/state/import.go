@@ -26,7 +26,8 @@ func (i *imported) underWay() bool { return i.id != 0 && !i.ended }
 // Importing reports whether an import is unfinished. [Batch.Reap] has no effect meanwhile.
 func (s *State) Importing() bool { return s.imported.underWay() }
 
-// follow aborts the import if changes affect any node outside the reserved paths.
+// follow aborts the import if changes affect any node other than the service's own (see
+// [access.Reserved]).
 func (i *imported) follow(changes []znode.Change) {
 	if i.id != 0 && slices.ContainsFunc(changes, func(c znode.Change) bool { return !access.Reserved(c.Path) }) {
 		*i = imported{}

@@ -20,7 +20,7 @@ const (
 	holdings
 )
 
-// usage is the number of bytes used for each holding.
+// usage is the number of bytes in use for each kind of memory (see holding).
 type usage [holdings]int64
 
 func (u usage) sum() (bytes int64) {
@@ -87,7 +87,8 @@ func (s *State) recount() {
 	s.sessions.SetLedger(sessionLedger{s})
 }
 
-// rehome recomputes the namespaces' charges after users or namespaces have changed.
+// rehome recomputes each namespace's memory usage from that of its users. It is called after users
+// or namespaces have changed.
 func (s *State) rehome() {
 	clear(s.ledger.namespaces)
 	for user, u := range s.ledger.users {
@@ -115,21 +116,21 @@ func (s *State) Allowance(namespace string) int64 {
 	return s.tree.Quota(access.NamespacePath(namespace)).Allowance()
 }
 
-// account is a namespace's usage of one holding.
+// An account is a namespace's usage and limit, in bytes, for one kind of memory (see holding).
 type account struct {
 	namespace   string
 	holding     holding
 	used, limit int64
 }
 
-// account returns the account that user's holding is charged to.
+// account returns the usage and limit of memory kind h in user's home namespace.
 func (s *State) account(user string, h holding) account {
 	home, _ := s.callers.table.Home(user)
 	return s.accountOf(home, h)
 }
 
-// AddOverhead fills in each namespace's usage outside the tree, for those quotas that belong to a
-// namespace.
+// AddOverhead adds the memory used for sessions, recorded replies and idempotency keys to each
+// quota that is on the root of a namespace.
 func (s *State) AddOverhead(quotas []znode.QuotaUse) {
 	for i := range quotas {
 		q := &quotas[i]
@@ -158,16 +159,19 @@ func (s *State) accountOf(home access.Namespace, h holding) account {
 	}
 	a.limit = s.Allowance(home.Name)
 	switch h {
-	case heldSessions: // only a quarter, because each session also holds some uncharged replies
+	case heldSessions:
+		// Sessions get only a quarter of the allowance, because each also holds some replies that
+		// are not charged.
 		a.limit = max(a.limit/4, min(home.Sessions, session.SessionsMax)*grantedSessionBytes)
-	case heldKeys: // doubled, because one user may take only half
+	case heldKeys:
+		// Keys get twice the allowance, because one user may take only half of the limit.
 		a.limit *= 2
 	}
 	return a
 }
 
-// sharedLimits apply to all users outside namespaces together. The session table bounds their
-// sessions and tombstones.
+// sharedLimits are the limits that all users outside namespaces share. There are none for sessions
+// and tombstones, because the session table limits those itself.
 var sharedLimits = usage{heldReplies: session.WindowsBytes, heldKeys: keyBytesMax}
 
 // describe returns a message about the limit that a has reached. The text is recorded in replies,
@@ -200,7 +204,8 @@ func (s *State) reserveSpent(a account) bool {
 	return a.used >= fullReserveBytes
 }
 
-// replyLimit returns the limit on the next reply of a session.
+// replyLimit returns the size limit for the next reply that is recorded for session id. There is a
+// limit only while the space for replies is exhausted.
 func (s *State) replyLimit(id session.ID) resultLimit {
 	if s.level < LevelAccounts || s.ledger.total[heldReplies] < fullReserveBytes {
 		return resultLimit{}

@@ -20,7 +20,7 @@ const (
 	LevelIdentity                      // the cluster has a [ClusterID]
 	LevelAccess                        // users, roles, access control lists and quotas: see package access
 	LevelZooKeeper                     // ZooKeeper clients can write: see [Batch.WriteBrief]
-	LevelPacked                        // servers share log entries: see package consensus/pack
+	LevelPacked                        // writes from several servers share a log entry: see package consensus/pack
 	LevelIncr                          // nodes can be incremented: see [znode.OpIncr]
 	LevelIdempotency                   // writes can carry a key: see [wire.Idempotency]
 	LevelMigration                     // a cluster can take over from a running ZooKeeper, and hand back
@@ -28,7 +28,7 @@ const (
 	LevelEtcd                          // etcd clients can write: see [Batch.Etcd]
 	LevelBreaks                        // guards and idempotency keys hold across a break in history: see breaks.go
 	LevelHeads                         // each etcd keyspace has its own revision: see etcdheads.go
-	LevelProgress                      // work in progress can finish at a limit: see the constants below that equal it
+	LevelProgress                      // locks and queues keep working at a limit: see the aliases below
 	LevelRecipes                       // queue IDs need no counter node, and the cluster refills rate limiters
 	levelExactDeletes                  // deleting a missing node always fails
 
@@ -64,12 +64,12 @@ const (
 
 	levelQueuePlaces = LevelProgress // see [znode.Txn].KeepsPlaces
 
-	levelWatchableHeads = LevelProgress // a watch can start at any etcd header: see etcdheads.go
+	levelWatchableHeads = LevelProgress // an etcd watch can start at any revision that a response reported
 
-	levelRevocations = LevelProgress // see mirroraccess.go
+	levelRevocations = LevelProgress // a standby can revoke mirrored users' rights: see mirroraccess.go
 
-	// levelReadOnly makes writes to a frozen subtree retryable, and superseded data unreadable: see
-	// readonly.go.
+	// Since levelReadOnly, clients may retry a write that a switch-over has rejected, and cannot
+	// read a subtree in a transaction once it has moved to another cluster. See readonly.go.
 	levelReadOnly = LevelProgress
 
 	levelRefills = LevelRecipes // see package tokenbucket

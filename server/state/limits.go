@@ -44,7 +44,8 @@ const (
 	sessionOverheadBytes = 512
 	idOverheadBytes      = 48
 
-	// grantedSessionBytes is the allowance for each session that a namespace's session limit permits.
+	// grantedSessionBytes is the memory granted per session to a namespace that has a session
+	// limit. Its sessions may together use at least this amount times the limit.
 	grantedSessionBytes = 4 << 10
 
 	// smallResultBytes is the reply size that may always be recorded for a write. It fits the reply
@@ -56,8 +57,9 @@ const (
 	crowdedWindow      = 16
 	crowdedWindowBytes = 1 << 10
 
-	// fullReserveBytes is how many bytes of replies, and of idempotency keys, a namespace may hold
-	// in a full cluster, so that it can still delete data.
+	// fullReserveBytes is how many bytes of replies, and separately of idempotency keys, a
+	// namespace may hold while the cluster is out of disk space or memory. The reserve lets its
+	// users still delete data.
 	fullReserveBytes = 1 << 20
 
 	// fullClaimReserveBytes replaces fullReserveBytes for requests that acquire something (see

@@ -65,8 +65,8 @@ func (s *State) copyPart(c *migration.Command) error {
 	case c.Zxid > zxidMax:
 		return fmt.Errorf("zxid %v is too high", c.Zxid)
 	case full && !s.migration.Member(s.migration.Source).Retired:
-		// A full cluster still accepts the part if the ZooKeeper server being copied was retired,
-		// because failing then would cause an outage.
+		// Reject the part only while the source ZooKeeper server is not retired. After that,
+		// failing would cause an outage.
 		return errors.New("a server is short of disk space or memory; see cox status")
 	}
 	txn := s.txn(0)
@@ -85,8 +85,8 @@ func (s *State) copyPart(c *migration.Command) error {
 	return nil
 }
 
-// takeOver moves the zxid past ZooKeeper's epoch, so that fencing tokens keep rising, and deletes
-// the ephemeral nodes that ZooKeeper leaked.
+// takeOver advances the zxid past all zxids of ZooKeeper's current epoch, so that fencing tokens
+// keep increasing. It also deletes the copied ephemeral nodes whose sessions no longer exist.
 func (s *State) takeOver() {
 	txn := s.txn(0)
 	txn.Zxid = s.zxidAfterBreak(s.zxid|math.MaxUint32, s.header.TimeMS)

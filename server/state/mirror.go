@@ -12,7 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// These values are part of feature level 9.
+// Changing these values would change the behavior of feature level 9.
 const (
 	// mirrorsMax is the maximum number of mirrors outside namespaces, and namespaceMirrorsMax the
 	// maximum in each namespace. They are low because every step of the cluster clock hashes all
@@ -50,8 +50,8 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	}
 	txn := s.txn(by)
 	s.limitSpace(&txn)
-	// If the root does not exist, check the ACL of its nearest ancestor. A mirror would keep others
-	// from creating the root, so starting one must still need permission.
+	// If the root does not exist, check the ACL of its nearest ancestor. Permission is needed even
+	// then, because a standby prevents other clients from creating the root.
 	nearest := c.Path
 	for s.tree.Get(nearest) == nil {
 		nearest = nodepath.Parent(nearest)
@@ -71,8 +71,9 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	case !found:
 		return mirrorError(wire.CodeNoNode, c.Path, "no mirror has this root")
 	}
-	// Let this session copy users too. An older mirror process sends MirrorClaimAccess only once,
-	// so its later sessions would otherwise not be registered.
+	// If the mirror copies users, allow this session to change them. An older mirror process asks
+	// for that (MirrorClaimAccess) only once, so its later sessions would otherwise lack the
+	// permission.
 	if follows && s.mirrors[i].Access && txn.Caller.Administrator() {
 		s.addCopier(&s.mirrors[i], by)
 	}
@@ -130,7 +131,8 @@ func (s *State) checkRoom(root string, replace bool) *znode.Error {
 	return nil
 }
 
-// startMirror records a new mirror, provided that its first batch applies.
+// startMirror applies the first batch of a new or reset mirror and, if that succeeds, stores the
+// mirror's record.
 func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 	i, found := s.findMirror(c.Path)
 	if err := s.checkRoom(c.Path, c.Action == wire.MirrorReset); err != nil {
@@ -182,7 +184,7 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 // checkReplaceable checks that the caller may make the existing nodes read-only and overwrite them.
 func (s *State) checkReplaceable(caller *access.Caller, c *wire.MirrorCommand) (err *znode.Error) {
 	if c.Action != wire.MirrorStart && caller.AllowedThroughout(access.Admin, c.Path) {
-		return nil // avoids walking a subtree of any size
+		return nil // the caller administers the whole subtree, so its nodes need no check
 	}
 	s.tree.WalkFrom(c.Path, c.Path, func(n *znode.Node) bool {
 		switch {
@@ -241,8 +243,8 @@ func (s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCom
 }
 
 // shrink frees space in a standby by deleting the nodes that are missing from b's listing, and
-// shortening those that are smaller in it. A copy that takes several batches holds old and new
-// nodes at once, and may only fit once the old ones are gone.
+// shortening those that are smaller in it. A copy that takes several batches makes the standby hold
+// old and new nodes at once, and may only fit once the old ones are gone.
 //
 // The listed range is copied again afterwards, so b may be of any age. But a delayed b must not
 // disturb a copy that another mirror process has completed since b.From.
@@ -263,7 +265,8 @@ func (s *State) shrink(txn znode.Txn, m *wire.MirrorState, b *wire.MirrorBatch) 
 	return nil
 }
 
-// replicate commits r. For the result, see [znode.Replicated].
+// replicate applies r to the tree and commits the changes. If r was too large to apply at once,
+// unfinished is the first path that is not up to date; otherwise it is "".
 func (s *State) replicate(txn znode.Txn, r *znode.Replication) (unfinished string, _ *znode.Error) {
 	done, err := s.tree.Replicate(txn, r)
 	if len(done.Changes)+len(done.Before) > 0 {
@@ -308,7 +311,8 @@ func (s *State) replication(root string, b *wire.MirrorBatch) (*znode.Replicatio
 	return r, cmp.Or(err, limits.ValidatePath(b.Path))
 }
 
-// checkExposure rejects a node that this cluster would protect less than its source does.
+// checkExposure returns an error if the mirrored node d would be less protected in this cluster
+// than it is in the source.
 func checkExposure(d *znode.Delta, anonymous *access.Caller, namespaced bool) *znode.Error {
 	var why string
 	switch {

@@ -35,8 +35,8 @@ func (s *State) claimAccess(by session.ID, m *wire.MirrorState) *znode.Error {
 	return nil
 }
 
-// addCopier lets a mirror process's session change users. If the list of such sessions is full, it
-// evicts the oldest.
+// addCopier adds session id of a mirror process to the sessions that may change mirrored users. If
+// that list is full, it drops the oldest session.
 func (s *State) addCopier(m *wire.MirrorState, id session.ID) {
 	if s.level < levelRevocations || m.Phase != wire.MirrorStandby || slices.Contains(m.Copiers, uint64(id)) {
 		return
@@ -45,8 +45,8 @@ func (s *State) addCopier(m *wire.MirrorState, id session.ID) {
 	m.Copiers = m.Copiers[max(len(m.Copiers)-wire.MirrorCopiersMax, 0):]
 }
 
-// accessMirror returns the mirror through which this cluster's users are a copy of another
-// cluster's, or nil if there is none.
+// accessMirror returns the mirror that keeps this cluster's users in sync with another cluster's,
+// or nil if there is none.
 func (s *State) accessMirror() *wire.MirrorState {
 	for i := range s.mirrors {
 		if m := &s.mirrors[i]; m.Access && m.Phase != wire.MirrorPromoted && s.level >= levelRevocations {
@@ -61,7 +61,7 @@ func (s *State) accessMirror() *wire.MirrorState {
 type accessGuard struct {
 	// records holds the access records that the transaction touches, as they were before it.
 	records map[string]*znode.Node
-	revoked []string // the mirror's revocations, if the transaction commits
+	revoked []string // the mirror's pending revocations as they will be if the transaction commits
 }
 
 // guardAccess returns the guard for ops, or nil if the session may change records freely.
@@ -83,10 +83,12 @@ func (s *State) guardAccess(id session.ID, ops []znode.Op) *accessGuard {
 func (s *State) vetoAccess(g *accessGuard, path string) *znode.Error {
 	var accepted bool
 	switch old, now := g.records[path], s.tree.Get(path); {
-	case path == access.Root: // a mirror never turns the login requirement off
+	case path == access.Root:
+		// Accept a change that makes logins required. A mirror never turns that off, so it will not
+		// undo the change.
 		accepted = now != nil && strings.TrimSpace(string(now.Data())) == access.Required
 	case revocation.OfRecord(path) == "":
-		accepted = nodepath.Parent(path) == access.Root // a directory of records
+		accepted = nodepath.Parent(path) == access.Root // accept a directory that holds records
 	case now == nil:
 		return g.record(path, revocation.OfRecord(path))
 	case old != nil:

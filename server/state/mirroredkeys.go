@@ -31,10 +31,11 @@ func scopeOf(req *wire.Request) (scope string) {
 			scope = widen(widen(scope, ops[i].Path), ops[i].To)
 		}
 	}
-	return strings.Clone(scope) // so that it does not retain a long path
+	return strings.Clone(scope) // copy it, so that a short scope does not keep a long path in memory
 }
 
-// widen returns a scope that contains both scope and path.
+// widen returns the nearest common ancestor of scope and path that fits in scopeBytesMax. An empty
+// scope is ignored, and so is a path that is not absolute.
 func widen(scope, path string) string {
 	if !strings.HasPrefix(path, "/") {
 		return scope
@@ -77,14 +78,15 @@ func (s *State) MirrorKeys(root string, from, to znode.Zxid) (keys []wire.Mirror
 	return keys
 }
 
-// newerThan visits the records after zxid, latest expiry first, until visit returns false.
+// newerThan calls visit for each record whose zxid is above the given one, latest expiry first,
+// until visit returns false.
 func (t *keyTable) newerThan(zxid znode.Zxid, visit func(*keyRecord) bool) {
 	if t.queue == nil {
 		return
 	}
-	// Later transactions never have earlier expiry times. So once a record at or before zxid is
-	// found, whose expiry is kept in older, only records with that same expiry can still be after
-	// zxid.
+	// A later transaction never has an earlier expiry. So after the first record whose zxid is too
+	// low, only records with the same expiry can still qualify, and the scan can stop after those.
+	// older holds that expiry.
 	var older session.Clock
 	sorted.Reverse(t.queue, func(r *keyRecord) bool {
 		if r.zxid > zxid {

@@ -12,7 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// membersNamedMax limits the users that an error lists.
+// membersNamedMax is the maximum number of users that an error message lists by name.
 const membersNamedMax = 5
 
 // Namespaces iterates in name order over the namespaces whose names sort after the given one.

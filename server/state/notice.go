@@ -2,9 +2,9 @@ package state
 
 import "github.com/coxswain-io/coxswain/wire"
 
-// Notice is a server's message to its peers about its place in the queue of servers that take turns
-// replicating large writes. The log only carries and orders it: it is a command of kind 0, which
-// has no effect in any release.
+// A Notice tells a server's peers its position in the queue of servers that take turns replicating
+// large writes. The log only delivers notices in order. They are encoded as commands of kind 0,
+// which change no state in any release.
 type Notice struct {
 	Number uint64 // increases within a boot, so that duplicates can be ignored
 	Queued bool   // the server has a turn, or is waiting for one
@@ -13,7 +13,8 @@ type Notice struct {
 
 const noticeFields = 3
 
-// Notice adds n, which must be the first command of an entry whose number is 0.
+// Notice adds n to the batch. It must be the entry's first command, and the entry's Header.Number
+// must be 0.
 func (b *Batch) Notice(n Notice) {
 	b.begin(0, noticeFields)
 	b.commands = wire.AppendUint(b.commands, n.Number)

@@ -10,13 +10,13 @@ import (
 
 // observers lists the non-voting servers. Snapshots share the list, so it is copied on write.
 type observers struct {
-	changes uint64 // number of changes to servers so far
+	changes uint64 // how many times the servers list has changed
 	servers []session.Server
 }
 
-// Observe adds a command that sets or clears a server's observer mark. It takes effect only if
-// changes matches the count from [State.Observes], so it is safe to retry. It requires
-// [LevelObservers].
+// Observe adds a command that marks server as an observer (a non-voting member), or removes that
+// mark. It takes effect only if changes equals the count that [State.Observes] returns, so it is
+// safe to retry. It requires [LevelObservers].
 func (b *Batch) Observe(changes uint64, server session.Server, observes bool) {
 	b.begin(commandObserve, 3)
 	b.commands = wire.AppendUint(b.commands, changes)
@@ -30,7 +30,7 @@ func (s *State) Observes(server session.Server) (observes bool, changes uint64) 
 	return slices.Contains(s.observers.servers, server), s.observers.changes
 }
 
-// observe applies an Observe.
+// observe applies a [Batch.Observe] command.
 func (s *State) observe(changes uint64, server session.Server, observes bool) {
 	if was, now := s.Observes(server); changes != now || observes == was {
 		return

@@ -24,7 +24,8 @@ func OnlyQuotas(req *wire.Request) bool {
 	return len(req.Ops) > 0 && req.Kind != wire.Txn
 }
 
-// permitOpenQuotas gives txn the permission to apply the current request, if [OnlyQuotas] allows it.
+// permitOpenQuotas lets txn run with super-user permissions if it is an anonymous request that only
+// manages quotas, in a cluster without users. See [OnlyQuotas].
 func (s *State) permitOpenQuotas(id session.ID, txn *znode.Txn) {
 	if s.level < LevelOpenQuotas || txn.ZooKeeper || !s.callers.table.Unrestricted() || !OnlyQuotas(&s.request) {
 		return

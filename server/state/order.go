@@ -23,7 +23,8 @@ const (
 	OrderNext
 )
 
-// position identifies the latest ordered entry, or etcd write, of a server that has taken effect.
+// A position records the latest entry of one server that has taken effect, for checking [Order]. It
+// is also used for a server's latest etcd write.
 type position struct {
 	server session.Server
 	boot   session.Boot
@@ -32,7 +33,7 @@ type position struct {
 
 const positionFields = 4 // fields in a snapshot record, including the section number
 
-// positions is sorted by server.
+// positions holds one position per server, sorted by server ID.
 type positions []position
 
 // admit reports whether the entry with header h takes effect, and records it if so. Duplicates are

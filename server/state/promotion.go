@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// These values are part of feature level 9.
+// Changing these values would change the behavior of feature level 9.
 const (
 	// SequenceGapMax is the most by which a promotion may advance sequence counters. It keeps the
 	// next sequence numbers within ten digits and within ZooKeeper's 32-bit counter.
@@ -75,7 +75,9 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 		if err := s.checkFence(txn.Caller, m.Path, txn.Zxid); err != nil {
 			return err
 		}
-		if m.Outgoing() { // this cluster has none of its successor's writes
+		// The successor becomes the recorded source. Clear the checkpoint, because this cluster has
+		// received none of the successor's writes.
+		if m.Outgoing() {
 			m.Source, m.SourcePath = m.Successor.Cluster, m.Successor.Path
 			m.Checkpoint, m.SyncedMS = wire.Checkpoint{}, 0
 		}

@@ -36,7 +36,8 @@ type directWriter struct {
 	guard *accessGuard // may be nil
 }
 
-// Veto rejects and counts writes to read-only subtrees; see [znode.Txn].
+// Veto returns an error if path is in a read-only subtree, and counts the rejection in the mirror's
+// record. See [znode.Txn].Veto.
 func (w directWriter) Veto(path string) *znode.Error {
 	s, by := w.state, w.by
 	if w.guard != nil && access.Concerns(path) {
@@ -61,9 +62,9 @@ func definesNamespace(op znode.Op) bool { return nodepath.Parent(op.Path) == acc
 
 // readOnlyError returns the error for a write that is rejected because m's subtree is read-only. A
 // freeze or a promotion ends soon, so since levelReadOnly the code is then Throttled, which clients
-// may retry. The codes that Go clients retry without RetryFor are unsuitable: they leave the
-// write's sequence number unused, so a lock holder's release would queue behind the write and delay
-// the switch-over.
+// may retry. Go clients retry some other codes automatically, but those are unsuitable: they leave
+// the write's sequence number unused, so a lock holder's release would queue behind the write and
+// delay the switch-over.
 func (s *State) readOnlyError(m *wire.MirrorState, path, detail string) *znode.Error {
 	e := &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: detail}
 	switch {

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// reapedPathsMax is the size of one generation of reapedQueues. A queue has two paths of its
-	// own, so about 16,000 queues are remembered, in about 1 MB. It is part of feature level 14.
+	// reapedPathsMax is the number of paths in one generation of reapedQueues. Each queue takes two
+	// paths, so about 16,000 queues are remembered, in about 1 MB. The value is part of feature
+	// level 14.
 	reapedPathsMax = 1 << 15
 
 	reapedFields = 3 // fields in a snapshot record, including the section number

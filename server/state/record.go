@@ -11,7 +11,7 @@ import (
 const (
 	serverFields    = 8
 	sessionFields   = 12 // plus one if the session has a name
-	tombstoneFields = 7  // plus one if the tombstone has a payer
+	tombstoneFields = 7  // plus one if the tombstone is charged to a user
 	identityFields  = 3
 	importedFields  = 4
 	observersFields = 3

@@ -12,7 +12,8 @@ import (
 // State.refillsUntil is replicated and only grows, so it also covers deleted buckets. Until that
 // time, State.refilling lists the buckets that exist. Apply never reads that list.
 
-// trackRefills extends s.refillsUntil until the buckets in s.results are full.
+// trackRefills raises s.refillsUntil to the time at which every token bucket that the current write
+// has reserved tokens from will be full again.
 func (s *State) trackRefills() {
 	for i := range s.results {
 		if s.results[i].Kind == znode.OpReserve {

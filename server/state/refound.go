@@ -77,7 +77,9 @@ func (s *State) Refound() error {
 func (s *State) finishRefounding() {
 	s.skipTo(s.FirstZxid(s.header.TimeMS))
 	if s.level >= LevelBreaks {
-		s.tree.RenumberTTLNodes(s.zxid) // a lost write may have given a TTL node to another owner (rule H-3)
+		// Give the TTL nodes new zxids, because a write that the backup lacks may have passed such
+		// a node to another owner (rule H-3).
+		s.tree.RenumberTTLNodes(s.zxid)
 	}
 	s.refounding = false
 	s.refoundCluster()

@@ -106,8 +106,8 @@ const (
 	sectionServer    = 2
 	sectionSession   = 3
 	sectionZnode     = 4
-	sectionTrailer   = 5 // [5, servers, sessions, znodes, digest, tombstones]: the end
-	sectionTombstone = 6 // a tombstone; they follow the sessions
+	sectionTrailer   = 5 // [5, servers, sessions, znodes, digest, tombstones]: the last record
+	sectionTombstone = 6 // the tombstone of an ended session; these follow the sessions
 	sectionImported  = 8 // [8, id, next part, ended]: import progress, if any
 	sectionObservers = 9 // [9, changes, [server, …]], if there was a change
 	sectionIdentity  = 7 // [7, session, identity, owner if different]: follows its session
@@ -119,7 +119,7 @@ const (
 	sectionMirror     = 15 // [15, mirror]: see [wire.MirrorState]; in path order
 	sectionEtcd       = 16 // [16, epoch, [[server, boot, number], …]]: see etcdState
 	sectionForgotten  = 17 // [17, hash]: the root of a forgotten mirror, oldest first
-	sectionInherited  = 18 // like sectionKey, for a key that a mirror has carried
+	sectionInherited  = 18 // like sectionKey, for a key that a mirror copied from another cluster
 	sectionDeletion   = 19 // [19, prefix, newest, previous]: see [deletions.Entry]
 	sectionHead       = 20 // [20, root, revision, changed, [path, …]]: see heads
 	sectionElection   = 21 // [21, term, clock]
@@ -272,8 +272,9 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	return out.close()
 }
 
-// copyShards copies the node pointers of shard first, and of as many further shards as the lock
-// allows. It returns the first shard that remains.
+// copyShards takes the lock and copies the node pointers of shard number first. It continues with
+// the following shards while it may keep the lock (see [Locker]), and returns the number of the
+// first shard that it has not copied.
 func (n *Snapshot) copyShards(first int, shared Locker) (next int) {
 	shared.Lock()
 	defer shared.Unlock()
@@ -522,7 +523,7 @@ func (l *restorer) finish() (*State, error) {
 	if err != nil {
 		return nil, &Damaged{err.Error()}
 	}
-	s := new(l.state) // a copy, or the state would keep the restorer's records and buffers alive
+	s := new(l.state) // copy the state, so that it does not keep the restorer's buffers in memory
 	s.tree, s.sessions = tree, table
 	if s.level >= LevelAccess {
 		s.load()

@@ -41,7 +41,7 @@ type State struct {
 	refilling    map[string]session.Clock // when each bucket is full, by path; derived from the nodes
 
 	refounding bool // true between Refound and the first entry after it
-	omitsKeys  bool // see ListEtcdKeys
+	omitsKeys  bool // LastWrite omits the keys of etcd range deletes; see ListEtcdKeys
 
 	// The entry that is being applied, and reusable buffers.
 	header   Header

@@ -39,7 +39,8 @@ func (s *State) switchOver(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 		return err
 	case c.Action == wire.MirrorThaw && m.Phase == wire.MirrorFrozen:
 		m.Phase, m.Successor, m.Revoked = wire.MirrorPromoted, wire.Successor{}, nil
-		if m.Source == (wire.Cluster{}) { // the record was created by the freeze
+		// The subtree was never a standby, so the record existed only for the freeze.
+		if m.Source == (wire.Cluster{}) {
 			s.mirrors = slices.Delete(s.mirrors, i, i+1)
 		}
 		return nil
@@ -53,8 +54,8 @@ func (s *State) switchOver(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 	return mirrorError(wire.CodeMismatch, c.Path, "the switch-over has moved on")
 }
 
-// freeze makes a subtree read-only. It is a transaction, so that a checkpoint at its zxid or later
-// includes every write and every idempotency key.
+// freeze makes a subtree read-only. It uses up a zxid, so that a standby whose checkpoint has
+// reached that zxid is known to have every write and every idempotency key.
 func (s *State) freeze(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
 	next := c.Successor
 	if next.Cluster == (wire.Cluster{}) || next.Cluster == wire.Cluster(s.cluster) {

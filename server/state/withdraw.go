@@ -12,8 +12,8 @@ type Fate uint8
 
 const (
 	Kept      Fate = iota
-	Withdrawn      // the command is replaced by one without effect
-	Refused        // a [Batch.Write] loses its body, fails with [wire.CodeForgotten], and consumes its number
+	Withdrawn      // the command is replaced by a no-op
+	Refused        // a [Batch.Write] is emptied, so it fails with [wire.CodeForgotten] but uses its sequence number
 )
 
 // withdrawn is a command of kind 0, which has no effect in any release.
@@ -26,8 +26,9 @@ func HeaderOf(entry []byte) Header {
 	return h
 }
 
-// Revise returns a copy of entry whose first commands have the given fates. All commands keep their
-// indexes. It returns nil if that changes nothing.
+// Revise returns a copy of entry in which command i is kept, withdrawn or refused according to
+// fates[i]. Commands beyond len(fates) are kept, and every command keeps its index. It returns nil
+// if the copy would equal entry.
 func Revise(entry []byte, fates []Fate) []byte {
 	d := wire.NewDecoder(entry)
 	_, count, _, _ := decodeHeader(&d)
@@ -57,9 +58,9 @@ func (f Fate) apply(command []byte) []byte {
 		d := wire.NewDecoder(command)
 		d.Array(1, wire.FieldsMax)
 		if commandKind(d.Uint8()) == commandWrite {
-			d.Skip() // the session
+			d.Skip() // skip the session ID
 			head := slices.Clone(command[:len(command)-len(d.Rest())])
-			d.Skip() // the refusal
+			d.Skip() // skip the old refusal code, which is replaced below
 			refused := wire.AppendBytes(wire.AppendInt(head, int64(wire.CodeForgotten)), wire.WithoutBody(d.Bytes()))
 			return append(refused, d.Rest()...)
 		}

@@ -11,18 +11,19 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// outcome is the result of an admitted write. If code is OK, its results are in State.results.
+// outcome is the result of a write that has passed the sequence check (see admit). If code is OK,
+// the results of its operations are in State.results.
 type outcome struct {
 	code   wire.Code
 	failed *znode.Error // details of the failure
-	unmet  int          // Txn: one more than the index of the first condition that did not hold; 0 if all held
+	unmet  int          // for a Txn, 1 + the index of the first false condition; 0 if all were true
 }
 
 // write applies a session's write if its sequence number is the next one; see admit. brief is true
 // for a ZooKeeper client's write; see [Batch.WriteBrief].
 func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool) {
 	if !s.serves() {
-		return // the migration has closed the client's connection
+		return // no reply is needed, because the migration has closed the client's connection
 	}
 	req := &s.request
 	req.NoAccess, req.NoZooKeeper, req.NoIncr, req.ZooKeeper = s.level < LevelAccess, s.level < LevelZooKeeper, s.level < LevelIncr, brief
@@ -88,7 +89,8 @@ func (s *State) admit(id session.ID, seq, ack session.Seq, brief bool) bool {
 	case verdict == session.Apply:
 		return true
 	case brief && verdict == session.Replay:
-		// A brief write has no full reply to replay, and no client is waiting for one.
+		// Only the result code of a ZooKeeper client's write is recorded, so there is no reply to
+		// replay. No client is waiting for one either.
 		s.repliedBriefly(id, outcome{code: wire.CodeForgotten})
 	case brief:
 		s.repliedBriefly(id, outcome{code: wire.Code(code)})
@@ -104,11 +106,11 @@ func (s *State) admit(id session.ID, seq, ack session.Seq, brief bool) bool {
 	return false
 }
 
-// close handles write seq, a session's request to close. The reply must precede Ended, which makes
-// the server close the connection.
+// close ends a session at its own request, which is its write number seq. The reply must precede
+// the Ended effect, because that effect makes the server close the connection.
 func (s *State) close(id session.ID, seq session.Seq, brief bool) {
-	// Record the full outcome even for a ZooKeeper client, since it is no larger than the brief
-	// one.
+	// Record the full reply even for a ZooKeeper client. For a close, it is no larger than the
+	// abbreviated form that is normally recorded for such clients.
 	s.outcome = wire.AppendOutcome(s.outcome[:0], wire.CloseSession, s.zxid+1, nil)
 	reply := slices.Clone(s.outcome)
 	s.sessions.Record(id, seq, reply)
@@ -173,7 +175,9 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 		txn.Veto = directWriter{s, txn.Caller, s.UserOf(id), guard}
 	}
 	s.permitOpenQuotas(id, &txn)
-	if !txn.ZooKeeper { // results of ZooKeeper writes are not retained
+	// Limit the size of the results, which are stored for retries. Those of ZooKeeper writes are
+	// not stored, so they need no limit.
+	if !txn.ZooKeeper {
 		txn.ResultBytesMax = limit.bytes
 	}
 	if s.level >= LevelAccess {
@@ -192,7 +196,8 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	} else if failed != nil && failed.Code == znode.CodeThrottled && !wire.IsReadOnly(failed.Detail) {
 		failed = s.reject(limit.account)
 	}
-	if failed == nil && (len(s.changes) > 0 || slices.ContainsFunc(s.results, isSetACL)) { // checks and reads are not transactions
+	// Commit only if something changed. A request that only checks or reads uses no zxid.
+	if failed == nil && (len(s.changes) > 0 || slices.ContainsFunc(s.results, isSetACL)) {
 		s.trackRefills()
 		s.commit(txn, s.changes)
 		s.recordMetadata(replaced)

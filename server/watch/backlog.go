@@ -17,8 +17,8 @@ import (
 // A response, or an event that does not come from Fire, must be sent after the events already
 // postponed for its watcher. A watch that is removed still gets its postponed events.
 type Backlog[W comparable] struct {
-	// Postpone makes Fire postpone all events. Otherwise it postpones those that would overtake a
-	// watcher's postponed events.
+	// If Postpone is set, Fire postpones all events. Otherwise it postpones only those that would
+	// overtake a watcher's postponed events.
 	Postpone bool
 
 	queues  map[*audience[W]]*eventQueue[W]
@@ -42,7 +42,7 @@ type eventQueue[W comparable] struct {
 	audience  *audience[W]
 	last      *queuedEvent
 	total     size                  // total size of all events ever added
-	behind    readers               // counts the watches that have undelivered events, and so a cursor
+	behind    readers               // counts the watches that have undelivered events; each of them has a cursor
 	wantsStat bool                  // some watch with a cursor has requested the stat
 	current   []*persistentWatch[W] // watches that are caught up, and so have no cursor
 }
@@ -64,7 +64,7 @@ func (r *readers) add(n int, options wire.WatchOptions) {
 type queuedEvent struct {
 	kind   wire.EventType
 	zxid   znode.Zxid
-	number uint64 // see Notification.Change
+	number uint64 // sequence number of the change; see Notification.Change
 	change znode.Change
 	next   *queuedEvent
 
@@ -76,15 +76,15 @@ type queuedEvent struct {
 	readers readers // cursors that have not passed this event yet
 }
 
-// trim drops the nodes that e's remaining readers do not need, which could otherwise retain large
-// values for as long as a slow watcher takes.
+// trim removes from e the node data that no remaining watch needs. Otherwise e could keep a large
+// value in memory until the slowest watcher has received the event.
 func (e *queuedEvent) trim(wantsStat bool) {
 	c := &e.change
 	n := subject(c)
 	switch {
 	case e.kind == wire.EventChildrenChanged:
 		n = nil
-		if c.NewParent != nil { // the parent may be deleted before delivery
+		if c.NewParent != nil { // save the parent's ACL now, because the parent may be deleted before delivery
 			e.parent = c.NewParent.Outline()
 		}
 	case c.New != nil && (e.readers.data > 0 || wantsStat && len(n.Data()) == 0):
@@ -109,8 +109,8 @@ func (e *queuedEvent) size() size {
 	return s
 }
 
-// weight returns the work of delivering e to the readers r, counted in events. A large value counts
-// as several events.
+// weight returns the work of delivering e to the watches that r counts, in units of one event. A
+// large value counts as several events.
 func (e *queuedEvent) weight(r readers) int {
 	return r.all + r.data*(e.size().values/notificationBytes)
 }
@@ -173,7 +173,8 @@ func (b *Backlog[W]) behind(w W) bool {
 	return p != nil && p.Len() > 0
 }
 
-// waits reports whether w is behind or paused.
+// waits reports whether new events for w must be postponed, because it already has postponed events
+// or is paused.
 func (b *Backlog[W]) waits(w W) bool {
 	p := b.cursors[w]
 	return p != nil && (p.Len() > 0 || p.paused)
@@ -285,12 +286,14 @@ func (b *Backlog[W]) join(a *audience[W], s *persistentWatch[W]) {
 // one more event.
 func (b *Backlog[W]) Weight() int { return b.weight }
 
-// Bytes estimates the memory of the postponed events of persistent watches. It omits those of
-// one-shot watches, which take about as much memory as the watches that are still charged for.
+// Bytes estimates the memory of the postponed events of persistent watches. It omits the events of
+// one-shot watches, because such a watch is charged for until its event is delivered, and the event
+// takes about the same memory.
 func (b *Backlog[W]) Bytes() int { return b.bytes }
 
-// Laggards returns the watchers that must take events for Bytes to shrink by n: the one that is furthest
-// behind, and those that are less than n bytes ahead of it. Their order is unspecified.
+// Laggards returns the watchers that must receive their postponed events before [Backlog.Bytes] can
+// shrink by n. They are the one that is furthest behind, and those less than n bytes ahead of it,
+// in no particular order.
 func (b *Backlog[W]) Laggards(n int) (laggards []W) {
 	lags, furthest := make(map[W]int, len(b.cursors)), 0
 	for w, p := range b.cursors {
@@ -337,7 +340,7 @@ func (b *Backlog[W]) Next() (w W, ok bool) {
 			delete(b.cursors, w)
 		}
 	}
-	b.turns = nil // release the watchers
+	b.turns = nil // drop the array, so that it does not keep old watchers in memory
 	return w, false
 }
 

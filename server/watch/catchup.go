@@ -19,8 +19,8 @@ type List struct {
 	Exist []string // watches set by Exists on an absent node
 	Child []string // watches set by Children
 
-	// History, if set, supplies the first event that each watch has missed, as far as it reaches
-	// back. It must be as new as the state.
+	// If History is not nil, CatchUp takes the first event that each watch has missed from it,
+	// provided that it reaches back far enough. It must include the state's latest transaction.
 	History *Ring
 }
 
@@ -37,7 +37,7 @@ func (t *Table[W]) CatchUp(w W, since znode.Zxid, list List, lookup Lookup, deli
 func (a Adder[W]) CatchUp(w W, since znode.Zxid, list List, lookup Lookup, deliver func(W, Notification)) error {
 	t := a.table
 	missed, list := list.replay(since, lookup)
-	deleted := map[string]struct{}{} // one Deleted event serves both kinds of watches
+	deleted := map[string]struct{}{} // a data watch and a child watch on a path share one Deleted event
 	add := func(kind wire.WatchKind, path string, e wire.Event, fired bool) error {
 		if !fired {
 			return a.Add(w, kind, path)
@@ -133,7 +133,7 @@ func (t *Table[W]) resync(root string, since, zxid znode.Zxid, before, now Looku
 		w    W
 		path string
 	}
-	deleted := map[target]struct{}{} // one Deleted event serves both kinds of watches
+	deleted := map[target]struct{}{} // a data watch and a child watch on a path share one Deleted event
 	for _, m := range all {
 		t.change++
 		k := key{m.kind, m.event.Path}
@@ -158,20 +158,22 @@ func missedCreate(path string, lookup Lookup) (wire.Event, bool) {
 	return wire.Event{Zxid: stat.Czxid, Type: wire.EventCreated, Path: path}, ok
 }
 
-// missedData returns the event that a watch on a node's data has missed since, if any.
+// missedData returns the event that a data watch on path has missed after zxid since, and whether
+// there is one.
 func missedData(since znode.Zxid, path string, lookup Lookup) (wire.Event, bool) {
 	stat, ok := lookup(path)
 	return missedChange(since, ok, stat.Mzxid, wire.Event{Type: wire.EventDataChanged, Path: path})
 }
 
-// missedChildren returns the event that a watch on a node's children has missed since, if any.
+// missedChildren returns the event that a child watch on path has missed after zxid since, and
+// whether there is one.
 func missedChildren(since znode.Zxid, path string, lookup Lookup) (wire.Event, bool) {
 	stat, ok := lookup(path)
 	return missedChange(since, ok, stat.Pzxid, wire.Event{Type: wire.EventChildrenChanged, Path: path})
 }
 
-// missedChange returns Deleted if the node is gone. Otherwise it returns changed, and whether
-// newest, the zxid of the last such change, is after since.
+// missedChange returns a Deleted event and true if the node no longer exists. Otherwise it returns
+// the event changed, with its zxid set to newest, and reports whether newest is after since.
 func missedChange(since znode.Zxid, there bool, newest znode.Zxid, changed wire.Event) (wire.Event, bool) {
 	if !there {
 		return wire.Event{Zxid: since + 1, Type: wire.EventDeleted, Path: changed.Path}, true

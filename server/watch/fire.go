@@ -5,8 +5,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Fire delivers or postpones the events for one transaction's changes (trigger table W-1), and removes
-// the one-shot watches that fired.
+// Fire delivers or postpones the events for one transaction's changes, and removes the one-shot
+// watches that fired. Rule W-1 in docs/semantics.md lists which changes trigger which watches.
 func (t *Table[W]) Fire(zxid znode.Zxid, changes []znode.Change, deliver func(W, Notification)) {
 	if t.count == 0 {
 		return
@@ -35,7 +35,7 @@ func (t *Table[W]) Fire(zxid znode.Zxid, changes []znode.Change, deliver func(W,
 	}
 }
 
-// event returns an event of the current change.
+// event returns an event of the given kind for c, the change that is being fired.
 func (t *Table[W]) event(kind wire.EventType, zxid znode.Zxid, c *znode.Change) queuedEvent {
 	return queuedEvent{kind: kind, zxid: zxid, number: t.change, change: *c}
 }

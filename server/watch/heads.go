@@ -12,12 +12,13 @@ import (
 // limit. It is enough for thousands of ordinary transactions.
 const headsBytesMax = 4 * keyspace.HeadBytesMax
 
-// heads holds, for each etcd keyspace, the last evicted transaction that changed its keys (its
-// head). etcd response headers report that revision until the keys change again, and clients start
-// watches at it, inclusive. The head is therefore kept until the next such transaction is evicted.
+// heads holds, for each etcd keyspace, the last transaction that changed its keys and has been
+// evicted from the ring. That transaction is called the keyspace's head. etcd responses report its
+// revision until the keys change again, and a watch that starts at that revision must receive its
+// events. A head is therefore kept until the next such transaction is evicted.
 type heads struct {
 	byDir map[string]head // keyed by the keyspace's key directory
-	floor znode.Zxid      // keyspaces that are not in byDir have no later evicted change
+	floor znode.Zxid      // a keyspace that is not in byDir has no evicted change after this zxid
 	bytes int
 }
 
@@ -70,7 +71,7 @@ func (h *heads) largest() string {
 	return slices.MaxFunc(dirs, func(a, b string) int { return h.byDir[a].bytes - h.byDir[b].bytes })
 }
 
-// floorOf returns the zxid after which the head is the only evicted change to the keys in dir.
+// floorOf returns a zxid such that h holds every evicted change after it to the keys in dir.
 func (h *heads) floorOf(dir string) znode.Zxid {
 	if last, ok := h.byDir[dir]; ok {
 		return last.zxid - 1

@@ -14,7 +14,8 @@ import (
 type index[W comparable] struct {
 	paths map[string]*pathWatches[W] // paths without watches are removed
 
-	// Number of recursive watches at each depth. Ancestor lookups skip depths without any.
+	// recursive counts the recursive watches at each path depth, so that a lookup can skip the
+	// ancestors at depths that have none.
 	recursive [znode.MaxDepth + 1]int
 	deepest   int // the greatest depth with a recursive watch; -1 if there is none
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// An archived change may be kept longer than the age limit by 1/expirySteps of that limit, because
-// times are recorded only that often. Storing a time in each change would cost memory even on
-// servers that have no age limit.
+// expirySteps sets how precisely the age of archived changes is tracked. A time is recorded only
+// once per 1/expirySteps of the age limit, so a change may be kept that much longer. Storing a time
+// in each change would cost memory even on servers that have no age limit.
 const expirySteps = 1000
 
 // keyExpiry records when the archived changes were made.
@@ -23,8 +23,8 @@ type timeMark struct {
 	atMS int64
 }
 
-// ExpireKeys applies the ring's age limit to what [Ring.RetainKeys] keeps. Call it before the first
-// change.
+// ExpireKeys makes the ring's age limit also apply to the etcd key changes that [Ring.RetainKeys]
+// keeps. Call it before the first change.
 func (r *Ring) ExpireKeys() { r.keys.expiry = &keyExpiry{stepMS: max(r.maxAgeMS/expirySteps, 1)} }
 
 // note records the time of the newest archived transaction. x may be nil.

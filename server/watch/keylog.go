@@ -8,9 +8,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// A keyLog lists all changes to the keys of one etcd keyspace after its floor, oldest first. The
-// older ones are archived: the ring has evicted them. The others are recent, and share their nodes
-// with the ring.
+// A keyLog lists all changes to the keys of one etcd keyspace after the zxid floor, oldest first.
+// Changes that the ring has evicted are called archived. The others are called recent, and share
+// their nodes with the ring.
 type keyLog struct {
 	dir       string // the keyspace's key directory
 	floor     znode.Zxid
@@ -20,7 +20,7 @@ type keyLog struct {
 	base               int // position of the first change of pages[0]
 	first, recent, end int // the positions [first, recent) are archived, and [recent, end) recent
 
-	archivedBytes, recentBytes int64 // total weights of the archived and of the recent changes
+	archivedBytes, recentBytes int64 // memory of the archived and of the recent changes; see keyChange.weight
 	rank                       int   // index in keyLogs.bySize
 }
 

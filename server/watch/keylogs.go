@@ -16,7 +16,7 @@ import (
 type keyLogs struct {
 	byDir  map[string]*keyLog // nil unless keys are retained
 	bySize logHeap
-	floor  znode.Zxid // keyspaces without a log have no later change
+	floor  znode.Zxid // a keyspace without a log has no change after this zxid
 	expiry *keyExpiry // nil unless the archives have an age limit
 
 	archivedBytes int64 // total over all logs
@@ -135,7 +135,8 @@ func (k *keyLogs) compact(dir string, revision znode.Zxid) {
 	}
 }
 
-// archive handles a change that leaves the ring. It keeps a change to a key, unless expired is set.
+// archive is called when the ring evicts e. If e changed an etcd key, the key's log keeps the
+// change, unless expired is set.
 func (k *keyLogs) archive(e *entry, expired bool) {
 	if len(k.byDir) == 0 {
 		return
@@ -154,12 +155,11 @@ func (k *keyLogs) archive(e *entry, expired bool) {
 	}
 }
 
-// shrink drops the oldest transaction of the largest archive, and reports whether it did. It
-// refuses while all archives and that keyspace's recent changes fit in the reserved bytes.
-//
-// Counting the recent changes lets a busy keyspace fill the whole ring, where mirrors and other
-// protocols can read them too. Choosing the largest archive keeps a busy keyspace from displacing
-// quiet ones.
+// shrink drops the oldest transaction of the largest archive, and reports whether it did. It drops
+// nothing while all archives, plus that keyspace's changes that are still in the ring, fit in
+// reserved bytes. Counting the latter means that a busy keyspace loses its archive first and can
+// fill the whole ring, where mirrors and other protocols can read its changes too. Choosing the
+// largest archive keeps a busy keyspace from displacing quiet ones.
 func (k *keyLogs) shrink(reserved int64) bool {
 	if k.archivedBytes == 0 {
 		return false
@@ -199,7 +199,8 @@ func (k *keyLogs) remove(dir string, zxid znode.Zxid) {
 	}
 }
 
-// deletedKeyspace returns the parent of a namespace's etcd keys, if e deletes that namespace's root.
+// deletedKeyspace reports whether e deletes the root of a namespace and, if so, returns the
+// directory of that namespace's etcd keys.
 func (e *entry) deletedKeyspace() (dir string, ok bool) {
 	if e.new != nil || nodepath.Parent(e.path) != access.NamespaceParent {
 		return "", false

@@ -38,8 +38,8 @@ const (
 
 	// The memory that a watch uses, excluding its path. TestChargesFollowTheHeap checks these
 	// values.
-	oneShotBytes    = 96  // a slot in two maps
-	watcherSetBytes = 272 // the one-shot watchers of one path and kind
+	oneShotBytes    = 96  // one watch's entries in two maps
+	watcherSetBytes = 272 // the set that holds the one-shot watchers of one path and kind
 	persistentBytes = 192
 
 	// postponedBytes is the memory of a postponed event and its node, without the path and data.
@@ -65,7 +65,8 @@ const (
 	// node and its optional extra fields.
 	versionBytes = 80 + 80
 
-	// allocatorWaste accounts for the allocator rounding sizes up by as much as 1/allocatorWaste.
+	// The allocator may round a size up by as much as 1/allocatorWaste, so memory estimates add
+	// that fraction.
 	allocatorWaste = 8
 
 	// placeBytes is the additional memory retained for a deleted node: its position in the tree and

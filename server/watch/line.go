@@ -8,10 +8,10 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// NextInLine returns the new head of a queue of sequential nodes after the node at path was
-// deleted. It returns nil if that node was not the head or the queue is empty. It also returns nil
-// unless all names in the queue differ only in their number, which lets two lookups suffice for any
-// queue length.
+// NextInLine returns the node that is first among its sequential siblings now that the node at path
+// has been deleted. It returns nil if the deleted node was not the first, or no sibling is left. It
+// also returns nil unless all siblings' names differ only in their sequence number, which can be
+// checked with two lookups however many there are.
 func NextInLine(tree *znode.Tree, path string) (first *znode.Node) {
 	line, name := nodepath.Parent(path), nodepath.Name(path)
 	prefix := strings.TrimRight(name, "0123456789")
@@ -24,7 +24,9 @@ func NextInLine(tree *znode.Tree, path string) (first *znode.Node) {
 		}
 		return false
 	})
-	tree.Children(line, prefix+":", func(string, *znode.Node) bool { // ":" comes after "9"
+	// Give up if a sibling sorts after all names with this prefix and a number. ":" is the
+	// character after "9".
+	tree.Children(line, prefix+":", func(string, *znode.Node) bool {
 		first = nil
 		return false
 	})

@@ -21,14 +21,14 @@ type Loader struct {
 	free   uint64             // unused entries at the start of the last chunk
 	// earlier maps a path to the node's version before its oldest loaded change, if it existed.
 	earlier map[string]*znode.Node
-	floor   znode.Zxid // floor of the saved history
+	floor   znode.Zxid // the saved history holds every transaction after this zxid
 	// cut is the newest transaction that did not fit, or that [Loader.link] rejected. It and all
 	// earlier ones are left out of the ring; only each keyspace's last one is kept (see [heads]).
 	cut   znode.Zxid
 	ended bool // the savedEnd value has been read
 	done  bool
 
-	heads    heads              // the saved heads, as of floor
+	heads    heads              // each etcd keyspace's last transaction up to floor, as saved
 	cutHeads map[string]cutHead // keyed by the keyspace's key directory
 	keys     *keyLoader         // nil unless IncludeKeys was called
 }
@@ -112,13 +112,15 @@ func (l *Loader) change(d *wire.Decoder) {
 	l.rewind(&e)
 }
 
-// rewind records the version of e's node before e. Changes are loaded newest first, so that version
-// is the result of the next change to that node that is loaded.
+// rewind records in l.earlier the version that e's node had before e. Changes are loaded newest
+// first, so the next change to that node that is loaded must have produced this version.
 func (l *Loader) rewind(e *entry) {
 	if e.old != nil {
 		l.earlier[e.path] = e.old
 	} else {
-		delete(l.earlier, e.path) // only a delete can precede it, which needs no later version
+		// e created the node. The only change that can precede it is a delete, which produces no
+		// version.
+		delete(l.earlier, e.path)
 	}
 }
 
@@ -144,7 +146,7 @@ func (l *Loader) link(e *entry, before, after *znode.Record) bool {
 		return true
 	}
 	stat := later.Stat()
-	e.new = later // the usual case, for which the ring charges no memory
+	e.new = later // the usual case: share the node, which costs the ring no memory
 	if stat.Czxid != after.Czxid || stat.Pzxid != after.Pzxid || stat.Aversion != after.Aversion ||
 		stat.NumChildren != after.NumChildren || later.Created() != after.Created {
 		after.Data = later.Data()
@@ -194,7 +196,8 @@ func (r *Ring) Load(l *Loader) {
 			r.heads.floor = max(r.heads.floor, h.zxid)
 		}
 	}
-	// The archives are saved without times, but are no newer than the oldest change in the ring.
+	// The archived etcd changes were saved without times. They are no newer than the oldest change
+	// in the ring, so use that change's time for them.
 	archivedMS, known := r.OldestMS()
 	if !known {
 		archivedMS = l.nowMS
@@ -202,7 +205,9 @@ func (r *Ring) Load(l *Loader) {
 	r.keys.expiry.note(r.floor, archivedMS)
 	r.breaks = l.breaks
 	r.broken++
-	if r.RetainsKeys() { // the loader has bounded the ring and the keys separately
+	// The loader has limited the ring and the etcd key archives separately, so together they may
+	// exceed the size limit.
+	if r.RetainsKeys() {
 		r.evictExcess()
 	}
 }

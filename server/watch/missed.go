@@ -8,9 +8,10 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// replay returns the events that the history holds for the watches of l, as [Table.Fire] would have
-// delivered them, and the watches that are left. It scans the history only for watches that the
-// current state cannot prove unaffected, and only until they have all fired.
+// replay looks in the history for the first event that each watch in l has missed after since. It
+// returns those events, as [Table.Fire] would have delivered them, and the watches that have not
+// fired. To save work, it skips watches whose nodes are evidently unchanged, and stops once all
+// others have fired.
 func (l List) replay(since znode.Zxid, lookup Lookup) (missed []Notification, rest List) {
 	r := l.History
 	if r == nil {
@@ -37,7 +38,8 @@ func (l List) replay(since znode.Zxid, lookup Lookup) (missed []Notification, re
 		return lookup(nodepath.Parent(path))
 	})
 
-	// fire reports e once, even if it fires two kinds of watches on path (W-4).
+	// fire marks the given watches on path as fired, and adds one event for e even if both a data
+	// and a child watch fire (rule W-4).
 	fire := func(e *entry, kind wire.EventType, path string, watches ...firedPaths) {
 		before := unfired
 		for _, paths := range watches {
@@ -66,7 +68,7 @@ func (l List) replay(since znode.Zxid, lookup Lookup) (missed []Notification, re
 	return missed, List{Data: data.removeFrom(l.Data), Exist: exist.removeFrom(l.Exist), Child: child.removeFrom(l.Child)}
 }
 
-// firedPaths records for some watches of one kind whether they have fired.
+// firedPaths maps the paths of watches of one kind to whether they have fired.
 type firedPaths map[string]bool
 
 // removeFrom returns a copy of paths without those that have fired.

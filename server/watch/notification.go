@@ -20,9 +20,9 @@ type Notification struct {
 	// it is nil, the current node at the path applies, if any.
 	Subject *znode.Node
 
-	// Change numbers the table's delivered changes, from 1. If several watches match one change,
-	// their notifications share the number. The zxid is not enough, because a transaction can
-	// change a node twice.
+	// Change is a sequence number, starting at 1, that identifies the change. If several watches
+	// match one change, their notifications have the same number. The zxid cannot serve this
+	// purpose, because a transaction can change a node twice.
 	Change uint64
 }
 

@@ -14,7 +14,7 @@ type Past struct {
 	nodes []pastNode // in the order of znode.ComparePaths
 }
 
-// pastNode is the earlier version of a node.
+// pastNode is the version that the node at path had at the earlier zxid.
 type pastNode struct {
 	path string
 	node *znode.Node // nil if it was absent
@@ -144,10 +144,10 @@ func (p *Past) Get(tree *znode.Tree, path string) *znode.Node {
 	return tree.Get(path)
 }
 
-// Rewind returns the earlier counterpart of current, a sequence of current nodes that sort after
-// the path after. It yields the nodes of current that have not changed, and the earlier version of
-// every changed node that sorts after that path, whether or not it is in current. It preserves the
-// order of [znode.ComparePaths].
+// Rewind converts current, a sequence of current nodes that sort after the path after, to the nodes
+// as of p's zxid. It yields the nodes of current that have not changed. It also yields the earlier
+// version of every changed node that sorts after that path, whether or not it is in current. It
+// preserves the order of [znode.ComparePaths].
 func (p *Past) Rewind(current iter.Seq[*znode.Node], after string) iter.Seq[*znode.Node] {
 	return func(yield func(*znode.Node) bool) {
 		next, found := p.find(after)

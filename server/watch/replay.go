@@ -60,7 +60,7 @@ func (a Adder[W]) Begin(w W, specs []wire.WatchSpec) (*Replay[W], error) {
 	err := a.check(&mine.Account, len(specs), bytes, mine.memory()+bytes+len(specs)*persistentBytes)
 	for i := 0; i < len(specs) && err == nil; i++ {
 		if old := mine.ids[specs[i].ID]; old != nil && old.replay == nil && old.spec.Same(&specs[i]) {
-			bytes -= len(specs[i].Path) // a resent request: the watch is already live
+			bytes -= len(specs[i].Path) // the request was resent, and this watch is already set
 			continue
 		} else if old != nil {
 			err = ErrDuplicateID
@@ -104,8 +104,8 @@ func (t *Table[W]) Step(r *Replay[W], ring *Ring, now znode.Zxid, room int, deli
 		if r.delivered < len(r.deliveries) {
 			return false
 		}
-		// Restart only between transactions, or watches that the break does not affect would get
-		// events twice.
+		// If the history has had a break since the scan began, restart the scan. Do so only between
+		// transactions, or watches that the break does not affect would get events twice.
 		if r.broken != ring.broken && (r.whole || r.change.Path == "") {
 			t.restart(r, ring, now)
 			continue
@@ -131,12 +131,16 @@ func (t *Table[W]) Step(r *Replay[W], ring *Ring, now znode.Zxid, room int, deli
 	return true
 }
 
-// restart begins the scan, or begins it again after a break or the eviction of the next change.
+// restart positions r at the first change that its watches need, and queues a Gap for each watch
+// whose changes are no longer available. It runs at the first step, after a break in history, and
+// if the ring has evicted the next change.
 func (t *Table[W]) restart(r *Replay[W], ring *Ring, now znode.Zxid) {
 	t.change++
 	r.number, r.broken = t.change, ring.broken
 	for _, d := range r.deliveries[r.delivered:] {
-		if d.event == wire.EventGap { // rewind, so that the undelivered gap is not lost
+		// This Gap was not delivered. Move the watch back to where the gap starts, so that it is
+		// reported again.
+		if d.event == wire.EventGap {
 			d.watch.spec.Since = d.from
 		}
 	}
@@ -162,7 +166,8 @@ func (t *Table[W]) restart(r *Replay[W], ring *Ring, now znode.Zxid) {
 	}
 }
 
-// look loads the next change from the ring. All earlier events must have been delivered.
+// look reads the next change from the ring, and collects its events in r.deliveries. All earlier
+// events must have been delivered.
 func (r *Replay[W]) look(ring *Ring) {
 	e := ring.at(r.next)
 	r.zxid, r.change = e.zxid, e.change()

@@ -20,21 +20,21 @@ import (
 // The methods that modify it require the exclusive state lock, and the others the shared lock.
 type Ring struct {
 	maxBytes, maxAgeMS     int64
-	extraBytes, extraEndMS int64 // see AppendWatched
+	extraBytes, extraEndMS int64 // temporary increase of maxBytes, and when it ends; see AppendWatched
 
 	chunks     []*[chunkLen]entry
 	spare      *[chunkLen]entry // an empty chunk for reuse
 	base       uint64           // position of the first entry of chunks[0]
 	first, end uint64           // the positions that are held: [first, end)
 
-	floor  znode.Zxid // all later transactions are held
+	floor  znode.Zxid // the ring holds every transaction after this zxid
 	newest znode.Zxid // zxid of the latest appended transaction
 	bytes  int64
 
 	// evicted holds the zxid of the newest evicted change in each namespace, indexed by [slotOf]. A
 	// watch in a quiet namespace can thus resume without a gap, although a busy namespace has
-	// pushed older changes out. Namespaces that share a slot may see unnecessary gaps, which is
-	// safe.
+	// pushed older changes out. Namespaces whose names hash to the same slot may see unnecessary
+	// gaps, which is safe.
 	evicted [namespaceSlots]znode.Zxid
 
 	heads      heads
@@ -62,7 +62,7 @@ func (r *Ring) floorAt(path string) znode.Zxid {
 	return max(r.evictedAt(path), r.Start(path))
 }
 
-// evictedAt is like floorAt, but ignores breaks.
+// evictedAt is like floorAt, but considers only evictions, not breaks in history.
 func (r *Ring) evictedAt(path string) znode.Zxid {
 	if slot, ok := slotOf(path); ok {
 		return r.evicted[slot]
@@ -88,7 +88,8 @@ type entry struct {
 // aclOnly reports whether the entry was added by [Ring.AppendACLs].
 func (e *entry) aclOnly() bool { return e.pzxid == aclOnlyMark }
 
-// aclOnlyMark is stored in the otherwise unused pzxid, which keeps entries small.
+// aclOnlyMark is the pzxid of an entry that records only an ACL change. Such an entry does not
+// otherwise use that field, so no separate flag is needed.
 const aclOnlyMark = ^znode.Zxid(0)
 
 // change returns the entry's change, without the versions of the parent.
@@ -144,7 +145,9 @@ const extensionMS = 5000
 func (r *Ring) AppendWatched(zxid znode.Zxid, changes []znode.Change, nowMS int64) {
 	r.expireExtension(nowMS)
 	bytes := r.add(zxid, changes, nowMS)
-	if bytes >= min(r.extraBytes, r.maxBytes)/2 { // small writes do not prolong a large extension
+	// Renew the increase only for a transaction of comparable size, so that small writes do not
+	// keep a large increase in place.
+	if bytes >= min(r.extraBytes, r.maxBytes)/2 {
 		r.extraBytes, r.extraEndMS = max(r.extraBytes, bytes), nowMS+extensionMS
 	}
 	r.Trim(nowMS)
@@ -163,7 +166,8 @@ func (r *Ring) Fit(nowMS int64) {
 	r.evictExcess()
 }
 
-// evictExcess enforces the size limit, including its extension.
+// evictExcess evicts the oldest changes until the ring is within its size limit, plus any temporary
+// increase from [Ring.AppendWatched].
 func (r *Ring) evictExcess() {
 	for r.Bytes()-min(r.extraBytes, r.maxBytes) > r.maxBytes {
 		if !r.keys.shrink(r.maxBytes / keysShare) {
@@ -172,7 +176,7 @@ func (r *Ring) evictExcess() {
 	}
 }
 
-// add appends a transaction without evicting anything, and returns its weight.
+// add appends a transaction without evicting anything, and returns the bytes that it has added.
 func (r *Ring) add(zxid znode.Zxid, changes []znode.Change, nowMS int64) int64 {
 	before := r.Bytes()
 	if zxid < r.newest {
@@ -208,8 +212,9 @@ func (r *Ring) Resize(maxBytes int64) {
 // MaxBytes returns the size limit.
 func (r *Ring) MaxBytes() int64 { return r.maxBytes }
 
-// Trim evicts the changes that are too old at nowMS, except for the newest transaction: etcd clients
-// watch from the revision of their last read, inclusive. It also enforces the size limit.
+// Trim evicts the changes that are too old at nowMS, and enforces the size limit. The newest
+// transaction is never evicted for its age, because an etcd client may start a watch at the
+// revision of its last read, and expects that revision's events.
 func (r *Ring) Trim(nowMS int64) {
 	r.Fit(nowMS)
 	for r.first != r.end && r.at(r.first).zxid != r.newest && nowMS-r.at(r.first).atMS > r.maxAgeMS {
@@ -221,7 +226,9 @@ func (r *Ring) Trim(nowMS int64) {
 // Reset empties the ring after the state has jumped to zxid, as with a snapshot.
 func (r *Ring) Reset(zxid znode.Zxid) {
 	r.chunks, r.spare = nil, nil
-	r.end++ // count the skipped changes as one evicted change
+	// Use up one position for the skipped changes, so that a scan in progress sees that it has
+	// missed some.
+	r.end++
 	r.first, r.base = r.end, r.end
 	r.floor, r.newest, r.bytes = zxid, zxid, 0
 	r.heads = heads{floor: zxid}
@@ -256,7 +263,8 @@ func (r *Ring) push(e entry) {
 	}
 }
 
-// evict removes the oldest transaction. It archives the changes to keys, unless they have expired.
+// evict removes the oldest transaction. Its changes to etcd keys stay in the key logs, if there are
+// any, unless expired is set.
 func (r *Ring) evict(expired bool) {
 	zxid := r.at(r.first).zxid
 	for r.first != r.end {

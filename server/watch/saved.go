@@ -72,7 +72,8 @@ func (r *Ring) SavesWhole() bool {
 	return s.next == r.first
 }
 
-// Save returns a Saver for the current changes, or the newest that fit. zxid is that of the state.
+// Save returns a Saver that encodes the ring's current changes, or the newest ones that fit. zxid
+// is the state's current zxid.
 func (r *Ring) Save(zxid znode.Zxid, nowMS int64) *Saver {
 	count := max(savedChangesMax, savedChangesMax*r.maxBytes/RingBytes)
 	return &Saver{
@@ -122,7 +123,9 @@ func (s *Saver) appendRing(b []byte, size int) (_ []byte, more bool) {
 	if s.next > s.ring.first {
 		floor = s.ring.at(s.next - 1).zxid
 	}
-	if s.ring.broken != s.broken { // the ring may have been replaced
+	// There was a break in history while saving, which may have replaced the ring's contents. Raise
+	// the floor, so that the loader discards the saved changes.
+	if s.ring.broken != s.broken {
 		floor = s.zxid
 	}
 	if s.heads != nil {

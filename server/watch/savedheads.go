@@ -9,7 +9,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// headScanMax bounds the changes that one [Saver.Append] searches for heads, to about 2 ms.
+// headScanMax is the most changes that one call of [Saver.Append] examines to find each etcd
+// keyspace's last transaction. That takes about 2 ms.
 const headScanMax = 1 << 14
 
 // headSaver encodes, for each etcd keyspace, the last transaction before the saved changes. These
@@ -23,8 +24,8 @@ type headSaver struct {
 	entries []entry    // still to be encoded
 }
 
-// IncludeHeads also saves each keyspace's last change before the saved ones. Releases without
-// feature level 13 cannot load the result.
+// IncludeHeads makes s also save, for each etcd keyspace, the last transaction that precedes the
+// saved changes. Releases without feature level 13 cannot load the result.
 func (s *Saver) IncludeHeads() { s.heads = new(headSaver) }
 
 // find does one step of the search for each keyspace's last transaction up to floor, and sets
@@ -44,14 +45,15 @@ func (s *headSaver) find(r *Ring, floor znode.Zxid) {
 	for _, dir := range slices.Sorted(maps.Keys(s.heads.byDir)) {
 		if last := s.heads.byDir[dir]; last.zxid <= floor {
 			s.entries = append(s.entries, last.entries...)
-		} else { // the ring has evicted changes that follow the snapshot
+		} else { // this transaction is newer than the snapshot; the ring has evicted it meanwhile
 			s.heads.drop(dir)
 		}
 	}
 	s.found, s.floor = true, floor
 }
 
-// appendEnd continues [Saver.Append] after the last change.
+// appendEnd appends the heads and then the end value, after [Saver.Append] has written the last
+// change. It reports whether it must be called again.
 func (s *headSaver) appendEnd(b []byte, size int, r *Ring, floor znode.Zxid) (_ []byte, more bool) {
 	if !s.found {
 		s.find(r, floor)
@@ -76,7 +78,9 @@ func (l *Loader) headChange(d *wire.Decoder) {
 		if r == nil || d.Err() != nil {
 			continue
 		}
-		current := l.tree.Get(r.Path) // the current node's ACL also protects its earlier versions
+		// Link the version to the current node, if that is the same node, because its ACL also
+		// protects its earlier versions.
+		current := l.tree.Get(r.Path)
 		if current != nil && current.Stat().Czxid != r.Czxid {
 			current = nil
 		}
@@ -89,8 +93,8 @@ func (l *Loader) headChange(d *wire.Decoder) {
 	l.heads.add(&e)
 }
 
-// A cutHead is a keyspace's newest transaction among those that a loader omits from the ring. It
-// supersedes the saved head.
+// A cutHead identifies an etcd keyspace's newest transaction among those that a loader leaves out
+// of the ring. It becomes the keyspace's head (see [heads]) in place of the saved one.
 type cutHead struct {
 	zxid znode.Zxid
 	lost bool // not all of its changes could be loaded

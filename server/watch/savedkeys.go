@@ -15,7 +15,7 @@ import (
 type keySaver struct {
 	floor   znode.Zxid
 	byDir   map[string]*keyCursor
-	pending []*keyCursor // smallest log first
+	pending []*keyCursor // the key logs that are still to be saved, smallest first
 	space   int64        // bytes left for the pending logs
 	started bool
 }
@@ -26,9 +26,9 @@ type keyCursor struct {
 	bytes int64 // size of the log's saved changes, including those saved with the ring
 }
 
-// IncludeKeys also saves what [Ring.RetainKeys] keeps. The keyspaces share a second budget of the
-// size set by [Saver.Limit], and their changes in the saved ring count against it. Call it after
-// Limit, under the same lock as [Ring.Save].
+// IncludeKeys makes s also save the etcd key changes that [Ring.RetainKeys] keeps. All keyspaces
+// share a second budget of the size set by [Saver.Limit], which also counts their changes in the
+// saved ring. Call IncludeKeys after Limit, under the same lock as [Ring.Save].
 func (s *Saver) IncludeKeys() {
 	if !s.ring.RetainsKeys() {
 		return
@@ -43,7 +43,8 @@ func (s *Saver) IncludeKeys() {
 	})
 }
 
-// skip records that e was saved with the ring, in the given bytes.
+// skip records that e was already saved as part of the ring, where it took the given number of
+// bytes, so that it is not saved again with its key log.
 func (s *keySaver) skip(e *entry, bytes int) {
 	if cursor := s.byDir[nodepath.Parent(e.path)]; cursor != nil && !e.aclOnly() && keyspace.IsKey(nodepath.Name(e.path)) {
 		cursor.next--
@@ -51,8 +52,9 @@ func (s *keySaver) skip(e *entry, bytes int) {
 	}
 }
 
-// append continues [Saver.Append] after the end of the ring. Each log may take an equal share of the
-// space that the smaller ones have left. zxid is that of the state.
+// append appends the key logs after [Saver.Append] has finished with the ring, and reports whether
+// more follow. The logs are saved smallest first, and each may take an equal share of the remaining
+// space. zxid is the state's zxid.
 func (s *keySaver) append(b []byte, size int, zxid znode.Zxid) (_ []byte, more bool) {
 	if !s.started {
 		b = wire.AppendUint(wire.AppendArray(b, 3), savedKeys)
@@ -94,7 +96,7 @@ type keyLoader struct {
 
 type loadedKeys struct {
 	changes []keyChange // newest first
-	floor   znode.Zxid  // 0 until a change cannot be loaded
+	floor   znode.Zxid  // changes up to this zxid were not loaded; 0 until that is known
 	listed  bool        // the saved history has a log for this keyspace
 }
 
@@ -181,7 +183,8 @@ func (l *Loader) keyChange(d *wire.Decoder) {
 	l.olderKeyChange(&e, before, after)
 }
 
-// load archives the loaded changes up to ringFloor. The later ones follow through [keyLogs.add].
+// load fills the key logs with the loaded changes up to ringFloor, and marks them as archived.
+// Later changes are added by [keyLogs.add] as they enter the ring.
 func (k *keyLogs) load(l *keyLoader, ringFloor znode.Zxid) {
 	if k.byDir == nil || l == nil || !l.started {
 		return

@@ -41,13 +41,13 @@ type Table[W comparable] struct {
 	index  index[W]
 	owned  map[W]*owned[W] // the same watches by watcher, for Drop and the limits
 	count  int
-	change uint64 // see Notification.Change
+	change uint64 // sequence number of the latest change; see Notification.Change
 }
 
 // owned holds one watcher's watches.
 type owned[W comparable] struct {
-	// keys holds the one-shot watches. A value is true if this watcher is charged for the path's
-	// set of watchers.
+	// keys holds the one-shot watches. All watchers of a path share one set in the index, and one
+	// of them is charged for its memory. The value is true if that is this watcher.
 	keys map[key]bool
 	sets int                                  // number of watcher sets charged to this watcher
 	ids  map[wire.WatchID]*persistentWatch[W] // includes watches that are not live yet
@@ -62,7 +62,8 @@ func NewTable[W comparable]() *Table[W] {
 // Len returns the number of watches, including those that are not live yet.
 func (t *Table[W]) Len() int { return t.count }
 
-// Spread returns the number of watchers and of watched paths. Paths count only live watches.
+// Spread returns the number of watchers and the number of watched paths. The latter omits
+// persistent watches that are still catching up.
 func (t *Table[W]) Spread() (watchers, paths int) { return len(t.owned), len(t.index.paths) }
 
 // Usage returns the number of w's watches, and the memory that they are charged for.
@@ -96,7 +97,8 @@ func (e *Full) Error() string {
 	return fmt.Sprintf("the server has %d watches in total, and its limit is %d (--max-watches): remove some, or use another server", e.Watches, e.Max)
 }
 
-// recharge calls t.Charge for memory that is already in use, and so cannot be refused.
+// recharge passes the current memory of w's watches to t.Charge. It ignores any error, because that
+// memory is already in use.
 func (t *Table[W]) recharge(w W, mine *owned[W]) {
 	if t.Charge != nil {
 		_ = t.Charge(w, mine.memory())

@@ -24,7 +24,7 @@ type Adder[W comparable] struct {
 // and t.Charge. t.Charge is still called when the watches are removed.
 func (t *Table[W]) Under(terms Terms) Adder[W] { return Adder[W]{t, terms} }
 
-// adderFor returns an adder with the terms in t's fields.
+// adderFor returns an adder that uses t.GroupOf and t.Charge for w's watches.
 func (t *Table[W]) adderFor(w W) Adder[W] {
 	var terms Terms
 	if t.GroupOf != nil {

@@ -36,8 +36,8 @@ func DigestIDs(credentials []byte) []access.ID {
 	return []access.ID{DigestID(decoded), DigestID(credentials)}
 }
 
-// malformedLength returns how many leading bytes of b Java replaces with a single U+FFFD: a
-// truncated sequence, or an encoded surrogate.
+// malformedLength returns how many bytes at the start of b, which is invalid UTF-8, Java replaces
+// with a single U+FFFD. Java treats a truncated sequence or an encoded surrogate as one unit.
 func malformedLength(b []byte) int {
 	const surrogateLead = 0xed
 	n := 1

@@ -11,7 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Every ZooKeeper has these nodes. Here they are computed rather than stored.
+// Every ZooKeeper server has these nodes. This server computes them on demand instead of storing
+// them.
 const (
 	builtinRoot   = "/zookeeper"
 	builtinConfig = "/zookeeper/config"

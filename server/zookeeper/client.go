@@ -26,8 +26,8 @@ type Client struct {
 	// notified, because missed changes may be encoded before live notifications that are sent ahead
 	// of them.
 	replayed    notified
-	newestEvent znode.Zxid // see NewestEvent
-	caughtUp    int        // one-shot watches of the current setWatches that have been restored
+	newestEvent znode.Zxid // highest zxid of any notification on this connection
+	caughtUp    int        // how many one-shot watches of the current setWatches have been restored
 	replaying   bool       // the current request's persistent watches are added and catching up
 }
 
@@ -48,7 +48,8 @@ func (c *Client) Connect(body []byte) (wire.Hello, error) {
 		return wire.Hello{}, err
 	}
 	c.hasReadOnly, c.acceptsReadOnly = r.HasReadOnly, r.ReadOnly
-	if len(r.Password) == len(c.password) { // any other length leaves zeros, which are also wrong
+	// A password of any other length is treated as all zeros, and so is rejected.
+	if len(r.Password) == len(c.password) {
 		copy(c.password[:], r.Password)
 	}
 	return wire.Hello{
@@ -66,7 +67,7 @@ func (c *Client) AppendConnected(out []byte, w *wire.Welcome) []byte {
 	r := jute.ConnectResponse{HasReadOnly: c.hasReadOnly}
 	switch {
 	case w.Code == wire.CodeOK:
-		if w.Password != (wire.Password{}) { // set only for a new session
+		if w.Password != (wire.Password{}) { // the server sends a password only for a new session
 			c.password = w.Password
 		}
 		c.last, r.ReadOnly = w.LastSeq, w.Version == wire.StaleVersion

@@ -22,9 +22,10 @@ func projectCode(code wire.Code) (_ jute.Code, ends bool) {
 		wire.CodeNoAuth, wire.CodeBadVersion, wire.CodeNoChildrenForEphemerals, wire.CodeNodeExists, wire.CodeNotEmpty, wire.CodeInvalidACL,
 		wire.CodeAuthFailed, wire.CodeNoWatcher:
 		return jute.Code(code), false
-	case wire.CodeTooLarge: // a retry can never succeed
+	case wire.CodeTooLarge: // use a code that clients do not retry, since a retry cannot succeed
 		return jute.CodeBadArguments, false
-	case wire.CodeNoSpace, wire.CodeThrottled, wire.CodeNotReached: // Curator retries on a timeout
+	case wire.CodeNoSpace, wire.CodeThrottled, wire.CodeNotReached:
+		// These failures are temporary. Report a timeout, because that makes Curator retry.
 		return jute.CodeOperationTimeout, false
 	case wire.CodeQuotaExceeded, wire.CodeTooMany, wire.CodeMismatch, wire.CodeCompacted, wire.CodeNoSession, wire.CodeNotNumber, wire.CodeOverflow,
 		wire.CodeKeyReused, wire.CodeAlreadyApplied:

@@ -64,7 +64,7 @@ func (f *Figures) command(word string) object {
 	case "wchs":
 		return object{"num_connections": f.WatchingConnections, "num_paths": f.WatchedPaths, "num_total_watches": f.Watches}
 	}
-	return nil // ruok
+	return nil // the only remaining command, ruok, has no fields of its own
 }
 
 func (f *Figures) serverStats() object {

@@ -22,7 +22,8 @@ const (
 	statsName  = "zookeeper_stats"
 )
 
-// quotaReadsMax limits the quota reads in one request. Each scans all quotas under the state lock.
+// quotaReadsMax limits the reads of /zookeeper/quota nodes in one request, because each such read
+// scans all quotas under the state lock.
 const quotaReadsMax = 100
 
 func inQuotas(path string) bool { return strings.HasPrefix(path, builtinQuota+"/") }
@@ -106,7 +107,9 @@ func (c *Client) takeQuota(a Action, r *jute.Request, req *wire.Request) Action 
 	return c.propose(a, req)
 }
 
-// answerDerivedWrite acknowledges the creation or deletion of a stats node or directory.
+// answerDerivedWrite responds to the creation or deletion of a quota's stats node or directory.
+// Those nodes are computed, so nothing changes; an administrator gets a success, and anyone else
+// NoAuth.
 func (v *View) answerDerivedWrite(out []byte, xid wire.Xid, f Form) []byte {
 	if !v.Caller.Administrator() {
 		return appendHeader(out, xid, v.State.Zxid(), jute.CodeNoAuth)

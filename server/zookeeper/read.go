@@ -185,8 +185,8 @@ func (v *View) answerEphemerals(out []byte, req *wire.Request) ([]byte, Next) {
 	if bytes > answerBytesMax {
 		return out, Close
 	}
-	// Owning the session is not enough to see the paths, because anyone can resume a session that
-	// was migrated from ZooKeeper.
+	// Check the client's permissions even though these are its session's own nodes, because anyone
+	// can resume a session that was migrated from ZooKeeper.
 	if slices.ContainsFunc(paths, v.Caller.Excluded) {
 		return appendHeader(out, req.Xid, v.State.Zxid(), jute.CodeNoAuth), Go
 	}
@@ -194,7 +194,7 @@ func (v *View) answerEphemerals(out []byte, req *wire.Request) ([]byte, Next) {
 	return jute.EndFrame(jute.AppendStrings(out, paths), start), Go
 }
 
-// answerIdentity responds to a whoAmI, or to a login step that bypasses the log.
+// answerIdentity responds to a whoAmI, or to a login step that needs no log entry.
 func (v *View) answerIdentity(out []byte, req *wire.Request, f Form) []byte {
 	if f.IsLogin() {
 		return appendLoginReply(out, req.Xid, f, jute.CodeOK)

@@ -45,8 +45,8 @@ type Action struct {
 type Form struct {
 	op        jute.Op
 	watchType int32 // the watch type of a removeWatches or checkWatches
-	// failed is, for a multi, 1 + the index of the rejected part, or 0 if it is rejected as a
-	// whole.
+	// failed is 1 + the index of the part that caused a multi to be rejected. It is 0 if the multi
+	// is rejected as a whole, and for other requests.
 	failed    int
 	parts     string // for a multi, each part's response opcode, one byte per part
 	quotaPath string // the path in the quota subtree that the client writes
@@ -109,8 +109,9 @@ func (a Action) refuse(code wire.Code) Action {
 	return a
 }
 
-// propose numbers a write and encodes it. It acknowledges the previous write's reply, because
-// ZooKeeper clients never resend a write.
+// propose assigns the next sequence number to a write and encodes it for the log. The write also
+// acknowledges the previous write's reply, which need not be kept because ZooKeeper clients never
+// resend a write.
 func (c *Client) propose(a Action, req *wire.Request) Action {
 	const (
 		keepBytes   = 64 << 10
@@ -177,7 +178,7 @@ func operation(r *jute.Request) (op znode.Op, refused wire.Code) {
 		op.ACL, refused = listOf(r.ACL)
 	default:
 		op.Kind, op.Data, op.Null, op.Mode = znode.OpCreate, r.Data, r.Data == nil, r.Mode
-		op.TTLMS = max(r.TTLMS, 0) // negative means none
+		op.TTLMS = max(r.TTLMS, 0) // a negative TTL means that the request has none
 		op.ACL, refused = listOf(r.ACL)
 	}
 	if op.Kind != znode.OpCreate && r.Version != anyVersion {
@@ -185,7 +186,8 @@ func operation(r *jute.Request) (op znode.Op, refused wire.Code) {
 	}
 	switch {
 	case op.Path == builtinRoot && op.Mode.Sequential():
-		// This creates a sibling of /zookeeper, not a node in it.
+		// The sequence number is appended to the name, so this creates a sibling of /zookeeper and
+		// is not a write to a built-in node.
 	case builtin(op.Path):
 		refused = builtinWrite(&op)
 		if refused == wire.CodeOK {
@@ -244,7 +246,7 @@ func (c *Client) takeAuth(a Action, r *jute.Request, req *wire.Request) Action {
 func takeRead(a Action, r *jute.Request, req *wire.Request) Action {
 	req.Path, req.Watch, req.Level = strings.Clone(r.Path), r.Watch, wire.Session
 	if r.Op != jute.OpSync {
-		req.Path = cmp.Or(req.Path, "/") // ZooKeeper also stores the root under the empty path
+		req.Path = cmp.Or(req.Path, "/") // ZooKeeper treats the empty path as the root
 	}
 	switch r.Op {
 	case jute.OpExists:
@@ -262,7 +264,8 @@ func takeRead(a Action, r *jute.Request, req *wire.Request) Action {
 	case jute.OpWhoAmI:
 		req.Kind = wire.Access
 	case jute.OpSync:
-		// A read barrier ensures that later reads see everything acknowledged before the sync.
+		// Serve a sync as a linearizable read, so that later reads see every write that was
+		// acknowledged before it.
 		req.Kind, req.Level = wire.Sync, wire.Linearizable
 	case jute.OpMultiRead:
 		return takeMultiRead(a, r, req)

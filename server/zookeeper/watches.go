@@ -88,7 +88,8 @@ const catchUpMax = wire.WatchPathsPerFrameMax
 // addWatches responds to an addWatch or setWatches, after the events that the watches have missed.
 func (c *Client) addWatches(out []byte, v *View, req *wire.Request, f Form) ([]byte, Next) {
 	deliver := func(n watch.Notification) {
-		// Skip gaps: a client that has just reconnected rereads what it watches anyway.
+		// Drop Gap events, which the protocol cannot express. A client that has just reconnected
+		// rereads what it watches anyway.
 		if n.Event.Type != wire.EventGap {
 			out = c.notify(out, &n, &c.replayed)
 		}
@@ -172,8 +173,9 @@ func (c *Client) newWatches(list []wire.WatchSpec, seen znode.Zxid) []wire.Watch
 		c.newestID++
 		spec.ID = c.newestID
 		if !spec.FromNow {
-			// The Java client does not advance its zxid on events, so skip those that it may
-			// already have received.
+			// Skip the events up to seen, which the client may have received on an earlier
+			// connection. The Java client would ask for them again, because it does not advance its
+			// zxid on events.
 			spec.Since = max(spec.Since, seen)
 		}
 		specs = append(specs, spec)

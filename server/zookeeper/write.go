@@ -17,7 +17,9 @@ func (c *Client) Wrote(out []byte, xid wire.Xid, f Form, e *state.Effect) ([]byt
 		return out, Close
 	case f.IsLogin():
 		return appendLoginReply(out, xid, f, code), Go
-	case code == jute.CodeBadArguments && f.quotaPath != "": // quotas are reserved for administrators
+	case code == jute.CodeBadArguments && f.quotaPath != "":
+		// A non-administrator's write to a quota fails with BadArguments, because the path is
+		// reserved. Report that as NoAuth.
 		return appendHeader(out, xid, e.Zxid, jute.CodeNoAuth), Go
 	case code != jute.CodeOK && f.op == jute.OpMulti && partFailed(e):
 		return appendFailedMulti(out, xid, e.Zxid, len(f.parts), e.Failed.Index, code), Go

@@ -24,11 +24,12 @@ const (
 	// lookEvery is the maximum interval between directory scans while backups succeed. It is short
 	// because other servers and the operator also change the directory.
 	lookEvery = 10 * time.Second
-	// retryAfter is the maximum pause after a failure. It keeps a nearly full disk from being
-	// filled again and again.
+	// retryAfter is the longest pause after a failed backup. Pausing keeps retries from filling a
+	// nearly full disk again and again.
 	retryAfter = 5 * time.Minute
-	// stallMax is how long the file system may take to write one piece of a backup. The server
-	// keeps old versions of nodes until the backup ends.
+	// stallMax is how long the file system may take to write one piece of a backup before the
+	// backup is aborted. A limit is needed because the server keeps old versions of nodes until the
+	// backup ends.
 	stallMax = time.Minute
 	// stallMin is the minimum time without progress after which a backup is reported as stalled,
 	// even if the backup interval is shorter. It is longer than a server waits for a quorum.
@@ -182,7 +183,7 @@ func (a *Archive) save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Allow time to sync the file and read it back.
+	// Tell the stall detector to allow time for syncing the file and reading it back.
 	a.duty.Progress(2 * duty.SyncTime(uint64(bytes)))
 	header, err := verify(file)
 	if err != nil {

@@ -89,8 +89,8 @@ func scan(dir string) (all []Series, damage, err error) {
 			}
 			continue
 		}
-		// Backups without a cluster ID count as one cluster's, unless an older backup has a higher
-		// zxid than a newer one.
+		// Find the series of this backup's cluster. Backups without a cluster ID are assumed to
+		// come from one cluster, unless an older backup has a higher zxid than a newer one.
 		i := slices.IndexFunc(all, func(s Series) bool { return s.Cluster == h.Cluster && (h.Cluster != "" || h.Zxid <= s.Zxid) })
 		if i < 0 {
 			i = len(all)
@@ -99,7 +99,8 @@ func scan(dir string) (all []Series, damage, err error) {
 		s := &all[i]
 		s.first = e.made
 		s.hadNodes = s.hadNodes || h.Nodes > 0
-		if h.Zxid > s.Zxid { // a clock was set back
+		// This file is dated earlier but has a higher zxid, so a clock was set back. Prefer it.
+		if h.Zxid > s.Zxid {
 			s.File, s.Header = e.name, h
 		}
 	}

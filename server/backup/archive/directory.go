@@ -56,7 +56,7 @@ func (a *Archive) list() ([]entry, error) {
 		}
 		made, err := time.Parse(timeForm, parts[1])
 		server, tooLarge := strconv.ParseUint(parts[2], 10, 64)
-		info, gone := f.Info() // another server may have deleted it
+		info, gone := f.Info() // fails if another server has just deleted the file
 		if err == nil && tooLarge == nil && gone == nil {
 			found = append(found, entry{f.Name(), made, server, info.Size()})
 		}
@@ -87,7 +87,9 @@ func (a *Archive) newest(found []entry) *entry {
 			continue
 		}
 		header, err := a.header(found[i].name)
-		if errors.Is(err, fs.ErrPermission) || err == nil && a.ofThisCluster(header) { // the servers may run as different users
+		// Also count a backup that this server may not read, because another server of the cluster
+		// may run as a different user.
+		if errors.Is(err, fs.ErrPermission) || err == nil && a.ofThisCluster(header) {
 			return &found[i]
 		}
 	}
@@ -103,7 +105,7 @@ func (a *Archive) ofThisCluster(h backup.Header) bool {
 }
 
 func (a *Archive) header(name string) (backup.Header, error) {
-	a.duty.Progress(0) // a directory may hold thousands of backups
+	a.duty.Progress(0) // report progress, because reading thousands of headers is not a stall
 	f, err := os.Open(filepath.Join(a.config.Dir, name))
 	if err != nil {
 		return backup.Header{}, err
@@ -137,7 +139,8 @@ func (a *Archive) turn(temporary string) (bool, error) {
 		if err != nil {
 			continue // the file has been renamed or discarded
 		}
-		// Both times come from the file system, so clock skew between the servers does not matter.
+		// Give up if another server has written to its temporary file recently. Both times come
+		// from the file system, so clock skew between the servers does not matter.
 		if parts[1] != strconv.FormatUint(a.config.Server, 10) && mine.ModTime().Sub(info.ModTime()) < abandonedAfter {
 			return false, nil
 		}

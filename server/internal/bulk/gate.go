@@ -13,11 +13,13 @@ import (
 const SmallBytesMax = 8 << 10
 
 const (
-	// The log counts as stalled while a server is queued and no notice is applied for stalledAfter.
+	// The log is considered stalled if a server is waiting for a turn, and so is sending notices,
+	// but none has been applied for stalledAfter.
 	stalledAfter = 2 * noticeEvery
 
-	// stalledMax is the longest log stall that [Gate.Busy] blames on a turn. It is bounded because
-	// a queued server may have died, and other servers detect that only when they queue themselves.
+	// stalledMax is the longest log stall that [Gate.Busy] attributes to a large write. There must
+	// be a limit because a queued server may have died, and other servers detect that only when
+	// they join the queue themselves.
 	stalledMax = 8 * time.Second
 )
 
@@ -33,7 +35,7 @@ type Log struct {
 // concurrent use.
 type Gate struct {
 	log    Log
-	wake   chan struct{} // capacity 1; makes Run recheck its condition
+	wake   chan struct{} // capacity 1; tells Run that the gate's state has changed
 	opened chan struct{} // capacity 1; see [Gate.Opened]
 
 	mu       sync.Mutex
@@ -219,7 +221,7 @@ func (g *Gate) size() int {
 // one and the write of its previous turn is no longer in flight.
 func (g *Gate) needsTurn() bool { return g.wanted > 0 && g.turn == nil }
 
-// hasTurn reports whether this server is first in the queue. A voter skips the observers ahead of
-// it, because they spend part of their turns on their own slow links. It does not if the two writes
-// together might delay lease renewals too long.
+// hasTurn reports whether this server is first in the queue. A voter ignores the observers ahead of
+// it, because the log is idle while an observer uploads its write over its own link. It does wait
+// for them if the two writes together might delay lease renewals too long.
 func (g *Gate) hasTurn() bool { return g.queue.first(g.window.mayOverlap(time.Now(), g.wanted)) }

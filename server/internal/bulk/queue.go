@@ -5,9 +5,9 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-// missedMax is how many of this server's notices may be applied without one from a queued peer
-// before that peer is skipped. With a timeout instead, a stalled log would make every peer look
-// dead.
+// A queued peer is presumed dead and skipped once missedMax of this server's notices have been
+// applied without one from that peer. A timeout is not used, because a stalled log would then make
+// every peer look dead.
 const missedMax = 6
 
 // queue is one server's view of the servers that are waiting for a turn. Each notice repeats its

@@ -25,8 +25,9 @@ const (
 	uploadRateMin = 125_000
 )
 
-// Announce commits n, and returns once it has been applied locally. The entry must not wait behind
-// the server's other entries, and also renews the server's lease if renew is set.
+// An Announce function commits n to the log, and returns once it has been applied locally. Its
+// entry must not wait behind the server's other entries. If renew is set, the entry must also renew
+// the server's lease.
 type Announce func(ctx context.Context, n state.Notice, renew bool) error
 
 // turnTaker is the state of [Gate.Run].
@@ -85,8 +86,9 @@ func (t *turnTaker) takeTurn(ctx context.Context) error {
 	return t.stayUntil(ctx, func() bool { return !time.Now().Before(rested) })
 }
 
-// offer lets a write take the turn, and returns its ticket. It returns nil if none does so
-// promptly, or if the write has already ended.
+// offer signals that a waiting write may now use this server's turn, and returns the ticket of the
+// write that does. It returns nil if no write does so within noticeEvery, or if the write has
+// already ended.
 func (t *turnTaker) offer(ctx context.Context) (*Ticket, error) {
 	t.mu.Lock()
 	t.offered = true
@@ -100,8 +102,8 @@ func (t *turnTaker) offer(ctx context.Context) (*Ticket, error) {
 	return t.turn, err
 }
 
-// stayUntil keeps the server's place in the queue until done, which runs under the gate's lock,
-// returns true.
+// stayUntil repeats the server's notice, which keeps its place in the queue, until done returns
+// true. done is called with the gate's lock held.
 func (t *turnTaker) stayUntil(ctx context.Context, done func() bool) error {
 	for !t.check(done) {
 		select {
@@ -136,6 +138,7 @@ func (t *turnTaker) send(ctx context.Context, n state.Notice) error {
 	t.slowest = max(t.slowest, time.Since(t.noticedAt))
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.measure(began, 0) // a notice delayed by another server's write reveals slow links
+	// Measure the notice too. If another server's write has delayed it, the links are slow.
+	t.measure(began, 0)
 	return err
 }

@@ -7,12 +7,13 @@ import (
 
 // Base sizes of the window. Even an idle server may send this many bytes.
 const (
-	baseSlow    = 64 << 10   // three such windows commit in 0.8 s at 4 Mbit/s
-	baseUnknown = 256 << 10  // all servers' windows add up to about one large write
-	baseFast    = 1100 << 10 // fits a request with the largest value
+	baseSlow    = 64 << 10   // on slow links; three servers commit this much each in 0.8 s at 4 Mbit/s
+	baseUnknown = 256 << 10  // the default; all servers' windows add up to about one large write
+	baseFast    = 1100 << 10 // on fast links; fits a request with the largest allowed value
 
-	// overlapUnknown is the largest write that may overlap another server's turn on unmeasured links.
-	// At 4 Mbit/s, the two writes then take about 6 s, which leases survive.
+	// overlapUnknown is the size of the largest write that may be sent during another server's turn
+	// while the speed of the links is unknown. At 4 Mbit/s, the two writes then take about 6 s,
+	// which is short enough for server leases.
 	overlapUnknown = 384 << 10
 
 	// baseLasts is how long the links count as slow or fast after a slow or fast write.
@@ -60,7 +61,7 @@ func (w *window) recent(now time.Time, horizon time.Duration) float64 {
 // that falls within the horizon counts as recent.
 func (w *window) commit(now time.Time, round, took time.Duration, bytes int) {
 	horizon := horizon(round)
-	transfer := took - round // disk and network latency say nothing about bandwidth
+	transfer := took - round // subtract disk and network latency, which say nothing about bandwidth
 	share := float64(horizon) / float64(max(took, horizon))
 	w.committed = w.recent(now, horizon) + share*float64(bytes)
 	w.at = now

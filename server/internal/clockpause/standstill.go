@@ -8,12 +8,12 @@ const (
 	missedMin    = 20
 	returnChecks = 480
 
-	// paceChecks is the averaging window, in checks. Under overload, seconds may pass without any
-	// session reattaching.
+	// paceChecks is the number of checks over which the reattachment rate is averaged. An average
+	// is needed because, under overload, seconds may pass without any session reattaching.
 	paceChecks = 8
 
-	// standstillMaxMS is the total time for which the clock may pause. Each millisecond of pause is
-	// earned back by standstillRefill milliseconds without one.
+	// standstillMaxMS is the budget for pausing the clock. The budget recovers by one millisecond
+	// for every standstillRefill milliseconds during which the clock runs.
 	standstillMaxMS  = 120_000
 	standstillRefill = 8
 )
@@ -24,7 +24,7 @@ const (
 type Standstill struct {
 	seen  uint64 // sessions reattached as of the last check
 	pace  uint64 // decaying sum of recent reattachments
-	spent int64  // milliseconds of the budget in use
+	spent int64  // milliseconds of standstillMaxMS that are used up
 }
 
 // Check reports whether the clock pauses until the next check. returned counts reattachments since
@@ -32,7 +32,8 @@ type Standstill struct {
 func (s *Standstill) Check(returned uint64, missing int, passed session.Mono) bool {
 	s.pace = s.pace*(paceChecks-1)/paceChecks + returned - s.seen
 	s.seen = returned
-	// At a steady rate, pace converges to paceChecks times that rate.
+	// s.pace/paceChecks estimates the reattachments per check. Do not pause if few sessions are
+	// detached, if they are returning too slowly, or if the budget is used up.
 	if missing < missedMin || s.pace*returnChecks/paceChecks < uint64(missing) || s.spent+int64(passed) > standstillMaxMS {
 		s.spent = max(0, s.spent-int64(passed)/standstillRefill)
 		return false

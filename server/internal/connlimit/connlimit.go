@@ -100,7 +100,8 @@ func (s *Slot[C]) State() State { return s.state }
 // IsExcess reports whether s is Excess or Pending.
 func (s *Slot[C]) IsExcess() bool { return s.state == Excess || s.state == Pending }
 
-// replaces reports whether s can replace the connection previous, which may be nil.
+// replaces reports whether s can take the place of previous, which must be an admitted connection
+// from the same address. previous may be nil.
 func (s *Slot[C]) replaces(previous *Slot[C]) bool {
 	return previous != nil && previous.state == Admitted && previous.Addr == s.Addr
 }
@@ -118,7 +119,7 @@ type Table[C any] struct {
 	byAddr overload.Tally[netip.Addr]
 }
 
-// move is the only function that changes a slot's state or the counts.
+// move changes the state of s and updates the counts. No other function modifies either.
 func (t *Table[C]) move(s *Slot[C], to State) {
 	if s.state != Gone {
 		t.slots[s.state].Remove(s.element)
@@ -151,8 +152,9 @@ func (t *Table[C]) From(addr netip.Addr) int { return t.byAddr.Count(addr) }
 // MostPerAddress returns the highest value of From.
 func (t *Table[C]) MostPerAddress() int { return t.byAddr.Most() }
 
-// hasSpareDescriptor reports whether one of the SpareDescriptors is free. Regular connections above
-// l.Descriptors use up at most margin of them; any further ones were admitted while the limit was
+// hasSpareDescriptor reports whether one of the SpareDescriptors is free. They are used by Excess,
+// Pending and Evicted connections, and by up to margin regular connections beyond l.Descriptors.
+// Further regular connections are not counted, because they were admitted while the limit was
 // higher.
 func (t *Table[C]) hasSpareDescriptor(l Limits) bool {
 	inMargin := min(max(t.Len(Handshaking, Admitted)-l.Descriptors, 0), margin)
@@ -199,7 +201,9 @@ func (t *Table[C]) Arrive(s *Slot[C], l Limits) Decision[C] {
 		return d
 	}
 	d.Limit = ""
-	if t.Len(Excess, Pending) == ExcessMax-1 { // keep a slot free, or idle sockets could block returning clients
+	// This connection takes the last Excess slot, so evict another one. Otherwise idle sockets
+	// could fill all slots and block returning clients.
+	if t.Len(Excess, Pending) == ExcessMax-1 {
 		d.Victim = t.evict(Excess, t.Len(Excess)/2)
 	}
 	t.move(s, Excess)

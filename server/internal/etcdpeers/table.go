@@ -22,7 +22,7 @@ type Peer struct {
 	OpenRenewers   int // open connections that have renewed a lease
 	ClosedRenewers int // such connections that closed within the last ResumeTime
 	Readmitted     int // connections admitted in place of one counted in ClosedRenewers
-	CutCalls       int // streams and lock waits ended by a failure within the last ResumeTime
+	CutCalls       int // streams and lock waits that a failure interrupted within the last ResumeTime
 }
 
 // Renews reports whether an open or recently closed connection has renewed a lease.

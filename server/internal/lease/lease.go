@@ -41,7 +41,7 @@ func (l *Lease) BeatDue(now session.Mono, lowDisk bool) bool {
 }
 
 // BeatFirst reports whether the lease must be renewed before a session is attached, and if so
-// returns the renewal's sequence number. It need not be if the latest renewal is recent.
+// returns the renewal's sequence number. No renewal is needed if the latest one is recent.
 func (l *Lease) BeatFirst(now session.Mono) (number uint64, due bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -36,7 +36,8 @@ func NewView(now time.Time, self uint64, raft Prober) View {
 	probed := raft.Probed(time.Time{})
 	for _, id := range slices.Sorted(maps.Keys(probed)) {
 		_, responds := own[id]
-		// Raft's small heartbeats still cross a link that drops large packets.
+		// Count a peer as running if it sends Raft messages, even if probes fail. A link that drops
+		// large packets still delivers Raft's small heartbeats.
 		if responds || now.Sub(raft.LastHeard(id)) < heardWithin {
 			v.running[id] = true
 		}
@@ -45,8 +46,8 @@ func NewView(now time.Time, self uint64, raft Prober) View {
 		}
 	}
 	if len(own) == 0 && len(v.running) > 1 {
-		// No peer responds to probes, so only Raft heartbeats get through. Followers send none to
-		// each other, so a silent peer may well be running.
+		// No peer responds to probes, so only Raft heartbeats get through. Followers send no
+		// heartbeats to each other, so silence proves nothing. Assume that all peers are running.
 		for id := range probed {
 			v.running[id] = true
 		}
@@ -59,7 +60,7 @@ func (v *View) addPeer(peer consensus.MemberLevel) {
 	if err != nil || report.Timing == nil {
 		return // the peer is starting, or its release reports no timings
 	}
-	report.Relayed, report.Credentials = nil, nil // keeps a relayed report small
+	report.Relayed, report.Credentials = nil, nil // drop these, so that the report stays small when it is relayed
 	v.Peers = append(v.Peers, health.Server{ID: peer.ID, Release: peer.Release, Report: report})
 	for id := range report.Timing.PeerRTTSeconds {
 		v.running[id] = true

@@ -8,14 +8,15 @@ type AbsentWatches struct{ recent, older watchPeriod }
 
 type watchPeriod struct {
 	left int64 // bytes that watches have freed and not taken back
-	peak int64 // highest Resident memory of the clients
+	peak int64 // highest resident memory of the clients that was passed to Measure
 }
 
 // Leave records that watches have freed n bytes.
 func (a *AbsentWatches) Leave(n int64) { a.recent.left += n }
 
-// Take records that watches have allocated n bytes. It draws on the recent period first, so that
-// short-lived watches do not keep the older period's reservation alive.
+// Take records that watches have allocated n bytes, which no longer need to be reserved. It
+// subtracts them from the recent period first. Otherwise short-lived watches would keep moving the
+// older period's reservation into the recent one, and it would never expire.
 func (a *AbsentWatches) Take(n int64) {
 	recent := min(n, a.recent.left)
 	a.recent.left -= recent
@@ -29,5 +30,5 @@ func (a *AbsentWatches) Measure(resident int64) int64 {
 	return min(a.recent.left+a.older.left, max(a.recent.peak, a.older.peak)-resident)
 }
 
-// Age starts a new period. Only that period and the previous one are remembered.
+// Age starts a new period. Memory that was freed before the previous period is no longer reserved.
 func (a *AbsentWatches) Age() { a.recent, a.older = watchPeriod{}, a.recent }

@@ -2,7 +2,8 @@ package memlimit
 
 import "github.com/coxswain-io/coxswain/internal/budget"
 
-// overload.Memory resumes writes once 1/RecoveryShare of the memory available for data is free.
+// RecoveryShare sets when overload.Memory stops reporting a shortage: once 1/RecoveryShare of the
+// memory available for data is free.
 const RecoveryShare = 10
 
 // With less than 1/criticalShare of the memory limit free, the garbage collector cannot keep the
@@ -30,7 +31,9 @@ type Judge struct {
 	Full  bool
 	Floor uint64 // the size that the data may reach although memory is low
 
-	roomyData uint64  // size of the data when the memory withheld from clients was last free
+	// roomyData is the size of the data at the latest reading in which the share of memory that
+	// clients may not reserve was entirely free.
+	roomyData uint64
 	calm      Reading // latest reading without a shortage
 	peakData  uint64  // largest size of the data since writes were last accepted
 }
@@ -54,7 +57,9 @@ func (j *Judge) floorBesideClients(m Reading) uint64 {
 	switch {
 	case m.Used >= m.Usable-m.Usable/RecoveryShare+m.Clients:
 		return 0
-	case j.Full: // hysteresis
+	case j.Full:
+		// Use a lower floor once writes have stopped, so that they do not keep resuming and
+		// stopping.
 		return j.roomyData + withheld - withheld/2
 	}
 	return j.roomyData + withheld
@@ -77,7 +82,8 @@ func (j *Judge) floorDuringSpike(m Reading) uint64 {
 	if m.Used < m.Usable {
 		j.calm = m
 	}
-	// calm exceeds Usable if the limit has been lowered since.
+	// Allow no growth if memory is critically low, or if even the last reading without a shortage
+	// exceeds Usable, which happens if the limit has been lowered since.
 	if Critical(m.Used, m.Limit) || j.calm.Used >= m.Usable {
 		return 0
 	}

@@ -34,8 +34,9 @@ func (r *Responder) visibleACL(n *znode.Node) access.List {
 	return n.ACL().WithoutHashes()
 }
 
-// accessInfo describes the client's identity and optionally explains a permission. Administrators
-// may ask about other users.
+// accessInfo serves an Access request. It describes the client's identity and, if the request names
+// a permission, explains whether the client has it on a path. Administrators may ask about other
+// users.
 func (r *Responder) accessInfo(tree *znode.Tree, req *wire.Request) {
 	caller := r.view.Caller
 	if caller == nil {
@@ -74,7 +75,8 @@ func (r *Responder) accessInfo(tree *znode.Tree, req *wire.Request) {
 	r.out = wire.AppendAccessReply(r.out, r.xid, r.zxid, &info)
 }
 
-// tokenLimits returns the token that credential belongs to, or else all of the user's tokens.
+// tokenLimits returns the name of the token that credential belongs to, or else of all the user's
+// tokens. For a user outside namespaces, it adds each token's expiry, which the user cannot extend.
 func tokenLimits(table *access.Table, user access.UserRecord, credential string) (limits []wire.TokenLimit) {
 	_, member := table.Home(user.Name)
 	for _, token := range user.Tokens {

@@ -55,7 +55,9 @@ func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
 			if m.Successor == (wire.Successor{}) || len(r.view.Caller.ReadableBelow(m.Path)) == 0 {
 				continue
 			}
-			m.RejectedUser = "" // readers of part of the subtree may learn where it has moved
+			// The client may read only part of the subtree. It may still learn where the subtree
+			// has moved, but not who tried to write to it.
+			m.RejectedUser = ""
 		}
 		if p.full(len(out) - start) {
 			break
@@ -66,7 +68,9 @@ func (r *Responder) mirrors(tree *znode.Tree, req *wire.Request) {
 	r.out = wire.EndFrame(wire.EndEphemeralsResult(out, list, p.entries, p.more), frame)
 }
 
-// redactMirror removes the names of descendants from m if the client may read only its root.
+// redactMirror removes from m what the client may not see. Only administrators see the revocations
+// and copying sessions. A client that may read only the subtree's root does not see the paths below
+// it.
 func (r *Responder) redactMirror(tree *znode.Tree, m *wire.MirrorState) {
 	if !r.view.Caller.Administrator() {
 		m.Revoked, m.Copiers = nil, nil
@@ -111,7 +115,9 @@ func (r *Responder) changes(tree *znode.Tree, req *wire.Request) {
 		return
 	}
 	if r.view.State.Superseded(req.Path, true) != nil {
-		b.Current = false // make the remaining standbys report a lag
+		// The subtree has moved to another cluster, so this data is stale. Mark the batch as not
+		// current, so that the remaining standbys report a lag.
+		b.Current = false
 	}
 	out, frame := wire.BeginReply(slices.Grow(r.out, batchHeadBytes+b.bytes), r.xid, r.zxid)
 	r.out = wire.EndFrame(wire.AppendMirrorBatch(out, &b.MirrorBatch), frame)
@@ -145,7 +151,9 @@ func (b *batcher) fill() *znode.Error {
 	case len(b.Upstream) > wire.MirrorUpstreamMax:
 		return &znode.Error{Code: znode.CodeTooMany, Path: b.Path, Detail: "too many clusters feed this subtree; shorten the chain of mirrors"}
 	case resyncing:
-		return nil // the subtree is not yet a consistent copy of its own source
+		// Send nothing. The subtree is itself a standby, and is not yet a consistent copy of its
+		// own source.
+		return nil
 	case b.stamps:
 		b.To.Zxid = b.State.Zxid()
 	case b.From.Next == "/" || b.From.Zxid < settled || !b.resumable():
@@ -166,8 +174,9 @@ func (b *batcher) fill() *znode.Error {
 	return b.addListing()
 }
 
-// mayContinue fails if the checkpoint's Next lies below an unreadable node. The client chooses
-// Next, and could otherwise discover that node's children by bisection.
+// mayContinue returns an error if the path at which the client asks to continue (the checkpoint's
+// Next) lies below a node that it may not read. Otherwise the client could discover the names of
+// that node's children by trying different paths.
 func (b *batcher) mayContinue() (err *znode.Error) {
 	for next := cmp.Or(b.From.Next, "/"); next != "/"; {
 		next = nodepath.Parent(next)
@@ -183,8 +192,9 @@ func (b *batcher) resumable() bool {
 	return b.History.Covers(b.Path, NewQuiet(b.State, b.History).Skip(b.Path, true, b.From.Zxid))
 }
 
-// addUpstream describes the mirrors that feed the subtree. It returns the zxid at which their last
-// resynchronization ended, and whether one is under way.
+// addUpstream adds to the batch the clusters from which this subtree is itself mirrored, directly
+// or indirectly. It returns the zxid at which those mirrors last finished resynchronizing, and
+// whether one is resynchronizing now.
 func (b *batcher) addUpstream() (settled znode.Zxid, resyncing bool) {
 	for _, m := range b.State.Mirrors() {
 		if m.Phase != wire.MirrorStandby || !nodepath.Overlap(m.Path, b.Path) {
@@ -227,7 +237,7 @@ func (b *batcher) scan() map[string]touch {
 		earlier := bytes
 		for c := range changes {
 			if copied(c.Path) || copied(nodepath.Parent(c.Path)) {
-				bytes += 2 * (deltaBytes + len(c.Path)) // the node and its parent
+				bytes += 2 * (deltaBytes + len(c.Path)) // allow for two deltas: one for the node and one for its parent
 				if c.New != nil {
 					bytes += len(c.New.Data()) + int(c.New.ACLFootprint())
 				}
@@ -255,7 +265,7 @@ func (b *batcher) scan() map[string]touch {
 func (b *batcher) addHistory() *znode.Error {
 	touched := b.scan()
 	b.addKeys()
-	past, _ := b.History.Past(b.tree, b.Path, b.To.Zxid, b.State.Zxid()) // fill has checked the range
+	past, _ := b.History.Past(b.tree, b.Path, b.To.Zxid, b.State.Zxid()) // cannot fail, because fill has checked that the history reaches this far
 	deleted := ""
 	for _, path := range slices.SortedFunc(maps.Keys(touched), nodepath.Compare) {
 		t, n := touched[path], durable(past.Get(b.tree, path))
@@ -289,7 +299,7 @@ func (b *batcher) addHistory() *znode.Error {
 // It fails if one of those is unreadable too, because the listing would stall there and leave the
 // mirror's copy incomplete.
 func (b *batcher) skipUnreadable(failure *znode.Error) (err *znode.Error) {
-	b.To.Next = nodepath.Rebase(failure.Path, b.Path, "/") // the client may learn that name
+	b.To.Next = nodepath.Rebase(failure.Path, b.Path, "/") // safe, because failure.Path is a name that the client may learn
 	visited := 0
 	b.tree.WalkFrom(b.Path, failure.Path, func(n *znode.Node) bool {
 		if durable(n) != nil {
@@ -312,7 +322,9 @@ func (b *batcher) addListing() (err *znode.Error) {
 			limit = wire.MirrorBatchBytesMax
 		}
 		if durable(n) == nil {
-			fits = fits || !visible.Node(b.Caller, n) // To.Next must not reveal its name
+			// Do not end the batch at a node that the client may not read, because To.Next would
+			// reveal its name.
+			fits = fits || !visible.Node(b.Caller, n)
 		} else if err = b.mayCopy(n); err != nil {
 			return false
 		} else {
@@ -354,7 +366,9 @@ func (b *batcher) put(n *znode.Node) znode.Delta {
 	}
 }
 
-// add appends deltas with absolute paths, unless the batch would exceed limit bytes.
+// add appends deltas to the batch, converting their absolute paths to paths relative to the
+// subtree's root. It returns false, and adds none, if the batch would exceed limit bytes or the
+// maximum number of deltas.
 func (b *batcher) add(limit int, deltas ...znode.Delta) bool {
 	b.scratch = b.scratch[:0]
 	for i := range deltas {
@@ -365,8 +379,9 @@ func (b *batcher) add(limit int, deltas ...znode.Delta) bool {
 		return false
 	}
 	if n := len(b.Deltas); n+len(deltas) > cap(b.Deltas) {
-		// append would grow by only a quarter, and writes wait while this goroutine copies the
-		// slice or assists the garbage collector.
+		// Double the capacity. append would add only a quarter and so reallocate more often, and
+		// writes are blocked while this goroutine copies the slice or assists the garbage
+		// collector.
 		b.Deltas = slices.Grow(b.Deltas, n)
 	}
 	b.Deltas = append(b.Deltas, deltas...)

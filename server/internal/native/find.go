@@ -20,8 +20,8 @@ const (
 	// are served from the tree's indexes, which omit TTL nodes that have children.
 	walkMax = 10_000
 
-	// foundDataMax is the most data that Find returns for a node that is not ephemeral. It fits a
-	// semaphore's limit.
+	// foundDataMax is the largest value, in bytes, that Find includes for a node that is not
+	// ephemeral. It is enough for the value in which a semaphore stores its limit.
 	foundDataMax = 32
 )
 
@@ -83,9 +83,9 @@ type search struct {
 	scope       scope
 	root, after string
 
-	found   []string // sorted; longer than a page if there is another page
+	found   []string // sorted paths; has more than fit in a page if another page follows
 	skipped int
-	tooMany bool   // the search was abandoned
+	tooMany bool   // the search was abandoned because it had too many nodes to examine
 	group   string // the parent of the last node that isMember accepted; saves lookups for siblings
 }
 

@@ -12,8 +12,8 @@ import (
 // HiddenMax limits the unreadable nodes that one List page skips while holding the state lock.
 const HiddenMax = 100_000
 
-// skipMax limits the children that one page omits for [wire.Request].Leaves, which bounds the cost
-// of the page.
+// skipMax is the most children that one page skips because the request asks only for leaves
+// ([wire.Request].Leaves). It bounds the time to build the page.
 const skipMax = 10_000
 
 // page counts the entries of one page of a list.
@@ -72,7 +72,9 @@ func (r *Responder) children(tree *znode.Tree, n *znode.Node, req *wire.Request)
 				break
 			}
 		}
-		p.more = false // items are not in name order, so the list cannot be continued
+		// Report no further page. Ready queue items are not in name order, so a client could not
+		// continue the list.
+		p.more = false
 	} else {
 		tree.Children(req.Path, req.After, visit)
 	}

@@ -18,7 +18,7 @@ type Quiet struct {
 	state   *state.State
 	history *watch.Ring
 	budget  int
-	skipped map[resumption]znode.Zxid // the watchers of a path share one walk
+	skipped map[resumption]znode.Zxid // caches the results of Skip, which may walk a subtree
 }
 
 // resumption holds the arguments of [Quiet.Skip].

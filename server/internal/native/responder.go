@@ -39,7 +39,7 @@ type Responder struct {
 	// ShareCurrent is like Share, but for a value that is still a node's current data.
 	ShareCurrent func(at int, value []byte)
 
-	// Valid during Respond.
+	// The remaining fields are valid only during Respond.
 	view View
 	out  []byte
 	xid  wire.Xid
@@ -52,7 +52,7 @@ type Responder struct {
 func (r *Responder) Respond(out []byte, v View, req *wire.Request) (_ []byte, code wire.Code, complete bool) {
 	r.view, r.out, r.xid, r.zxid, r.code = v, out, req.Xid, v.State.Zxid(), wire.CodeOK
 	complete = r.dispatch(v.State.Tree(), req)
-	out, r.out, r.view.State = r.out, nil, nil // an idle connection must not retain these
+	out, r.out, r.view.State = r.out, nil, nil // drop the references, so that an idle connection does not keep them in memory
 	return out, r.code, complete
 }
 
@@ -146,7 +146,7 @@ func validatePaths(req *wire.Request) *znode.Error {
 		}
 	case wire.RemoveWatch:
 		if req.WatchKind == wire.WatchPersistent {
-			return nil // identified by its id
+			return nil // a persistent watch is identified by its ID, not its path
 		}
 	case wire.SetWatches:
 		for _, paths := range [][]string{req.DataPaths, req.ExistPaths, req.ChildPaths} {

@@ -21,7 +21,7 @@ var standardFolders = []string{
 // ACLs are not inherited, so other nodes may be readable although their names are secret.
 type scope struct {
 	prefix   string   // the root, without a final slash
-	patterns []string // relative to the root; nil if the root is readable
+	patterns []string // the searchable paths, relative to the root; nil if the root is readable
 	tops     []string // roots of sorted, disjoint subtrees that contain the scope
 }
 

@@ -79,7 +79,8 @@ func (r *Responder) appendEvent(n watch.Notification) {
 	r.out = r.AppendEvent(r.out, r.view.State.Tree(), r.view.Caller, &n)
 }
 
-// AppendEvent fills in the details that the watch requested and appends the event.
+// AppendEvent appends the encoded event n to out, including the node's stat and data if the watch
+// requested them.
 func (r *Responder) AppendEvent(out []byte, tree *znode.Tree, caller *access.Caller, n *watch.Notification) []byte {
 	if n.Node != nil {
 		if n.Options&wire.WithStat != 0 {

@@ -20,18 +20,20 @@ const (
 	// KeepBytes is the largest buffer that is worth keeping for an idle connection.
 	KeepBytes = 16 << 10
 
-	// sparesMax allows for one buffer that is being sent, and one that is being filled.
+	// sparesMax is the number of empty buffers kept for reuse: one to fill while another is being
+	// sent.
 	sparesMax = 2
 
 	// spliceOverheadBytes is the memory needed to track one spliced value, here and in the memory
 	// budget.
 	spliceOverheadBytes = 96
 
-	// heldOverheadBytes is the memory of a held reply besides its frames.
+	// heldOverheadBytes is the memory needed to track a reply that waits for postponed events,
+	// excluding its frames.
 	heldOverheadBytes = 128
 
-	// Lists of at least LongListEntries use a pooled buffer, which fits a page, its frame and a
-	// last entry of 4 KiB.
+	// A response that lists at least LongListEntries entries is built in a pooled buffer of
+	// pageBufferBytes. That fits a full page, its frame header and a last entry of 4 KiB.
 	LongListEntries = KeepBytes / 32
 	pageBufferBytes = wire.PageBytesMax + 8<<10
 )
@@ -96,7 +98,7 @@ func Cut(pieces [][]byte, n int) (first, rest [][]byte) {
 	return pieces, nil
 }
 
-// footprint returns the memory of f, excluding the shared bytes.
+// footprint returns the memory that f uses, excluding the spliced values, which it does not own.
 func (f *Frames) footprint() int {
 	n := len(f.data)
 	if cap(f.data) > KeepBytes {
@@ -121,7 +123,8 @@ func (o *Outbox) Splice(at int, value []byte) {
 	o.splices = append(o.splices, splice{at: at, data: value})
 }
 
-// SpliceCurrent is like Splice for a node's current value: see [budget.Holder.Borrow].
+// SpliceCurrent is like Splice, but for a value that is still a node's current data. Such a value
+// is accounted for differently; see [budget.Holder.Borrow].
 func (o *Outbox) SpliceCurrent(at int, value []byte) {
 	o.splices = append(o.splices, splice{at: at, data: value, borrowed: true})
 }
@@ -129,10 +132,11 @@ func (o *Outbox) SpliceCurrent(at int, value []byte) {
 // encode runs the encoder to append frames to f, and returns the number of bytes added.
 func (o *Outbox) encode(f *Frames, encode Encoder) int {
 	size, footprint := f.Len(), f.footprint()
-	o.splices = nil // an encoder may have panicked
+	o.splices = nil // discard any splices left by an encoder that panicked
 	f.data = encode(f.data)
 	for _, s := range o.splices {
-		if s.at <= len(f.data) { // otherwise the encoder has discarded the frame
+		// A splice beyond the end of the data belongs to a frame that the encoder has discarded.
+		if s.at <= len(f.data) {
 			f.splices = append(f.splices, s)
 			f.spliced += len(s.data)
 			if s.borrowed {
@@ -255,7 +259,8 @@ func (o *Outbox) Empty() bool {
 
 var chunkBuffers = sync.Pool{New: func() any { return new([chunkBufferBytes]byte) }}
 
-// pageBuffers pools list buffers, which are too large to retain per connection.
+// pageBuffers pools the buffers for long list responses, which are too large for each connection to
+// keep its own.
 var pageBuffers = sync.Pool{New: func() any {
 	b := make([]byte, 0, pageBufferBytes)
 	return &b

@@ -30,7 +30,7 @@ type ZxidEncoder func(out []byte, delivered znode.Zxid) []byte
 // Outbox is the unsent output of one connection.
 type Outbox struct {
 	postponed Postponed
-	holder    *budget.Holder // pins the spliced values
+	holder    *budget.Holder // accounts for the memory of the spliced values
 
 	taken  *Frames   // being sent, or partly sent
 	queue  []*Frames // ready to be sent
@@ -38,7 +38,7 @@ type Outbox struct {
 	spares []*Frames // empty, and kept for their buffers
 
 	sending     bool       // between Take and Done
-	began       bool       // the first chunk, with the handshake, was taken
+	began       bool       // the first chunk, which holds the handshake response, has been taken
 	takenUpTo   znode.Zxid // the taken chunks deliver all events up to this zxid
 	queuedBytes int
 	heldBytes   int
@@ -47,7 +47,7 @@ type Outbox struct {
 	announced   znode.Zxid // zxid of the latest reply or pong in the queue
 	splices     []splice   // added by the running encoder
 	closed      bool
-	goodbye     []byte // nil once it is queued
+	goodbye     []byte // the connection's final frame; nil once it is queued
 }
 
 // held is output that is waiting for postponed events. It is sent after the events up to its zxid,
@@ -76,8 +76,9 @@ func (o *Outbox) Reply(zxid znode.Zxid, encode Encoder) {
 	o.replied = max(o.replied, zxid)
 }
 
-// Follow appends frames after all replies and the postponed events up to zxid. Unlike a reply, they
-// do not tell the client that it has all events of that transaction.
+// Follow appends frames that are sent after all earlier replies, and after the postponed events up
+// to zxid. Unlike a reply, they do not tell the client that it has received all events of that
+// transaction.
 func (o *Outbox) Follow(zxid znode.Zxid, encode Encoder) { o.follow(zxid, 0, encode) }
 
 // follow is like Follow for frames that tell the client that it has all events up to delivered.
@@ -117,10 +118,12 @@ func (o *Outbox) Pong(applied znode.Zxid, encode ZxidEncoder) {
 	switch {
 	case len(o.queue) == 0:
 		o.queue = append(o.queue, o.newFrames())
-	case o.began && o.queue[0].pongs == 0 && o.queue[0].Len() > 2*ChunkBytes: // large value
+	case o.began && o.queue[0].pongs == 0 && o.queue[0].Len() > 2*ChunkBytes:
+		// A large value has made the first chunk long, so put the pong in a new chunk ahead of it.
 		o.queue = slices.Insert(o.queue, 0, &Frames{delivered: o.takenUpTo})
 	}
-	if len(o.queue) == 1 { // the pong overtakes no queued event
+	// The pong will follow all queued events, so it may report that they were delivered.
+	if len(o.queue) == 1 {
 		o.announce(o.delivered(applied))
 	}
 	first := o.queue[0]
@@ -178,9 +181,9 @@ func (o *Outbox) Close(goodbye []byte) {
 	}
 }
 
-// Abort is like Close for a connection that has lost events. It drops the held replies, which may
-// reflect the lost events, and replaces any earlier goodbye, which would imply that no reply is
-// missing.
+// Abort is like Close, but for a connection that has lost events. It drops the held replies,
+// because they may reflect the lost events. It also replaces any earlier goodbye frame, which would
+// tell the client that no reply is missing.
 func (o *Outbox) Abort(goodbye []byte) {
 	if o.Finished() {
 		return

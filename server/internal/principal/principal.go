@@ -15,11 +15,11 @@ import (
 // Principal is the client of one connection. The zero value is anonymous. Membership is safe for
 // concurrent use; the connection serializes the other methods.
 type Principal struct {
-	Fixed *access.Caller // the permissions of an in-process component; otherwise nil
+	Fixed *access.Caller // if not nil, overrides the identity's permissions; for in-process components
 	Audit *audit.Client  // nil without an audit log
 
 	identity *access.Identity
-	caller   *access.Caller // the identity's permissions as of version
+	caller   *access.Caller // caches the identity's permissions at the access version below
 	version  uint64
 	member   atomic.Pointer[Membership]
 }

@@ -38,8 +38,8 @@ type Relogins struct {
 }
 
 type relogin struct {
-	login   access.Identity // login to repeat; zero if any user will do
-	attempt session.Attempt // the attachment that had the login
+	login   access.Identity // the login that the client must repeat; zero if any user will do
+	attempt session.Attempt // the attach attempt that had the login
 	since   session.Mono    // when the login was replaced or revoked
 
 	lost      bool
@@ -47,15 +47,17 @@ type relogin struct {
 	lockedOut bool
 
 	aware    bool            // this server has rejected the client since it last attached
-	closed   session.Attempt // the last attachment that this server disconnected
+	closed   session.Attempt // the latest attach attempt that this server disconnected
 	noticeMS session.Mono    // time since that disconnect, excluding stalls
-	expired  session.Attempt // the last attachment whose expiry was reported
+	expired  session.Attempt // the latest attach attempt whose expiry was reported
 }
 
 // resolvedBy reports whether p can be forgotten, given that attachment a of the session has the
 // identity who. It can if the client has logged in again, or has switched to other credentials.
 func (p *relogin) resolvedBy(who access.Identity, a session.Attempt) bool {
-	if a <= p.attempt { // another login may have been in flight
+	// The session has not been reattached since. Its identity can still have changed, because
+	// another login may have been in flight.
+	if a <= p.attempt {
 		return who.User != p.login.User || who.Credential != p.login.Credential
 	}
 	return repeats(who, p.login)
@@ -93,9 +95,9 @@ type Lapse struct {
 	Expired bool // the session must also be expired; set once per attachment
 }
 
-// repeats reports whether a client with the identity now has logged in again as it did in login. It
-// must be the same user or, if login has no user, have the same SASL and X.509 schemes. If login
-// has no revocable credentials, any user will do.
+// repeats reports whether the identity now counts as logging in again after the earlier identity
+// login. If login has a user, now must have the same one. Otherwise, if login has SASL or X.509
+// IDs, now must have IDs of the same schemes. If login has neither, any user will do.
 func repeats(now, login access.Identity) bool {
 	if login.User != "" {
 		return now.User == login.User
@@ -147,7 +149,8 @@ func (r *Relogins) add(id session.ID, p *relogin) {
 	r.pending[id] = p
 }
 
-// Revoked records that the login of attachment a was revoked outside the replicated state.
+// Revoked records that the login of session id, as of attach attempt a, was revoked by something
+// that the replicated state does not show, such as a change to a credentials file.
 func (r *Relogins) Revoked(id session.ID, a session.Attempt, login access.Identity, now session.Mono) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -160,8 +163,9 @@ func (r *Relogins) revoke(id session.ID, a session.Attempt, login access.Identit
 	}
 }
 
-// Sweep looks for revoked logins among the next few sessions, so that a client gains no time by
-// reconnecting late or to another server. valid is as for [Relogins.Check].
+// Sweep checks the next sweepMax sessions for revoked logins, and starts their grace periods. A
+// client therefore cannot extend its grace period by reconnecting late or to another server. valid
+// is as for [Relogins.Check].
 func (r *Relogins) Sweep(st *state.State, now session.Mono, valid func(access.Identity) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -180,8 +184,9 @@ func (r *Relogins) Sweep(st *state.State, now session.Mono, valid func(access.Id
 }
 
 // Failed records that a session's client presented wrong credentials for user, or for SASL if user
-// is empty. A failure counts only if the state cannot verify the login, because clients also resend
-// their old tokens.
+// is empty. That marks the session's earlier login as lost, but only if the replicated state cannot
+// verify that login. Otherwise the failure proves nothing, because clients also resend their old
+// tokens.
 func (r *Relogins) Failed(id session.ID, user string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -189,7 +194,7 @@ func (r *Relogins) Failed(id session.ID, user string) {
 	case p == nil:
 	case user == "" && has(p.login, access.SASL):
 		p.lose(p.since)
-		p.aware = true // a failed exchange closes the connection
+		p.aware = true // the client will notice, because a failed SASL exchange closes its connection
 	case user != "" && user == p.login.User && p.login.Credential == "":
 		p.lose(p.since)
 	}
@@ -224,7 +229,8 @@ func (r *Relogins) Check(st *state.State, me session.Server, boot session.Boot, 
 			p.lose(now)
 		}
 		p.lockedOut = p.lost && now >= p.lostAt+session.Mono(info.TimeoutMS/3)
-		// Until the client reconnects, the session timeout applies.
+		// Report the session only if it has been reattached, to this server, since it lost its
+		// login. If the client does not reconnect, the ordinary session timeout ends the session.
 		if p.lockedOut && info.Attempt > p.attempt && info.Attached && info.Server == me && info.Boot == boot {
 			lapses = append(lapses, Lapse{session.Expiry{ID: id, Attempt: info.Attempt}, p.giveNotice(info, elapsed)})
 		}

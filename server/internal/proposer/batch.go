@@ -14,8 +14,9 @@ const (
 	// accepts 16 MiB.
 	BatchBytesMax = 1 << 20
 
-	// handshakeBytesMax is the separate capacity for handshakes, which pile up while clients
-	// reconnect without a quorum. It fits 60,000 attaches, or 20,000 opens with long names.
+	// handshakeBytesMax limits the bytes of session opens and attaches in a batch, separately from
+	// BatchBytesMax. They pile up while clients reconnect to a cluster without a quorum. The limit
+	// fits 60,000 attaches, or 20,000 opens with long names.
 	handshakeBytesMax = 4 << 20
 
 	// keepBytes is the capacity above which a buffer is dropped instead of being reused.
@@ -71,8 +72,8 @@ func (b *Batch[W]) reset() {
 const TreeCost = BatchBytesMax / 2
 
 // Deleting a subtree of at most SmallTreeNodes, such as a queue item with its claim, costs
-// smallTreeCost. That is more than proportional, because the subtree may grow before the delete is
-// applied.
+// smallTreeCost. That is more than its size alone would justify, because the subtree may grow
+// before the delete is applied.
 const (
 	SmallTreeNodes = 16
 	smallTreeCost  = TreeCost / 64

@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// inFlightBytesMax matches the leader's flow control window for one follower.
+	// inFlightBytesMax is the most bytes of entries that may be in flight. It equals the leader's
+	// flow control window for one follower.
 	inFlightBytesMax = 8 << 20
 	// backlogMax is roughly how long the bytes in flight may take to commit. It is well below the
 	// duration of the server's lease, because a lease renewal has to wait behind those bytes.
@@ -16,7 +17,7 @@ const (
 // byteWindow limits the bytes in flight to what the log has recently committed. Like TCP's slow
 // start it doubles with each round trip, but on a low-bandwidth link it stays at one batch.
 type byteWindow struct {
-	committed float64 // decays with the time constant backlogMax
+	committed float64 // recently committed bytes; decays exponentially over backlogMax
 	at        time.Time
 }
 
@@ -59,7 +60,8 @@ func promptWithin(commit time.Duration, pendingWrites int) time.Duration {
 	return commit / 2
 }
 
-// replied records a reply to w.
+// replied records that w was sent a reply. A write from w within the duration prompt then counts as
+// a reaction to it.
 func (w *Writer) replied(now time.Time, prompt time.Duration) {
 	if now.After(w.promptUntil) {
 		w.replies = 0

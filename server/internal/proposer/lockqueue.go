@@ -9,9 +9,14 @@ import (
 )
 
 const (
-	lockTurn     = 500 * time.Microsecond // lower bound for a lock handoff, which needs a commit
-	lockTurnsMin = 4                      // in a shorter queue a delayed contender could miss its turn
-	lockTurnsMax = 16                     // bounds the delay if the contenders ahead give up
+	// lockTurn is a lower bound on the time to pass a lock to the next contender, which takes a
+	// commit.
+	lockTurn = 500 * time.Microsecond
+	// A contender is delayed only if at least lockTurnsMin others are ahead of it. In a shorter
+	// queue it could miss its turn.
+	lockTurnsMin = 4
+	// At most lockTurnsMax contenders count toward the delay, because those ahead may give up.
+	lockTurnsMax = 16
 )
 
 // MayJoinLockQueue reports whether ops may create a lock contender, judging only by the first path.
@@ -20,9 +25,9 @@ func MayJoinLockQueue(ops []znode.Op) bool {
 	return len(ops) > 0 && strings.HasSuffix(ops[0].Path, layout.LockPrefix)
 }
 
-// LockQueueDelay returns how long a write may be deferred to share an entry with another write.
-// Only contenders that join a long lock queue qualify: they must wait anyway, and fewer entries let
-// the queue advance faster.
+// LockQueueDelay returns how long a write may be delayed so that it shares a log entry with another
+// write. The result is 0 unless the write only joins a long queue of lock contenders. Such a client
+// must wait anyway, and fewer entries let the queue advance faster.
 func LockQueueDelay(tree *znode.Tree, ops []znode.Op) time.Duration {
 	least := lockTurnsMax
 	for i := range ops {

@@ -18,7 +18,7 @@ type Writer struct {
 
 	lastBatch   uint64    // number of the last sealed batch with a command from this writer
 	replies     int       // recent replies that no write has followed yet
-	promptUntil time.Time // deadline for a write to count as prompt
+	promptUntil time.Time // a write before this time counts as a reaction to a reply
 }
 
 // Proposer collects commands and submits them as log entries. It is safe for concurrent use.
@@ -30,12 +30,12 @@ type Proposer[W any] struct {
 	mu        sync.Mutex
 	capacity  sync.Cond // signaled when the open batch is sealed
 	open      *Batch[W]
-	unclaimed []recipients[W] // one per entry numbered above claimed, in order
+	unclaimed []recipients[W] // the waiters of each entry after number claimed, oldest first
 	claimed   uint64          // number of the latest entry whose waiters were claimed
 	sealed    uint64          // batches sealed
 	returned  int             // writes from the previous batch's writers since it was applied
 	loop      loopDetector
-	draining  bool // send no entry until those in flight have settled
+	draining  bool // send no new entry until all those in flight have been applied
 	closed    bool
 }
 
@@ -141,8 +141,8 @@ func (p *Proposer[W]) Close() {
 	p.capacity.Broadcast()
 }
 
-// Progress returns the number of batches made, including the open batch unless it is empty, and the
-// number applied.
+// Progress returns how many batches have been created, including the open batch unless it is empty,
+// and how many have been applied.
 func (p *Proposer[W]) Progress() (made, applied uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -230,8 +230,9 @@ func (p *Proposer[W]) Waiters(number uint64) []W {
 	return p.unclaimed[number-p.claimed-1].waiters
 }
 
-// SnapshotInstalled holds back new entries until those in flight are claimed. The snapshot may
-// contain some of them, and later entries would then take effect without their waiters.
+// SnapshotInstalled holds back new entries until the waiters of those in flight have been claimed.
+// The snapshot may already contain some of those entries. Waiters are claimed in order, so a new
+// entry could otherwise be applied without its waiters getting their results.
 func (p *Proposer[W]) SnapshotInstalled() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

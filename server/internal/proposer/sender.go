@@ -14,7 +14,8 @@ import (
 type Log struct {
 	Submit   func(context.Context, []byte) error
 	Pipeline func([]byte) (consensus.Submission, error)
-	// Window must return the zero value below [state.LevelPipelined]. Nil means no pipelining.
+	// Window returns the current limits for pipelining. It must return the zero value below
+	// [state.LevelPipelined]. If Window is nil, entries are not pipelined.
 	Window func() consensus.Window
 }
 
@@ -70,7 +71,7 @@ func (p *Proposer[W]) Run(ctx context.Context, header state.Header, finish func(
 		}
 		window, fits := s.window()
 		switch early := window.Interval - time.Since(s.sentAt); {
-		case !fits: // check again when the oldest entry settles
+		case !fits: // the window is full; check again when the oldest entry has been applied
 		case window.Entries < 2:
 			due, err = false, s.sendInLockstep(ctx)
 		case early <= 0 || len(s.flights) == 0:
@@ -82,7 +83,8 @@ func (p *Proposer[W]) Run(ctx context.Context, header state.Header, finish func(
 	return err
 }
 
-// window returns the window for the current load, and whether the open batch fits into it.
+// window returns the pipelining limits for the current load, and whether they allow the open batch
+// to be sent now.
 func (s *sender[W]) window() (w consensus.Window, fits bool) {
 	if s.log.Window != nil {
 		w = s.log.Window()
@@ -131,7 +133,9 @@ func (s *sender[W]) sendInLockstep(ctx context.Context) error {
 		if err := s.log.Submit(ctx, s.entry); err != nil {
 			return err
 		}
-		s.Claim(f.number) // in case Apply could not decode the entry
+		// Apply normally claims the waiters. Remove them here in case it could not decode the
+		// entry.
+		s.Claim(f.number)
 		s.linger.Expect(writes, s.sentAt)
 	}
 	s.applied.Store(f.batch)

@@ -27,7 +27,7 @@ type use uint8
 
 const (
 	native    use = iota
-	zooKeeper     // a ZooKeeper client created it, watched its children or owned one
+	zooKeeper     // a ZooKeeper client created it, watched its children or owned one of them
 	kazoo         // a kazoo Lock has used it, and would fail permanently if it were deleted
 )
 
@@ -41,7 +41,9 @@ func (r *Reaper) Observe(st *state.State, effects []state.Effect) {
 		case state.Watched:
 			r.Watch(st.Tree().Get(e.Detail))
 		case state.Changed:
-			// The users of a mirrored container are unknown, like those of one from a snapshot.
+			// foreign is true if ZooKeeper clients may use the changed nodes. That is assumed for a
+			// mirror's writes if the server has a ZooKeeper port, because it is unknown who uses
+			// those nodes.
 			w := st.LastWrite()
 			foreign := effects[len(effects)-1].Kind == state.Replied && (w.ZooKeeper || w.Kind == wire.Mirror && r.Timing.ZooKeeperPort)
 			for j := range e.Changes {

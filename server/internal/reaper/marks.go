@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// marksMax is the number of marks kept, which is a minute's worth of ticks. Longer TTLs are
-	// timed by the cluster clock, which is precise enough for them.
+	// marksMax is the number of marks kept, which covers a minute at one mark per tick. Longer TTLs
+	// are timed by the cluster clock, which is precise enough for them.
 	marksMax = 600
 
 	// renewalGraceMS is added to a TTL, so that a slightly late renewal still succeeds. A TTL that

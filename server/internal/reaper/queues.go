@@ -46,9 +46,10 @@ func (r *Reaper) childDeleted(st *state.State, child *znode.Node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	seen := contents{czxid: parent.Expiry().Czxid}
-	// Consumers also accept nodes whose names Put would not generate, so such a child may or may
-	// not be an item. Below level 14 a queue is never deleted, so there the doubtful child counts
-	// only if deleting the container could lose a node's data or ACL.
+	// Queue consumers also accept children whose names a put would not generate, so such a child
+	// may or may not be an item. Since level 14, treat it as one. Below that level a queue is never
+	// deleted, so treat it as an item only if deleting the container could lose a node's data or
+	// ACL.
 	mayBeItem := child.Kind() == znode.Persistent && layout.IsDeliverable(child.Path())
 	switch {
 	case layout.IsItem(child.Path()), mayBeItem && (st.Level() >= state.LevelRecipes || protectsSettings(tree, parent)):
@@ -56,7 +57,9 @@ func (r *Reaper) childDeleted(st *state.State, child *znode.Node) {
 	case r.contents[path].czxid == seen.czxid:
 		return
 	case seen.czxid <= r.restored && child.Kind() == znode.Persistent && protectsSettings(tree, parent):
-		return // it may have held items before the restart
+		// Record nothing, so that the container still counts as a queue. It was loaded in bulk, and
+		// may have held items before that.
+		return
 	}
 	if r.contents == nil {
 		r.contents = map[string]contents{}
@@ -164,7 +167,7 @@ func ancestorWhere(tree *znode.Tree, n *znode.Node, match func(*znode.Node) bool
 		if match(n) {
 			return n
 		}
-		if n.Kind() != znode.Container { // the root is persistent
+		if n.Kind() != znode.Container { // this always ends the loop, because the root is not a container
 			return nil
 		}
 	}

@@ -13,13 +13,14 @@ import (
 // The work of a round is measured in bytes of delete commands, which bounds both the size of the
 // log entry and the time to apply it.
 const (
-	commandBytes = 24       // one deletion, without its path
-	roundBytes   = 48 << 10 // shared by the lanes: about 1,000 nodes, or 2 ms
+	commandBytes = 24       // the size of one delete command, without its path
+	roundBytes   = 48 << 10 // the budget that all lanes share in a round: about 1,000 nodes, or 2 ms
 	catchUpBytes = 3 << 20  // the most that a round may grow to keep up with new nodes
-	entryBytes   = 4 << 20  // the hard limit, for thousands of lanes with long paths
+	entryBytes   = 4 << 20  // hard limit per round, reached only with thousands of lanes and long paths
 	busyBytes    = 4 << 10  // a lane that used this much is scanned again on the next tick
 
-	// scanMax bounds the nodes that a round inspects but keeps, of which there can be any number.
+	// scanMax limits how many nodes a round inspects without deleting them. Any number of expired
+	// nodes may not be due yet.
 	scanMax = 10_000
 
 	// sweepEveryMS is the interval between scans for empty containers in a lane that is not busy. A
@@ -35,7 +36,7 @@ type Reaper struct {
 
 	mu       sync.Mutex
 	uses     map[string]use // keyed by container path; omits those with only native clients
-	restored znode.Zxid     // containers up to this czxid were not seen being created
+	restored znode.Zxid     // containers up to this czxid were loaded in bulk, so their clients are unknown
 
 	contents map[string]contents // what the containers named "items" have held, keyed by path
 
@@ -50,15 +51,19 @@ type Reaper struct {
 
 type lane struct {
 	znode.Lane
-	cursor  znode.ExpiryCursor
-	ready   bool // the next round will scan this lane
-	busy    bool // set ready on every tick, not only at sweeps
-	behind  bool // its last round ran out of budget
-	debt    int  // extra budget while behind: twice the bytes to delete the nodes created since
+	cursor znode.ExpiryCursor
+	ready  bool // the next round will scan this lane
+	busy   bool // scan this lane on every tick, not only every sweepEveryMS
+	behind bool // its last round ran out of budget
+	// debt is extra budget for a lane that is behind: twice the bytes needed to delete the nodes
+	// created since its last round.
+	debt    int
 	waiting map[znode.Expiry]waiting
 	passes  uint64 // completed passes over its expired nodes
 
-	hasQueues bool // the last round found an emptied queue, whose grace period may end before a sweep
+	// hasQueues is set if the last round found an emptied queue. Its grace period may end before
+	// the next sweep, so the lane is scanned earlier.
+	hasQueues bool
 	forQueues bool // scan only for queues; other containers wait for the next sweep
 }
 
@@ -69,7 +74,9 @@ type lane struct {
 func (r *Reaper) Tick(st *state.State, now session.Mono, steady bool, freeBytes int64) (needed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if st.Importing() { // deletions would be ignored, and proposed again on every tick
+	// Propose nothing during an import. The deletions would be ignored, and proposed again on every
+	// tick.
+	if st.Importing() {
 		r.lanes = nil
 		return false
 	}
@@ -178,9 +185,10 @@ func (r *round) scan(l *lane, keepMax int) {
 	for at, n := range r.st.Tree().ScanExpired(l.Lane, r.horizon(r.st, l.Lane), from) {
 		l.behind = r.batch.Bytes() >= r.end
 		if l.behind || keepMax == 0 {
-			// Save the position, except in a TTL lane, where the next nodes to expire are at the
-			// start. Even there, save it if the budget ran out, or if the scan is passing over etcd
-			// leases that were extended after an election.
+			// Save the position, so that the next round continues here. A TTL lane normally
+			// restarts from the beginning instead, where the next nodes to expire are. It continues
+			// only if the budget ran out, or if the scan is passing over etcd leases that an
+			// election has extended.
 			if l.behind || l.Kind == znode.Container || r.st.Reprieved(n) {
 				l.cursor = at
 			}

@@ -37,8 +37,8 @@ type spareQueue struct {
 	cost       [resourceCount]int64 // what reaping it frees
 	limits     []limit
 	generation uint64 // the value of spares.generation when limits was computed
-	belowTTL   bool   // a TTL node above the queue may expire and make it due
-	evicted    bool   // its space is needed
+	belowTTL   bool   // the queue has a TTL ancestor, whose expiry would require deleting it
+	evicted    bool   // the queue was chosen for deletion, because its space is needed
 }
 
 func (q *spareQueue) isIdleLonger(other *spareQueue) bool {
@@ -61,7 +61,7 @@ type spares struct {
 func newSpareQueue(tree *znode.Tree, items *znode.Node) *spareQueue {
 	queue := tree.Get(nodepath.Parent(items.Path()))
 	q := &spareQueue{path: items.Path(), lane: items.Lane()}
-	q.idleSince = max(items.Stat().Pzxid, queue.Stat().Pzxid) // the latest item or consumer
+	q.idleSince = max(items.Stat().Pzxid, queue.Stat().Pzxid) // when an item or consumer last came or went
 	q.belowTTL = ancestorWhere(tree, items, isTTL) != nil
 
 	// Deleting the queue also deletes the containers above it that have no other child.
@@ -152,8 +152,8 @@ func (s *spares) evict(tree *znode.Tree, freeBytes int64) map[znode.Lane]bool {
 	return lanes
 }
 
-// excess returns how much of the resource the spare queues must free, given that they use the
-// amount taken. The result is zero or negative if they may all stay.
+// excess returns how much of l's resource must be freed by deleting spare queues. taken is the
+// amount that they use. The result is zero or negative if none need be deleted.
 func (l limit) excess(tree *znode.Tree, taken, freeBytes int64) int64 {
 	switch l.resource {
 	case queueCount:
@@ -162,7 +162,9 @@ func (l limit) excess(tree *znode.Tree, taken, freeBytes int64) int64 {
 		return surplus(taken, freeBytes)
 	case quotaNodes:
 		quota := tree.Quota(l.scope)
-		if quota.UsedNodes-taken < quota.Nodes.Soft { // otherwise reaping cannot end the warning
+		// Aim for the soft limit only if deleting the spare queues can bring the usage below it.
+		// Otherwise only the hard limit matters.
+		if quota.UsedNodes-taken < quota.Nodes.Soft {
 			return surplus(taken, quota.Nodes.Soft-quota.UsedNodes)
 		}
 		if quota.Nodes.Hard > 0 {
@@ -178,8 +180,8 @@ func (l limit) excess(tree *znode.Tree, taken, freeBytes int64) int64 {
 	return 0
 }
 
-// surplus returns how much of taken must be freed so that what remains is no more than what is then
-// free.
+// surplus returns how much of a resource the spare queues must give up so that they use no more of
+// it than is free afterwards. taken is what they use now, and free is what is free now.
 func surplus(taken, free int64) int64 {
 	if taken <= free {
 		return 0

@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// Delay is how long a client whose watches do not fit stays connected. It can release its locks
-	// meanwhile, and does not reconnect in a tight loop if every server is full.
+	// Delay is how long a client stays connected after its watches were rejected for lack of
+	// memory. The client can release its locks meanwhile, and does not reconnect in a tight loop if
+	// every server is full.
 	Delay = time.Second
 
 	// Period is the longest interval between two rejections that count as the same failover.

@@ -146,8 +146,9 @@ func (a *Account) Throttle(now time.Duration, rate int64, operations int) string
 	return fmt.Sprintf("namespace %s exceeded its write-rate limit (%d per second and server)", a.name, rate)
 }
 
-// Probe charges a write to the separate rate limit for [Probes] and large exempt writes, and
-// reports whether it was within the limit. If not, the caller treats it as an ordinary write.
+// Probe charges a write to a separate rate limit, which covers writes that change nothing (see
+// [Probes]) and large exempt writes. It reports whether the write was within that limit. If not,
+// the caller treats it as an ordinary write.
 func (a *Account) Probe(now time.Duration, rate int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -155,8 +156,9 @@ func (a *Account) Probe(now time.Duration, rate int64) bool {
 }
 
 // Continue charges a write that [Continues] earlier work to the separate rate limit for such
-// writes, and reports whether it was within the limit. Such a write consists of a few operations,
-// which are charged as one so that it can keep up with the writes that start the work.
+// writes, and reports whether it was within the limit. Such a write consists of a few operations.
+// Every four are charged as one, so that these writes can keep up with the writes that start the
+// work.
 func (a *Account) Continue(now time.Duration, rate int64, operations int) bool {
 	const stepOperations = 4
 	a.mu.Lock()

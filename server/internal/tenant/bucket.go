@@ -4,10 +4,11 @@ import "time"
 
 // bucket is a token bucket that holds one second's worth of operations.
 //
-// A transaction may take more tokens than the bucket holds, or a large one could never pass. The
-// resulting debt blocks only the next such overdraft. Writes that fit are accepted as soon as the
-// bucket starts to refill, so a bulk write cannot stall the locks in its namespace. Those writes
-// delay the repayment of the debt, so the long-term rate still holds.
+// A transaction may take more tokens than the bucket holds, because a large one could otherwise
+// never pass. That leaves a debt, which blocks only the next such oversized transaction. Smaller
+// writes are accepted as soon as the bucket starts to refill, so a bulk write cannot stall the
+// locks in its namespace. Those writes delay the repayment of the debt, so the long-term rate still
+// holds.
 type bucket struct {
 	rate   int64
 	full   time.Duration // when the bucket will be full again; at most a second ahead
@@ -16,7 +17,9 @@ type bucket struct {
 
 func (b *bucket) take(now time.Duration, rate int64, operations int) bool {
 	each, empty := time.Second/time.Duration(rate), now+time.Second
-	if rate != b.rate { // drop the old debt, which would keep throttling after a raise
+	// The rate has changed. Drop the debt, which would otherwise keep throttling writes after the
+	// limit was raised.
+	if rate != b.rate {
 		b.rate, b.full, b.repaid = rate, min(b.full, empty-each), min(b.repaid, empty-each)
 	}
 	cost := each * time.Duration(max(operations, 1))

@@ -12,12 +12,12 @@ const (
 	// halfLife is the interval at which each tenant's recorded load is halved.
 	halfLife = 500 * time.Millisecond
 
-	// activeFor is how long after its last write a light writer still causes contention.
+	// activeFor is how long after its last write a session or namespace still counts as a writer.
 	activeFor = time.Second
 
-	// A tenant counts as light once the busiest tenant has lightRatio times its load, and until
-	// that ratio drops to evenRatio. The two differ because scheduling itself lowers the ratio, and
-	// would otherwise turn itself off.
+	// A tenant counts as a light writer once the busiest tenant has lightRatio times its load, and
+	// until that ratio drops to evenRatio. With a single threshold, scheduling would lower the
+	// ratio and so turn itself off.
 	lightRatio = 16
 	evenRatio  = 3
 )
@@ -97,7 +97,9 @@ func (c *Contention) decay(now time.Duration) {
 		idle = now-a.last > activeFor
 		c.setLight(a, a.light && !idle)
 		switch {
-		case idle: // ignore its old load, or its next write would look light against it
+		case idle:
+			// Leave an idle writer out of the maximum. Otherwise its own next write would look
+			// light compared with its old load.
 		case a.namespace != nil:
 			c.busiestSession = max(c.busiestSession, a.load)
 		default:

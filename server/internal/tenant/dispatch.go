@@ -16,7 +16,9 @@ func (s *Scheduler) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-s.wake:
-		case <-s.gate.Opened(): // recheck first, so that no turn goes to a write that no longer needs one
+		case <-s.gate.Opened():
+			// The gate may admit a write now. First find the writes that no longer need a ticket,
+			// so that none of them uses up the server's turn.
 			s.recheck()
 		case <-recheck:
 			recheck = nil

@@ -70,7 +70,9 @@ func EffectOf(req *wire.Request, size int, lookup func(path string) *znode.Node)
 			default:
 				effect = Relieves
 			}
-			if isSet { // a second set would be compared with an outdated value
+			// Remember the path. A second set of it is not exempt, because lookup would return the
+			// value from before the first.
+			if isSet {
 				sets[op.Path] = true
 			}
 		}
@@ -104,8 +106,8 @@ func Continues(req *wire.Request, size int, lookup func(path string) *znode.Node
 // queue item.
 var laterSteps = []string{layout.TicketPrefix, layout.ClaimName, layout.MarkName, layout.DelayName}
 
-// relievedBy reports whether replacing n's value by data shrinks it, renews its lease or marks it
-// unhealthy.
+// relievedBy reports whether setting n's value to data qualifies as [Relieves]: it shrinks the
+// value, renews a TTL node with the same value, or marks a service instance unhealthy.
 func relievedBy(n *znode.Node, data []byte) bool {
 	old := n.Data()
 	if len(data) > len(old)+noteBytesMax {
@@ -115,7 +117,9 @@ func relievedBy(n *znode.Node, data []byte) bool {
 		return n.Kind() == znode.TTL
 	}
 	was, is := healthOf(old), healthOf(data)
-	if is == passing && was != passing { // never exempt a recovery, or an instance could flap without limit
+	// A write that marks an instance healthy is never exempt. Otherwise an instance could alternate
+	// between the two states without limit.
+	if is == passing && was != passing {
 		return false
 	}
 	return was == passing && is == unhealthy || len(old)-len(data) > len(old)/shrinkShare

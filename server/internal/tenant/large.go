@@ -16,8 +16,8 @@ func (w *Write) isLarge() bool { return w.Bytes > bulk.SmallBytesMax }
 
 func (w *Write) needsTicket() bool { return w.isLarge() && !w.needless }
 
-// recheck finds the writes that no longer need a ticket. Needless takes the state lock, so it must
-// run outside s.mu.
+// recheck marks the large writes at the head of each client's queue that no longer need a ticket.
+// It calls Needless without holding s.mu, because Needless takes the state lock.
 func (s *Scheduler) recheck() {
 	var writes []*Write
 	s.mu.Lock()
@@ -98,6 +98,6 @@ func (s *Scheduler) grantTurn(grants []granted, gateWindow int, now time.Duratio
 	s.turns++
 	grants = append(grants, s.take(client, index, ticket, now))
 	s.dropDrained()
-	s.signal() // run again, to admit later writes and to ask for the next turn
+	s.signal() // wake Run again, to admit later writes and to ask for the next turn
 	return grants
 }

@@ -45,7 +45,8 @@ type series struct {
 	refused  [len(limitNames)]atomic.Uint64
 }
 
-// gauges holds the total usage and the highest ratio of each resource under one label.
+// gauges holds, for each resource, the total usage of the namespaces that share a metric label, and
+// the highest ratio of usage to limit among them.
 type gauges [len(resourceNames)]struct{ used, ratio float64 }
 
 func (g *gauges) add(n *wire.NamespaceEntry) {

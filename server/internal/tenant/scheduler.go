@@ -10,7 +10,8 @@ import (
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 )
 
-// shareMin is the smallest share of the window that a tenant gets, in units of [Cost].
+// shareMin is the least work that a tenant may have in flight, in units of [Cost], however many
+// tenants are busy.
 const shareMin = 4
 
 // Scheduler delays (holds) writes before they reach the proposer, while there is [Contention] or
@@ -32,7 +33,7 @@ type Scheduler struct {
 	gateFull   bool             // a write is waiting for the gate's window; later ones may not overtake it
 	turns      int              // number of the gate's turns used so far
 
-	oldestFirst bool // alternates; see sortBacklog
+	oldestFirst bool // selects one of the two orders that sortBacklog alternates between
 }
 
 // A flow tracks the held and in-flight writes of one tenant.
@@ -62,10 +63,10 @@ type Write struct {
 	Namespace string // empty if the connection is its own tenant
 	Cost      int
 	Bytes     int
-	Release   bool // see [Releases]
+	Release   bool // the write only deletes nodes or ends a session; see [Releases]
 	Hurried   bool // its client has just disconnected; see [bulk.Gate.Hurry]
 
-	// Run calls these for a held write, without a lock.
+	// The scheduler's Run method calls these functions for a held write, without a lock.
 	Propose  func(*bulk.Ticket) // takes over the ticket, which is nil if the write needs none
 	Needless func() bool        // reports whether a large write no longer needs its payload; may be nil
 
@@ -121,7 +122,9 @@ func (s *Scheduler) Hold(c *Client, w *Write) {
 	if w.isLarge() {
 		s.large++
 	}
-	if len(f.waiting) == 0 || s.large > 0 { // otherwise f has used its share, and Resume will wake Run
+	// Wake Run, unless f already has held writes and no write is large. In that case f has used its
+	// share, and Resume wakes Run when some of it is free again.
+	if len(f.waiting) == 0 || s.large > 0 {
 		s.signal()
 	}
 	if len(f.waiting) == 0 {
@@ -141,7 +144,9 @@ func (s *Scheduler) Done(c *Client) {
 	a := c.inFlight[0]
 	c.inFlight = c.inFlight[1:]
 	c.flow.inFlight -= a.cost
-	if a.contended { // without contention, its latency may include a backlog of any size
+	// Measure latency only for a write that was admitted under contention. Other writes were not
+	// limited, so they may have waited behind a backlog of any size.
+	if a.contended {
 		s.window.completed(a.at, s.now(), a.cost)
 	}
 	s.leaveIfIdle(c)
@@ -157,7 +162,7 @@ func (s *Scheduler) Resume() {
 	}
 }
 
-// Hurry marks all of c's held writes as hurried.
+// Hurry sets [Write].Hurried on all of c's held writes, because c has disconnected.
 func (s *Scheduler) Hurry(c *Client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -179,8 +184,8 @@ func (s *Scheduler) Withdraw(c *Client, w *Write) bool {
 	return i >= 0
 }
 
-// Close discards c's held writes and frees its part of the window. It must be called again after an
-// Admit or Hold that raced with it.
+// Close discards c's held writes, and stops counting its writes in flight against its tenant's
+// share. If an Admit or Hold has raced with Close, Close must be called again.
 func (s *Scheduler) Close(c *Client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,7 +7,8 @@ const (
 	// takes about that long to process, so a full window roughly doubles the latency.
 	unitTime = 12 * time.Microsecond
 
-	// windowMin keeps batching effective when commits are very fast.
+	// windowMin is the smallest window, in units of [Cost]. It keeps batching effective when
+	// commits are very fast.
 	windowMin = 96
 
 	// probeEvery is how often the window restarts from windowMin to measure unloaded latency.
@@ -18,7 +19,7 @@ const (
 // unloaded commit latency, so a long link carries as many writes per second as a short one.
 type window struct {
 	size   int
-	base   time.Duration // lowest latency since the last restart, at probed; 0 if none
+	base   time.Duration // lowest latency since the window restarted at time probed; 0 if none yet
 	probed time.Duration
 }
 

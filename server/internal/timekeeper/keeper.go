@@ -28,8 +28,8 @@ const (
 	fallDivisor = 100
 
 	// spareMaxMS is the most by which the slack may exceed what the last recentCommits commits
-	// needed. Slack delays expiry, so this makes failovers fast again a few seconds after a slow
-	// period.
+	// needed. Slack delays every expiry, so this limit lets locks fail over quickly again within a
+	// few seconds after a slow period.
 	spareMaxMS    = 500
 	recentCommits = 10
 )
@@ -40,7 +40,7 @@ type Keeper struct {
 	mu      sync.Mutex
 	clock   session.Clock // the clock's value after the latest applied step
 	slack   session.Clock // the clock's slack after that step
-	counted session.Mono  // the local time up to which clock has counted
+	counted session.Mono  // the local time up to which elapsed time has been added to clock
 
 	dueAt   session.Mono  // when this server's latest step became due
 	pending bool          // the step due at dueAt has not been applied
@@ -80,7 +80,8 @@ func (k *Keeper) Due(now session.Mono, urgent bool) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	waited := now - k.dueAt
-	if k.pending && waited < session.SlackMaxMS { // a second step from the same value has no effect
+	// Wait for the pending step. A second step from the same clock value would have no effect.
+	if k.pending && waited < session.SlackMaxMS {
 		return false
 	}
 	if !urgent && waited < stepEveryMS {

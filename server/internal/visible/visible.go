@@ -56,7 +56,8 @@ func Event(caller *access.Caller, tree *znode.Tree, n *watch.Notification) bool 
 // no longer holds.
 func Events(caller *access.Caller, tree *znode.Tree, history *watch.Ring, zxid znode.Zxid, events []wire.Event) (visible []bool, known bool) {
 	visible = make([]bool, 0, len(events))
-	// add appends decisions, then decides the ChildrenChanged and Gap events that directly follow.
+	// add appends the given decisions to visible. It also decides any ChildrenChanged and Gap
+	// events that come next, because those need no history.
 	add := func(decisions ...bool) {
 		visible = append(visible, decisions...)
 		for _, e := range events[len(visible):] {
@@ -81,7 +82,8 @@ func Events(caller *access.Caller, tree *znode.Tree, history *watch.Ring, zxid z
 	for len(visible) < len(events) {
 		path := events[len(visible)].Path
 		n := tree.Get(path)
-		if len(events) == 1 && n != nil && n.Stat().Mzxid == zxid { // the value is still current
+		// The node has not been written since, so its current version decides.
+		if len(events) == 1 && n != nil && n.Stat().Mzxid == zxid {
 			return []bool{Node(caller, n)}, true
 		}
 		allowed, known := evicted(caller, path, n, history.Unrestricted(path, zxid))
@@ -97,7 +99,7 @@ func Events(caller *access.Caller, tree *znode.Tree, history *watch.Ring, zxid z
 // is unknown. known is true if the most and the least permissive ACL that it may have had give the
 // same result. current is the node now at path, or nil.
 func evicted(caller *access.Caller, path string, current *znode.Node, unrestricted bool) (allowed, known bool) {
-	strictest := access.List{} // admits nobody
+	strictest := access.List{} // an empty ACL admits nobody, unlike a nil one
 	if unrestricted {
 		strictest = nil
 	}
@@ -130,8 +132,9 @@ func Redact(caller *access.Caller, tree *znode.Tree, n *watch.Notification) bool
 	case !caller.MayAsk(e.Path):
 		return false
 	case e.Watch == 0:
-		// Creation and deletion are no secret, because a read also reveals whether the node exists
-		// by returning NoNode or NoAuth. Without these events, a lock waiter would hang.
+		// A one-shot watch still reports a creation or deletion. That is no secret, because a read
+		// also reveals whether the node exists, by returning NoNode or NoAuth. Without these
+		// events, a lock waiter would hang.
 		return e.Type == wire.EventCreated || e.Type == wire.EventDeleted
 	case n.Options&wire.ReportHidden == 0, !Path(caller, tree, nodepath.Parent(e.Path)):
 		return false
