@@ -99,7 +99,7 @@ func (p *Past) Walk(tree *znode.Tree, root, after string, visit func(path string
 		}
 	}
 	rest := p.nodes[i:]
-	// next visits the next changed node, unless it was absent.
+	// next visits the next changed node, unless that node did not exist at the past zxid.
 	goOn := true
 	next := func() {
 		n := rest[0]

@@ -26,9 +26,11 @@ type keyCursor struct {
 	bytes int64 // size of the log's saved changes, including those saved with the ring
 }
 
-// IncludeKeys makes s also save the etcd key changes that [Ring.RetainKeys] keeps. All keyspaces
-// share a second budget of the size set by [Saver.Limit], which also counts their changes in the
-// saved ring. Call IncludeKeys after Limit, under the same lock as [Ring.Save].
+// IncludeKeys makes s also save the etcd key changes that [Ring.RetainKeys] keeps. Together, the
+// saved changes to etcd keys may take as much space as [Saver.Limit] allows for the ring. That
+// includes the changes that are saved with the ring anyway.
+//
+// Call IncludeKeys after Limit, under the same lock as [Ring.Save].
 func (s *Saver) IncludeKeys() {
 	if !s.ring.RetainsKeys() {
 		return
