@@ -32,8 +32,8 @@ func (b *Bucket) refill(now Time, mtimeMS int64) {
 		// older timestamp.
 		b.WallMS = max(b.WallMS, now.WallMS)
 	case abs(byWall) > now.SlackMS && byClock <= 0:
-		// Refill nothing. This entry's timestamp disagrees with those of another server, which have
-		// already brought the bucket up to date.
+		// Refill nothing. The bucket is already up to date by the cluster clock, and this entry comes
+		// from a server whose wall clock disagrees with that of the latest refill.
 	default:
 		b.advance(byClock)
 		b.WallMS = now.WallMS

@@ -30,7 +30,7 @@ type ZxidEncoder func(out []byte, delivered znode.Zxid) []byte
 // Outbox is the unsent output of one connection.
 type Outbox struct {
 	postponed Postponed
-	holder    *budget.Holder // accounts for the memory of the spliced values
+	holder    *budget.Holder // accounts for the memory of values that frames refer to without copying
 
 	taken  *Frames   // being sent, or partly sent
 	queue  []*Frames // ready to be sent

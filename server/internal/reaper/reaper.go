@@ -171,7 +171,7 @@ type round struct {
 	st      *state.State
 	now     session.Mono
 	batch   *state.Batch
-	end     int                   // the size of batch at which the current lane's budget is spent
+	end     int                   // the scan of the current lane stops when batch reaches this size
 	deleted map[*znode.Node]int64 // children deleted so far, by parent
 
 	waitingTTLs map[*znode.Node]bool // the results of waitsForQueues

@@ -69,9 +69,11 @@ func (l *Leader) Latest() Offer {
 }
 
 // Raise returns the index that a read must wait for, given this replica's commit index as the
-// leader of term: the higher of commit and the latest offer's index. An offer from a later term
-// counts too, because it follows everything committed before it. An offer from an earlier term is
-// ignored, because its entry is either below the commit index or lost.
+// leader of term: the higher of commit and the index of the latest [Offer]. A follower may have
+// committed an offered entry before the leader knows, and the read must not miss it.
+//
+// An offer from a later term counts too, because it follows everything committed before it. An offer
+// from an earlier term is ignored, because its entry is either below the commit index or lost.
 func (l *Leader) Raise(term, commit uint64) uint64 {
 	if o := l.Latest(); o.Term >= term {
 		return max(commit, o.Index)
