@@ -254,7 +254,7 @@ compatible-latest: ## the same against the latest release, which was checked aga
 
 kubernetes: ## generate deploy/kubernetes.yaml from deploy/chart (needs helm)
 	@manifest=$$(helm template coxswain deploy/chart) && \
-		printf '# Generated from deploy/chart by make kubernetes. See docs/install.md#kubernetes.\n%s\n' "$$manifest" >deploy/kubernetes.yaml
+		printf '# Generated from deploy/chart by make kubernetes. See docs/kubernetes.md#without-helm.\n%s\n' "$$manifest" >deploy/kubernetes.yaml
 
 release: ## build archives, Debian packages, wheels, npm packages and SHA256SUMS into dist/
 	@NFPM=$(NFPM) deploy/release

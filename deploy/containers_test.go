@@ -274,7 +274,7 @@ func TestKubernetes(t *testing.T) {
 
 	dir, bin := t.TempDir(), os.Getenv(programs)
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
-	commands, _, _ := strings.Cut(documented(t, "secret generic coxswain-tls"), "kubectl")
+	commands, _, _ := strings.Cut(documented(t, "kubernetes.md", "secret generic coxswain-tls"), "kubectl")
 	secret := exec.CommandContext(ctx, "bash", "-ec", commands)
 	secret.Dir = dir
 	must(t, secret)

@@ -1,4 +1,4 @@
-# Generated from deploy/chart by make kubernetes. See docs/install.md#kubernetes.
+# Generated from deploy/chart by make kubernetes. See docs/kubernetes.md#without-helm.
 ---
 # Source: coxswain/templates/servers.yaml
 apiVersion: policy/v1

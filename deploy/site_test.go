@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 
 var build = sync.OnceValue(func() error {
 	// The tests run in a child process, whose reads the test cache does not see.
-	if err := binaries.Track(".", "../docs/install.md"); err != nil {
+	if err := binaries.Track(".", "../docs/install.md", "../docs/kubernetes.md"); err != nil {
 		return err
 	}
 	return binaries.Build(built, "cmd/coxswain", "cmd/cox")

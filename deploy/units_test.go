@@ -85,10 +85,10 @@ sudoedit() { cp /tmp/files/coxswain.yaml "$1"; }
 	return exec.CommandContext(ctx, "nsenter", "--target", m.pid, "--all", "bash", "-ec", byHand+line)
 }
 
-// documented returns the block of docs/install.md that has a text.
-func documented(t *testing.T, text string) string {
+// documented returns the first shell block in docs/name that contains text.
+func documented(t *testing.T, name, text string) string {
 	t.Helper()
-	page, err := os.ReadFile("../docs/install.md")
+	page, err := os.ReadFile("../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func documented(t *testing.T, text string) string {
 			return block[1]
 		}
 	}
-	t.Fatalf("docs/install.md has no commands with %q", text)
+	t.Fatalf("docs/%s has no commands with %q", name, text)
 	return ""
 }
 
@@ -118,7 +118,7 @@ func TestUnits(t *testing.T) {
 	must(t, exec.CommandContext(ctx, "install", "-D", "-m", "644", "coxswain.service", filepath.Join(dir, "usr/lib/systemd/system/coxswain.service")))
 
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
-	certificates := exec.CommandContext(ctx, "bash", "-ec", documented(t, "tls init certs --server 1=a.example.org"))
+	certificates := exec.CommandContext(ctx, "bash", "-ec", documented(t, "install.md", "tls init certs --server 1=a.example.org"))
 	certificates.Dir = dir
 	must(t, certificates)
 
@@ -126,7 +126,7 @@ func TestUnits(t *testing.T) {
 	for i := range machines {
 		machines[i] = boot(ctx, t, dir, i+1)
 	}
-	install := documented(t, "systemctl start coxswain")
+	install := documented(t, "install.md", "systemctl start coxswain")
 	for i, m := range machines {
 		number := strconv.Itoa(i + 1)
 		own := strings.NewReplacer("id: 1", "id: "+number, "addr: a.example", "addr: "+string("abc"[i])+".example", "server-1", "server-"+number, "raft-1", "raft-"+number)
@@ -168,7 +168,7 @@ func TestUnits(t *testing.T) {
 		t.Fatal(err)
 	}
 	config := client.Config{Servers: []string{"a.example.org:7181", "b.example.org:7181", "c.example.org:7181"}, TLS: secured}
-	restart := documented(t, "systemctl restart coxswain")
+	restart := documented(t, "install.md", "systemctl restart coxswain")
 	restartUnderLoad(ctx, t, config, func(i int) {
 		must(t, machines[i-1].command(ctx, restart))
 		if out := must(t, machines[i-1].command(ctx, "systemctl show --property StatusText coxswain")); !strings.Contains(out, "serving clients") {
@@ -176,7 +176,7 @@ func TestUnits(t *testing.T) {
 		}
 	})
 
-	must(t, machines[0].command(ctx, documented(t, "coxswain check --config /etc")))
+	must(t, machines[0].command(ctx, documented(t, "install.md", "coxswain check --config /etc")))
 	must(t, machines[0].command(ctx, "echo 'max-connections: 500' >>/etc/coxswain.yaml; systemctl reload coxswain; journalctl --sync"))
 	if log := must(t, machines[0].command(ctx, "journalctl --unit coxswain --output cat")); !strings.Contains(log, "changed: max-connections: 500 instead of 20000") {
 		t.Errorf("the log does not say what a reload has changed:\n%s", log)

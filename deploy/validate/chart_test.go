@@ -132,9 +132,9 @@ func TestManifestsMatchChart(t *testing.T) {
 		t.Error("deploy/kubernetes.yaml differs from the chart; run make kubernetes")
 	}
 	const name = "Pod/coxswain-restore-1"
-	documented := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(read(t, "../docs/install.md"))
+	documented := regexp.MustCompile("(?s)```yaml\n(apiVersion.*?)```").FindStringSubmatch(read(t, "../docs/kubernetes.md"))
 	if documented == nil || !reflect.DeepEqual(decode(t, documented[1])[name], render(t, restoring+"-")[name]) {
-		t.Error("the restore pod in docs/install.md differs from the chart's")
+		t.Error("the restore pod in docs/kubernetes.md differs from the chart's")
 	}
 }
 

@@ -43,7 +43,7 @@ func startKubernetes(t *testing.T) bool {
 	sh(t, `kubectl create namespace coxswain
 		kubectl label namespace coxswain pod-security.kubernetes.io/enforce=restricted
 		kubectl config set-context --current --namespace coxswain`)
-	sh(t, documented(t, "install.md", "secret generic coxswain-tls"))
+	sh(t, documented(t, "kubernetes.md", "secret generic coxswain-tls"))
 	return true
 }
 
@@ -228,7 +228,7 @@ func TestManifest(t *testing.T) {
 	})
 
 	sh(t, "kubectl exec coxswain-1 -- coxswain backup - >app.backup; kubectl exec coxswain-1 -- cox put /app damaged")
-	write(t, "restore.yaml", documented(t, "install.md", "kind: Pod"))
-	sh(t, documented(t, "install.md", "kubectl attach"))
+	write(t, "restore.yaml", documented(t, "kubernetes.md", "kind: Pod"))
+	sh(t, documented(t, "kubernetes.md", "kubectl attach"))
 	await(t, "kubectl exec coxswain-2 -- cox get /app", "saved")
 }
