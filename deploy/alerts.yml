@@ -10,6 +10,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.code }}"
           description: Requests of clients fail. cox status shows the reason and what to do.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswaincritical
 
       - alert: CoxswainProblem
         expr: coxswain_problem{code!~"disk-stalled|no-quorum|disk-full|memory-full|writes-refused|migration-paused|migration-split|migration-lost-writes|commits-stalled|audit-log-failing"} > 0
@@ -19,6 +20,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.code }}"
           description: Clients are served, but something needs attention. cox status shows the reason and what to do.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainproblem
 
       # If the job scrapes several clusters, repeat this rule with a selector for each.
       - alert: CoxswainOutage
@@ -29,6 +31,7 @@ groups:
         annotations:
           summary: No coxswain server responds
           description: All servers are down, unscheduled or unreachable from Prometheus. Check their machines or pods, and their logs.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainoutage
 
       # CoxswainProblem warns of a stalled mirror much earlier.
       - alert: CoxswainStandbyOutdated
@@ -39,6 +42,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a standby lags by {{ $value | humanizeDuration }}"
           description: A failover would lose the writes within the lag. cox mirror status shows the subtree and the reason.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainstandbyoutdated
 
       - alert: CoxswainDown
         expr: up{job="coxswain"} == 0
@@ -48,6 +52,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: The cluster goes on as long as a majority of its servers runs. Start this one again; its last log line says why it ended.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswaindown
 
       - alert: CoxswainNotReady
         expr: coxswain_ready == 0
@@ -57,6 +62,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not serve clients"
           description: Its /readyz says why.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainnotready
 
       - alert: CoxswainRefusesClients
         expr: increase(coxswain_refused_total[10m]) > 0
@@ -66,6 +72,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses clients at its limit of {{ $labels.limit }}"
           description: Find the program that takes so much, or raise the limit.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainrefusesclients
 
       - alert: CoxswainPanic
         expr: increase(coxswain_connection_panics_total[1h]) > 0
@@ -74,3 +81,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has closed a connection because of a bug"
           description: Please report it, with the lines of the server's log.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainpanic
