@@ -112,7 +112,7 @@ func newScenario(seed uint64) scenario {
 // past the planned share, and then no version serves the scenario.
 func (w *scenario) overheadMiB() (total int) {
 	const (
-		passwordCheckMiB = 19 // from docs/limits.md
+		passwordCheckMiB = 19 // from docs/performance.md
 		replicationMiB   = 10 // one of three servers reports 4 to 10 MiB more than size expects
 	)
 	if slices.ContainsFunc(w.Programs, program.logsIn) {
@@ -215,7 +215,7 @@ func (p program) usesOneServer() bool {
 	return slices.Contains([]string{"zookeeper", "http", "dns"}, p.Library) || p.Timeout < 10*time.Second
 }
 
-// size sets a memory limit, and adds data up to the half of it that docs/limits.md plans for, or up
+// size sets a memory limit, and adds data up to the half of it that docs/performance.md plans for, or up
 // to just below the 63% at which cox status asks for more memory.
 func (w *scenario) size(rng *rand.Rand) {
 	used := 4 << 20 // what an empty server reports
@@ -227,7 +227,7 @@ func (w *scenario) size(rng *rand.Rand) {
 	w.DataMiB = w.LimitMiB*oneOf(rng, 50, 58, 60)/100 - used>>20
 }
 
-// clientBytes is the server's memory for one client, from the table in docs/limits.md.
+// clientBytes is the server's memory for one client, from the table in docs/performance.md.
 func (p program) clientBytes() int {
 	switch p.Library {
 	case "go", "zookeeper", "dns":
