@@ -44,7 +44,7 @@ func TestEnvironmentMatchesTheManual(t *testing.T) {
 		}
 	}
 
-	manual, err := os.ReadFile("../../../docs/environment.md")
+	manual, err := os.ReadFile("../../../docs/connecting.md")
 	check(t, err)
 	_, table, found := strings.Cut(string(manual), "| Variable | Sets | "+strings.Join(columns, " | ")+" |\n")
 	if !found {
