@@ -151,6 +151,7 @@ func helpTexts(t *testing.T) string {
 	all.WriteString("--for --now\n")                                                        // of kubectl wait and systemctl
 	all.WriteString("--replicas --reuse-values --show-only --ignore-not-found --channel\n") // of kubectl, helm and micromamba
 	all.WriteString("--unix-socket\n")                                                      // of curl
+	all.WriteString("--global\n")                                                           // of git
 	all.WriteString("--etcd-servers\n")                                                     // of kube-apiserver
 	all.WriteString("--test --save-optional\n")                                             // of node and npm
 	help := func(program string, args ...string) string {
