@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/completion"
 )
 
 func completionVerb() *verb {
@@ -20,30 +21,6 @@ command line or in COXSWAIN_SERVERS.
 	}
 }
 
-// completionScripts holds the script for each shell. The scripts run "cox completion line -- TEXT",
-// which prints the completions of TEXT's last word, one per line.
-var completionScripts = map[string]string{
-	"bash": `_cox() {
-  local IFS=$'\n' line=${COMP_LINE:0:COMP_POINT}
-  COMPREPLY=($(cox completion line -- "${line#*[[:space:]]}" 2>/dev/null))
-  local word=${line##*[[:space:]]}
-  if [[ $word == *:* && $COMP_WORDBREAKS == *:* ]]; then # bash replaces only what follows the colon
-    COMPREPLY=("${COMPREPLY[@]#"${word%"${word##*:}"}"}")
-  fi
-}
-complete -o nospace -F _cox cox
-`,
-	"zsh": `_cox() {
-  local -a found
-  found=(${(f)"$(cox completion line -- "${LBUFFER#*[[:space:]]}" 2>/dev/null)"})
-  compadd -U -Q -S '' -- $found
-}
-compdef _cox cox
-`,
-	"fish": `complete -c cox -f -a '(cox completion line -- (commandline -cp | string replace -r "^\S+\s" "") 2>/dev/null | string trim)'
-`,
-}
-
 type completionRecord struct {
 	Completion string `json:"completion"`
 }
@@ -51,7 +28,7 @@ type completionRecord struct {
 func (r *completionRecord) PrintText(o *render.Output) { o.PrintBytes([]byte(r.Completion)) }
 
 func runCompletion(c *call) error {
-	text, known := completionScripts[c.Args[0]]
+	text, known := completion.Script(c.Args[0], "cox", false)
 	switch {
 	case known && len(c.Args) == 1:
 		return c.print(&completionRecord{text})

@@ -30,10 +30,8 @@ func main() {
 // usageError is a mistake in the command line, the environment or the configuration file.
 type usageError struct{ error }
 
-// run executes a command line and returns the exit status. It prints errors to stderr.
-func run(args []string, stderr *logQueue) int {
-	unsetEmptyVariables()
-	app := &cli.App{
+func newApp(stderr *logQueue) *cli.App {
+	return &cli.App{
 		Name:        "coxswain",
 		Usage:       "a Raft-replicated coordination service: znodes, sessions, watches and locks",
 		Description: "Start a server with defaults, keeping its data in ./coxswain-data:\n\n   coxswain serve\n\nand connect with the shell:\n\n   cox",
@@ -49,6 +47,12 @@ func run(args []string, stderr *logQueue) int {
 			return cli.ShowAppHelp(c)
 		},
 	}
+}
+
+// run executes a command line and returns the exit status. It prints errors to stderr.
+func run(args []string, stderr *logQueue) int {
+	unsetEmptyVariables()
+	app := newApp(stderr)
 	err := app.Run(flagsFirst(helpLast(args, app.Commands), app.Commands))
 	if err == nil {
 		return 0
@@ -74,6 +78,7 @@ func commands(stderr *logQueue) []*cli.Command {
 	return []*cli.Command{
 		serveCommand(stderr), membersCommand(stderr), healthCommand(), checkCommand(), configCommand(), reloadCommand(), backupCommand(),
 		restoreCommand(stderr), importCommand(), zooKeeperCommand(), tlsCommand(), rolloutCommand(stderr), versionCommand(),
+		completionCommand(),
 	}
 }
 
