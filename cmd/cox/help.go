@@ -50,19 +50,19 @@ func runHelp(c *call) error {
 	return c.print(&helpRecord{v.explain(width)})
 }
 
-// overview returns the text of "cox help". It fits on one screen and ends with examples for
-// newcomers.
-func overview(verbs []*verb, width int) string {
-	var b strings.Builder
-	b.WriteString(render.Reflow(`cox is the command-line client for coxswain. It creates, reads, watches and deletes nodes in the
+const introduction = `cox is the command-line client for coxswain. It creates, reads, watches and deletes nodes in the
 replicated tree.
 
   cox [OPTIONS] COMMAND …    run one command
   cox [OPTIONS]              start the interactive shell, or run a script
                              from standard input
+`
 
-Global options (before the command):
-`, width))
+// overview returns the text of "cox help". It fits on one screen and ends with examples for
+// newcomers.
+func overview(verbs []*verb, width int) string {
+	var b strings.Builder
+	b.WriteString(render.Reflow(introduction+"\nGlobal options (before the command):\n", width))
 	for _, o := range globalOptions {
 		b.WriteString(explainOption(o, width))
 	}
@@ -87,6 +87,16 @@ Examples:
 	return b.String()
 }
 
+const commonRules = `
+Options can come before or after a command's arguments. In the shell and in scripts, both "…" and
+'…' quote text and support the escapes \n, \t, \", \\, \xNN and \uNNNN. cox warns if they change
+valid JSON. Scripts ignore lines that
+start with # and stop at the first failure.
+
+Exit status: 0 on success, 1 on failure, 2 on a usage error, and 128+N if interrupted by signal N.
+exists, grep, diff, acl check and lock --try use 1 for a negative result and 2 for any error.
+`
+
 // summaries returns the text of "cox help all".
 func summaries(verbs []*verb, width int) string {
 	var b strings.Builder
@@ -101,15 +111,7 @@ func summaries(verbs []*verb, width int) string {
 		line := fmt.Sprintf("  %-*s%s", column-2, v.Name, v.summary)
 		b.WriteString(render.Wrap(line, width, strings.Repeat(" ", column)) + "\n")
 	}
-	b.WriteString(render.Reflow(`
-Options can come before or after a command's arguments. In the shell and in scripts, both "…" and
-'…' quote text and support the escapes \n, \t, \", \\, \xNN and \uNNNN. cox warns if they change
-valid JSON. Scripts ignore lines that
-start with # and stop at the first failure.
-
-Exit status: 0 on success, 1 on failure, 2 on a usage error, and 128+N if interrupted by signal N.
-exists, grep, diff, acl check and lock --try use 1 for a negative result and 2 for any error.
-`, width))
+	b.WriteString(render.Reflow(commonRules, width))
 	return b.String()
 }
 
@@ -123,18 +125,33 @@ func (v *verb) explain(width int) string {
 		fmt.Fprintf(&b, "  also: %s\n", strings.Join(v.aliases, ", "))
 	}
 	b.WriteString("\nOptions:\n")
-	for _, o := range v.AllOptions() {
-		if o.Long == parse.Timeout.Long && v.timeoutPerRequest {
-			o.Help = "per-request timeout, such as 500ms or 1m"
-		}
+	for _, o := range v.documentedOptions() {
 		b.WriteString(explainOption(o, width))
 	}
 	fmt.Fprintf(&b, "\n%s\n", render.Reflow(v.details, width))
 	return b.String()
 }
 
+// documentedOptions returns the options as help describes them for v.
+func (v *verb) documentedOptions() []parse.Option {
+	options := v.AllOptions()
+	for i, o := range options {
+		if o.Long == parse.Timeout.Long && v.timeoutPerRequest {
+			options[i].Help = "per-request timeout, such as 500ms or 1m"
+		}
+	}
+	return options
+}
+
 // explainOption returns the help text for one option, wrapped at width.
 func explainOption(o parse.Option, width int) string {
+	const column = 28
+	line := fmt.Sprintf("  %-*s  %s", column-4, optionSyntax(o), o.Help)
+	return render.Wrap(line, width, strings.Repeat(" ", column)) + "\n"
+}
+
+// optionSyntax returns an option's names and value, padded so that long names line up.
+func optionSyntax(o parse.Option) string {
 	name := "    --" + o.Long
 	if o.Short != "" {
 		name = "-" + o.Short + ", --" + o.Long
@@ -142,7 +159,5 @@ func explainOption(o parse.Option, width int) string {
 	if o.Value != "" {
 		name += " " + o.Value
 	}
-	const column = 28
-	line := fmt.Sprintf("  %-*s  %s", column-4, name, o.Help)
-	return render.Wrap(line, width, strings.Repeat(" ", column)) + "\n"
+	return name
 }

@@ -29,6 +29,9 @@ contents:
   - {src: completion/cox.bash, dst: /usr/share/bash-completion/completions/cox, file_info: {mode: 0644}}
   - {src: completion/cox.zsh, dst: /usr/share/zsh/vendor-completions/_cox, file_info: {mode: 0644}}
   - {src: completion/cox.fish, dst: /usr/share/fish/vendor_completions.d/cox.fish, file_info: {mode: 0644}}
+  - {src: completion/coxswain.bash, dst: /usr/share/bash-completion/completions/coxswain, file_info: {mode: 0644}}
+  - {src: completion/coxswain.zsh, dst: /usr/share/zsh/vendor-completions/_coxswain, file_info: {mode: 0644}}
+  - {src: completion/coxswain.fish, dst: /usr/share/fish/vendor_completions.d/coxswain.fish, file_info: {mode: 0644}}
 scripts:
   postinstall: postinst
   preremove: prerm

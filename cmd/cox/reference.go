@@ -1,0 +1,36 @@
+//go:build reference
+
+package main
+
+import (
+	"strings"
+
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/internal/reference"
+)
+
+func init() {
+	var commands []reference.Command
+	for _, v := range allVerbs() {
+		c := reference.Command{
+			Name: "cox " + v.Name, Summary: v.summary, Usage: v.Usage(), Text: v.details,
+			Options: describeOptions(v.documentedOptions()),
+		}
+		if len(v.aliases) > 0 {
+			c.Text += "\n\nAlso called: " + strings.Join(v.aliases, ", ")
+		}
+		commands = append(commands, c)
+	}
+	reference.PrintAndExit(reference.Command{
+		Name: "cox", Summary: "command-line client for coxswain", Usage: "cox [OPTIONS] [COMMAND …]",
+		Text:    introduction + commonRules + "\nThe global options below come before the command.",
+		Options: describeOptions(globalOptions),
+	}, commands)
+}
+
+func describeOptions(options []parse.Option) (all []reference.Option) {
+	for _, o := range options {
+		all = append(all, reference.Option{Syntax: strings.TrimSpace(optionSyntax(o)), Help: o.Help})
+	}
+	return all
+}

@@ -1,0 +1,40 @@
+//go:build reference
+
+package main
+
+import (
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/coxswain-io/coxswain/internal/reference"
+)
+
+func init() {
+	app := newApp(nil)
+	reference.PrintAndExit(reference.Command{
+		Name: app.Name, Summary: app.Usage, Usage: "coxswain COMMAND [OPTIONS]",
+		Text: app.Description + "\n\nExit status: 0 on success or after an orderly stop, 1 on failure or if backups differ, and 2 on a usage error.",
+	}, describeCommands(app.Name, app.Commands))
+}
+
+func describeCommands(parent string, commands []*cli.Command) (all []reference.Command) {
+	for _, c := range commands {
+		name := parent + " " + c.Name
+		described := reference.Command{Name: name, Summary: c.Usage, Usage: name, Text: c.Description}
+		if len(c.Subcommands) > 0 && c.ArgsUsage == "" {
+			described.Usage += " COMMAND"
+		}
+		if len(c.VisibleFlags()) > 0 {
+			described.Usage += " [OPTIONS]"
+		}
+		described.Usage = strings.TrimSpace(described.Usage + " " + c.ArgsUsage)
+		for _, f := range c.VisibleFlags() {
+			syntax, help, _ := strings.Cut(f.String(), "\n") // see help.go
+			described.Options = append(described.Options, reference.Option{Syntax: syntax, Help: help})
+		}
+		all = append(all, described)
+		all = append(all, describeCommands(name, c.Subcommands)...)
+	}
+	return all
+}
