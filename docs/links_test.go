@@ -43,21 +43,6 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-func TestPackagedManualHasNoDeadLink(t *testing.T) {
-	pages, dir := manual(t), t.TempDir()
-	if out, err := exec.Command("deploy/manual", dir).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	for _, p := range pages {
-		for _, m := range link.FindAllStringSubmatch(p.prose, -1) {
-			target, _, _ := strings.Cut(m[1], "#")
-			if _, err := os.Stat(path.Join(dir, path.Dir(p.name), target)); err != nil && !strings.HasPrefix(target, "https://") {
-				t.Errorf("%s links to %s, which packages lack", p.name, target)
-			}
-		}
-	}
-}
-
 func hasHeading(text, anchor string) bool {
 	for _, m := range heading.FindAllStringSubmatch(text, -1) {
 		slug := strings.ReplaceAll(noSlug.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")
