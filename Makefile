@@ -26,6 +26,7 @@ AXE = axe-core@4.14.1
 RUFF = ruff==0.14.0
 MYPY = mypy==1.18.2
 PYTEST = pytest==8.4.2
+TYPEDOC = typedoc@0.28.20 typedoc-plugin-markdown@4.14.1 typescript@5.9.3
 GEVENT = gevent==26.9.0
 JS_TOOLS = eslint@9.39.5 @eslint/js@9.39.5 typescript-eslint@8.46.0 typescript@5.9.3 @types/node@20.19.43
 
@@ -93,7 +94,7 @@ download: bin/_js/installed bin/python/bin/pytest client/typescript/node_modules
 	for tool in $(STATICCHECK) $(ACTIONLINT); do \
 		$(GO) install -n $$tool 2>bin/download.log || { cat bin/download.log; exit 1; }; done
 
-TAGS = interop,spin,planted,deterministic,engines
+TAGS = interop,spin,planted,deterministic,engines,reference,site
 
 lint: ## gofmt, go vet and staticcheck
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo "not gofmt-ed"; exit 1; }
@@ -108,7 +109,7 @@ cross: ## build the client and the shell for other systems
 	for target in linux/386 windows/amd64; do \
 		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -gcflags='all=-N -l' ./cmd/cox ./client ./client/admin || exit 1; done
 
-PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'deploy/*.py' 'examples/*.py' 'internal/test/clients/*.py' 'internal/test/contract/*.py' 'internal/test/engines/*.py' 'internal/test/renewal/*.py')
+PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'deploy/*.py' 'docs/site/*.py' 'examples/*.py' 'internal/test/clients/*.py' 'internal/test/contract/*.py' 'internal/test/engines/*.py' 'internal/test/renewal/*.py')
 # JavaScript files opt in with a @ts-check comment.
 JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs')
 
@@ -224,6 +225,17 @@ interop: clients ## test against other projects' programs; .ci/run lists the Deb
 console-test: ## test the console in a browser (needs chromium and npm)
 	@mkdir -p bin && { [ -f bin/axe.min.js ] || { npm pack --silent --pack-destination bin $(AXE) >/dev/null && tar -xzf bin/axe-core-*.tgz -C bin --strip-components 1 package/axe.min.js; }; }
 	cd console/browser && AXE=$(CURDIR)/bin/axe.min.js $(TEST) -parallel 4 .
+
+bin/_site/installed: docs/site/requirements.txt
+	python3 -m venv $(@D)/python && $(@D)/python/bin/pip install --quiet --disable-pip-version-check --requirement $<
+	npm install --silent --ignore-scripts --no-audit --prefix $(@D) $(TYPEDOC) && touch $@
+
+.PHONY: site site-test
+site: bin/_site/installed client/typescript/node_modules ## build the manual and the references as a static site in bin/site (needs python3 and npm)
+	GO=$(GO) bin/_site/python/bin/python docs/site/build.py
+
+site-test: site ## test the site's links, layout and search in a browser (needs chromium)
+	cd console/browser && $(TEST) -tags site -count=1 -run TestSite .
 
 upgrade: precompile-releases ## upgrade a running cluster from each release, and back (needs the git history)
 	$(GO) test ./internal/test/upgrade -count=1 -v -timeout 20m -args -upgrade.required

@@ -78,6 +78,8 @@ func manual(t *testing.T) []page {
 	if err != nil || len(names) == 0 {
 		t.Fatal("there are no pages in docs", err)
 	}
+	references, _ := filepath.Glob("docs/reference/*.md") // the pattern is valid
+	names = append(names, references...)
 	var pages []page
 	for _, name := range append(names, "README.md", "CHANGELOG.md", "bench/README.md", "examples/README.md") {
 		text, err := os.ReadFile(name)

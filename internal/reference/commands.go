@@ -89,7 +89,7 @@ func (c Command) writeMarkdown(b *strings.Builder) {
 func sentence(summary string) string { return strings.ToUpper(summary[:1]) + summary[1:] + "." }
 
 // Without these escapes, roff would typeset hyphens and quotes that a shell does not accept.
-var roffEscapes = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "~", `\(ti`, "^", `\(ha`, "…", "...", "\n.", "\n\\&.")
+var roffEscapes = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "~", `\(ti`, "^", `\(ha`, "…", `\[u2026]`, "\n.", "\n\\&.")
 
 func roff(text string) string { return roffEscapes.Replace("\n" + text)[1:] }
 

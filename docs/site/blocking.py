@@ -1,0 +1,20 @@
+"""A Griffe extension for the Python reference.
+
+The blocking client defines methods as in get = _simple(aio.Client.get). They would appear as
+attributes without a signature or a description.
+"""
+
+import re
+
+import griffe
+
+
+class WrappedMethods(griffe.Extension):  # type: ignore[misc]
+    def on_package(self, *, pkg: griffe.Module, **_: object) -> None:
+        for wrapper in pkg["_blocking"].classes.values():
+            for name, member in [] if wrapper.is_alias else wrapper.attributes.items():
+                if call := re.fullmatch(r"_\w+\((aio\.[\w.]+)\)", str(member.value)):
+                    inner = pkg[call[1]]
+                    method = griffe.Function(name, parameters=inner.parameters, returns=inner.returns)
+                    method.docstring, method.lineno = inner.docstring, member.lineno
+                    wrapper.set_member(name, method)

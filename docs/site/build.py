@@ -1,0 +1,183 @@
+"""Builds the manual as a static site in bin/site. make site runs it in the repository's root.
+
+It copies the pages into a directory for Zensical, adds the generated references, and derives the
+navigation from the index. A broken link or anchor fails the build.
+"""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+
+import openapi
+
+BUILD, SITE = Path("bin/_site/build"), Path("bin/site")
+PAGES = BUILD / "pages"
+REFERENCE = PAGES / "docs/reference"
+INDEX = Path("docs/README.md")
+PYTHON_MODULES = ["coxswain", "coxswain.aio", "coxswain.op", "coxswain.testing", "coxswain.pytest_plugin"]
+
+FENCED = re.compile(r"(^ *```.*?^ *```$)", re.M | re.S)
+CODE = re.compile(r"`[^`\n]*`")
+LINK = re.compile(r"(?<=\]\()[^)#:\s]+(?=[)#])")
+
+
+def run(*command: str | Path) -> str:
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def write(file: Path, text: str) -> None:
+    """Append text to a file, which need not exist."""
+    file.parent.mkdir(parents=True, exist_ok=True)
+    with file.open("a") as out:
+        out.write(text)
+
+
+def location(file: Path) -> Path:
+    """Return where the site has a file of the repository. Zensical ignores hidden directories."""
+    name = PAGES.joinpath(*(part.lstrip(".") for part in file.parts))
+    return name if file.suffix in (".md", ".png") else PAGES / "source" / f"{name.relative_to(PAGES)}.md"
+
+
+def convert(page: Path, pending: list[Path]) -> str:
+    """Translate a page from GitHub's Markdown to Zensical's, and add the files it links to to pending."""
+    slugs = Counter[str]()
+
+    def link(match: re.Match[str]) -> str:
+        target = Path(os.path.normpath(page.parent / match[0]))
+        if not target.exists():
+            sys.exit(f"{page} links to {match[0]}, which does not exist")
+        pending.append(target)
+        return os.path.relpath(location(target), location(page).parent)
+
+    def heading(match: re.Match[str]) -> str:
+        slug = re.sub(r"\]\(.*?\)|[^\w -]", "", match[1].lower()).replace(" ", "-")
+        suffix = f"-{slugs[slug]}" if slugs[slug] else ""
+        slugs[slug] += 1
+        return f"{match[0]} {{#{slug}{suffix}}}"
+
+    parts = FENCED.split(page.read_text())
+    for i in range(0, len(parts), 2):
+        text = re.sub(r"^#+ (.*)$", heading, LINK.sub(link, parts[i]), flags=re.M)
+        text = re.sub(r"^ {2,3}(?=\S)", "    ", text, flags=re.M)  # the content of a list item
+        parts[i] = CODE.sub(lambda code: code[0].replace(r"\|", "|"), text)  # in a table cell
+    for i in range(1, len(parts), 2):
+        text = re.sub(r"(?<=```)(\w+) .*", r"\1", parts[i], count=1)  # such as "sh not-run"
+        indent = text.index("`")
+        parts[i] = re.sub(r"^", " " * (-indent % 4), text, flags=re.M)
+    return "".join(parts)
+
+
+def show_source(source: Path) -> str:
+    """Return a page that shows a file, or the files in a directory."""
+    text = f"---\nsearch: {{exclude: true}}\n---\n# `{source}`\n"
+    for file in sorted(source.rglob("*")) if source.is_dir() else [source]:
+        if file.is_file():
+            title = f"\n## `{file.relative_to(source)}`\n" if file != source else ""
+            text += f"{title}\n`````{file.suffix[1:]}\n{file.read_text()}\n`````\n"
+    return text
+
+
+def copy_pages() -> None:
+    pending = [Path("README.md"), *sorted(Path("docs").rglob("*.md"))]
+    for file in pending:
+        if location(file).exists():
+            continue
+        if file.suffix == ".png":
+            location(file).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(file, location(file))
+        else:
+            write(location(file), convert(file, pending) if file.suffix == ".md" else show_source(file))
+
+
+def generate_references() -> None:
+    go = os.environ.get("GO", "go")
+    for program in "cox", "coxswain":
+        write(REFERENCE / f"{program}.md", run(go, "run", "-tags=reference", f"./cmd/{program}", "markdown"))
+    run(go, "run", "./internal/reference/api", REFERENCE)
+    routes = openapi.render(json.loads((REFERENCE / "openapi.json").read_text()))
+    write(REFERENCE / "http/routes.md", "\n".join(routes) + "\n")
+    write(REFERENCE / "http.md", "\nThis site also has a copy of [the OpenAPI document](openapi.json).\n")
+
+    for module in PYTHON_MODULES:
+        write(REFERENCE / f"python/{module}.md", f"# {module}\n\n::: {module}\n")
+    # The clients' keyword arguments are documented in a class that the package does not export.
+    heading = "options: {show_root_heading: true, show_root_full_path: false}"
+    write(REFERENCE / "python/coxswain.md", f"\n::: coxswain._settings.Options\n    {heading}\n")
+
+    typescript = REFERENCE / "typescript"
+    run("bin/_site/node_modules/.bin/typedoc", "--options", "docs/site/typedoc.json", "--out", typescript)
+    (typescript / "modules.md").unlink()  # the introduction lists them
+    for page in typescript.iterdir():
+        module = {"index": "coxswain", "testing": "coxswain/testing"}.get(page.stem, title(page))
+        # TypeDoc links these notes to constructors, for which it writes no anchors.
+        text = re.sub(r"#+ (Inherited from|Overrides)\n\n\[.*\n", "", page.read_text())
+        page.write_text(f"# {module}" + text[text.index("\n") :])
+
+
+def title(page: Path) -> str:
+    return page.read_text().partition("\n")[0].lstrip("# ").partition(" {#")[0]
+
+
+def navigation() -> list[object]:
+    """Return a section for each of the index's headings, with the pages that it links to first."""
+    nav: list[object] = [{"Overview": "README.md"}, {"Contents": str(INDEX)}]
+    seen = set()
+    for section in INDEX.read_text().split("\n## ")[1:]:
+        entries: list[object] = []
+        for text, target in re.findall(r"\[([^]]+)\]\(([^)#:]+\.md)", section):
+            page = location(Path(os.path.normpath(INDEX.parent / target)))
+            if page in seen:
+                continue
+            seen.add(page)
+            name, generated = str(page.relative_to(PAGES)), api_pages(page)
+            below = [{title(p): str(p.relative_to(PAGES))} for p in generated]
+            entries.append({text: [{"Introduction": name}, *below] if below else name})
+        nav.append({section.partition("\n")[0]: entries})
+    return nav
+
+
+def api_pages(introduction: Path) -> list[Path]:
+    """Return the generated pages that belong to a page in docs/reference."""
+    if introduction.parent != REFERENCE:
+        return []
+    return sorted(introduction.with_suffix("").glob("*.md"), key=title)
+
+
+def demote_api_in_search() -> None:
+    """Index only the names in the API references, and only as text.
+
+    Zensical ranks a match in a heading above any match in text, so thousands of API headings would
+    otherwise hide the manual.
+    """
+    file = SITE / "search.json"
+    index = json.loads(file.read_text())
+    for item in index["items"]:
+        if entry := re.fullmatch(r"docs/reference/(\w+)/.*#(.*)", item["location"]):
+            names = item["text"] if entry[2] == "constants-and-variables" else item["title"]
+            item |= {"title": "API reference", "text": f"{names} ({entry[1]})", "path": []}
+    file.write_text(json.dumps(index))
+
+
+def main() -> None:
+    for directory in BUILD, SITE:
+        shutil.rmtree(directory, ignore_errors=True)
+    copy_pages()
+    generate_references()
+    for page in REFERENCE.glob("*.md"):
+        write(page, "".join(f"\n- [{title(p)}]({p.relative_to(REFERENCE)})" for p in api_pages(page)))
+    settings = Path("docs/site/mkdocs.yml").read_text()
+    write(BUILD / "mkdocs.yml", f"{settings}nav: {json.dumps(navigation())}\n")
+    if subprocess.run([sys.executable, "-m", "zensical", "build", "--strict"], cwd=BUILD).returncode:
+        sys.exit(f"Zensical failed; the pages that it names are in {PAGES}")
+    (BUILD / "site").rename(SITE)
+    demote_api_in_search()
+    print(f"To read the site, run: python3 -m http.server --bind 127.0.0.1 --directory {SITE}")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,37 @@
+# Zensical's settings. build.py appends the navigation, and runs Zensical in bin/_site/build.
+# Setting repo_url would make every page query the repository's API.
+site_name: coxswain
+docs_dir: pages
+use_directory_urls: false
+theme:
+  font: false # the default fonts come from another host
+  features: [content.code.copy, navigation.footer, navigation.sections, search.highlight]
+  palette:
+    - {media: "(prefers-color-scheme: light)", scheme: default}
+    - {media: "(prefers-color-scheme: dark)", scheme: slate}
+markdown_extensions:
+  - attr_list
+  - def_list
+  - sane_lists
+  - tables
+  - toc: {permalink: true, toc_depth: 3}
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - pymdownx.tasklist: {custom_checkbox: true}
+plugins:
+  - mkdocstrings:
+      handlers:
+        python:
+          paths: [../../../client/python]
+          options:
+            extensions: [../../../docs/site/blocking.py]
+            filters: ["!^_", "!^[A-Z]$"] # private names and type variables
+            inherited_members: true
+            members_order: source
+            merge_init_into_class: true
+            separate_signature: true
+            show_if_no_docstring: true
+            show_signature_annotations: true
+            show_attribute_values: false
+            show_source: false
+            signature_crossrefs: true
