@@ -13,7 +13,7 @@ import (
 func completionCommand() *cli.Command {
 	return &cli.Command{
 		Name: "completion", Usage: "print a shell completion script", ArgsUsage: "bash|zsh|fish",
-		Hidden: true, HideHelpCommand: true, OnUsageError: wrongUsage,
+		HideHelpCommand: true, OnUsageError: wrongUsage,
 		Description: `Load the script from your shell's startup file:
 
    source <(coxswain completion bash)    in ~/.bashrc
