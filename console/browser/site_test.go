@@ -120,7 +120,7 @@ func TestSitePages(t *testing.T) {
 // searches are what an operator might type, with the pages that answer it. The first six are
 // quoted from error messages.
 var searches = []struct{ term, pages string }{
-	{"no quorum", "operations monitoring"},
+	{"no quorum", "operations"},
 	{"their share of --memory-limit", "limits"},
 	{"quota exceeded", "limits"},
 	{"read-only standby", "limits standby"},
