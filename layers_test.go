@@ -51,7 +51,7 @@ func dependencies(all map[string]*build.Package, dir string) []string {
 
 // pure is the deterministic core: what every replica computes in the same way, and what can be tested without a clock. The client's end
 // of a session is pure as well, but for the times that it is given.
-var pure = []string{"access", "znode", "session", "wire", "wire/jute", "server/state", "server/watch", "server/zookeeper", "server/internal/native", "server/internal/visible", "client/internal/session", "internal/nodepath", "internal/layout", "internal/sorted", "internal/migration", "internal/etcd/keyspace", "internal/etcd/kv", "internal/deletions", "internal/revocation", "internal/tokenbucket"}
+var pure = []string{"access", "znode", "session", "wire", "wire/jute", "server/state", "server/watch", "server/zookeeper", "server/internal/native", "server/internal/visible", "client/internal/session", "internal/nodepath", "internal/printable", "internal/layout", "internal/sorted", "internal/migration", "internal/etcd/keyspace", "internal/etcd/kv", "internal/deletions", "internal/revocation", "internal/tokenbucket"}
 
 var impure = []string{"context", "net", "os", "time", "math/rand", "math/rand/v2", "crypto/rand", "sync", "sync/atomic", "syscall", "hash/maphash"}
 
@@ -104,6 +104,27 @@ func TestLayersAndPurity(t *testing.T) {
 					return dir == owner || strings.HasPrefix(dir, owner+"/")
 				}) {
 					t.Errorf("%s imports %s: only %s and the packages below may", dir, imported, strings.Join(owners, ", "))
+				}
+			}
+		}
+	}
+}
+
+// usesUnicodeTables matches code whose result depends on the Unicode version of the Go release.
+var usesUnicodeTables = regexp.MustCompile(`%[-#.0-9\[\]]*q|%#[vU]|\bstrconv\.(Append)?Quote(Rune)?\(|\b(strconv|unicode)\.Is(Print|Graphic|Letter|Digit)\b`)
+
+func TestApplyIsIndependentOfUnicodeVersion(t *testing.T) {
+	all := packages(t)
+	for _, dir := range dependencies(all, "server/state") {
+		for _, name := range all[dir].GoFiles {
+			source, err := os.ReadFile(filepath.Join(dir, name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for line := range strings.Lines(string(source)) {
+				code, _, _ := strings.Cut(line, "// ")
+				if use := usesUnicodeTables.FindString(code); use != "" {
+					t.Errorf("%s/%s: %s differs between Go versions; use internal/printable", dir, name, use)
 				}
 			}
 		}

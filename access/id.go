@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/coxswain-io/coxswain/internal/printable"
 )
 
 // Identity schemes.
@@ -114,13 +116,13 @@ func CheckName(name string) error {
 	case len(name) > nameBytesMax:
 		return fmt.Errorf("the name has %d bytes, the limit is %d", len(name), nameBytesMax)
 	case name == "." || name == "..":
-		return fmt.Errorf("%q is no name", name)
+		return fmt.Errorf("%s is no name", printable.Quote(name))
 	}
 	for i := range len(name) {
 		switch c := name[i]; {
 		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', strings.IndexByte("-_.@+", c) >= 0:
 		default:
-			return fmt.Errorf("%q has a character other than letters, digits and -_.@+", name)
+			return fmt.Errorf("%s has a character other than letters, digits and -_.@+", printable.Quote(name))
 		}
 	}
 	return nil

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/coxswain-io/coxswain/internal/printable"
 )
 
 // Entry grants permissions to an identity.
@@ -53,11 +55,11 @@ func ParseList(text string) (List, error) {
 		scheme, name, ok := strings.Cut(strings.TrimSpace(entry), ":")
 		last := strings.LastIndexByte(name, ':')
 		if !ok || last < 0 {
-			return nil, fmt.Errorf("%q is not an ACL entry; write SCHEME:NAME:PERMISSIONS, such as user:alice:rw", entry)
+			return nil, fmt.Errorf("%s is not an ACL entry; write SCHEME:NAME:PERMISSIONS, such as user:alice:rw", printable.Quote(entry))
 		}
 		perms, err := ParsePerms(name[last+1:])
 		if err != nil {
-			return nil, fmt.Errorf("%q: %w", entry, err)
+			return nil, fmt.Errorf("%s: %w", printable.Quote(entry), err)
 		}
 		l = append(l, Entry{perms, ID{scheme, name[:last]}})
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/printable"
 )
 
 const (
@@ -52,9 +53,10 @@ func CheckNamespaceName(name string) error {
 	const alphabet = "abcdefghijklmnopqrstuvwxyz0123456789-"
 	switch {
 	case name == AdminRole:
-		return fmt.Errorf("invalid namespace name %q: reserved for the built-in role", name)
+		return fmt.Errorf("invalid namespace name %s: reserved for the built-in role", printable.Quote(name))
 	case name == "", len(name) > namespaceBytesMax, strings.Trim(name, alphabet) != "", strings.Trim(name, "-") != name:
-		return fmt.Errorf("invalid namespace name %.80q: use 1 to %d lowercase letters, digits and inner hyphens", name, namespaceBytesMax)
+		return fmt.Errorf("invalid namespace name %s: use 1 to %d lowercase letters, digits and inner hyphens",
+			printable.Quote(fmt.Sprintf("%.80s", name)), namespaceBytesMax)
 	}
 	return nil
 }

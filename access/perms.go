@@ -1,6 +1,10 @@
 package access
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/coxswain-io/coxswain/internal/printable"
+)
 
 // Perms is a set of permissions. The bits match ZooKeeper's.
 type Perms uint8
@@ -76,7 +80,7 @@ next:
 				continue next
 			}
 		}
-		return 0, fmt.Errorf("permissions are letters of cdrwa (create, delete, read, write, admin) or \"all\", not %q", text)
+		return 0, fmt.Errorf("permissions are letters of cdrwa (create, delete, read, write, admin) or \"all\", not %s", printable.Quote(text))
 	}
 	if p == 0 {
 		return 0, fmt.Errorf("permissions are missing: letters of cdrwa (create, delete, read, write, admin) or \"all\"")

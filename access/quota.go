@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/printable"
 )
 
 // Quota limits the subtree at Path. Nodes under [Root] and [QuotaRoot] are never counted. A write
@@ -84,7 +85,7 @@ func ParseQuota(path, data string) (q Quota, err error) {
 		}
 		n, err := strconv.ParseInt(words[0], 10, 64)
 		if err != nil || n < 1 {
-			return fmt.Errorf("the limit %q is not a number above 0", words[0])
+			return fmt.Errorf("the limit %s is not a number above 0", printable.Quote(words[0]))
 		}
 		limit := map[string]*int64{
 			"nodes soft": &q.Nodes.Soft, "nodes hard": &q.Nodes.Hard, "bytes soft": &q.Bytes.Soft, "bytes hard": &q.Bytes.Hard,

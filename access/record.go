@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/printable"
 )
 
 var errUnknownNode = errors.New("below " + ReservedRoot + " are only access/users/NAME, access/roles/NAME and quotas/NAME")
@@ -114,7 +115,8 @@ func (g Grant) check() error {
 	}
 	for _, name := range strings.Split(g.Pattern[1:], "/") {
 		if name == "" || name == "**" || name == "." || name == ".." {
-			return fmt.Errorf("the path %s has the name %q; all nodes below a path are included, and * stands for any one name", nodepath.Printable(g.Pattern), name)
+			return fmt.Errorf("the path %s has the name %s; all nodes below a path are included, and * stands for any one name",
+				nodepath.Printable(g.Pattern), printable.Quote(name))
 		}
 	}
 	return nil
@@ -150,7 +152,7 @@ func parseRequired(data string) (bool, error) {
 	case NotRequired, "":
 		return false, nil
 	}
-	return false, fmt.Errorf("it must be %q or %q", Required, NotRequired)
+	return false, fmt.Errorf(`it must be "%s" or "%s"`, Required, NotRequired)
 }
 
 // PasswordHash holds the fields of a single-threaded argon2id hash in PHC format.

@@ -2,9 +2,10 @@ package nodepath
 
 import (
 	"cmp"
-	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/coxswain-io/coxswain/internal/printable"
 )
 
 // Parent returns the path of the parent of path. The parent of the root is the root.
@@ -56,9 +57,9 @@ func Compare(a, b string) int {
 // Printable returns path unchanged, or quoted if it contains unprintable characters, which could
 // control a terminal or mislead a reader.
 func Printable(path string) string {
-	odd := func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) }
+	odd := func(r rune) bool { return r == unicode.ReplacementChar || !printable.Rune(r) }
 	if strings.ContainsFunc(path, odd) {
-		return strconv.Quote(path)
+		return printable.Quote(path)
 	}
 	return path
 }

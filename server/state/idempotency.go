@@ -9,6 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/coxswain-io/coxswain/internal/printable"
 	"github.com/coxswain-io/coxswain/internal/sorted"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -209,7 +210,7 @@ func (s *State) KeyRefusal(user, key string) string {
 	case !overShare && !s.exceedsReserveShare(user, a), s.HasKey(user, key):
 		return ""
 	case overShare:
-		return fmt.Sprintf("user %q has too many recent idempotency keys", user)
+		return fmt.Sprintf("user %s has too many recent idempotency keys", printable.Quote(user))
 	}
 	return a.describe()
 }
