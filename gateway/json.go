@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"reflect"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/coxswain-io/coxswain/internal/jsonerr"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -45,9 +45,9 @@ func decodeJSON(body []byte, v any) error {
 	// deeply. That bounds the recursion in checkValue.
 	var first json.RawMessage
 	if err := d.Decode(&first); err != nil {
-		return invalidJSON(err)
+		return invalidJSON(jsonerr.Syntax(err, d))
 	}
-	if _, err := d.Token(); err != io.EOF {
+	if len(bytes.TrimLeft(body[d.InputOffset():], jsonerr.Space)) > 0 {
 		return badRequest("the body has more than one JSON value")
 	}
 	d = json.NewDecoder(bytes.NewReader(body))
@@ -57,9 +57,9 @@ func decodeJSON(body []byte, v any) error {
 	}
 	d = json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
-	err := d.Decode(v)
+	err := jsonerr.Mismatch(d.Decode(v), v)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return badRequest("%s: want %s, not %s", wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], kindOf(wrong.Type), wrong.Value)
+		return badRequest("%s: want %s, not %s", wrong.Field, kindOf(wrong.Type), wrong.Value)
 	}
 	if err != nil {
 		return invalidJSON(err)

@@ -28,6 +28,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/budget"
 	"github.com/coxswain-io/coxswain/internal/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/jsonerr"
 )
 
 const (
@@ -254,7 +255,7 @@ func (s *jsonStream) RecvMsg(m any) error {
 		s.read = 0
 		defer s.release()
 	}
-	err := s.decoder.Decode(&text)
+	err := jsonerr.Syntax(s.decoder.Decode(&text), s.decoder)
 	if err == nil {
 		err = unmarshalJSON(text, messageOf(m))
 	}

@@ -2,18 +2,21 @@ package export
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/internal/jsonerr"
 )
 
-// documents reads a sequence of etcd responses or Consul exports, up to the end of the input.
+// documents reads a sequence of etcd responses or Consul exports, up to the end of the input. It
+// does not use json.Decoder, whose errors and offsets differ between Go versions.
 type documents struct {
 	source      *source
-	start       int64 // offset of the current document, which input and decoder read
-	input       *boundedReader
-	decoder     *json.Decoder
+	at          int64 // offset of the next unread byte
 	visit       func(value []byte, at int64) error
 	sawRevision func(json.RawMessage)
 
@@ -36,33 +39,23 @@ func (f *File) eachKey(form form, visit func(value []byte, at int64) error) erro
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New(s.position(s.Size()) + ": the file is truncated")
 	case err != nil:
-		return fmt.Errorf("after %s: %w", s.position(d.offset()), err)
+		return fmt.Errorf("after %s: %w", s.position(d.at), err)
 	}
 	return nil
 }
 
-// seek starts decoding the next document at or after offset at. It skips byte order marks, since
-// each of several concatenated files may have one.
-func (d *documents) seek(at int64) {
-	d.start = d.source.skipMarks(at)
-	d.input = &boundedReader{in: io.NewSectionReader(d.source, d.start, d.source.Size()-d.start), most: valueMax}
-	d.decoder = json.NewDecoder(d.input)
-}
-
-// offset returns the decoder's offset in the file.
-func (d *documents) offset() int64 { return d.start + d.decoder.InputOffset() }
-
 func (d *documents) read(f form) error {
-	for d.seek(0); ; d.seek(d.offset()) {
-		token, err := d.decoder.Token()
+	for {
+		d.at = d.source.skipMarks(d.at) // each of several concatenated files may have one
+		token, err := d.token()
 		switch {
 		case err == io.EOF && d.previous.more:
 			return errors.New(`incomplete etcd export ("more":true); export without --limit, or append the remaining pages`)
 		case err == io.EOF:
 			return nil
-		case f == formEtcd && token == json.Delim('{'):
+		case f == formEtcd && token == '{':
 			err = d.readEtcd()
-		case f == formConsul && token == json.Delim('['):
+		case f == formConsul && token == '[':
 			err = d.readKeys(&etcdPage{})
 		default:
 			err = errors.New("trailing data that is not an export in the same format")
@@ -73,16 +66,90 @@ func (d *documents) read(f form) error {
 	}
 }
 
-func (d *documents) decode(v any) error {
-	d.input.most = d.decoder.InputOffset() + valueMax
-	return d.decoder.Decode(v)
+// peek skips white space and returns the next byte without consuming it.
+func (d *documents) peek() (byte, error) {
+	for ; ; d.at++ {
+		next, err := d.source.peek(d.at, 1)
+		if err != nil {
+			return 0, err
+		}
+		if strings.IndexByte(jsonerr.Space, next[0]) < 0 {
+			return next[0], nil
+		}
+	}
+}
+
+// token consumes an opening bracket or a scalar value, and returns its first byte.
+func (d *documents) token() (byte, error) {
+	c, err := d.peek()
+	switch {
+	case err != nil:
+	case c == '{' || c == '[':
+		d.at++
+	default:
+		_, err = d.value()
+	}
+	return c, err
+}
+
+// value consumes and returns the next JSON value.
+func (d *documents) value() (json.RawMessage, error) {
+	left := d.source.Size() - d.at
+	for n := int64(4 << 10); ; n = min(4*n, valueMax) {
+		text, err := d.source.peek(d.at, int(min(n, left)))
+		if err != nil {
+			return nil, err
+		}
+		end, err := jsonerr.Scan(text)
+		switch complete := end < len(text) || n >= left; {
+		case !complete && n == valueMax:
+			return nil, fmt.Errorf("a value is longer than %d MiB", valueMax>>20)
+		case !complete:
+			continue
+		case err != nil:
+			return nil, err
+		}
+		d.at += int64(end)
+		return bytes.Clone(bytes.TrimLeft(text[:end], jsonerr.Space)), nil
+	}
+}
+
+// decodeField consumes the colon and the value that follow a field name.
+func (d *documents) decodeField(v any) error {
+	c, err := d.peek()
+	if err != nil {
+		return err
+	}
+	if c != ':' {
+		return errors.New("expected colon after object key")
+	}
+	d.at++
+	value, err := d.value()
+	if err != nil {
+		return err
+	}
+	return jsonerr.Mismatch(json.Unmarshal(value, v), v)
 }
 
 // readKeys reads the rest of an array of keys and adds them to page.
 func (d *documents) readKeys(page *etcdPage) error {
-	for d.decoder.More() {
-		var value json.RawMessage
-		if err := d.decode(&value); err != nil {
+	for first := true; ; first = false {
+		switch c, err := d.peek(); {
+		case err != nil:
+			return err
+		case c == ']':
+			d.at++
+			return nil
+		case first:
+		case c == ',':
+			d.at++
+		case c == '}':
+			return jsonerr.Invalid(c, jsonerr.AfterElement)
+		default:
+			return errors.New("expected comma after array element")
+		}
+		value, err := d.value()
+		if err != nil {
 			return err
 		}
 		page.keys++
@@ -90,24 +157,54 @@ func (d *documents) readKeys(page *etcdPage) error {
 			page.first = value
 		}
 		page.last = value
-		if err := d.visit(value, d.offset()-int64(len(value))); err != nil {
+		if err := d.visit(value, d.at-int64(len(value))); err != nil {
 			return err
 		}
 	}
-	_, err := d.decoder.Token()
-	return err
+}
+
+// nextField consumes the next field name, or the end of the object.
+func (d *documents) nextField(first bool) (name string, found bool, err error) {
+	where := ""
+	c, err := d.peek()
+	switch {
+	case err != nil:
+		return "", false, err
+	case c == '}':
+		d.at++
+		return "", false, nil
+	case first:
+	case c == ',':
+		d.at++
+		where = jsonerr.BeforeName
+		c, err = d.peek()
+	default:
+		return "", false, jsonerr.Invalid(c, jsonerr.AfterField)
+	}
+	if err != nil || c != '"' {
+		return "", false, cmp.Or(err, jsonerr.Invalid(c, where))
+	}
+	quoted, err := d.value()
+	if err == nil {
+		err = json.Unmarshal(quoted, &name)
+	}
+	return name, true, err
 }
 
 // readEtcd reads the rest of a range response.
 func (d *documents) readEtcd() error {
 	var page etcdPage
-	for d.decoder.More() {
-		if err := d.readEtcdField(&page); err != nil {
+	for first := true; ; first = false {
+		name, found, err := d.nextField(first)
+		if err != nil {
 			return err
 		}
-	}
-	if _, err := d.decoder.Token(); err != nil {
-		return err
+		if !found {
+			break
+		}
+		if err := d.readEtcdField(name, &page); err != nil {
+			return err
+		}
 	}
 	if d.previous.more && !page.continues(d.previous) {
 		return errors.New(`incomplete etcd export: this page does not continue the previous one ("more":true); export all pages at one --rev`)
@@ -119,34 +216,34 @@ func (d *documents) readEtcd() error {
 	return nil
 }
 
-func (d *documents) readEtcdField(page *etcdPage) error {
-	name, err := d.decoder.Token()
-	if err != nil {
-		return err
-	}
+func (d *documents) readEtcdField(name string, page *etcdPage) error {
 	switch name {
 	case "header":
 		var text json.RawMessage
 		var header struct{ Revision json.RawMessage }
-		err := d.decode(&text)
+		err := d.decodeField(&text)
 		if err == nil && json.Unmarshal(text, &header) == nil {
 			d.sawRevision(header.Revision)
 		}
 		return err
 	case "more":
-		return d.decode(&page.more)
+		return d.decodeField(&page.more)
 	case "count":
 		var number json.Number // etcd's HTTP gateway quotes numbers
-		if err := d.decode(&number); err != nil {
+		if err := d.decodeField(&number); err != nil {
 			return err
 		}
 		count, err := number.Int64()
 		page.count = &count
 		return err
 	case "kvs":
-		if token, err := d.decoder.Token(); err != nil {
+		if c, err := d.peek(); err != nil || c != ':' {
+			return cmp.Or(err, jsonerr.Invalid(c, jsonerr.AfterName))
+		}
+		d.at++
+		if token, err := d.token(); err != nil {
 			return err
-		} else if token != json.Delim('[') {
+		} else if token != '[' {
 			return errors.New(`"kvs" is not an array`)
 		}
 		return d.readKeys(page)
@@ -164,22 +261,4 @@ func (p etcdPage) continues(previous etcdPage) bool {
 	}
 	remaining, order := *previous.count-previous.keys, bytes.Compare(first.Key, last.Key)
 	return order > 0 && *p.count == remaining || order == 0 && *p.count == remaining+1
-}
-
-// A boundedReader returns an error once r.most bytes have been read. This limits how much of an
-// unterminated value a decoder can buffer.
-type boundedReader struct {
-	in   io.Reader
-	read int64
-	most int64
-}
-
-func (r *boundedReader) Read(b []byte) (int, error) {
-	room := r.most - r.read
-	if room <= 0 {
-		return 0, fmt.Errorf("a value is longer than %d MiB", valueMax>>20)
-	}
-	n, err := r.in.Read(b[:min(int64(len(b)), room)])
-	r.read += int64(n)
-	return n, err
 }

@@ -58,7 +58,7 @@ func (f *File) decodeEtcd(value []byte) (Node, error) {
 		Revision   json.RawMessage `json:"mod_revision"`
 	}
 	if err := json.Unmarshal(value, &kv); err != nil {
-		return Node{}, explainType(err)
+		return Node{}, explainType(err, &kv)
 	}
 	f.sawRevision(kv.Revision)
 	switch {
@@ -85,7 +85,7 @@ func decodeConsul(value []byte) (Node, error) {
 		Revision json.RawMessage `json:"mod_revision"`
 	}
 	if err := json.Unmarshal(value, &kv); err != nil {
-		return Node{}, explainType(err)
+		return Node{}, explainType(err, &kv)
 	}
 	// Reject an entry with a revision, which only etcd entries have. They must not be read as
 	// Consul entries, because their keys are in base64 and they may have leases.

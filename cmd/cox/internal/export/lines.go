@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/internal/jsonerr"
 )
 
 // A placedError is an error at a byte offset in a value.
@@ -81,7 +82,7 @@ func decodeStrictly(line []byte, v any) error {
 	if at, mistake, ok := parse.JSONMistake(string(line), json.Unmarshal(line, &whole)); ok {
 		return &placedError{at, mistake}
 	}
-	return explainType(err)
+	return explainType(err, v)
 }
 
 // firstInvalid returns the index of the first invalid UTF-8 byte in line, which must contain one.
@@ -95,8 +96,9 @@ func firstInvalid(line []byte) int {
 	}
 }
 
-// explainType rewords the error for valid JSON with an unexpected type or field.
-func explainType(err error) error {
+// explainType rewords the error for valid JSON with a type or field that does not fit v.
+func explainType(err error, v any) error {
+	err = jsonerr.Mismatch(err, v)
 	mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err)
 	switch {
 	case !ok:

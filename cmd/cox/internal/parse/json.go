@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/coxswain-io/coxswain/internal/jsonerr"
 	"github.com/coxswain-io/coxswain/internal/usertext"
 )
 
@@ -32,15 +34,14 @@ func JSONValue(data []byte) (json.RawMessage, error) {
 // JSONMistake explains err, a syntax error in text, and returns its byte offset. ok is false if err
 // is not a syntax error.
 func JSONMistake(text string, err error) (at int, mistake string, ok bool) {
-	syntax, ok := errors.AsType[*json.SyntaxError](err)
-	switch {
-	case !ok:
+	if _, ok := errors.AsType[*json.SyntaxError](err); !ok {
 		return 0, "", false
-	case strings.HasPrefix(syntax.Error(), "unexpected end"):
+	}
+	at, err = jsonerr.Check(text)
+	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return len(strings.TrimRight(text, " \t\r\n")), "unexpected end of input: a quote or a bracket is not closed", true
 	}
-	at = int(syntax.Offset) - 1 // Offset points just past the offending byte
-	return at, jsonMistake(text, at, syntax), true
+	return at, jsonMistake(text, at, err), true
 }
 
 // position returns the line and column of the byte at offset at, both counted from 1.
@@ -51,7 +52,7 @@ func position(text string, at int) string {
 }
 
 // jsonMistake explains the syntax error at a byte offset, with specific advice for common mistakes.
-func jsonMistake(text string, at int, syntax *json.SyntaxError) string {
+func jsonMistake(text string, at int, syntax error) string {
 	r, _ := utf8.DecodeRuneInString(text[at:])
 	before := strings.TrimSpace(text[:at])
 	switch {
