@@ -36,9 +36,6 @@ LOAD ?= 10s
 REQUESTS ?= 100000
 ACQUISITIONS ?= 1000000
 
-# In this build the Go scheduler follows the seed. Its first use recompiles the standard library.
-DETERMINISTIC = -tags deterministic -overlay "$$($(GO) run ./internal/test/overlay/make deterministic)"
-
 .PHONY: suite simulate soak fuzz zookeeper-suites
 .PHONY: bench-etcd bench-clients bench bench-peers bench-neighbour stability reach scale microbench
 
@@ -119,8 +116,10 @@ endif
 $(SUITE_NAMES):
 	$(GO) test -vet=off -count=1 -v $(suite.$@)
 
+# In this build the Go scheduler follows the seed. Its first use recompiles the standard library.
 simulate: ## simulate RUNS=1000 seeds from SEED=n (0: random), TWICE=20 of them twice; TESTS=TestLog selects
-	$(TEST) $(DETERMINISTIC) ./internal/test/simulation -run '^($(TESTS))$$' -count=1 -timeout 0 -v \
+	overlay=$$($(GO) run ./internal/test/overlay/make deterministic) && \
+	$(TEST) -tags deterministic -overlay "$$overlay" ./internal/test/simulation -run '^($(TESTS))$$' -count=1 -timeout 0 -v \
 		-args -simulation.runs $(RUNS) -simulation.seed $(SEED) -simulation.twice $(TWICE) $(FLAGS)
 
 soak: ## run chaos for HOURS=1

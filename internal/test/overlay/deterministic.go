@@ -1,13 +1,24 @@
 package overlay
 
-import "slices"
+import (
+	"fmt"
+	"runtime"
+	"slices"
+)
 
 // Deterministic returns the replacements for builds with the tag "deterministic". In them a
 // testing/synctest bubble runs the same way for the same seed, provided that GOMAXPROCS is 1 and the
 // collector is off from the start. Its goroutines can be grouped into simulated processes and
 // preempted. The product's size limits are small enough to reach, and it reports rare branches.
-func Deterministic() []Replacement {
-	return slices.Concat(seeded(), isolated(), addressFree(), processes(), preemptible(), scaled(), probed())
+//
+// It fails with any Go but 1.26. The replacements depend on the runtime's internals, and so does the
+// schedule that a seed selects.
+func Deterministic() ([]Replacement, error) {
+	if !isGo126() {
+		return nil, fmt.Errorf("the simulation patches the runtime of Go 1.26 and cannot run with %s; "+
+			"install Go 1.26, put it first in PATH and set GOTOOLCHAIN=local", runtime.Version())
+	}
+	return slices.Concat(seeded(), isolated(), addressFree(), processes(), preemptible(), scaled(), probed()), nil
 }
 
 // isolated hides the properties of the machine that vary between runs.

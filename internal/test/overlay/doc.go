@@ -15,6 +15,9 @@
 // Go 1.26's race detector can crash when two goroutines of a bubble receive from expired timers at
 // once. make race applies the overlay; plain go test -race does not.
 //
+// [Deterministic] needs Go 1.26. The Go tree must be installed: the go command refuses to replace
+// files of a toolchain that GOTOOLCHAIN has downloaded into the module cache.
+//
 // # What it does not do
 //
 // It does not parse or build Go code, and nothing of it is part of a release.

@@ -2,9 +2,17 @@ package overlay
 
 import (
 	"fmt"
+	"go/version"
 	"os/exec"
+	"runtime"
 	"strings"
 )
+
+// isGo126 reports whether this program, and so the go command that runs it, is from Go 1.26.
+func isGo126() bool {
+	release, _, _ := strings.Cut(runtime.Version(), " ") // experiments may follow
+	return version.Lang(release) == "go1.26"
+}
 
 // goRoot asks the Go command in PATH, which is the one that will read the overlay.
 func goRoot() (string, error) {

@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -119,7 +120,11 @@ func TestSetsFitThisGo(t *testing.T) {
 	if err != nil {
 		t.Skip("there is no Go tree here:", err)
 	}
-	for name, set := range map[string][]Replacement{"deterministic": Deterministic(), "wallclock": WallClock(), "race": Race()} {
+	deterministic, err := Deterministic()
+	if (err == nil) != strings.HasPrefix(runtime.Version(), "go1.26") {
+		t.Errorf("Deterministic with %s: got error %v", runtime.Version(), err)
+	}
+	for name, set := range map[string][]Replacement{"deterministic": deterministic, "wallclock": WallClock(), "race": Race()} {
 		path, err := tree.Write(t.TempDir(), set)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -52,7 +52,11 @@ func TestEveryBugIsCaught(t *testing.T) {
 func catch(t *testing.T, tree overlay.Tree, within time.Duration, bug Bug) {
 	sets, args := [][]overlay.Replacement{bug.Edits}, []string{"test", "-count=1", "-vet=off", "-failfast"}
 	if bug.Suite.Deterministic {
-		sets, args = append(sets, overlay.Deterministic()), append(args, "-tags", "deterministic")
+		deterministic, err := overlay.Deterministic()
+		if err != nil {
+			t.Fatal(err)
+		}
+		sets, args = append(sets, deterministic), append(args, "-tags", "deterministic")
 	}
 	path, err := tree.Write(t.TempDir(), sets...)
 	if err != nil {

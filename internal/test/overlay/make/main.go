@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/test/overlay"
 )
@@ -26,9 +27,9 @@ func main() {
 }
 
 func write(dir string, args []string) (string, error) {
-	sets := map[string]func() []overlay.Replacement{"deterministic": overlay.Deterministic, "wallclock": overlay.WallClock, "race": overlay.Race}
-	if len(args) != 1 || sets[args[0]] == nil {
-		return "", errors.New("want the name of a set: deterministic, wallclock or race")
+	set, err := named(strings.Join(args, " "))
+	if err != nil {
+		return "", err
 	}
 	if dir == "" {
 		cache, err := os.UserCacheDir()
@@ -41,5 +42,17 @@ func write(dir string, args []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return tree.Write(dir, sets[args[0]]())
+	return tree.Write(dir, set)
+}
+
+func named(set string) ([]overlay.Replacement, error) {
+	switch set {
+	case "deterministic":
+		return overlay.Deterministic()
+	case "wallclock":
+		return overlay.WallClock(), nil
+	case "race":
+		return overlay.Race(), nil
+	}
+	return nil, errors.New("want the name of a set: deterministic, wallclock or race")
 }
