@@ -1,6 +1,5 @@
-// Reading credential files, and deciding when an expired certificate is final.
+// Rereading credential files, and deciding when an expired certificate is final.
 
-import { readFile } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { Failure } from "./exchange.js";
 import type { Credentials, Settings } from "./settings.js";
@@ -8,20 +7,6 @@ import { Scope, sleep } from "./signals.js";
 
 const rejectionPatience = 30_000; // for a late renewal; the default timeout of a call
 const rejectionFresh = 1000; // for which a rejection also speaks for the requests that it has aborted
-
-/** Reads in progress, by file. Each occupies one of the four threads that Node has for files and lookups. */
-const reading = new Map<string, Promise<Buffer>>();
-
-/** Reads files one after another, and joins any read of the same file that another client has begun. */
-export async function readFiles(files: string[]): Promise<(file: string) => Buffer> {
-  const contents = new Map<string, Buffer>();
-  for (const file of files) {
-    const read = reading.get(file) ?? readFile(file).finally(() => reading.delete(file));
-    reading.set(file, read);
-    contents.set(file, await read);
-  }
-  return (file) => contents.get(file)!;
-}
 
 /** Rereads files in the background, so that a stalled file system does not stop the session's renewals. */
 export class Reloader {

@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { isDeepStrictEqual } from "node:util";
-import { readFiles } from "./credentials.js";
+import { readFiles } from "./files.js";
 import { checkOptions } from "./values.js";
 
 const nativePort = "7181";
