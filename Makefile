@@ -102,8 +102,8 @@ lint: ## gofmt, go vet and staticcheck
 	for module in . $(MODULES); do \
 		(cd $$module && $(GO) vet -tags $(TAGS) ./... && $(CURDIR)/bin/staticcheck -tags $(TAGS) ./...) || exit 1; done
 
-vulnerabilities: ## report known vulnerabilities in code that the programs call (needs the internet)
-	$(GO) run $(GOVULNCHECK) ./cmd/... ./client/... ./recipes/...
+vulnerabilities: ## report known vulnerabilities in code that the programs call (needs a module proxy)
+	@GOVULNCHECK=$(GOVULNCHECK) deploy/vulnerabilities
 
 cross: ## build the client and the shell for other systems
 	for target in linux/386 windows/amd64; do \
@@ -123,7 +123,7 @@ bin/_js/installed:
 
 lint-scripts: clients bin/python/bin/pytest bin/_js/installed client/typescript/node_modules ## lint and type-check workflows and shell, Java, Python, JavaScript and TypeScript sources
 	$(GO) run $(ACTIONLINT) .github/workflows/*.yml
-	shellcheck .ci/run deploy/clients deploy/licenses deploy/manual deploy/release deploy/debian/p* internal/test/engines/*.sh internal/test/engines/testdata/*.sh
+	shellcheck .ci/run deploy/clients deploy/licenses deploy/manual deploy/release deploy/vulnerabilities deploy/debian/p* internal/test/engines/*.sh internal/test/engines/testdata/*.sh
 	javac -Xlint:all,-path -Werror -d bin/java -cp /usr/share/java/curator-recipes.jar:/usr/share/java/zookeeper.jar $$(git ls-files '*/interop/*.java')
 	bin/python/bin/ruff check --no-cache $(PYTHON_SOURCES) client/python
 	MYPYPATH=client/python bin/python/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports $(PYTHON_SOURCES)
@@ -269,7 +269,7 @@ kubernetes: ## generate deploy/kubernetes.yaml from deploy/chart (needs helm)
 		printf '# Generated from deploy/chart by make kubernetes. See docs/kubernetes.md#without-helm.\n%s\n' "$$manifest" >deploy/kubernetes.yaml
 
 release: ## build archives, Debian packages, wheels, npm packages and SHA256SUMS into dist/
-	@NFPM=$(NFPM) deploy/release
+	@NFPM=$(NFPM) GOVULNCHECK=$(GOVULNCHECK) deploy/release
 
 VERSION_FILE = internal/buildinfo/version.txt
 # pip, npm and Helm install straight from the repository, so their manifests need a copy.

@@ -19,12 +19,12 @@ from pathlib import Path
 SUMMARY = "The coxswain server and its shell, cox"
 PROGRAMS = ("coxswain", "cox")
 LICENSES = ("LICENSE", "THIRD_PARTY_LICENSES")
-# The Linux programs are static, so they run with any libc. Go 1.26 needs macOS 12.
+# The Linux programs are static, so they run with any libc. Go 1.27, which builds releases, needs macOS 13.
 WHEEL_PLATFORMS = {
     "linux-amd64": "manylinux2014_x86_64.musllinux_1_1_x86_64",
     "linux-arm64": "manylinux2014_aarch64.musllinux_1_1_aarch64",
-    "darwin-amd64": "macosx_12_0_x86_64",
-    "darwin-arm64": "macosx_12_0_arm64",
+    "darwin-amd64": "macosx_13_0_x86_64",
+    "darwin-arm64": "macosx_13_0_arm64",
 }
 
 

@@ -1,0 +1,38 @@
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # make release clones the checkout
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27" # also in nightly.yml; deploy/servers.py names the macOS that it needs
+          check-latest: true
+          cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.x"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: lts/*
+      # make release only warns of a finding or of a check that could not run. This step fails.
+      - run: make vulnerabilities
+      - run: make release
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: dist
+          if-no-files-found: error
