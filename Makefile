@@ -249,7 +249,7 @@ HARMLESS = -e 'Config.TLS: changed from .*consensus.TLSFiles to .*tlsfiles.Files
 # The first release promised only these packages.
 FIRST_OFFERED = client|recipes|wire|znode|session|bench/load|server|server/servertest|server/process
 
-compatible: ## check every importable package against the RELEASES (needs the git history)
+compatible: ## check every importable package against the RELEASES, and list newly exported names (needs the git history)
 	GOBIN=$(CURDIR)/bin $(GO) install $(APIDIFF)
 	@export GOGC=400 && dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && module=$$($(GO) list -m) && apidiff=$(CURDIR)/bin/apidiff && \
 	$$apidiff -m -w "$$dir/new" $$module && for release in $(RELEASES); do \
@@ -257,7 +257,9 @@ compatible: ## check every importable package against the RELEASES (needs the gi
 		(cd "$$dir/$$release" && $$apidiff -m -w api $$module && $$apidiff -m -incompatible api ../new >changes) || exit 1; \
 		offered=; [ $$release != 7b3f4b7 ] || offered='^- (\./|package .*/coxswain/)($(FIRST_OFFERED))[.:]'; \
 		! grep -E "$$offered" "$$dir/$$release/changes" | grep -v $(HARMLESS) || exit 1; \
-	done
+	done && $$apidiff -m "$$dir/$$release/api" "$$dir/new" >"$$dir/all" 2>/dev/null && \
+	echo "exported since $$release, and promised once released:" && \
+	awk 'added; /^Compatible changes:/ { added = 1 } END { if (!added) print "nothing" }' "$$dir/all"
 
 compatible-latest: ## the same against the latest release, which was checked against the earlier ones
 	@$(MAKE) --no-print-directory compatible RELEASES=$(LATEST_RELEASE)
