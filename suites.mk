@@ -21,6 +21,7 @@ FLAGS ?=
 SEED ?= 0
 SEEDS ?= 1-72
 CANDIDATE ?=
+TOOLCHAIN ?= go1.27.3
 FOR ?= 10m
 FSYNC ?= 0
 RTT ?= 0
@@ -53,6 +54,8 @@ suite.chaos-memory = ./internal/test/chaos -run 'AtMemoryLimit$$' -timeout 0 -ar
 suite.memory-upgrade = ./internal/test/upgrade -run TestMemoryServes -timeout 0 -args -upgrade.required -upgrade.memory-seeds 0-9
 ## compare applications in SEEDS=1-72 with the releases; CANDIDATE=commit tests a release (needs root, haproxy, python3, npm and the git history)
 suite.releases = ./internal/test/upgrade -run TestServesWhatReleasesServed -timeout 0 -args -upgrade.required -upgrade.seeds $(SEEDS) -upgrade.candidate '$(CANDIDATE)'
+## compare the digests of servers built by this Go and by TOOLCHAIN=go1.27.3, under every protocol
+suite.toolchains = ./internal/test/upgrade -run TestToolchainsAgree -timeout 60m -args -upgrade.toolchain '$(TOOLCHAIN)'
 ## kill the leader ROUNDS=50 times under load
 suite.kills = ./server/process -run TestKillLeader -timeout 30m -args -kill.rounds $(ROUNDS)
 ## check WATCHES=100000 watches while leaders are killed and connections cut

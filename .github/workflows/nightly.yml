@@ -52,9 +52,32 @@ jobs:
       # Seed 0 starts at a random seed. A failure prints the command that repeats it.
       - run: make simulate RUNS=400 SEED=0
 
+  # The job "full" has the oldest Go and Node, and Debian 12's Python 3.11, which is also the oldest.
+  newest:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.x"
+          check-latest: true
+      - uses: actions/setup-node@v5
+        with:
+          node-version: latest
+      - run: echo "ls /" | make run
+      - run: make --keep-going test test-clients test-interfaces race-short
+      - if: ${{ !cancelled() }}
+        run: make suite NAME=toolchains TOOLCHAIN="go$(go list -m -f '{{.GoVersion}}')"
+
   vulnerabilities:
     runs-on: ubuntu-latest
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm # as in release.yml
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v5
