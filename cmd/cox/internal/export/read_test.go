@@ -115,6 +115,10 @@ func TestReadSaysWhatIsWrongAndWhere(t *testing.T) {
 		header + `{"path":"a"}` + "\n" + `{"incomplete":"timed out"}`:         "line 3, column 1: the export failed here, the rest is missing: timed out",
 		header + "{\"path\":\"a\"}\n{\"path\":\"b\"}\n{\"path\":\"a\"}":       `line 4, column 1: "a" is a duplicate, first seen in line 2, column 1`,
 		`[{"key":"a","value":"YQ=="}`:                                         "line 1, column 28: the file is truncated",
+		`[{"key":"a"} {"key":"b"}]`:                                           "after line 1, column 14: expected comma after array element",
+		`[{"key":"a"},]`:                                                      "after line 1, column 14: invalid character ']' looking for beginning of value",
+		`{"kvs":[],}`:                                                         "after line 1, column 11: invalid character '}' looking for beginning of object key string",
+		`[{"key":"a","value":"YQ!="}]`:                                        "illegal base64 data at input byte 2",
 		`[{"key":"a","value":"YQ=="},` + strings.Repeat(" ", 13<<20):          "a value is longer than 12 MiB",
 		"[\n{\"key\":\"a//b\"},\n{\"key\":\"c//d\"}]":                         `line 2, column 1: "a//b" is not a valid node path: a component is empty; write one "/" between names (import --skip leaves it out); 1 more`,
 	} {
