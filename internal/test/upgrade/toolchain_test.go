@@ -6,7 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"go/version"
+	goversion "go/version"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -33,8 +33,8 @@ func TestToolchainsAgree(t *testing.T) {
 	check(t, binaries.Build(own, "cmd/cox"))
 	t.Setenv("GOTOOLCHAIN", *toolchain)
 	builds := []string{filepath.Join(own, "coxswain"), filepath.Join(today(t), "coxswain")}
-	versions := []string{goVersion(t, builds[0]), goVersion(t, builds[1])}
-	if version.Lang(versions[0]) == version.Lang(versions[1]) {
+	versions := []string{builtBy(t, builds[0]), builtBy(t, builds[1])}
+	if goversion.Lang(versions[0]) == goversion.Lang(versions[1]) {
 		t.Fatalf("%v are the same Go release; set TOOLCHAIN to another", versions)
 	}
 
@@ -87,7 +87,7 @@ func TestToolchainsAgree(t *testing.T) {
 // idempotency keys keep the replies in the replicated state.
 func storeQuotedErrors(ctx context.Context, t *testing.T, c *client.Client, round int) {
 	t.Helper()
-	const recent, escaped = "\U0001fae9", `\U0001fae9`
+	const recent, escaped = "\u2ffc", `\u2ffc`
 	root := fmt.Sprint("/", recent, round)
 	_, _, err := c.Create(ctx, root, nil)
 	check(t, err)
@@ -103,7 +103,7 @@ func storeQuotedErrors(ctx context.Context, t *testing.T, c *client.Client, roun
 	}
 }
 
-func goVersion(t *testing.T, program string) string {
+func builtBy(t *testing.T, program string) string {
 	t.Helper()
 	info, err := buildinfo.ReadFile(program)
 	check(t, err)
