@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,6 +59,9 @@ func (f *File) decodeEtcd(value []byte) (Node, error) {
 		Revision   json.RawMessage `json:"mod_revision"`
 	}
 	if err := json.Unmarshal(value, &kv); err != nil {
+		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Type == reflect.TypeOf(kv.Lease) {
+			wrong.Field = "Lease" // Go 1.27 does not name the field of a json.Number
+		}
 		return Node{}, explainType(err, &kv)
 	}
 	f.sawRevision(kv.Revision)

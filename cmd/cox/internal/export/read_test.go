@@ -116,6 +116,7 @@ func TestReadSaysWhatIsWrongAndWhere(t *testing.T) {
 		header + "{\"path\":\"a\"}\n{\"path\":\"b\"}\n{\"path\":\"a\"}":       `line 4, column 1: "a" is a duplicate, first seen in line 2, column 1`,
 		`[{"key":"a","value":"YQ=="}`:                                         "line 1, column 28: the file is truncated",
 		`[{"key":"a"} {"key":"b"}]`:                                           "after line 1, column 14: expected comma after array element",
+		`{"kvs":[{"key":"YQ==","lease":true}]}`:                               `"Lease" cannot be a bool`,
 		`[{"key":"a"},]`:                                                      "after line 1, column 14: invalid character ']' looking for beginning of value",
 		`{"kvs":[],}`:                                                         "after line 1, column 11: invalid character '}' looking for beginning of object key string",
 		`[{"key":"a","value":"YQ!="}]`:                                        "illegal base64 data at input byte 2",
