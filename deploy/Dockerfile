@@ -1,6 +1,6 @@
 # An image with the two programs and no shell. In the root of the source:
 #   docker build --file deploy/Dockerfile --tag coxswain .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /source
 COPY go.mod go.sum ./
 RUN go mod download
