@@ -111,7 +111,7 @@ func TestLayersAndPurity(t *testing.T) {
 }
 
 // usesUnicodeTables matches code whose result depends on the Unicode version of the Go release.
-var usesUnicodeTables = regexp.MustCompile(`%[-#.0-9\[\]]*q|%#[vU]|\bstrconv\.(Append)?Quote(Rune)?\(|\b(strconv|unicode)\.Is(Print|Graphic|Letter|Digit)\b`)
+var usesUnicodeTables = regexp.MustCompile(`%[-#.0-9\[\]]*q|%#[vU]|\bstrconv\.(Append)?Quote(Rune)?\(|\b(strconv|unicode)\.(Is[A-Z]\w*|To(Lower|Upper|Title)|SimpleFold)\b`)
 
 func TestApplyIsIndependentOfUnicodeVersion(t *testing.T) {
 	all := packages(t)

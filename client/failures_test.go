@@ -135,7 +135,10 @@ func TestSessionEndsOnlyIfNoServerCanHoldIt(t *testing.T) {
 				t.Fatalf("ended within %v: %v", notBefore, c.Err())
 			}
 		}
-		time.Sleep(3*timeout + expiryMargin - notBefore)
+		// The client decides only between attempts, and one at a frozen server takes up to half a
+		// timeout. That can delay both the start and the end of the longest wait, 2*timeout+expiryMargin.
+		const roundMax = timeout/2 + 2*conn.BackoffMax
+		time.Sleep(2*timeout + expiryMargin + 2*roundMax - notBefore)
 		state, _ := c.State()
 		if want != nil {
 			if !state.Final() || !errors.Is(c.Err(), want) {

@@ -10,7 +10,10 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/juteclient"
+	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 // A laggingCluster has a follower that can be kept exactly one transaction behind.
@@ -30,8 +33,8 @@ func startLagging(t *testing.T) *laggingCluster {
 	return c
 }
 
-func (c *laggingCluster) only(server int) func(*client.Config) {
-	return func(cfg *client.Config) { cfg.Servers = c.Addrs()[server : server+1] }
+func (c *laggingCluster) only(i int) func(*client.Config) {
+	return func(cfg *client.Config) { cfg.Servers = c.Addrs()[i : i+1] }
 }
 
 // whileBehind commits a write that the follower does not apply yet, and calls request with its zxid.
@@ -132,6 +135,24 @@ func TestSyncWaitsForFollowerOneTransactionBehind(t *testing.T) {
 			node, readErr := c.reader.Get(t.Context(), "/a", client.AtLevel(client.Session))
 			if err != nil || readErr != nil || node.Stat.Mzxid != missing {
 				t.Errorf("read zxid %v, want %v: %v, %v", node.Stat.Mzxid, missing, err, readErr)
+			}
+		})
+	})
+}
+
+func TestZooKeeperSyncWaitsForFollowerOneTransactionBehind(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := startLagging(t)
+		follower := c.Server(c.follower)
+		var z juteclient.Client
+		if _, err := z.ConnectOn(server.Dial(t, follower, follower.ZooKeeperAddr())); err != nil {
+			t.Fatal(err)
+		}
+		c.whileBehind(func(missing client.Zxid) {
+			_, err := z.Do(jute.Request{Op: jute.OpSync, Path: "/"})
+			reply, readErr := z.Do(jute.Request{Op: jute.OpExists, Path: "/a"})
+			if err != nil || readErr != nil || reply.Stat.Mzxid != missing {
+				t.Errorf("got %+v, want zxid %v: %v, %v", reply, missing, err, readErr)
 			}
 		})
 	})

@@ -45,7 +45,8 @@ func clientResources(s *Server) map[string]string {
 // leavingStages each bring a client to one stage of a request, and return its socket. A stage may
 // stall the log. For large writes, see TestServerIsIdleAfterHangUpAtEachStage.
 func leavingStages(t *testing.T, s *Server, log *slowLog) map[string]func() net.Conn {
-	hello := wire.AppendHello(nil, &wire.Hello{Version: wire.ProtocolVersion, TimeoutMS: session.MinTimeoutMS, Attempt: 1})
+	login := wire.Hello{Version: wire.ProtocolVersion, TimeoutMS: session.MinTimeoutMS, Attempt: 1, User: "ci", Secret: "token"}
+	hello := wire.AppendHello(nil, &login)
 	sending := func(addr string, b []byte) net.Conn {
 		p := &peer{t: t, socket: dial(t, s, addr)}
 		p.send(b)
@@ -54,7 +55,9 @@ func leavingStages(t *testing.T, s *Server, log *slowLog) map[string]func() net.
 	native := func(stall bool, requests ...wire.Request) func() net.Conn {
 		return func() net.Conn {
 			p := connect(t, s)
-			p.hello(wire.Hello{TimeoutMS: session.MinTimeoutMS, Attempt: 1})
+			if w := p.hello(login); w.Code != wire.CodeOK {
+				t.Fatal(w.Detail)
+			}
 			if stall {
 				log.stall()
 			}
@@ -80,6 +83,10 @@ func leavingStages(t *testing.T, s *Server, log *slowLog) map[string]func() net.
 		}
 	}
 	ephemeral := wire.Request{Kind: wire.Create, Ops: []znode.Op{{Kind: znode.OpCreate, Path: "/e", Mode: znode.ModeEphemeral}}}
+	manyWatches := wire.Request{Kind: wire.SetWatches}
+	for i := range 3000 {
+		manyWatches.ExistPaths = append(manyWatches.ExistPaths, fmt.Sprint("/absent-", i))
+	}
 	getBig, setRoot := jute.Request{Op: jute.OpGetData, Path: "/big", Watch: true}, jute.Request{Op: jute.OpSetData, Path: "/", Version: -1}
 	return map[string]func() net.Conn{
 		"connected":       func() net.Conn { return dial(t, s, s.ClientAddr()) },
@@ -92,12 +99,13 @@ func leavingStages(t *testing.T, s *Server, log *slowLog) map[string]func() net.
 			p.send(wire.AppendRequest(nil, &r)[:50_000])
 			return p.socket
 		},
-		"owning a node":      native(false, ephemeral),
-		"watching":           native(false, get("/", wire.Session, true), watchNow(1, wire.Recursive, "/", wire.WithData)),
-		"writes in flight":   native(true, set("/"), set("/"), set("/")),
-		"read behind write":  native(true, set("/"), get("/", wire.Linearizable, true), watchNow(1, wire.Persistent, "/", 0)),
-		"closing":            native(true, wire.Request{Kind: wire.CloseSession}),
-		"responses not read": native(false, slices.Repeat([]wire.Request{get("/big", wire.Linearizable, false)}, 20)...),
+		"owning a node":       native(false, ephemeral),
+		"watching":            native(false, get("/", wire.Session, true), watchNow(1, wire.Recursive, "/", wire.WithData)),
+		"watching many nodes": native(false, manyWatches),
+		"writes in flight":    native(true, set("/"), set("/"), set("/")),
+		"read behind write":   native(true, set("/"), get("/", wire.Linearizable, true), watchNow(1, wire.Persistent, "/", 0)),
+		"closing":             native(true, wire.Request{Kind: wire.CloseSession}),
+		"responses not read":  native(false, slices.Repeat([]wire.Request{get("/big", wire.Linearizable, false)}, 20)...),
 
 		"ZooKeeper: half a request":     func() net.Conn { return sending(s.ZooKeeperAddr(), []byte{0, 0, 0, 45, 0}) },
 		"ZooKeeper: watching":           zooKeeper(false, getBig, jute.Request{Op: jute.OpAddWatch, Path: "/"}),
@@ -110,8 +118,11 @@ func leavingStages(t *testing.T, s *Server, log *slowLog) map[string]func() net.
 // The test is not parallel, because it counts goroutines.
 func TestServerReleasesEverythingWhenClientLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, log := startSlowLog(t, 0, withZooKeeper)
-		p := open(t, s)
+		s, log := startSlowLog(t, 0, withZooKeeper, withSuperUser(t))
+		p, _ := loginAs(t, s, "root", "first")
+		user := create(userCI, []byte(tokenRecord("token"))...)
+		user.Ops[0].Flags = znode.CreateParents
+		p.done(user)
 		p.done(create("/big", make([]byte, 500_000)...))
 		p.done(wire.Request{Kind: wire.CloseSession})
 		p.socket.Close()

@@ -65,6 +65,7 @@ func startFaulty(t *testing.T, n int) *faultyCluster {
 	c.Cluster = servertest.StartVirtual(t, n, servertest.WithNewestLevel(), func(config *server.Config) {
 		h := faultyHost{nosync.New(), c, config.RaftAddr, make(chan struct{}, 1)}
 		config.OpenLog = h.openLog
+		config.ZooKeeperAddr = "127.0.0.1:0"
 		config.BackupDir, config.BackupEvery = t.TempDir(), 20*time.Second
 		config.AuditLog = filepath.Join(t.TempDir(), "audit")
 		backups := config.BackupDir

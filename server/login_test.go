@@ -22,11 +22,16 @@ import (
 // startWithUsers starts a cluster of one with access control. Its super user is root:first.
 func startWithUsers(t *testing.T, change ...func(*Config)) *Server {
 	t.Helper()
+	return startOne(t, append(change, withSuperUser(t))...)
+}
+
+func withSuperUser(t *testing.T) func(*Config) {
+	t.Helper()
 	super := filepath.Join(t.TempDir(), "super")
 	if err := os.WriteFile(super, []byte("root:first\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return startOne(t, append(change, func(c *Config) { c.SuperUserFile = super })...)
+	return func(c *Config) { c.SuperUserFile = super }
 }
 
 // loginAs connects as a user, and returns the answer with the client.
