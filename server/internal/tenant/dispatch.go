@@ -58,6 +58,8 @@ func (s *Scheduler) grant() (grants []granted, largeLeft bool) {
 		gateWindow = s.gate.Window()
 	}
 	s.gateFull = false
+	s.countAtGate()
+	defer s.countAtGate()
 	share := s.share(now)
 	for more := true; more; {
 		before := len(grants)
@@ -77,6 +79,16 @@ func (s *Scheduler) grant() (grants []granted, largeLeft bool) {
 }
 
 // The remaining methods require s.mu.
+
+func (s *Scheduler) countAtGate() {
+	needsNoTicket := func(c *Client) bool { return !c.held[0].needsTicket() }
+	s.atGate = 0
+	for _, f := range s.backlogged {
+		if !slices.ContainsFunc(f.waiting, needsNoTicket) {
+			s.atGate++
+		}
+	}
+}
 
 // grantNext appends the next admissible write of f, if it has one.
 func (s *Scheduler) grantNext(grants []granted, f *flow, gateWindow int, now time.Duration) []granted {

@@ -32,6 +32,7 @@ type Scheduler struct {
 	large      int              // number of large held writes
 	gateFull   bool             // a write is waiting for the gate's window; later ones may not overtake it
 	turns      int              // number of the gate's turns used so far
+	atGate     int              // backlogged flows that can continue only with a ticket; updated by grant
 
 	oldestFirst bool // selects one of the two orders that sortBacklog alternates between
 }
@@ -218,12 +219,13 @@ func (s *Scheduler) discard(c *Client, from, to int) {
 	s.signal()
 }
 
-// share returns the cost that each tenant may have in flight.
+// share returns the cost that each tenant may have in flight. Tenants that only wait for the gate do
+// not use the window, so they must not shrink the share of those with small writes.
 func (s *Scheduler) share(now time.Duration) int {
 	if !s.Contention.Present() {
 		return math.MaxInt
 	}
-	return max(s.window.at(now)/max(len(s.backlogged), 1), shareMin)
+	return max(s.window.at(now)/max(len(s.backlogged)-s.atGate, 1), shareMin)
 }
 
 func (s *Scheduler) signal() {

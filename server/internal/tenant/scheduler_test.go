@@ -128,6 +128,21 @@ func TestSchedulerAdmitsOtherTenantsAndReleases(t *testing.T) {
 	}
 }
 
+func TestTenantsThatWaitForGateLeaveWindowToSmallWrites(t *testing.T) {
+	s := NewScheduler(func() time.Duration { return 0 }, newGate())
+	s.Contention.light.Store(1)
+	for range 200 {
+		s.Hold(new(Client), &Write{Cost: 500, Bytes: 1 << 20})
+	}
+	s.grant()
+	small := new(Client)
+	for i := range windowMin {
+		if _, admitted := s.Admit(small, &Write{Cost: 1}); !admitted {
+			t.Fatalf("only %d small writes were admitted, want %d", i, windowMin)
+		}
+	}
+}
+
 func TestOnlyUnorderedWritesPassOneThatNeedsTurn(t *testing.T) {
 	for unordered, want := range map[bool]int{false: 0, true: 1} {
 		s, c := NewScheduler(func() time.Duration { return 0 }, newGate()), &Client{Unordered: unordered}
