@@ -389,7 +389,8 @@ func TestVoterPassesObserverUnlessLeasesAreAtRisk(t *testing.T) {
 		idle                 time.Duration
 		passes               bool
 	}{
-		"wide links":                {10 * megabyte, megabyte, 2 * megabyte, time.Hour, true},
+		"wide links":                {10 * megabyte, megabyte, 2 * megabyte, 30 * time.Second, true},
+		"wide links, long ago":      {10 * megabyte, megabyte, 2 * megabyte, time.Hour, false},
 		"slow links":                {megabyte / 4, megabyte, 300_000, 2 * bulk.RestMax, false},
 		"slow links, long ago":      {megabyte / 4, megabyte, megabyte, time.Hour, false},
 		"unmeasured, small overlap": {megabyte / 4, 10_000, 300_000, time.Hour, true},

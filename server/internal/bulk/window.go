@@ -12,11 +12,11 @@ const (
 	baseFast    = 1100 << 10 // on fast links; fits a request with the largest allowed value
 
 	// overlapUnknown is the size of the largest write that may be sent during another server's turn
-	// while the speed of the links is unknown. At 4 Mbit/s, the two writes then take about 6 s,
-	// which is short enough for server leases.
+	// while the speed of the links is unknown. Locks survive a pause of about 7 s. The two writes
+	// take that long at 5 Mbit/s if the leader sends them to two voters and an observer.
 	overlapUnknown = 384 << 10
 
-	// baseLasts is how long the links count as slow or fast after a slow or fast write.
+	// baseLasts is how long the links count as slow, wide or fast after such a write.
 	baseLasts = time.Minute
 	// A write counts as fast if, at its transfer rate, fastShare writes of baseFast bytes could be
 	// sent within the period that [horizon] returns.
@@ -48,9 +48,9 @@ type window struct {
 
 	slowAt, fastAt time.Time // when the latest slow and fast writes committed
 
-	// wide reports whether the latest write larger than baseUnknown was transferred so fast that a
-	// write of the maximum size, at the same rate, would not count as slow.
-	wide bool
+	// wideAt is when the latest write larger than baseUnknown committed, if it was transferred so
+	// fast that a write of the maximum size would not count as slow at that rate. Otherwise it is zero.
+	wideAt time.Time
 }
 
 func (w *window) recent(now time.Time, horizon time.Duration) float64 {
@@ -66,7 +66,10 @@ func (w *window) commit(now time.Time, round, took time.Duration, bytes int) {
 	w.committed = w.recent(now, horizon) + share*float64(bytes)
 	w.at = now
 	if bytes > baseUnknown {
-		w.wide = transfer*baseFast <= (horizon+slowExcess)*time.Duration(bytes)
+		w.wideAt = time.Time{}
+		if transfer*baseFast <= (horizon+slowExcess)*time.Duration(bytes) {
+			w.wideAt = now
+		}
 	}
 	if took > horizon+slowExcess {
 		w.slowAt = now
@@ -83,7 +86,7 @@ func (w *window) slow(now time.Time) bool {
 // mayOverlap reports whether a write of the given size can overlap another server's write without
 // endangering leases.
 func (w *window) mayOverlap(now time.Time, bytes int) bool {
-	return !w.slow(now) && (w.wide || bytes <= overlapUnknown)
+	return !w.slow(now) && (now.Sub(w.wideAt) < baseLasts || bytes <= overlapUnknown)
 }
 
 func (w *window) size(now time.Time, horizon time.Duration) int {
