@@ -28,9 +28,9 @@ func (c *conn) holdWrite(w proposal, load tenant.Write) {
 }
 
 // drainHeld gives the held writes of a client that has left their hangUpGrace. It returns when they
-// are proposed, or when the oldest pending request is that old: until c closes, none of its writes
-// counts as abandoned. The caller holds c.mu.
+// are proposed, or when the oldest pending request is that old. The caller holds c.mu.
 func (c *conn) drainHeld() {
+	c.clientLeft.Store(true)
 	for c.scheduled.Holds() && c.queue.len() > 0 {
 		left := c.queue.front().subject.arrived + hangUpGrace - measure.Now()
 		if left <= 0 {

@@ -181,6 +181,25 @@ func TestWriteThatWaitedDuringStallGetsNoGrace(t *testing.T) {
 	}
 }
 
+func TestHeldWriteThatWaitedDuringStallGetsNoGrace(t *testing.T) {
+	for protocol, open := range leavingWriters {
+		bubble.Run(t, protocol, func(t *testing.T) {
+			clock := &jumpingClock{Clock: bubble.Clock{Start: time.Now()}}
+			s, _ := startSlowLog(t, 0, withZooKeeper, withEtcd, func(c *Config) { c.Clock = clock })
+			start, leave, applied := open(t, s, 300_000)
+			defer takeTurnElsewhere(t, s)()
+			clock.skipped.Add(int64(time.Second))
+			start()
+			synctest.Wait()
+			leave()
+			time.Sleep(time.Second)
+			if applied() {
+				t.Error("the write was applied")
+			}
+		})
+	}
+}
+
 func TestWriteBehindSlowCommitGetsNoGraceAfterStall(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		clock := &jumpingClock{Clock: bubble.Clock{Start: time.Now()}}
