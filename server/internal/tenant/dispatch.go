@@ -58,15 +58,11 @@ func (s *Scheduler) grant() (grants []granted, largeLeft bool) {
 		gateWindow = s.gate.Window()
 	}
 	s.gateFull = false
-	s.countAtGate()
-	defer s.countAtGate()
-	share := s.share(now)
 	for more := true; more; {
+		s.countAtGate()
 		before := len(grants)
 		for _, f := range s.backlogged {
-			if f.inFlight < share {
-				grants = s.grantNext(grants, f, gateWindow, now)
-			}
+			grants = s.grantNext(grants, f, gateWindow, now)
 		}
 		s.dropDrained()
 		more = len(grants) > before
@@ -94,6 +90,9 @@ func (s *Scheduler) countAtGate() {
 func (s *Scheduler) grantNext(grants []granted, f *flow, gateWindow int, now time.Duration) []granted {
 	for _, c := range f.waiting {
 		for i, w := range c.candidates() {
+			if f.inFlight >= s.share(w, now) {
+				return grants
+			}
 			if !w.needsTicket() {
 				return append(grants, s.take(c, i, nil, now))
 			}

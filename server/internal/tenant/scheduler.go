@@ -102,7 +102,7 @@ func (s *Scheduler) Admit(c *Client, w *Write) (ticket *bulk.Ticket, admitted bo
 	f, now := s.join(c, w.Namespace), s.now()
 	// A lock release overtakes its tenant's held writes, unless its client already has many writes
 	// in flight, as in a bulk delete.
-	admitted = len(f.waiting) == 0 && f.inFlight < s.share(now) || w.Release && len(c.inFlight) < shareMin || w.Hurried
+	admitted = len(f.waiting) == 0 && f.inFlight < s.share(w, now) || w.Release && len(c.inFlight) < shareMin || w.Hurried
 	admitted = admitted && (c.Unordered || !c.Holds())
 	if admitted && w.needsTicket() {
 		ticket = s.ticketFor(w)
@@ -219,13 +219,17 @@ func (s *Scheduler) discard(c *Client, from, to int) {
 	s.signal()
 }
 
-// share returns the cost that each tenant may have in flight. Tenants that only wait for the gate do
-// not use the window, so they must not shrink the share of those with small writes.
-func (s *Scheduler) share(now time.Duration) int {
+// share returns the cost that a tenant may have in flight before it sends w. Large writes are also
+// limited by the gate, so the tenants that wait with one do not shrink the share for small writes.
+func (s *Scheduler) share(w *Write, now time.Duration) int {
 	if !s.Contention.Present() {
 		return math.MaxInt
 	}
-	return max(s.window.at(now)/max(len(s.backlogged)-s.atGate, 1), shareMin)
+	tenants := len(s.backlogged)
+	if !w.isLarge() {
+		tenants -= s.atGate
+	}
+	return max(s.window.at(now)/max(tenants, 1), shareMin)
 }
 
 func (s *Scheduler) signal() {

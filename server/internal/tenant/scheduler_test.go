@@ -143,6 +143,21 @@ func TestTenantsThatWaitForGateLeaveWindowToSmallWrites(t *testing.T) {
 	}
 }
 
+func TestPipelinedLargeWritesKeepToTheirShare(t *testing.T) {
+	s := NewScheduler(func() time.Duration { return 0 }, newGate())
+	s.Contention.light.Store(1)
+	const tenants, cost = 4, windowMin / 8
+	for range tenants {
+		c := new(Client)
+		for range 20 {
+			s.Hold(c, &Write{Cost: cost, Bytes: 10_000})
+		}
+	}
+	if grants, _ := s.grant(); len(grants)*cost != windowMin {
+		t.Errorf("%d writes of cost %d were admitted to a window of %d", len(grants), cost, windowMin)
+	}
+}
+
 func TestOnlyUnorderedWritesPassOneThatNeedsTurn(t *testing.T) {
 	for unordered, want := range map[bool]int{false: 0, true: 1} {
 		s, c := NewScheduler(func() time.Duration { return 0 }, newGate()), &Client{Unordered: unordered}
