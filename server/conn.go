@@ -37,7 +37,6 @@ type conn struct {
 
 	lingers       atomic.Bool // drain input before closing: see lingerTimeout
 	done          atomic.Bool // mirrors out.Closed, for use without mu
-	clientLeft    atomic.Bool // the reader has ended; c stays open until drainHeld returns
 	backpressured atomic.Bool // the reader is blocked, so heartbeats may be waiting unread
 	batchFull     atomic.Bool // like backpressured, for a write that is blocked in the proposer
 

@@ -28,12 +28,13 @@ func (c *conn) holdWrite(w proposal, load tenant.Write) {
 }
 
 // drainHeld gives the held writes of a client that has left their hangUpGrace. It returns when they
-// are proposed, or when the oldest pending request is that old. The caller holds c.mu.
+// are proposed, or when the oldest pending request is that old: until c closes, none of its writes
+// counts as abandoned. A request that was read just after a stall gets no grace, because its real
+// age is unknown; see stallDrain. The caller holds c.mu.
 func (c *conn) drainHeld() {
-	c.clientLeft.Store(true)
 	for c.scheduled.Holds() && c.queue.len() > 0 {
 		left := c.queue.front().subject.arrived + hangUpGrace - measure.Now()
-		if left <= 0 {
+		if left <= 0 || c.followsStall(hangUpGrace-left) {
 			return
 		}
 		c.scheduler.Hurry(&c.scheduled)
@@ -45,6 +46,13 @@ func (c *conn) drainHeld() {
 		c.capacity.Wait()
 		expiry.Stop()
 	}
+}
+
+// followsStall reports whether a request of the given age was read within stallDrain of a stall.
+func (c *conn) followsStall(age time.Duration) bool {
+	now := c.now()
+	resumedAt := c.lease.CheckStall(now)
+	return resumedAt != 0 && time.Duration(now-resumedAt)*time.Millisecond-age < stallDrain
 }
 
 // proposeHeldClose proposes a request to close the session that was still held when c closed. Such

@@ -200,6 +200,25 @@ func TestHeldWriteThatWaitedDuringStallGetsNoGrace(t *testing.T) {
 	}
 }
 
+func TestCloseSessionFollowsHeldWriteAfterStall(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		clock := &jumpingClock{Clock: bubble.Clock{Start: time.Now()}}
+		s, _ := startSlowLog(t, 0, withZooKeeper, func(c *Config) { c.Clock = clock })
+		defer takeTurnElsewhere(t, s)()
+		large := jute.Request{Op: jute.OpCreate, Path: "/a", Data: make([]byte, 300_000), ACL: openToAll}
+		c := openJute(t, s)
+		do(t, c, jute.Request{Op: jute.OpCreate, Path: "/e", Mode: 1, ACL: openToAll}, jute.CodeOK)
+		clock.skipped.Add(int64(time.Second))
+		if err := errors.Join(c.Send(&large), c.Send(&jute.Request{Op: jute.OpCloseSession}), c.Cut()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		if exists(s, "/a") || exists(s, "/e") {
+			t.Errorf("the write was applied: %t; the session is open: %t", exists(s, "/a"), exists(s, "/e"))
+		}
+	})
+}
+
 func TestWriteBehindSlowCommitGetsNoGraceAfterStall(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		clock := &jumpingClock{Clock: bubble.Clock{Start: time.Now()}}

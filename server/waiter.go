@@ -58,7 +58,7 @@ func (w waiter) fate(inGrace bool) state.Fate {
 		return state.Kept
 	case w.conn.local && w.conn.revoked.contains(w.seq):
 		return state.Refused
-	case (w.conn.clientLeft.Load() || w.conn.done.Load()) && !inGrace:
+	case w.conn.done.Load() && !inGrace:
 		return state.Withdrawn
 	}
 	return state.Kept

@@ -49,11 +49,8 @@ var largeWriteBugs = []Bug{
 	{
 		Name:   "held-write-outlives-its-client",
 		Breaks: "a failed write stays failed: a large one is sent when its connection closes, as in 0.9.0",
-		Edits: []overlay.Replacement{
-			edit("server/conn_held.go", "c.queue.front().subject.arrived + hangUpGrace - measure.Now()", "hangUpGrace + 0*measure.Now()"),
-			edit("server/conn_held.go", "c.clientLeft.Store(true)", ""),
-		},
-		Suite: simulatedLargeWrites(`A2: `),
+		Edits:  []overlay.Replacement{edit("server/conn_held.go", "c.queue.front().subject.arrived + hangUpGrace - measure.Now()", "hangUpGrace + 0*measure.Now()")},
+		Suite:  simulatedLargeWrites(`A2: `),
 	},
 	{
 		Name:   "voters-wait-for-observers",
