@@ -90,8 +90,11 @@ func (s *Scheduler) countAtGate() {
 func (s *Scheduler) grantNext(grants []granted, f *flow, gateWindow int, now time.Duration) []granted {
 	for _, c := range f.waiting {
 		for i, w := range c.candidates() {
-			if f.inFlight >= s.share(w, now) {
-				return grants
+			if !s.withinShare(f, w, now) {
+				if s.large == 0 { // the other clients' writes count against the same share
+					return grants
+				}
+				break
 			}
 			if !w.needsTicket() {
 				return append(grants, s.take(c, i, nil, now))

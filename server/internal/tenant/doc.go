@@ -24,7 +24,8 @@
 // waited longest, and to the one that has waited longest per byte. The same holds for the
 // connections within a tenant. A light writer therefore overtakes a bulk load, and yet no write is
 // starved because of its size. A write that must wait for the server's turn (see package bulk)
-// delays only its own connection.
+// delays only its own connection. A tenant's large writes do not count against its share of the
+// window for small writes, nor the reverse.
 //
 // # Exempt writes
 //

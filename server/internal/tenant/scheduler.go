@@ -1,7 +1,6 @@
 package tenant
 
 import (
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -39,11 +38,19 @@ type Scheduler struct {
 
 // A flow tracks the held and in-flight writes of one tenant.
 type flow struct {
-	namespace string
-	clients   int           // number of clients with writes held or in flight
-	inFlight  int           // total [Cost] of the writes in flight
-	waiting   []*Client     // clients with held writes, in round-robin order
-	since     time.Duration // when its backlog began, or it last got a ticket
+	namespace    string
+	clients      int           // number of clients with writes held or in flight
+	small, large int           // total cost of the small and of the large writes in flight
+	waiting      []*Client     // clients with held writes, in round-robin order
+	since        time.Duration // when its backlog began, or it last got a ticket
+}
+
+// inFlight returns the counter for f's small or large writes.
+func (f *flow) inFlight(large bool) *int {
+	if large {
+		return &f.large
+	}
+	return &f.small
 }
 
 // Client is the scheduler's state for one connection. The zero value is ready to use.
@@ -76,6 +83,7 @@ type Write struct {
 
 type admission struct {
 	cost      int
+	large     bool
 	at        time.Duration
 	contended bool
 }
@@ -102,7 +110,7 @@ func (s *Scheduler) Admit(c *Client, w *Write) (ticket *bulk.Ticket, admitted bo
 	f, now := s.join(c, w.Namespace), s.now()
 	// A lock release overtakes its tenant's held writes, unless its client already has many writes
 	// in flight, as in a bulk delete.
-	admitted = len(f.waiting) == 0 && f.inFlight < s.share(w, now) || w.Release && len(c.inFlight) < shareMin || w.Hurried
+	admitted = len(f.waiting) == 0 && s.withinShare(f, w, now) || w.Release && len(c.inFlight) < shareMin || w.Hurried
 	admitted = admitted && (c.Unordered || !c.Holds())
 	if admitted && w.needsTicket() {
 		ticket = s.ticketFor(w)
@@ -144,7 +152,7 @@ func (s *Scheduler) Done(c *Client) {
 	defer s.mu.Unlock()
 	a := c.inFlight[0]
 	c.inFlight = c.inFlight[1:]
-	c.flow.inFlight -= a.cost
+	*c.flow.inFlight(a.large) -= a.cost
 	// Measure latency only for a write that was admitted under contention. Other writes were not
 	// limited, so they may have waited behind a backlog of any size.
 	if a.contended {
@@ -194,7 +202,7 @@ func (s *Scheduler) Close(c *Client) {
 		return
 	}
 	for _, a := range c.inFlight {
-		c.flow.inFlight -= a.cost
+		*c.flow.inFlight(a.large) -= a.cost
 	}
 	c.inFlight = nil
 	s.discard(c, 0, len(c.held))
@@ -219,17 +227,17 @@ func (s *Scheduler) discard(c *Client, from, to int) {
 	s.signal()
 }
 
-// share returns the cost that a tenant may have in flight before it sends w. Large writes are also
-// limited by the gate, so the tenants that wait with one do not shrink the share for small writes.
-func (s *Scheduler) share(w *Write, now time.Duration) int {
+// withinShare reports whether f's share of the window has capacity for w. Small and large writes
+// have separate shares, so that writes that wait for the gate never throttle small ones.
+func (s *Scheduler) withinShare(f *flow, w *Write, now time.Duration) bool {
 	if !s.Contention.Present() {
-		return math.MaxInt
+		return true
 	}
 	tenants := len(s.backlogged)
 	if !w.isLarge() {
 		tenants -= s.atGate
 	}
-	return max(s.window.at(now)/max(tenants, 1), shareMin)
+	return *f.inFlight(w.isLarge()) < max(s.window.at(now)/max(tenants, 1), shareMin)
 }
 
 func (s *Scheduler) signal() {
@@ -272,6 +280,6 @@ func (s *Scheduler) leaveIfIdle(c *Client) {
 }
 
 func (s *Scheduler) admit(c *Client, w *Write, now time.Duration) {
-	c.inFlight = append(c.inFlight, admission{w.Cost, now, s.Contention.Present()})
-	c.flow.inFlight += w.Cost
+	c.inFlight = append(c.inFlight, admission{w.Cost, w.isLarge(), now, s.Contention.Present()})
+	*c.flow.inFlight(w.isLarge()) += w.Cost
 }

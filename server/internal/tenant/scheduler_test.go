@@ -143,6 +143,20 @@ func TestTenantsThatWaitForGateLeaveWindowToSmallWrites(t *testing.T) {
 	}
 }
 
+func TestSmallAndLargeWritesOfOneNamespaceHaveSeparateShares(t *testing.T) {
+	small, large := Write{Namespace: "a", Cost: windowMin}, Write{Namespace: "a", Cost: windowMin, Bytes: 10_000}
+	for _, order := range [][]Write{{large, large, small}, {small, small, large}} {
+		s := NewScheduler(func() time.Duration { return 0 }, newGate())
+		s.Contention.light.Store(1)
+		for i := range order {
+			s.Hold(new(Client), &order[i])
+		}
+		if grants, _ := s.grant(); len(grants) != 2 || grants[0].write.Bytes == grants[1].write.Bytes {
+			t.Errorf("got %d grants, want one of each size", len(grants))
+		}
+	}
+}
+
 func TestPipelinedLargeWritesKeepToTheirShare(t *testing.T) {
 	s := NewScheduler(func() time.Duration { return 0 }, newGate())
 	s.Contention.light.Store(1)
