@@ -148,7 +148,7 @@ func helpTexts(t *testing.T) string {
 		return string(out)
 	}
 	help("coxswain", "help")
-	for _, command := range []string{"serve", "health", "check", "config", "reload", "members", "backup", "restore", "import", "zookeeper", "tls", "version"} {
+	for _, command := range []string{"serve", "health", "check", "completion", "config", "reload", "members", "backup", "restore", "import", "zookeeper", "tls", "version"} {
 		help("coxswain", "help", command)
 	}
 	help("coxswain", "members", "recover", "--help")
