@@ -119,6 +119,9 @@ type Client interface {
 	Do(ctx context.Context, op *kv.Op, stale bool, quorumWait time.Duration) (*kv.Result, Reservation, error)
 	// Quorum returns the state of the client's server.
 	Quorum() QuorumState
+	// MajorityStopped reports whether so many voters refuse connections that no server can have a
+	// quorum.
+	MajorityStopped() bool
 	// LockedOut reports whether the client is anonymous although logins are required.
 	LockedOut() bool
 	// ChargeCall charges the memory for a [LongCall], [LockWait] or [Renewals] until release is

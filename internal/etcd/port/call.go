@@ -75,7 +75,12 @@ func do(ctx context.Context, op *kv.Op, stale bool) (*kv.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	result, r, err := doPaced(ctx, client, op, stale)
+	if !stale {
+		if err := holdRetry(ctx, client, op); err != nil {
+			return nil, err
+		}
+	}
+	result, r, err := client.Do(ctx, op, stale, quorumWait(ctx, op))
 	if c, unary := ctx.(*call); unary && c.reservation == nil {
 		c.reservation = r
 	} else if r != nil {

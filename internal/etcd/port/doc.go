@@ -58,26 +58,15 @@
 // fail after 3 s, and lock waits and election observers after 30 s more.
 //
 // Failing early has a cost. etcd's Go client makes only 100 attempts at a read, a lease grant or a
-// revocation, and uses them up quickly if it has no other server. After 13 retries of one call have
-// failed on this server, the port therefore assumes that the client has no better server, and holds
-// each further attempt before it fails: for up to 1 s during the first 30 s of the outage, and then
-// for 7 s.
+// revocation, and uses them up quickly if it has no other server. The port therefore holds each
+// attempt after the tenth for up to 7 s, if it has evidence that no other server can help:
 //
-// Attempts are not numbered, so the port has to infer which requests are retries. Repeated
-// revocations of one lease always count as retries. Other retries are recognized by their timing
-// (see retries.go), and are held only within two minutes of the first hold. Identical calls on one
-// connection share those two minutes. The inference can be wrong in both directions:
+//   - The call is a revocation. It would not be repeated if it had succeeded elsewhere.
+//   - So many voters refuse connections that there is no quorum anywhere.
 //
-//   - New calls can be taken for retries. A loop that repeats one read, without a deadline or under
-//     one shared deadline, is held if it returns to this server every 20 to 60 ms. With three
-//     servers, that corresponds to a sleep of 10 to 30 ms between reads. During the first 30 s, a
-//     loop is also held if it returns after 270 to 310 ms, 520 to 560 ms, and so on. Frequent
-//     independent reads of one key without deadlines are occasionally held for a moment.
-//   - Retries can go unrecognized if the client reaches several servers that have no quorum, if
-//     identical calls run concurrently, or if the latency exceeds 30 ms. The call then runs out of
-//     attempts about 30 s into the outage, or after about 2 s if it began later than that. To tell
-//     retries from a loop on a ticker, the port occasionally fails an attempt without any wait,
-//     which makes such a call fail 250 ms sooner.
+// If the other voters are only silent, reads and grants still fail early. Attempts are not numbered,
+// so a retried read looks like a polling loop whose other servers are healthy, and holding it would
+// stall that loop.
 //
 // # Revisions
 //

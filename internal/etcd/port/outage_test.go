@@ -2,7 +2,6 @@ package port
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -169,25 +168,28 @@ func TestNewWatchInOutageSparesItsStream(t *testing.T) {
 	})
 }
 
-func TestGoClientOutlastsLongOutage(t *testing.T) {
+func TestGoClientOutlastsStoppedMajority(t *testing.T) {
 	for name, test := range map[string]struct {
-		down          int // endpoints
-		readers, keys int
+		servers, running int
+		endpoints        []int
+		readers, keys    int
 	}{
-		"one endpoint":            {0, 1, 1},
-		"one of three":            {2, 1, 1},
-		"one of three, many keys": {2, 20, 20},
-		"one of three, one key":   {2, 20, 1},
+		"one endpoint":            {3, 1, []int{0}, 1, 1},
+		"one of three":            {3, 1, []int{0, 1, 2}, 1, 1},
+		"one of three, many keys": {3, 1, []int{0, 1, 2}, 20, 20},
+		"one of three, one key":   {3, 1, []int{0, 1, 2}, 20, 1},
+		"two of four":             {4, 2, []int{0, 1}, 1, 1},
+		"two of five":             {5, 2, []int{0, 1, 2, 3, 4}, 1, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				c := start(t, 3)
-				e := c.etcd(0)
-				for i := range test.down {
-					e.SetEndpoints(append(e.Endpoints(), fmt.Sprint("127.0.0.1:", 1+i))...)
-				}
+				c := start(t, test.servers)
+				e := c.etcd(test.endpoints...)
 				leases := []clientv3.LeaseID{must(e.Grant(c.ctx, 600)).ID, must(e.Grant(c.ctx, 600)).ID}
-				c.outage(100 * time.Second)
+				for i := test.running; i < test.servers; i++ {
+					c.ports[i].Close(c.ctx)
+					c.Kill(i)
+				}
 				var calls sync.WaitGroup
 				call := func(name string, f func() error) {
 					calls.Go(func() {
@@ -204,24 +206,24 @@ func TestGoClientOutlastsLongOutage(t *testing.T) {
 						call("get", func() error { return errorOf(e.Get(t.Context(), fmt.Sprint(reader%test.keys))) })
 					}
 				}
+				time.Sleep(2 * time.Minute) // virtual
+				c.Run(test.running)
 				calls.Wait()
 			})
 		})
 	}
 }
 
-// The attempts alternate between servers, each of which delays them.
-func TestGoClientOutlastsPartition(t *testing.T) {
-	for _, servers := range [][]int{{0, 1}, {0, 1, 2}} {
+func TestRevocationOutlastsPartition(t *testing.T) {
+	for _, servers := range [][]int{{0}, {0, 1, 2}} {
 		t.Run(fmt.Sprint(servers), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				c := start(t, 3)
 				e := c.etcd(servers...)
+				lease := must(e.Grant(c.ctx, 600)).ID
 				c.outage(100 * time.Second)
-				time.Sleep(5 * time.Second) // virtual
-				if _, err := e.Get(t.Context(), "a"); err != nil {
-					t.Error(err)
-				}
+				time.Sleep(35 * time.Second) // virtual
+				must(e.Revoke(t.Context(), lease))
 			})
 		})
 	}
@@ -230,37 +232,17 @@ func TestGoClientOutlastsPartition(t *testing.T) {
 // Repeating one read must not be mistaken for retrying it.
 func TestPollerKeepsLeavingCutOffServer(t *testing.T) {
 	const ms = time.Millisecond
-	for _, test := range []struct {
-		pause                    time.Duration
-		deadline, shared, ticker bool
-	}{
-		{pause: 5 * ms}, {pause: 50 * ms}, {pause: 250 * ms}, {pause: 15 * ms, deadline: true},
-		{pause: 40 * ms, ticker: true}, {pause: 100 * ms, ticker: true},
-		{pause: 50 * ms, ticker: true}, {pause: 100 * ms, shared: true},
-	} {
-		t.Run(fmt.Sprint(test), func(t *testing.T) {
+	for _, pause := range []time.Duration{5 * ms, 12 * ms, 25 * ms, 150 * ms} {
+		t.Run(pause.String(), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				c := start(t, 3)
 				e := c.etcd(0, 1, 2)
 				must(e.Get(t.Context(), "a")) // a client that is still connecting may try one server twice
 				c.Partition([]int{0}, []int{1, 2})
 				time.Sleep(10 * time.Second) // virtual
-				pause := func() { time.Sleep(test.pause) }
-				if ticks := time.Tick(test.pause); test.ticker {
-					pause = func() { <-ticks }
-				}
-				shared, stop := context.WithTimeout(t.Context(), time.Hour)
-				defer stop()
-				for end := time.Now().Add(30 * time.Second); time.Now().Before(end); pause() {
-					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-					if test.shared {
-						ctx = shared
-					} else if !test.deadline {
-						ctx = t.Context()
-					}
+				for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(pause) {
 					began := time.Now()
-					must(e.Get(ctx, "a"))
-					cancel()
+					must(e.Get(t.Context(), "a"))
 					if took := time.Since(began); took > 2*failoverWait {
 						t.Fatalf("a read took %v", took)
 					}
@@ -270,44 +252,22 @@ func TestPollerKeepsLeavingCutOffServer(t *testing.T) {
 	}
 }
 
-// This loop has the timing of a retry.
-func TestMistakenPollerRegainsItsSpeed(t *testing.T) {
+func TestRevocationsKeepLeavingCutOffServer(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 3)
 		e := c.etcd(0, 1, 2)
 		c.Partition([]int{0}, []int{1, 2})
 		time.Sleep(35 * time.Second) // virtual
-		free := time.Now().Add(guessMax + 2*time.Second)
-		for time.Since(free) < 3*time.Second {
-			began := time.Now()
-			must(e.Get(t.Context(), "a"))
-			if took := time.Since(began); took > failoverWait && time.Now().After(free) {
-				t.Fatalf("a read took %v", took)
-			}
-			time.Sleep(20 * time.Millisecond) // virtual
+		began := time.Now()
+		for range 100 {
+			must(e.Revoke(t.Context(), must(e.Grant(t.Context(), 60)).ID))
+		}
+		if took := time.Since(began); took >= backend.RequestTimeout {
+			t.Errorf("the calls took %v", took)
 		}
 	})
 }
 
-func TestRevocationIsHeldWhateverItsTiming(t *testing.T) {
-	for _, pause := range []time.Duration{0, 100 * time.Millisecond, backend.RequestTimeout} {
-		t.Run(pause.String(), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
-				var r retries
-				for attempt := range 100 {
-					s, _ := r.begin(1, true, time.Time{}, backend.Isolated)
-					if held := r.holds(s, time.Now()); held != (attempt >= holdAfter) {
-						t.Fatalf("pause %v, attempt %d: held is %v", pause, attempt, held)
-					}
-					r.end(s, true)
-					time.Sleep(pause) // virtual
-				}
-			})
-		})
-	}
-}
-
-// Some of these calls follow a failure just as a retry would.
 func TestIndependentReadsKeepLeavingCutOffServer(t *testing.T) {
 	for _, perSecond := range []float64{30, 100, 300} {
 		t.Run(fmt.Sprint(perSecond), func(t *testing.T) {
