@@ -12,7 +12,7 @@ import { Sessions } from "./session.js";
 import { type Options, Settings } from "./settings.js";
 import type { State } from "./state.js";
 import { Transport, nodeResource, recipeResource, resource } from "./transport.js";
-import { checkOptions, hex, instancesOf, leaderOf, nodeOf, parseClaims, statOf, toBytes, withJSON } from "./values.js";
+import { checkOptions, hex, instancesOf, leaderOf, nodeOf, parseClaims, statOf, toBytes } from "./values.js";
 import type { Claim, Config, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
 import { type Read, Watch, changes, follow, pages, tree } from "./watch.js";
 import { Worker } from "./worker.js";
@@ -324,7 +324,7 @@ export class Client {
   /** Reads a configuration. T is not checked. */
   async getConfig<T = unknown>(name: string, { signal }: CallOptions = {}): Promise<Config<T>> {
     const { body, headers } = await this.#transport.call({ method: "GET", path: recipeResource("config", name), signal });
-    return withJSON({ value: body, version: Number(headers["coxswain-version"]), zxid: BigInt(headers.etag!.slice(1, -1)) });
+    return { value: body, version: Number(headers["coxswain-version"]), zxid: BigInt(headers.etag!.slice(1, -1)) };
   }
 
   /** Stores a JSON value as a new version. With `ifZxid` it rejects with a ConflictError unless that one is current. */
@@ -337,7 +337,7 @@ export class Client {
     const headers = ifZxid === undefined ? undefined : { "If-Match": `"${hex(ifZxid)}"` };
     const request = { method: "PUT", path: recipeResource("config", name), query: { comment }, body, headers, signal };
     const { version, zxid } = (await this.#transport.write(request)).body;
-    return withJSON({ value, version, zxid: BigInt(zxid) });
+    return { value, version, zxid: BigInt(zxid) };
   }
 
   /** Yields the current value and each new one. While it is absent or invalid, it warns and waits. */
@@ -348,7 +348,7 @@ export class Client {
   async *#validConfigs<T>(name: string, signal: AbortSignal): AsyncGenerator<Config<T>, void> {
     for await (const { error, value, version, zxid } of follow(this.#transport, recipeResource("config", name), (body) => body, {}, signal)) {
       if (error) this.#transport.settings.warn(`configuration ${name}: ${error}`);
-      else yield withJSON({ value, version, zxid: BigInt(zxid) });
+      else yield { value, version, zxid: BigInt(zxid) };
     }
   }
 

@@ -108,17 +108,8 @@ export function payloadOf(body: Json): Payload {
   return { data, text: body.text ?? data.toString() };
 }
 
-function toJSON(this: object): object {
-  return Object.fromEntries(Object.entries(this).map(([name, v]) => [name, typeof v === "bigint" ? String(v) : v]));
-}
-
-/** Lets JSON.stringify write a result's bigint fields, as decimal strings. Comparisons do not see the method. */
-export function withJSON<T extends object>(result: T): T {
-  return Object.defineProperty(result, "toJSON", { value: toJSON, writable: true, configurable: true });
-}
-
 export function statOf(s: Json): Stat {
-  return withJSON({
+  return {
     czxid: BigInt(s.czxid),
     mzxid: BigInt(s.mzxid),
     pzxid: BigInt(s.pzxid),
@@ -131,7 +122,7 @@ export function statOf(s: Json): Stat {
     numChildren: s.num_children,
     kind: s.kind,
     owner: s.owner,
-  });
+  };
 }
 
 export function nodeOf(body: Json): Node {
@@ -146,7 +137,7 @@ export function parseOutcome(text: string): Json {
 function resultOf(body: Json): Result {
   const sum = Number.isSafeInteger(Number(body.sum)) ? Number(body.sum) : undefined;
   const bigSum = body.sum === undefined ? undefined : BigInt(body.sum);
-  return withJSON({ path: body.path, ...payloadOf(body), stat: body.stat && statOf(body.stat), sum, bigSum });
+  return { path: body.path, ...payloadOf(body), stat: body.stat && statOf(body.stat), sum, bigSum };
 }
 
 export function outcomeOf(body: Json): Outcome {
@@ -154,7 +145,7 @@ export function outcomeOf(body: Json): Outcome {
 }
 
 export function eventOf(body: Json, position: bigint): WatchEvent {
-  return withJSON({ type: body.type, path: body.path, zxid: BigInt(body.zxid), position, nodes: body.stat ? [nodeOf(body)] : [] });
+  return { type: body.type, path: body.path, zxid: BigInt(body.zxid), position, nodes: body.stat ? [nodeOf(body)] : [] };
 }
 
 /** Returns the fence in a hold's text, because JSON numbers lose precision. */
@@ -163,7 +154,7 @@ export function fenceOf(hold: string): bigint {
 }
 
 export function leaderOf(body: Json): Leader | undefined {
-  return body.hold === undefined ? undefined : withJSON({ term: fenceOf(body.hold), ...payloadOf(body) });
+  return body.hold === undefined ? undefined : { term: fenceOf(body.hold), ...payloadOf(body) };
 }
 
 /** Parses an explanation, with each fence as a string, because JSON numbers lose precision. */
@@ -171,7 +162,7 @@ export function parseClaims(text: string): Claim[] {
   const [{ claims }] = JSON.parse(text.replace(/(?<=[{,])"fence":(\d+)/g, '"fence":"$1"')).explanations;
   return claims.map(({ path, holds, shared = false, fence, since_ms, session, data, encoding }: Json): Claim => {
     const payload = payloadOf(encoding ? { base64: data } : { text: data });
-    return withJSON({ node: path, holds, shared, fence: BigInt(fence), sinceMs: since_ms, session: session?.id, name: session?.name ?? "", ...payload });
+    return { node: path, holds, shared, fence: BigInt(fence), sinceMs: since_ms, session: session?.id, name: session?.name ?? "", ...payload };
   });
 }
 

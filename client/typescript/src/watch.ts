@@ -5,7 +5,7 @@ import { ClosedError, NoNodeError, WaitTimeoutError } from "./errors.js";
 import { hasCode } from "./problem.js";
 import { Scope, Slots, until } from "./signals.js";
 import { type Query, type Request, type Transport, nodeResource } from "./transport.js";
-import { type Json, type Node, type WatchEvent, eventOf, hex, nodeOf, withJSON } from "./values.js";
+import { type Json, type Node, type WatchEvent, eventOf, hex, nodeOf } from "./values.js";
 
 export type Read = Omit<Request, "method" | "path">;
 
@@ -110,7 +110,7 @@ export async function tree(transport: Transport, path: string, read: Read): Prom
 }
 
 function snapshotOf(path: string, zxid: bigint, nodes: Node[]): WatchEvent {
-  return withJSON({ type: "Snapshot", path, zxid, position: zxid, nodes });
+  return { type: "Snapshot", path, zxid, position: zxid, nodes };
 }
 
 async function snapshot(transport: Transport, path: string, recursive: boolean | undefined, read: Read): Promise<WatchEvent> {

@@ -26,14 +26,14 @@ test("nodes", async () => {
   assert.equal(await client.exists("/nodes"), undefined);
 });
 
-test("results can be written as JSON", async () => {
+test("a JSON replacer sees a result's bigints", async () => {
   await using client = connect();
-  const { results } = await client.transaction([op.incr("/json", 1)]);
-  const node = await client.get("/json");
-  const written = JSON.parse(JSON.stringify({ node, results, event: await next(client.watch("/json")) }));
-  assert.equal(BigInt(written.node.stat.mzxid), node.stat.mzxid);
-  assert.equal(written.results[0].bigSum, "1");
-  assert.deepEqual(node.stat, { ...node.stat });
+  await client.transaction([op.incr("/json", 1)]);
+  const { stat } = await client.get("/json");
+  const event = await next(client.watch("/json"));
+  const written = JSON.parse(JSON.stringify({ stat, event }, (_, value) => (typeof value === "bigint" ? `${value}n` : value)));
+  assert.equal(written.stat.mzxid, `${stat.mzxid}n`);
+  assert.equal(written.event.position, `${event.position}n`);
 });
 
 test("operations in the wrong form name the right one", async () => {
