@@ -18,7 +18,7 @@ var explainRoutes = []route{{
 	method: "GET", path: "/v1/explain/{path...}", summary: "get the holders and waiters of a lock, election or semaphore",
 	params: []param{
 		{"recursive", "cover the whole subtree and report deadlocks", booleanSchema},
-		{"unconfirmed", "report wait cycles as deadlocks at once, without watching them for 5 s", booleanSchema},
+		{"unconfirmed", "with recursive, report wait cycles as deadlocks without watching them for 5 s", booleanSchema},
 		staleParam,
 	},
 	id: "explain", answer: getExplanation,
@@ -71,7 +71,7 @@ func getExplanation(r *request) error {
 		return err
 	}
 	var cycles [][]recipes.Claim
-	if unconfirmed {
+	if unconfirmed || !recursive { // clients list a lock's contenders this way, and must not wait
 		cycles = deadlock.Suspects(found)
 	} else if cycles, err = deadlock.Confirm(r.ctx, r.client, found, answerMax); err != nil {
 		return err

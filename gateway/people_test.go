@@ -3,9 +3,12 @@ package gateway_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/deadlock"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -74,5 +77,27 @@ func TestChanges(t *testing.T) {
 			{"GET /v1/changes?paths=a", "", "", 400, ""},
 			{"GET /v1/changes?paths=" + strings.Repeat("/a%0A", 501), "", "", 400, "the limit is 500"},
 		})
+	})
+}
+
+func TestExplainWaitsOnlyToConfirmDeadlocksInSubtree(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		s, c := serve(t, cluster, 0), cluster.Client(t)
+		if _, err := recipes.NewLock(c, "/locks/l").Acquire(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		go recipes.NewLock(c, "/locks/l").Acquire(t.Context())
+		poll.Eventually(t, "a second thread waits", func() bool {
+			names, _, _ := c.Children(t.Context(), "/locks/l")
+			return len(names) == 2
+		})
+		for query, waits := range map[string]bool{"": false, "?recursive&unconfirmed": false, "?recursive": true} {
+			began := time.Now()
+			s.run(t, []step{{"GET /v1/explain/locks/l" + query, "", "", 200, `"deadlocks":[{`}})
+			if took := time.Since(began); (took >= deadlock.Stall) != waits {
+				t.Errorf("%q took %v", query, took)
+			}
+		}
 	})
 }
