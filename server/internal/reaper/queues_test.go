@@ -212,6 +212,7 @@ func TestQueuesTakeAtMostWhatIsFreeInQuota(t *testing.T) {
 		"full":                  {access.Limit{Hard: 81}, 80, 0},
 		"soft":                  {access.Limit{Soft: 101, Hard: 1000}, 80, 5},
 		"data above soft limit": {access.Limit{Soft: 50, Hard: 1000}, 80, 100},
+		"soft above hard limit": {access.Limit{Soft: 1000, Hard: 101}, 80, 5},
 		"no node limit":         {access.Limit{}, 80, 100},
 	} {
 		t.Run(name, func(t *testing.T) {

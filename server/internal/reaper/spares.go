@@ -164,7 +164,8 @@ func (l limit) excess(tree *znode.Tree, taken, freeBytes int64) int64 {
 		quota := tree.Quota(l.scope)
 		// Aim for the soft limit only if deleting the spare queues can bring the usage below it.
 		// Otherwise only the hard limit matters.
-		if quota.UsedNodes-taken < quota.Nodes.Soft {
+		softIsLower := quota.Nodes.Hard == 0 || quota.Nodes.Soft < quota.Nodes.Hard
+		if softIsLower && quota.UsedNodes-taken < quota.Nodes.Soft {
 			return surplus(taken, quota.Nodes.Soft-quota.UsedNodes)
 		}
 		if quota.Nodes.Hard > 0 {
