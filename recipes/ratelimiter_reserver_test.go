@@ -166,6 +166,46 @@ func TestRateLimiterFollowsLoweredLimitAtOnce(t *testing.T) {
 	})
 }
 
+// The processes sleep on their reservations, which all become due when the rate is restored.
+func TestRateLimiterKeepsBurstWhenResumed(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		const rate, burst, step = 1000, 10, 100 * time.Millisecond
+		ctx, stop := context.WithCancel(t.Context())
+		var served atomic.Int64
+		var callers sync.WaitGroup
+		for range 10 {
+			limiter := recipes.NewRateLimiter(dial(t), "/r", rate, burst)
+			for range 30 {
+				callers.Go(func() {
+					for limiter.Wait(ctx, 1) == nil {
+						served.Add(1)
+					}
+				})
+			}
+		}
+		operator := recipes.NewRateLimiter(dial(t), "/r", rate, burst)
+		time.Sleep(time.Second)
+		must(t, operator.SetLimit(within(t), 0.01, 1))
+		time.Sleep(2 * time.Second)
+		must(t, operator.SetLimit(within(t), rate, burst))
+		var total int64
+		for range 12 * time.Second / step {
+			served.Store(0)
+			time.Sleep(step)
+			calls := served.Load()
+			total += calls
+			if most := 2*burst + rate*step.Seconds(); float64(calls) > most {
+				t.Errorf("%d calls were served in %v", calls, step)
+			}
+		}
+		if total < 2*rate {
+			t.Errorf("only %d calls were served after the pause", total)
+		}
+		stop()
+		callers.Wait()
+	})
+}
+
 func TestRateLimiterDeliversReservedTokensOnTimeWhileServerIsSilent(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const processes, interval = 10, 100 * time.Millisecond
