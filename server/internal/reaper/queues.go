@@ -149,9 +149,9 @@ func hasConsumer(tree *znode.Tree, items *znode.Node) bool {
 }
 
 // protectsSettings reports whether deleting a queue's items container could lose data or an ACL:
-// its own, the queue's, or that of a container above it that might be left empty.
+// its own, or that of a container above it that might be left empty.
 func protectsSettings(tree *znode.Tree, items *znode.Node) bool {
-	return isPermanent(tree, items) || ancestorWhere(tree, items, isConfiguredContainer) != nil
+	return hasSettings(items) || ancestorWhere(tree, items, isConfiguredContainer) != nil
 }
 
 func isTTL(n *znode.Node) bool { return n.Kind() == znode.TTL }

@@ -128,6 +128,22 @@ func TestStrayChildAfterRestartLosesNoSettings(t *testing.T) {
 	}
 }
 
+func TestRestoredContainerGoesBelowPersistentNodeWithData(t *testing.T) {
+	for _, level := range []state.Level{state.LevelProgress, state.LevelNewest} {
+		l := newLeader(t, level)
+		l.zxid++
+		l.write(0, znode.Op{Kind: znode.OpCreate, Path: "/order", Mode: znode.ModePersistent, Data: []byte("customer")})
+		l.write(0, create("/order/items/apple", znode.ModePersistent))
+		l.restart()
+		l.restored = l.zxid
+		l.write(0, remove("/order/items/apple"))
+		l.run(3000)
+		if l.exists("/order/items") {
+			t.Errorf("level %d: the container stays", level)
+		}
+	}
+}
+
 func TestNamespaceKeepsItsNewestQueues(t *testing.T) {
 	const queues = 4 * scanMax
 	l := newLeader(t, state.LevelProgress)
