@@ -76,19 +76,20 @@ func (w *etcdWrite) awaitTicket(granted <-chan struct{}) bool {
 	}
 }
 
-// hurry proposes a large write whose caller has left within hangUpGrace, if the gate allows that at
-// once. A later attempt could overwrite the caller's next write.
+// hurry proposes a large write whose connection has closed within hangUpGrace, if the gate allows
+// that at once. A later attempt could overwrite the caller's next write. So could any attempt for a
+// call that was merely canceled, because the next write may already be on its way.
 func (w *etcdWrite) hurry(load *tenant.Write) (proposed bool) {
-	if measure.Now()-w.arrived >= hangUpGrace {
+	c := w.client
+	if c.owner.closing.Err() == nil || measure.Now()-w.arrived >= hangUpGrace {
 		return false
 	}
-	c := w.client
 	load.Hurried = true
 	c.submitting.Lock()
 	defer c.submitting.Unlock()
 	ticket, admitted := c.scheduler.Admit(&c.scheduledLarge, load)
 	if admitted {
-		// The client's own writer is closed if the program has exited.
+		// The client's own writer is closed.
 		w.propose(&proposer.Writer{Closed: func() bool { return false }, Blocked: func(bool) {}}, &c.scheduledLarge, ticket)
 	}
 	return admitted

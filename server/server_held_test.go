@@ -104,7 +104,7 @@ func TestWriteThatWaitsForTurnIsSentOnlyWithinGrace(t *testing.T) {
 					synctest.Wait()
 					endTurn()
 					time.Sleep(5 * time.Second)
-					if applied() != want {
+					if want := want && protocol != "etcd call"; applied() != want { // its next write would not wait
 						t.Errorf("applied = %t", !want)
 					}
 				})
