@@ -32,6 +32,9 @@
 //	observer    clients hold short locks at a distant observer, while another client writes
 //	restore     the server is restored from a current backup
 //
+// Seeds from 1001 select the programs in finding_test.go, with which reviews have exposed
+// regressions of the server. They use today's Go packages against each version's servers.
+//
 // A run counts errors, lost locks, lost events and evictions, and reads the servers' peak resident
 // memory. It measures no times, but calls have the deadlines that applications would set. Distance is
 // a delay in a relay, so no packet is lost or reordered.
@@ -49,5 +52,6 @@
 //	make suite NAME=releases                                # seeds 1 to 72
 //	make suite NAME=releases SEEDS=4,20 CANDIDATE=1e8661df  # a release against the one before it
 //
-// When you fix a regression that the suite missed, add its condition to scenario_test.go.
+// When you fix a regression that the suite missed, add its condition to scenario_test.go, or its
+// program to finding_test.go and its seed to .ci/run.
 package upgrade

@@ -132,6 +132,19 @@ func (s *site) addObserver() error {
 	return s.cluster.WaitReady(s.ctx, i)
 }
 
+// restore replaces the only server's data with a current backup.
+func (s *site) restore() error {
+	file := filepath.Join(s.t.TempDir(), "backup")
+	s.operate("backup", file)
+	check(s.t, s.cluster.Stop(0))
+	s.operate("restore", "--replace", "--raft-addr", s.places[0].Raft, file)
+	check(s.t, s.cluster.Run(0))
+	if err := s.cluster.WaitReady(s.ctx, 0); err != nil {
+		return fmt.Errorf("starting the restored server: %w", err)
+	}
+	return nil
+}
+
 // restoreUnder restores a backup that lacks no write. Programs keep versions and sequence numbers
 // as data, for example as worker IDs, so those must continue.
 func (s *site) restoreUnder(programs []program) ([]*application, error) {
@@ -142,13 +155,8 @@ func (s *site) restoreUnder(programs []program) ([]*application, error) {
 	if err != nil {
 		return nil, fmt.Errorf("registering a worker: %w", err)
 	}
-	file := filepath.Join(s.t.TempDir(), "backup")
-	s.operate("backup", file)
-	check(s.t, s.cluster.Stop(0))
-	s.operate("restore", "--replace", "--raft-addr", s.places[0].Raft, file)
-	check(s.t, s.cluster.Run(0))
-	if err := s.cluster.WaitReady(s.ctx, 0); err != nil {
-		return nil, fmt.Errorf("starting the restored server: %w", err)
+	if err := s.restore(); err != nil {
+		return nil, err
 	}
 	s.writer, err = client.Dial(s.ctx, client.Config{Servers: s.addrs["native"], TLS: s.clientTLS})
 	check(s.t, err)

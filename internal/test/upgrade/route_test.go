@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -132,8 +133,12 @@ const chunkBytes = 32 << 10
 
 // startRelay returns an address that forwards to addr with the route's delay and speeds.
 func (s *site) startRelay(addr string, r route) string {
+	return s.relayOver(&link{bytesPerSecond: r.SendKiB << 10}, addr, r)
+}
+
+// relayOver is like startRelay, but uplink sets the speed towards addr.
+func (s *site) relayOver(uplink carrier, addr string, r route) string {
 	listener := s.listen(s.freeAddr())
-	uplink := &link{bytesPerSecond: r.SendKiB << 10}
 	go func() {
 		for n := 0; ; n++ {
 			front, err := listener.Accept()
@@ -154,6 +159,23 @@ func (s *site) startRelay(addr string, r route) string {
 	return listener.Addr().String()
 }
 
+// A carrier takes the time that a network needs for a chunk.
+type carrier interface{ carry(bytes int) }
+
+// A throttle limits each connection separately, so heartbeats do not wait behind entries. Its speed
+// can change while it is in use.
+type throttle struct {
+	bytesPerSecond atomic.Int64 // unlimited if 0
+}
+
+func (t *throttle) carry(bytes int) {
+	if speed := t.bytesPerSecond.Load(); speed > 0 {
+		time.Sleep(time.Duration(bytes) * time.Second / time.Duration(speed))
+	}
+}
+
+func (t *throttle) setMbit(mbit int) { t.bytesPerSecond.Store(int64(mbit) * 1_000_000 / 8) }
+
 // A link carries one chunk at a time.
 type link struct {
 	mu             sync.Mutex
@@ -169,7 +191,7 @@ func (l *link) carry(bytes int) {
 }
 
 // forward copies with a delay, at the speed of a link, and then closes to.
-func forward(to, from net.Conn, delay time.Duration, over *link) {
+func forward(to, from net.Conn, delay time.Duration, over carrier) {
 	type chunk struct {
 		data []byte
 		due  time.Time

@@ -30,6 +30,8 @@ type deployment struct {
 	IPv6, TLS         bool
 	Failover          bool          // three servers, one of which fails
 	PeerRTT           time.Duration // between the servers
+	PeerMbit          int           // per second, on each connection between servers; unlimited if 0
+	ContainerGrace    time.Duration // for ZooKeeper clients; the default if 0
 	Crash             crash
 	ACLUpdates        int // see restartAfterUpdates
 }

@@ -41,6 +41,7 @@ type site struct {
 	host      string // the loopback address that everything listens on
 	cluster   *process.Cluster
 	places    []process.Place
+	peerLinks []*throttle         // into each server, if PeerRTT or PeerMbit is set
 	addrs     map[string][]string // of each server, by protocol
 	files     tlsfiles.Files      // zero without TLS
 	clientTLS *tls.Config         // nil without TLS
@@ -119,8 +120,11 @@ func (s *site) write(name, content string) string {
 // addPlace chooses the addresses of a further server.
 func (s *site) addPlace() process.Place {
 	place := process.Place{Client: s.freeAddr(), Raft: ports.One(s.t), Admin: ports.One(s.t), Through: []string{"env"}}
-	if s.PeerRTT > 0 {
-		place.Advertise = s.startRelay(place.Raft, route{RTT: s.PeerRTT})
+	if s.PeerRTT > 0 || s.PeerMbit > 0 {
+		inbound := new(throttle)
+		inbound.setMbit(s.PeerMbit)
+		s.peerLinks = append(s.peerLinks, inbound)
+		place.Advertise = s.relayOver(inbound, place.Raft, route{RTT: s.PeerRTT})
 	}
 	s.addrs["native"] = append(s.addrs["native"], place.Client)
 	for _, protocol := range []string{"zookeeper", "etcd", "http", "dns"} {
@@ -145,6 +149,9 @@ func (s *site) start() {
 	flags := []string{"--super-user-file", s.write("super-user", superUser+":"+superPassword)}
 	if s.LimitMiB > 0 {
 		flags = append(flags, "--memory-limit", strconv.Itoa(s.LimitMiB<<20))
+	}
+	if s.ContainerGrace > 0 {
+		flags = append(flags, "--zookeeper-container-grace", s.ContainerGrace.String())
 	}
 	config := client.Config{Servers: s.addrs["native"], SessionTimeout: time.Minute}
 	if s.TLS {

@@ -36,7 +36,9 @@ async function follow(client, events) {
 /** @param {Client} client */
 async function watch(client) {
   const events = client.watch(config.Root, { recursive: true });
-  await events.next();
+  const { value: snapshot } = await events.next();
+  const saved = JSON.stringify(snapshot, (_, value) => (typeof value === "bigint" ? { bigint: String(value) } : value));
+  if (!JSON.parse(saved).zxid.bigint) record(`the replacer did not see a bigint in ${saved}`);
   await client.put(config.Root, "");
   await events.next(); // the stream opens only after the snapshot
   const following = follow(client, events);
