@@ -64,7 +64,9 @@ func (s *switchOver) findStandby(ctx context.Context) (next *Mirror, _ error) {
 	if err := s.read(ctx); err != nil {
 		return nil, err
 	}
-	if !s.to.followsLineageOf(s.from) && !s.from.followsLineageOf(s.to) {
+	follows := s.to.followsLineageOf(s.from) || s.from.followsLineageOf(s.to)
+	yields := s.to.yieldsTo(s.from) || s.from.yieldsTo(s.to)
+	if !follows && !yields {
 		s.announce(Event{"problem", fmt.Sprintf(unpairedProblem, s.Source.Address, s.Target.Address)})
 		return nil, nil
 	}

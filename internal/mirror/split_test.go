@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // restored returns a new cluster that was restored from a backup of c.
@@ -63,6 +64,23 @@ func TestReplacedSourceIsReported(t *testing.T) {
 		<-events // the promotion
 		if e := <-events; e.Message != fmt.Sprintf(unpairedProblem, m.Source.Address, m.Target.Address) {
 			t.Errorf("got %v", e)
+		}
+	})
+}
+
+func TestSupersededSourceIsNotReportedAfterForget(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		m := p.mirror(t)
+		_, err := Promote(t.Context(), p.to, root, 0, false, time.Minute)
+		must(t, err)
+		must(t, m.Supersede(t.Context(), false))
+		events := runBothWays(t, *m)
+		<-events // the promotion
+		must(t, p.to.Mirror(t.Context(), wire.MirrorCommand{Action: wire.MirrorForget, Path: root}))
+		time.Sleep(time.Minute) // virtual
+		if len(events) > 0 {
+			t.Errorf("got %v", <-events)
 		}
 	})
 }
