@@ -33,12 +33,13 @@ var findings = []finding{
 	{"a large write beside many smaller ones", threeServersAt(50), (*site).writeLargeBesideSmaller},
 	{"a write abandoned during a stall", deployment{Failover: true}, (*site).abandonDuringStall},
 	{"a write and a close during a stall", deployment{Failover: true}, (*site).closeDuringStall},
-	{"a put that times out behind an observer", threeServersAt(200), (*site).timeOutBehindObserver},
+	{"a put that times out behind an observer", deployment{Failover: true, PeerMbit: 200, PeerRTT: 30 * time.Millisecond}, (*site).timeOutBehindObserver},
 	{"a TTL node above an empty queue", deployment{}, (*site).expireTTLNodeAboveQueue},
 	{"queues under a hard limit that is below the soft one", deployment{}, (*site).queuePerRequestBelowSoftLimit},
 	{"the contenders of a lock that threads share", deployment{}, (*site).listContenders},
 	{"an etcd poller beside a cut-off server", deployment{Failover: true, PeerRTT: time.Millisecond}, (*site).pollBesideCutOffServer},
 	{"a container named items after a restore", deployment{ContainerGrace: time.Second}, (*site).emptyContainerAfterRestore},
+	{"a first large write beside a slow observer", threeServersAt(200), (*site).writeBesideObserver},
 }
 
 // threeServersAt returns a cluster whose servers send mbit Mbit/s to each peer.

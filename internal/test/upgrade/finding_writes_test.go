@@ -206,10 +206,7 @@ func (s *site) timeOutBehindObserver() error {
 	if _, err := s.etcd.Put(s.ctx, "key", "connected"); err != nil {
 		return err
 	}
-	remote := s.dial(observer, client.Config{})
-	s.peerLinks[observer].setMbit(2)
-	go remote.Set(s.ctx, "/", make([]byte, 1_000_000))
-	time.Sleep(time.Second) // the observer has the turn by then
+	s.writeAtSlowObserver()
 	impatient, cancel := context.WithTimeout(s.ctx, 150*time.Millisecond)
 	defer cancel()
 	_, _ = c.Put(impatient, "key", strings.Repeat("x", 500_000)) // it may or may not time out
@@ -224,4 +221,21 @@ func (s *site) timeOutBehindObserver() error {
 		return errors.New("the put that timed out overwrote the next one")
 	}
 	return err
+}
+
+// writeBesideObserver makes a server's first large write while a slow observer has the turn.
+func (s *site) writeBesideObserver() error {
+	if err := s.addObserver(); err != nil {
+		return fmt.Errorf("adding an observer: %w", err)
+	}
+	s.writeAtSlowObserver()
+	return steadyLoad{writes: 1, bytes: 500_000, every: time.Millisecond, timeout: 2 * time.Second}.run(s.ctx, s.dialLeader())
+}
+
+// writeAtSlowObserver starts a write that keeps the turn for a further three seconds.
+func (s *site) writeAtSlowObserver() {
+	c := s.dial(observer, client.Config{})
+	s.peerLinks[observer].setMbit(2)
+	go c.Set(s.ctx, "/", make([]byte, 1_000_000))
+	time.Sleep(time.Second)
 }

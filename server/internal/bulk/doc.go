@@ -38,9 +38,9 @@
 //
 // During an observer's turn, the log is idle while the write crosses the observer's own link.
 // Voters therefore do not wait for observers, unless the two writes together might delay lease
-// renewals too long. That is assumed if the voters' links have proved slow, or if the write exceeds
-// 384 KiB and no write in the last minute has shown the links to be fast enough. Observers wait for every
-// server.
+// renewals too long. That is assumed if the voters' links have proved slow. Between distant voters,
+// it is also assumed if the write exceeds 384 KiB and no write in the last minute has shown the
+// links to be fast enough. Observers wait for every server.
 //
 // When a turn begins, the server has applied every earlier entry. It can therefore tell whether a
 // waiting write is a retry of one that has already stalled the log or was sent in an earlier turn.

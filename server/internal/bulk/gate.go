@@ -224,4 +224,6 @@ func (g *Gate) needsTurn() bool { return g.wanted > 0 && g.turn == nil }
 // hasTurn reports whether this server is first in the queue. A voter ignores the observers ahead of
 // it, because the log is idle while an observer uploads its write over its own link. It does wait
 // for them if the two writes together might delay lease renewals too long.
-func (g *Gate) hasTurn() bool { return g.queue.first(g.window.mayOverlap(time.Now(), g.wanted)) }
+func (g *Gate) hasTurn() bool {
+	return g.queue.first(g.window.mayOverlap(time.Now(), g.log.Round(), g.wanted))
+}

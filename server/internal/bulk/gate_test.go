@@ -384,24 +384,27 @@ func TestGateStarvesNoWriteThatFitsTheWindow(t *testing.T) {
 }
 
 func TestVoterPassesObserverUnlessLeasesAreAtRisk(t *testing.T) {
+	const local, distant = time.Millisecond, 30 * time.Millisecond
 	for name, test := range map[string]struct {
 		rate, earlier, bytes int
-		idle                 time.Duration
+		round, idle          time.Duration
 		passes               bool
 	}{
-		"wide links":                {10 * megabyte, megabyte, 2 * megabyte, 30 * time.Second, true},
-		"wide links, long ago":      {10 * megabyte, megabyte, 2 * megabyte, time.Hour, false},
-		"slow links":                {megabyte / 4, megabyte, 300_000, 2 * bulk.RestMax, false},
-		"slow links, long ago":      {megabyte / 4, megabyte, megabyte, time.Hour, false},
-		"unmeasured, small overlap": {megabyte / 4, 10_000, 300_000, time.Hour, true},
-		"unmeasured, large overlap": {10 * megabyte, 10_000, megabyte, time.Hour, false},
+		"wide links":                {10 * megabyte, megabyte, 2 * megabyte, distant, 30 * time.Second, true},
+		"wide links, long ago":      {10 * megabyte, megabyte, 2 * megabyte, distant, time.Hour, false},
+		"slow links":                {megabyte / 4, megabyte, 300_000, distant, 2 * bulk.RestMax, false},
+		"slow links, long ago":      {megabyte / 4, megabyte, megabyte, distant, time.Hour, false},
+		"unmeasured, small overlap": {megabyte / 4, 10_000, 300_000, distant, time.Hour, true},
+		"unmeasured, large overlap": {10 * megabyte, 10_000, megabyte, distant, time.Hour, false},
+		"unmeasured local links":    {10 * megabyte, 10_000, megabyte, local, time.Hour, true},
+		"slow local links":          {megabyte / 4, megabyte, megabyte, local, 2 * bulk.RestMax, false},
 	} {
-		runModel(t, 1, 3, test.rate, time.Millisecond, func(m *model) {
+		runModel(t, 1, 3, test.rate, test.round, func(m *model) {
 			m.observer.Store(3)
 			m.write(0, test.earlier, time.Hour)
 			time.Sleep(test.idle)
 			m.request(2, "", megabyte, time.Hour) // it is still being uploaded
-			if got := m.write(0, test.bytes, 10*time.Millisecond); got != test.passes {
+			if got := m.write(0, test.bytes, 10*test.round); got != test.passes {
 				m.t.Errorf("%s: the voter passes: %t", name, got)
 			}
 		})

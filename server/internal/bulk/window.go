@@ -16,6 +16,10 @@ const (
 	// take that long at 5 Mbit/s if the leader sends them to two voters and an observer.
 	overlapUnknown = 384 << 10
 
+	// localRoundMax is the longest small commit of servers that are taken to be in one site or
+	// region. Links there are far wider than 5 Mbit/s, so they need not be measured first.
+	localRoundMax = 20 * time.Millisecond
+
 	// baseLasts is how long the links count as slow, wide or fast after such a write.
 	baseLasts = time.Minute
 	// A write counts as fast if, at its transfer rate, fastShare writes of baseFast bytes could be
@@ -84,9 +88,10 @@ func (w *window) slow(now time.Time) bool {
 }
 
 // mayOverlap reports whether a write of the given size can overlap another server's write without
-// endangering leases.
-func (w *window) mayOverlap(now time.Time, bytes int) bool {
-	return !w.slow(now) && (now.Sub(w.wideAt) < baseLasts || bytes <= overlapUnknown)
+// endangering leases. round is the duration of a small commit.
+func (w *window) mayOverlap(now time.Time, round time.Duration, bytes int) bool {
+	wide := round <= localRoundMax || now.Sub(w.wideAt) < baseLasts
+	return !w.slow(now) && (wide || bytes <= overlapUnknown)
 }
 
 func (w *window) size(now time.Time, horizon time.Duration) int {
