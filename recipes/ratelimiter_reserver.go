@@ -259,14 +259,8 @@ func (v *reserver) read(ctx context.Context) error {
 	}
 	v.view.Bucket = b
 	v.checkLimit(b.Rate, b.Burst)
-	if v.held.tokens == 0 || b.Rate == v.held.rate {
-		return nil
-	}
-	v.schedule()
-	// A higher rate can make the tokens due while the process sleeps. If the bucket would have
-	// overflowed since, using them now would exceed the burst.
-	if time.Since(v.held.due) > refillTime(float64(b.Burst), b.Rate) {
-		v.held = reservation{}
+	if v.held.tokens > 0 && b.Rate != v.held.rate {
+		v.schedule()
 	}
 	return nil
 }

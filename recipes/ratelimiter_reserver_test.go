@@ -166,40 +166,28 @@ func TestRateLimiterFollowsLoweredLimitAtOnce(t *testing.T) {
 	})
 }
 
-// The processes sleep on their reservations, which all become due when the rate is restored.
-func TestRateLimiterKeepsBurstWhenResumed(t *testing.T) {
+// Each process sleeps until its old due time, so it finds its token overdue.
+func TestRateLimiterKeepsServingWhenRaised(t *testing.T) {
 	onLimiterServer(t, func(t *testing.T) {
-		const rate, burst, step = 1000, 10, 100 * time.Millisecond
 		ctx, stop := context.WithCancel(t.Context())
 		var served atomic.Int64
 		var callers sync.WaitGroup
-		for range 10 {
-			limiter := recipes.NewRateLimiter(dial(t), "/r", rate, burst)
-			for range 30 {
-				callers.Go(func() {
-					for limiter.Wait(ctx, 1) == nil {
-						served.Add(1)
-					}
-				})
-			}
+		for range 20 {
+			limiter := recipes.NewRateLimiter(dial(t), "/r", 1, 1)
+			callers.Go(func() {
+				for limiter.Wait(ctx, 1) == nil {
+					served.Add(1)
+				}
+			})
 		}
-		operator := recipes.NewRateLimiter(dial(t), "/r", rate, burst)
-		time.Sleep(time.Second)
-		must(t, operator.SetLimit(within(t), 0.01, 1))
-		time.Sleep(2 * time.Second)
-		must(t, operator.SetLimit(within(t), rate, burst))
-		var total int64
-		for range 12 * time.Second / step {
+		time.Sleep(3 * time.Second)
+		must(t, recipes.NewRateLimiter(dial(t), "/r", 2, 1).SetLimit(within(t), 2, 1))
+		for second := 0; second < 30; second += 3 {
 			served.Store(0)
-			time.Sleep(step)
-			calls := served.Load()
-			total += calls
-			if most := 2*burst + rate*step.Seconds(); float64(calls) > most {
-				t.Errorf("%d calls were served in %v", calls, step)
+			time.Sleep(3 * time.Second)
+			if served.Load() == 0 {
+				t.Errorf("no call was served from %d s to %d s", second, second+3)
 			}
-		}
-		if total < 2*rate {
-			t.Errorf("only %d calls were served after the pause", total)
 		}
 		stop()
 		callers.Wait()

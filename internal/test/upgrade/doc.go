@@ -33,7 +33,7 @@
 //	restore     the server is restored from a current backup
 //
 // Seeds from 1001 select the programs in finding_test.go, with which reviews have exposed
-// regressions of the server. They use today's Go packages against each version's servers.
+// regressions. Those that test the server use today's Go packages against each version's servers.
 //
 // A run counts errors, lost locks, lost events and evictions, and reads the servers' peak resident
 // memory. It measures no times, but calls have the deadlines that applications would set. Distance is

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
+	"path/filepath"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -87,4 +89,15 @@ func (s *site) emptyContainerAfterRestore() error {
 		return !errors.Is(err, client.ErrNotEmpty)
 	})
 	return err
+}
+
+func (s *site) raiseBusyLimiter() error {
+	file, err := filepath.Abs("limiter/main.go")
+	check(s.t, err)
+	limiter := filepath.Join(s.t.TempDir(), "limiter")
+	run(s.t, s.source, "go", "build", "-o", limiter, file)
+	if output, err := exec.CommandContext(s.ctx, limiter, s.addrs["native"]...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, output)
+	}
+	return nil
 }

@@ -40,6 +40,7 @@ var findings = []finding{
 	{"an etcd poller beside a cut-off server", deployment{Failover: true, PeerRTT: time.Millisecond}, (*site).pollBesideCutOffServer},
 	{"a container named items after a restore", deployment{ContainerGrace: time.Second}, (*site).emptyContainerAfterRestore},
 	{"a first large write beside a slow observer", threeServersAt(200), (*site).writeBesideObserver},
+	{"raising a busy rate limit", deployment{}, (*site).raiseBusyLimiter},
 }
 
 // threeServersAt returns a cluster whose servers send mbit Mbit/s to each peer.

@@ -13,6 +13,7 @@ import (
 // A version is a server, with applications that use the client packages of the same commit.
 type version struct {
 	name     string
+	source   string // a directory in its module
 	coxswain string
 	app      string // package app
 	python   string // an interpreter that can import the wheel
@@ -37,6 +38,7 @@ func newVersion(t *testing.T, name, programs, source, installed string) version 
 	dir := t.TempDir()
 	v := version{
 		name:     name,
+		source:   source,
 		coxswain: filepath.Join(programs, "coxswain"),
 		app:      filepath.Join(dir, "app"),
 		python:   filepath.Join(installed, "python", "bin", "python"),
