@@ -59,7 +59,8 @@
 //
 // Failing early has a cost. etcd's Go client makes only 100 attempts at a read, a lease grant or a
 // revocation, and uses them up quickly if it has no other server. The port therefore holds each
-// attempt after the tenth for up to 7 s, if it has evidence that no other server can help:
+// attempt after the tenth for up to 7 s, or a twentieth of the time until its deadline, if it has
+// evidence that no other server can help:
 //
 //   - The call is a revocation. It would not be repeated if it had succeeded elsewhere.
 //   - So many voters refuse connections that there is no quorum anywhere.

@@ -2,6 +2,7 @@ package port
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -212,6 +213,32 @@ func TestGoClientOutlastsStoppedMajority(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestHeldCallLastsUntilItsDeadlineInShortAttempts(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const timeout = 20 * time.Second
+		c := start(t, 3)
+		e := c.etcd(0)
+		for i := 1; i < 3; i++ {
+			c.ports[i].Close(c.ctx)
+			c.Kill(i)
+		}
+		time.Sleep(35 * time.Second) // virtual
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		defer cancel()
+		began := time.Now()
+		if _, err := e.Get(ctx, "a"); err == nil || time.Since(began) < timeout*98/100 {
+			t.Errorf("the call ended after %v: %v", time.Since(began), err)
+		}
+		attempts := 0
+		for _, n := range c.ports[0].retries.attempts {
+			attempts += n
+		}
+		if attempts < holdAfter+holdShare {
+			t.Errorf("the client had only %d chances to try another server", attempts)
+		}
+	})
 }
 
 func TestRevocationOutlastsPartition(t *testing.T) {

@@ -18,6 +18,10 @@ const (
 	// concurrent calls may return to this server a few times although it has a healthy one.
 	holdAfter = 10
 
+	// An attempt is held for at most one holdShare of the time until its deadline. The call then
+	// still has attempts for 99% of that time, and a wrong guess leaves it time to try elsewhere.
+	holdShare = 20
+
 	// holdPollEvery is how often a held attempt checks whether the quorum is back.
 	holdPollEvery = 50 * time.Millisecond
 
@@ -43,8 +47,12 @@ func holdRetry(ctx context.Context, client backend.Client, op *kv.Op) error {
 	if connOf(ctx).retries.count(callHash(ctx, op)) <= holdAfter {
 		return nil
 	}
-	for began := time.Now(); client.Quorum() != backend.InQuorum && time.Since(began) < backend.RequestTimeout; {
-		if err := sleep.For(ctx, holdPollEvery); err != nil {
+	hold := backend.RequestTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		hold = min(hold, time.Until(deadline)/holdShare)
+	}
+	for began := time.Now(); client.Quorum() != backend.InQuorum && time.Since(began) < hold; {
+		if err := sleep.For(ctx, min(hold, holdPollEvery)); err != nil {
 			return err
 		}
 	}
