@@ -37,6 +37,8 @@ def check_handler(handle: object) -> None:
 
 def _ends_worker(error: BaseException) -> bool:
     """Report whether what a handler has raised concerns the program rather than the job."""
+    if isinstance(error, BaseExceptionGroup) and any(map(_ends_worker, error.exceptions)):  # as from anyio
+        return True
     if isinstance(error, KeyboardInterrupt | GeneratorExit):
         return True
     return not isinstance(error, Exception) and _is_from_signal(error)

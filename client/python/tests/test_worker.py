@@ -220,6 +220,19 @@ def test_signal_handler_that_interrupts_a_job_ends_the_worker(cluster: Cluster, 
         signal.signal(signal.SIGTERM, previous)
 
 
+def test_interrupt_inside_an_exception_group_ends_the_worker(cluster: Cluster) -> None:
+    async def handle(_: aio.Item) -> None:
+        raise BaseExceptionGroup("as in anyio's task groups", [ValueError(), KeyboardInterrupt()])
+
+    async def work() -> None:
+        async with aio.Client(cluster.addresses) as client, asyncio.timeout(30):
+            await client.enqueue("grouped", "")
+            await client.consume("grouped", handle, concurrency=2)
+
+    with pytest.raises(BaseExceptionGroup):
+        asyncio.run(work())
+
+
 @pytest.mark.parametrize("stopping", [False, True])
 def test_signal_exit_uses_an_attempt(client: Client, stopping: bool) -> None:
     def handle(job: coxswain.Item) -> None:
