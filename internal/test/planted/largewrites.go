@@ -42,7 +42,7 @@ var largeWriteBugs = []Bug{
 		Name:   "timed-out-put-hurried",
 		Breaks: "a failed write stays failed: a large put is sent when its caller gives up, as in 0.9.0",
 		Edits: []overlay.Replacement{
-			edit("server/etcd_held.go", "	if measure.Now()-w.arrived >= hangUpGrace {\n		return false\n	}\n", "	w.arrived = measure.Now()\n"),
+			edit("server/etcd_held.go", "	if c.owner.closing.Err() == nil || measure.Now()-w.arrived >= hangUpGrace {\n		return false\n	}\n", "	w.arrived = measure.Now()\n"),
 		},
 		Suite: simulatedLargeWrites(`A2: `),
 	},
