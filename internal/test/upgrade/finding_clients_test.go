@@ -9,9 +9,6 @@ import (
 	"net/http"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
-
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -44,9 +41,7 @@ func (s *site) listContenders() error {
 // pollBesideCutOffServer repeats one etcd read at about the pace of the client's retries.
 func (s *site) pollBesideCutOffServer() error {
 	const reads, pause = 1000, 12 * time.Millisecond
-	c, err := clientv3.New(clientv3.Config{Endpoints: s.addrs["etcd"], Logger: zap.NewNop()})
-	check(s.t, err)
-	defer c.Close()
+	c := s.dialEtcd(s.addrs["etcd"]...)
 	s.peerLinks[follower].bytesPerSecond.Store(1)
 	time.Sleep(35 * time.Second) // by then the server fails requests at once
 	ctx, cancel := context.WithTimeout(s.ctx, 40*time.Second)

@@ -36,7 +36,7 @@ func (s *site) awaitReaper(condition func() bool) error {
 
 // queuePerRequestBelowSoftLimit uses a quota whose hard limit was lowered below its soft one.
 func (s *site) queuePerRequestBelowSoftLimit() error {
-	root := s.dial(0, client.Config{User: superUser, Password: client.NewSecret(superPassword)})
+	root := s.dialSuperUser()
 	_, _, err := root.Create(s.ctx, "/app", nil)
 	check(s.t, err)
 	check(s.t, admin.ChangeQuota(s.ctx, root, "/app", func(q *access.Quota) { q.Nodes = access.Limit{Soft: 8000, Hard: 100} }))

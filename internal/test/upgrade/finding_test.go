@@ -71,3 +71,7 @@ func (s *site) dial(server int, config client.Config) *client.Client {
 	s.t.Cleanup(c.Detach)
 	return c
 }
+
+func (s *site) dialSuperUser() *client.Client {
+	return s.dial(leader, client.Config{User: superUser, Password: client.NewSecret(superPassword)})
+}

@@ -10,9 +10,6 @@ import (
 	"sync"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
-
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
@@ -85,7 +82,7 @@ func (s *site) dialLeader() *client.Client {
 
 // joinNamespace creates a namespace, and returns a function that opens its sessions at the leader.
 func (s *site) joinNamespace(name string) func() *client.Client {
-	root := s.dial(leader, client.Config{User: superUser, Password: client.NewSecret(superPassword)})
+	root := s.dialSuperUser()
 	check(s.t, admin.NamespacesOf(root).Create(s.ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: name}}))
 	check(s.t, admin.UsersOf(root).Put(s.ctx, name, name))
 	token, err := admin.UsersOf(root).NewToken(s.ctx, name, "default", time.Hour)
@@ -200,9 +197,7 @@ func (s *site) timeOutBehindObserver() error {
 	if err := s.addObserver(); err != nil {
 		return fmt.Errorf("adding an observer: %w", err)
 	}
-	c, err := clientv3.New(clientv3.Config{Endpoints: s.addrs["etcd"][follower : follower+1], Logger: zap.NewNop()})
-	check(s.t, err)
-	defer c.Close()
+	c := s.dialEtcd(s.addrs["etcd"][follower])
 	if _, err := s.etcd.Put(s.ctx, "key", "connected"); err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/certificates"
@@ -167,9 +168,14 @@ func (s *site) start() {
 	s.writer, err = client.Dial(s.ctx, config)
 	check(s.t, err)
 	s.t.Cleanup(s.writer.Detach)
-	s.etcd, err = clientv3.New(clientv3.Config{Endpoints: s.addrs["etcd"][n-1:], TLS: config.TLS})
+	s.etcd = s.dialEtcd(s.addrs["etcd"][n-1])
+}
+
+func (s *site) dialEtcd(endpoints ...string) *clientv3.Client {
+	c, err := clientv3.New(clientv3.Config{Endpoints: endpoints, TLS: s.clientTLS, Logger: zap.NewNop()})
 	check(s.t, err)
-	s.t.Cleanup(func() { s.etcd.Close() })
+	s.t.Cleanup(func() { c.Close() })
+	return c
 }
 
 // createKeys is createAll for etcd's keys.
