@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
@@ -95,17 +96,17 @@ func (s *site) joinNamespace(name string) func() *client.Client {
 }
 
 // startSmallWriters makes 50 small writes a second through c for ten seconds. A second, much
-// lighter session makes the servers schedule all writes. The function returns after a second, so
-// that the servers have sized their window on idle links.
+// lighter session makes the servers schedule all writes. The function returns once the first 50
+// have completed, so that the servers have sized their window on idle links.
 func (s *site) startSmallWriters(c *client.Client) (wait func() error) {
-	errs := make(chan error, 2)
-	write := func(c *client.Client, every time.Duration) {
-		errs <- steadyLoad{writes: int(10 * time.Second / every), bytes: 100, every: every, timeout: 4 * time.Second}.run(s.ctx, c)
+	write := func(c *client.Client, writes int, every time.Duration) error {
+		return steadyLoad{writes: writes, bytes: 100, every: every, timeout: 4 * time.Second}.run(s.ctx, c)
 	}
-	go write(s.dialLeader(), 500*time.Millisecond)
-	go write(c, 20*time.Millisecond)
-	time.Sleep(time.Second)
-	return func() error { return errors.Join(<-errs, <-errs) }
+	errs, light := make(chan error, 2), s.dialLeader()
+	go func() { errs <- write(light, 20, 500*time.Millisecond) }()
+	err := write(c, 50, 20*time.Millisecond)
+	go func() { errs <- write(c, 450, 20*time.Millisecond) }()
+	return func() error { return errors.Join(err, <-errs, <-errs) }
 }
 
 // writeSmallBesideLarge opens the sessions of both loads with dial.
@@ -230,7 +231,11 @@ func (s *site) writeBesideObserver() error {
 // writeAtSlowObserver starts a write that keeps the turn for a further three seconds.
 func (s *site) writeAtSlowObserver() {
 	c := s.dial(observer, client.Config{})
-	s.peerLinks[observer].setMbit(2)
+	link := s.peerLinks[observer]
+	link.setMbit(2)
+	before := link.carried.Load()
 	go c.Set(s.ctx, "/", make([]byte, 1_000_000))
-	time.Sleep(time.Second)
+	poll.Until(s.ctx, s.t, "the observer receives a quarter of its write", func() bool {
+		return link.carried.Load()-before >= 250_000
+	})
 }

@@ -166,12 +166,14 @@ type carrier interface{ carry(bytes int) }
 // can change while it is in use.
 type throttle struct {
 	bytesPerSecond atomic.Int64 // unlimited if 0
+	carried        atomic.Int64 // bytes, over all connections
 }
 
 func (t *throttle) carry(bytes int) {
 	if speed := t.bytesPerSecond.Load(); speed > 0 {
 		time.Sleep(time.Duration(bytes) * time.Second / time.Duration(speed))
 	}
+	t.carried.Add(int64(bytes))
 }
 
 func (t *throttle) setMbit(mbit int) { t.bytesPerSecond.Store(int64(mbit) * 1_000_000 / 8) }
