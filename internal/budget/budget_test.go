@@ -105,6 +105,7 @@ func TestPausedReadersKeepMemoryThatNobodyNeeds(t *testing.T) {
 			h.Block(Output)
 		}
 		time.Sleep(time.Minute)
+		synctest.Wait() // a review is due at this instant, and must not run between the reservations
 		large, small := p.NewHolder("a", nil), p.NewHolder("a", nil)
 		defer large.Close()
 		if large.Reserve(Output, mib, nil) {
