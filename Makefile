@@ -85,8 +85,8 @@ ci-full: ## run those and all slower checks
 # Directories with a go.mod and Go code of their own.
 MODULES = bench/peers console/browser deploy/validate
 # CI compares the API with this release. When replacing it, add the old value to RELEASES.
-LATEST_RELEASE = 1f30cb1d
-RELEASES = 7b3f4b7 92e22f8 921a926 50da10d9 1e8661df f9c47857 ea541d90 32cbf8ac $(LATEST_RELEASE)
+LATEST_RELEASE = ba58d571
+RELEASES = 7b3f4b7 92e22f8 921a926 50da10d9 1e8661df f9c47857 ea541d90 32cbf8ac 1f30cb1d $(LATEST_RELEASE)
 
 # Fetches what CI's offline steps need, and compiles no Go code.
 download: bin/_js/installed bin/python/bin/pytest client/typescript/node_modules clients
