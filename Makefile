@@ -1,11 +1,11 @@
 # "make help" lists the targets. The everyday targets need only Go.
 GO ?= go
 # The two test tiers. Each lists its slowest packages first, so that no core idles at the end.
-E2E = $(addprefix ./,server/process internal/test/upgrade internal/test/contract \
+E2E = $(addprefix ./,internal/test/process internal/test/upgrade internal/test/contract \
 	internal/test/chaos internal/test/drills deploy internal/test/storms docs internal/test/storage internal/test/golden)
 # Its thirty processes race against real expiry dates, so it runs alone, after the rest of E2E.
 RENEWAL = ./internal/test/renewal
-SLOW = $(addprefix ./,cmd/cox recipes server/consensus server/servertest client server)
+SLOW = $(addprefix ./,cmd/cox recipes internal/consensus server/servertest client server)
 ALL = $(patsubst $(shell $(GO) list -m)%,.%,$(shell $(GO) list -e -find ./...))
 IN_PROCESS = $(SLOW) $(filter-out $(SLOW) $(E2E) $(RENEWAL),$(ALL))
 # Linking a test that contains the server takes seconds, so make test leaves out what is not shipped.
@@ -83,7 +83,7 @@ ci-full: ## run those and all slower checks
 	.ci/run full
 
 # Directories with a go.mod and Go code of their own.
-MODULES = bench/peers console/browser deploy/validate
+MODULES = bench/peers internal/ports/console/browser deploy/validate
 # CI compares the API with this release. When replacing it, add the old value to RELEASES.
 LATEST_RELEASE = ba58d571
 RELEASES = 7b3f4b7 92e22f8 921a926 50da10d9 1e8661df f9c47857 ea541d90 32cbf8ac 1f30cb1d $(LATEST_RELEASE)
@@ -149,7 +149,7 @@ test-clients: binaries bin/python/bin/pytest client/typescript/node_modules ## r
 	$(GO) test -vet=off -tags interop ./internal/test/clients -run TestEnvironment
 
 # These packages have single-threaded models that take ten times as long under the race detector.
-CORE = $(addprefix ./,znode session wire server/state server/watch client/internal/session)
+CORE = $(addprefix ./,znode session wire internal/core/state internal/core/watch client/internal/session)
 # gcc is faster without optimization. Password hashing takes three times as long if its primitives
 # are instrumented.
 RACE_GO = CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO)
@@ -169,8 +169,8 @@ race: ## run the full in-process tests and the contract suite's servers under th
 	@! grep -rh --include='report.*' '' bin/race
 
 # The packages in which goroutines share the most state. make race covers all others.
-CONCURRENT = $(addprefix ./,server/consensus server client server/consensus/transport \
-	server/internal/proposer server/internal/tenant server/internal/lease server/internal/treeloader internal/budget)
+CONCURRENT = $(addprefix ./,internal/consensus server client internal/consensus/transport \
+	server/internal/proposer server/internal/tenant server/internal/lease server/internal/treeloader internal/service/budget)
 
 race-short: ## run the short tests of the concurrent packages under the race detector
 	$(RACE_TEST) -p 4 -short $(CONCURRENT)
@@ -193,7 +193,7 @@ test-core: ## run the full models of the deterministic core, and the other tests
 	$(TEST) -run 'TestEveryCall(HonoursItsContext|IsFlat)' ./recipes
 
 test-model: ## check the Spin model of offers, and that it needs each of its rules (needs spin and gcc)
-	$(TEST) -tags spin -timeout 30m -v -run TestModel ./server/consensus/internal/offers
+	$(TEST) -tags spin -timeout 30m -v -run TestModel ./internal/consensus/internal/offers
 
 test-system: ## run test-e2e with the tests and their Go clients under the race detector (needs gcc)
 	$(RACE_TEST) -exec 'env CGO_ENABLED=0' -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
@@ -224,7 +224,7 @@ interop: clients ## test against other projects' programs; .ci/run lists the Deb
 
 console-test: ## test the console in a browser (needs chromium and npm)
 	@mkdir -p bin && { [ -f bin/axe.min.js ] || { npm pack --silent --pack-destination bin $(AXE) >/dev/null && tar -xzf bin/axe-core-*.tgz -C bin --strip-components 1 package/axe.min.js; }; }
-	cd console/browser && AXE=$(CURDIR)/bin/axe.min.js $(TEST) -parallel 4 .
+	cd internal/ports/console/browser && AXE=$(CURDIR)/bin/axe.min.js $(TEST) -parallel 4 .
 
 bin/_site/installed: docs/site/requirements.txt
 	python3 -m venv $(@D)/python && $(@D)/python/bin/pip install --quiet --disable-pip-version-check --requirement $<
@@ -235,7 +235,7 @@ site: bin/_site/installed client/typescript/node_modules ## build the manual and
 	GO=$(GO) bin/_site/python/bin/python docs/site/build.py
 
 site-test: site ## test the site's links, layout and search in a browser (needs chromium)
-	cd console/browser && $(TEST) -tags site -count=1 -run TestSite .
+	cd internal/ports/console/browser && $(TEST) -tags site -count=1 -run TestSite .
 
 upgrade: precompile-releases ## upgrade a running cluster from each release, and back (needs the git history)
 	$(GO) test ./internal/test/upgrade -count=1 -v -timeout 20m -args -upgrade.required
@@ -247,7 +247,7 @@ upgrade-latest: ## run only the rolling upgrade from the latest release, and che
 # LevelNewest is defined to grow.
 HARMLESS = -e 'Config.TLS: changed from .*consensus.TLSFiles to .*tlsfiles.Files' -e 'state.LevelNewest: value changed'
 # The first release promised only these packages.
-FIRST_OFFERED = client|recipes|wire|znode|session|bench/load|server|server/servertest|server/process
+FIRST_OFFERED = client|recipes|wire|znode|session|bench/load|server|server/servertest|internal/test/process
 
 compatible: ## check every importable package against the RELEASES, and list newly exported names (needs the git history)
 	GOBIN=$(CURDIR)/bin $(GO) install $(APIDIFF)
@@ -273,7 +273,7 @@ kubernetes: ## generate deploy/kubernetes.yaml from deploy/chart (needs helm)
 release: ## build archives, Debian packages, wheels, npm packages and SHA256SUMS into dist/
 	@NFPM=$(NFPM) GOVULNCHECK=$(GOVULNCHECK) deploy/release
 
-VERSION_FILE = internal/buildinfo/version.txt
+VERSION_FILE = internal/base/buildinfo/version.txt
 # pip, npm and Helm install straight from the repository, so their manifests need a copy.
 MANIFESTS = client/python/pyproject.toml client/typescript/package.json deploy/chart/Chart.yaml
 version: ## set the version of the binaries, packages and chart to VERSION=v1.2.3

@@ -19,14 +19,14 @@ const modulePrefix = "github.com/coxswain-io/coxswain/"
 // directories, which include the packages below them. Indirect imports count.
 var forbidden = []struct{ from, to, why string }{
 	{"client recipes gateway console examples cmd/cox health", "server", "clients reach a server only through its protocol"},
-	{"server/admin", "client recipes gateway console", "the server does not depend on its clients"}, // admin imports all of server
-	{"server", "internal/etcd/port", "only the server command links gRPC"},
+	{"internal/ports/admin", "client recipes gateway console", "the server does not depend on its clients"}, // admin imports all of server
+	{"server", "internal/ports/etcd", "only the server command links gRPC"},
 	{"client", "recipes gateway", "recipes and gateways build on the client"},
 	{"recipes", "gateway", "gateways build on the recipes"},
 	{"znode access", "session wire server client", "the tree knows neither sessions nor the protocol"},
 	{"session", "znode access wire server client", "sessions know neither the tree nor the protocol"},
 	{"wire", "server client", "both sides share the protocol"},
-	{"server/consensus", "wire znode session server/state", "the log treats commands as opaque bytes"},
+	{"internal/consensus", "wire znode session internal/core/state", "the log treats commands as opaque bytes"},
 	{"cmd/cox cmd/coxswain client recipes", "internal/test", "test machinery is not shipped"},
 	{"internal/test/etcdmodel internal/test/history internal/test/raftcheck", "server", "the checker shares no code with the server that it checks"},
 }
@@ -51,7 +51,7 @@ func dependencies(all map[string]*build.Package, dir string) []string {
 
 // pure is the deterministic core: what every replica computes in the same way, and what can be tested without a clock. The client's end
 // of a session is pure as well, but for the times that it is given.
-var pure = []string{"access", "znode", "session", "wire", "wire/jute", "server/state", "server/watch", "server/zookeeper", "server/internal/native", "server/internal/visible", "client/internal/session", "internal/nodepath", "internal/printable", "internal/layout", "internal/sorted", "internal/migration", "internal/etcd/keyspace", "internal/etcd/kv", "internal/deletions", "internal/revocation", "internal/tokenbucket"}
+var pure = []string{"access", "znode", "session", "wire", "internal/ports/zookeeper/jute", "internal/core/state", "internal/core/watch", "internal/ports/zookeeper", "internal/ports/native", "internal/core/visible", "client/internal/session", "internal/base/nodepath", "internal/base/printable", "internal/schema/layout", "internal/base/sorted", "internal/core/migration", "internal/core/keyspace", "internal/core/kv", "internal/core/deletions", "internal/core/revocation", "internal/schema/tokenbucket"}
 
 var impure = []string{"context", "net", "os", "time", "math/rand", "math/rand/v2", "crypto/rand", "sync", "sync/atomic", "syscall", "hash/maphash"}
 
@@ -63,13 +63,13 @@ var (
 
 // onlyIn names the directories of the packages that may import a module that must not spread.
 var onlyIn = map[string][]string{
-	"github.com/lni/dragonboat": {"server/consensus", "internal/test/raftcheck"},
-	"github.com/lni/vfs":        {"server/consensus", "internal/test/nosync", "internal/test/simdisk"},
-	"github.com/jcmturner":      {"internal/sasl/kerberos"},
-	"github.com/miekg/dns":      {"gateway/nameserver"},
+	"github.com/lni/dragonboat": {"internal/consensus", "internal/test/raftcheck"},
+	"github.com/lni/vfs":        {"internal/consensus", "internal/test/nosync", "internal/test/simdisk"},
+	"github.com/jcmturner":      {"internal/ports/zookeeper/sasl/kerberos"},
+	"github.com/miekg/dns":      {"internal/ports/nameserver"},
 	"github.com/peterh/liner":   {"cmd/cox"},
-	"go.etcd.io":                {"internal/etcd/port", "internal/test"},
-	"google.golang.org/grpc":    {"internal/etcd/port", "recipes/grpcresolver", "internal/test"},
+	"go.etcd.io":                {"internal/ports/etcd", "internal/test"},
+	"google.golang.org/grpc":    {"internal/ports/etcd", "recipes/grpcresolver", "internal/test"},
 	"go.yaml.in/yaml/v3":        {"cmd/coxswain"},
 	"go.opentelemetry.io":       {"client/otelcoxswain", "cmd/coxswain/internal/tracing"}, // a program without traces does not link it
 }
@@ -115,7 +115,7 @@ var usesUnicodeTables = regexp.MustCompile(`%[-#.0-9\[\]]*q|%#[vU]|\bstrconv\.(A
 
 func TestApplyIsIndependentOfUnicodeVersion(t *testing.T) {
 	all := packages(t)
-	for _, dir := range dependencies(all, "server/state") {
+	for _, dir := range dependencies(all, "internal/core/state") {
 		for _, name := range all[dir].GoFiles {
 			source, err := os.ReadFile(filepath.Join(dir, name))
 			if err != nil {
@@ -124,7 +124,7 @@ func TestApplyIsIndependentOfUnicodeVersion(t *testing.T) {
 			for line := range strings.Lines(string(source)) {
 				code, _, _ := strings.Cut(line, "// ")
 				if use := usesUnicodeTables.FindString(code); use != "" {
-					t.Errorf("%s/%s: %s differs between Go versions; use internal/printable", dir, name, use)
+					t.Errorf("%s/%s: %s differs between Go versions; use internal/base/printable", dir, name, use)
 				}
 			}
 		}

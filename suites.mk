@@ -57,9 +57,9 @@ suite.releases = ./internal/test/upgrade -run TestServesWhatReleasesServed -time
 ## compare the digests of servers built by this Go and by TOOLCHAIN=go1.27.3, under every protocol
 suite.toolchains = ./internal/test/upgrade -run TestToolchainsAgree -timeout 60m -args -upgrade.toolchain '$(TOOLCHAIN)'
 ## kill the leader ROUNDS=50 times under load
-suite.kills = ./server/process -run TestKillLeader -timeout 30m -args -kill.rounds $(ROUNDS)
+suite.kills = ./internal/test/process -run TestKillLeader -timeout 30m -args -kill.rounds $(ROUNDS)
 ## check WATCHES=100000 watches while leaders are killed and connections cut
-suite.watches = ./server/process -run 'TestWatch|TestGap' -timeout 30m -args -watches.count $(WATCHES)
+suite.watches = ./internal/test/process -run 'TestWatch|TestGap' -timeout 30m -args -watches.count $(WATCHES)
 ## run SCHEDULES=1000 random fault schedules
 suite.schedules = ./internal/test/workload -run 'TestSchedules$$' -timeout 60m -args -schedules $(SCHEDULES)
 ## reconnect one client RECONNECTS=10000 times and check for leaks
@@ -77,11 +77,11 @@ suite.chaos-clients = -tags interop ./internal/test/clients -run TestMixedChaos 
 ## check ELECTIONS=200 leader changes of the election recipe under faults
 suite.elections = ./recipes -run 'TestElections$$' -timeout 30m -args -elections $(ELECTIONS)
 ## measure a mirror's lag at 80 ms RTT and 5,000 writes per second for SECONDS=60
-suite.mirror-lag = ./internal/mirror -run TestLag -timeout 0 -args -mirror.for $(SECONDS)s
+suite.mirror-lag = ./internal/standby/mirror -run TestLag -timeout 0 -args -mirror.for $(SECONDS)s
 ## switch over SWITCHES=20 times under load from every protocol, and as often with the command killed
-suite.switch-overs = ./internal/mirror -run TestSwitchesOfProcesses -timeout 0 -args -mirror.switches $(or $(SWITCHES),20) -mirror.seed $(SEED)
+suite.switch-overs = ./internal/standby/mirror -run TestSwitchesOfProcesses -timeout 0 -args -mirror.switches $(or $(SWITCHES),20) -mirror.seed $(SEED)
 ## check 10,000 DNS queries per second for SECONDS=60 beside 64 writers
-suite.dns = ./gateway/nameserver -run 'TestLoad$$' -args -dns.rate 10000 -dns.for $(SECONDS)s
+suite.dns = ./internal/ports/nameserver -run 'TestLoad$$' -args -dns.rate 10000 -dns.for $(SECONDS)s
 ## fill, fail or slow the leader's disk DISKS=50 times (needs root and strace)
 suite.disks = ./internal/test/chaos -run 'TestDisk$$' -timeout 2h -args -disk.rounds $(DISKS)
 ## flood a server with connections, watches and garbage; use an idle machine
@@ -89,11 +89,11 @@ suite.storms = ./internal/test/storms -timeout 60m -args -storms.full
 ## delete 40,000 keys under 150 watchers of all protocols on slow links, in DELETIONS=1 transactions (root)
 suite.slow-links = -tags interop -exec 'unshare --net' ./internal/test/storms -run TestSlowLinks -args -storms.full -slowlinks.deletions $(or $(DELETIONS),1)
 ## simulate power loss at POINTS=4500 moments, and fail each fsync once
-suite.power = ./server/consensus -run 'TestPowerLoss|TestAFailedSync' -timeout 2h -args -power.points $(POINTS) -sync.failures 200
+suite.power = ./internal/consensus -run 'TestPowerLoss|TestAFailedSync' -timeout 2h -args -power.points $(POINTS) -sync.failures 200
 ## damage a data file CASES=500 times
 suite.corrupt = ./internal/test/storage -timeout 2h -args -corrupt.cases $(CASES)
 ## compare replicas over OPERATIONS=10000000 commands
-suite.determinism = ./server/state -run TestReplicasStayEqual -timeout 2h -args -determinism.operations $(OPERATIONS)
+suite.determinism = ./internal/core/state -run TestReplicasStayEqual -timeout 2h -args -determinism.operations $(OPERATIONS)
 ## plant known bugs and require a suite to catch each within five minutes
 suite.planted = -tags planted ./internal/test/planted -run TestEveryBugIsCaught -timeout 5h
 ## require CI's simulation seeds to catch the bug in the diff PATCH=file
@@ -148,8 +148,8 @@ drills: ## run random sequences of the mirror, restore and membership commands, 
 
 .PHONY: mirror-kills
 mirror-kills: ## check the mirror model, then kill mirrors and both leaders under load, FOR=10m; SEED=n repeats the faults
-	$(GO) test ./server/internal/native -run TestMirrorModel -timeout 0 -args -mirror.seeds 200
-	$(GO) test ./internal/mirror -run TestKillsOfProcesses -count=1 -v -timeout 0 -args -mirror.for $(FOR) -mirror.seed $(SEED)
+	$(GO) test ./internal/ports/native -run TestMirrorModel -timeout 0 -args -mirror.seeds 200
+	$(GO) test ./internal/standby/mirror -run TestKillsOfProcesses -count=1 -v -timeout 0 -args -mirror.for $(FOR) -mirror.seed $(SEED)
 
 fuzz: ## run every fuzz target for SECONDS=60
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
@@ -165,7 +165,7 @@ migration-demo: ## replace three ZooKeepers under running clients and hand back 
 	@$(GO) test -vet=off -tags interop -count=1 -v -run TestInteropMigration ./internal/test/dropin
 
 migration-test: ## run the migration model, 20 switches, kills in every phase, chaos and Kafka (needs root and Maven)
-	$(GO) test -vet=off -count=1 -v ./internal/migration -run TestModel -schedules 100000
+	$(GO) test -vet=off -count=1 -v ./internal/core/migration -run TestModel -schedules 100000
 	$(GO) test -vet=off -tags interop -count=1 -timeout 60m -v -run TestMigration ./internal/test/dropin
 
 .PHONY: test-engines
@@ -212,7 +212,7 @@ bench-workers: ## compare each language's queue worker with a hand-written pool
 	$(GO) test -vet=off -tags interop ./internal/test/clients -run '^$$' -bench WorkerAgainstPool -benchtime 5x -timeout 30m
 
 bench-neighbour: ## measure a team's write latency beside a neighbour with many small or large writes in flight
-	$(GO) test ./server/process -run '^$$' -bench NoisyNeighbour -benchtime 5x
+	$(GO) test ./internal/test/process -run '^$$' -bench NoisyNeighbour -benchtime 5x
 
 microbench: ## run the Go benchmarks of the core
-	$(GO) test ./znode ./session ./wire ./server/state ./server/watch -run '^$$' -bench . -benchtime 0.3s -benchmem
+	$(GO) test ./znode ./session ./wire ./internal/core/state ./internal/core/watch -run '^$$' -bench . -benchtime 0.3s -benchmem

@@ -2,7 +2,7 @@ version: 2
 updates:
   - package-ecosystem: gomod
     # The nested modules import the main one, so they must be updated with it.
-    directories: [/, /bench/peers, /console/browser, /internal/test/apiserver, /deploy/validate]
+    directories: [/, /bench/peers, /internal/ports/console/browser, /internal/test/apiserver, /deploy/validate]
     schedule:
       interval: monthly
     groups:

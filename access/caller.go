@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // Identity is a client's authenticated identity.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/coxswain-io/coxswain/internal/printable"
+	"github.com/coxswain-io/coxswain/internal/base/printable"
 )
 
 // Identity schemes.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/printable"
+	"github.com/coxswain-io/coxswain/internal/base/printable"
 )
 
 // Entry grants permissions to an identity.

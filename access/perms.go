@@ -3,7 +3,7 @@ package access
 import (
 	"fmt"
 
-	"github.com/coxswain-io/coxswain/internal/printable"
+	"github.com/coxswain-io/coxswain/internal/base/printable"
 )
 
 // Perms is a set of permissions. The bits match ZooKeeper's.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/internal/printable"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/printable"
 )
 
 var errUnknownNode = errors.New("below " + ReservedRoot + " are only access/users/NAME, access/roles/NAME and quotas/NAME")

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // ReservedRoot is the subtree reserved for the service; see [Reserved].

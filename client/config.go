@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/addr"
+	"github.com/coxswain-io/coxswain/internal/network/addr"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )

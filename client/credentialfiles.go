@@ -7,7 +7,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/pemfile"
+	"github.com/coxswain-io/coxswain/internal/network/pemfile"
 )
 
 // LoadTLS reads PEM files for [Config].TLS: the CA that signs the servers' certificates, the client

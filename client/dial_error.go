@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/client/internal/conn"
-	"github.com/coxswain-io/coxswain/internal/addr"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/network/addr"
 )
 
 // An Attempt records a failure to connect to one address.

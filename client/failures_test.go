@@ -12,7 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client/internal/conn"
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
-	"github.com/coxswain-io/coxswain/internal/addr"
+	"github.com/coxswain-io/coxswain/internal/network/addr"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

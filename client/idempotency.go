@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
-	"github.com/coxswain-io/coxswain/internal/writekey"
+	"github.com/coxswain-io/coxswain/internal/clientside/writekey"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client/internal/conn"
-	"github.com/coxswain-io/coxswain/internal/tokentext"
+	"github.com/coxswain-io/coxswain/internal/base/tokentext"
 )
 
 // hunter is the password of alice, the only user.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client/internal/conn"
-	"github.com/coxswain-io/coxswain/internal/reach"
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/network/reach"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/patience"
-	"github.com/coxswain-io/coxswain/internal/retrylog"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
+	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/tokentext"
+	"github.com/coxswain-io/coxswain/internal/base/tokentext"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/patience"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 )
 
 // ErrSuspect means that the service has been unresponsive long enough that the session may have

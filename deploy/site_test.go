@@ -14,7 +14,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
-	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
 // programs is the variable with the directory of coxswain and cox, in a process that runs beside the machines.

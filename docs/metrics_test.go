@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/server/measure"
+	"github.com/coxswain-io/coxswain/internal/service/measure"
 )
 
 // metricRow is a row of a table of metrics: name, type, meaning, and when to alert.

@@ -85,7 +85,7 @@ func TestCitedTestsAndFilesExist(t *testing.T) {
 func TestPackageCommentsCiteWhatExists(t *testing.T) {
 	exists := testsAndFiles(t)
 	for _, dir := range []string{
-		"server/consensus", "server/internal/native", "internal/metric",
+		"internal/consensus", "internal/ports/native", "internal/base/metric",
 		"internal/test/contract", "internal/test/engines", "internal/test/simulation",
 	} {
 		comment := readFile(t, dir+"/doc.go")

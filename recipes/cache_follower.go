@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // follower keeps a [Cache]'s tree up to date. It is owned by [NewCache], then by the cache's

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/retrylog"
+	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 )
 
 // listUntilComplete lists the tree, publishes it, and applies the events received in the meantime.

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // A counterTurn is a process's position in a counter's wait queue. The queue provides fairness and

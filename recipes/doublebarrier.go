@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // A DoubleBarrier synchronizes the start and end of a step across n processes. None starts until n

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/retrylog"
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 )
 
 // An ObserveOption configures an [Observation].

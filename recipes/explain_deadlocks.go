@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // Circles returns cycles in the wait-for graph of sessions. Each claim in a cycle waits for the

@@ -7,7 +7,7 @@ import (
 	"net/url"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // A ZnodeGate is a [FenceGate] for resources accessed by many processes. It stores tokens in the

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // Anybody can write anything into the nodes that the recipes read: whatever is there gives an error or is left out, and what

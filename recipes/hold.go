@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/patience"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 )
 
 // A Hold represents ownership of a lock, semaphore permits, leadership or a partition. It becomes

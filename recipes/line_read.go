@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // A lineSample is the subset of a wait queue needed to choose which contender to wait for. It

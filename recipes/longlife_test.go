@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/queueitem"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 )
 
 // A job that is retried forever reaches attempt counts at which doubling overflows.

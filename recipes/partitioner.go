@@ -8,7 +8,7 @@ import (
 	"github.com/dgryski/go-rendezvous"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // A Partitioner distributes partitions among live members, moving few partitions when membership

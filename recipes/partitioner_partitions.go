@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/internal/retrylog"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 )
 
 // Partitions delivers the partitions assigned to one [Partitioner] member. It runs one goroutine,

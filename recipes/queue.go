@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/layout"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/internal/patience"
-	"github.com/coxswain-io/coxswain/internal/queueitem"
-	"github.com/coxswain-io/coxswain/internal/retrylog"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // A Queue is a work queue with at-least-once delivery. Each item is delivered to one consumer at a

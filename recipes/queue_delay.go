@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/internal/queueitem"
-	"github.com/coxswain-io/coxswain/internal/writekey"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/clientside/writekey"
 )
 
 // DelayMax is the longest delay of a queue item, about 34 years.

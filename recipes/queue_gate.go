@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/queueitem"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 )
 
 // A job that crashes its process also interrupts the other jobs running there. If all those jobs

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
-	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // The queue is emptied in every way, and once the server restarts before the next item.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/layout"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/internal/queueitem"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // This file interprets the queue's node layout, so that operator tools need not depend on it.

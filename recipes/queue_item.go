@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/internal/queueitem"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 )
 
 // An Item is a queue item that a session has claimed. It is to a [Delivery] what a [Ticket] is to a

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/patience"
-	"github.com/coxswain-io/coxswain/internal/queueitem"
-	"github.com/coxswain-io/coxswain/internal/retrylog"
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 )
 
 // WorkerOptions configures [Queue.Consume]. A zero field selects its default.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/tokenbucket"
+	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 )
 
 // A RateLimiter enforces a rate across processes, such as API calls per second. It behaves like one

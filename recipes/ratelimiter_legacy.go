@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/tokenbucket"
+	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 )
 
 // legacyLimiter is the algorithm of 0.8.0, in which clients refill the bucket. A [RateLimiter] runs

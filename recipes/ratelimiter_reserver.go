@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/tokenbucket"
+	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 )
 
 // A process rereads the bucket while it holds a reservation, because the limit may have changed.

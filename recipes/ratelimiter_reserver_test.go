@@ -16,12 +16,12 @@ import (
 	xrate "golang.org/x/time/rate"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
-	"github.com/coxswain-io/coxswain/internal/tokenbucket"
 	"github.com/coxswain-io/coxswain/recipes"
-	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // All sleeps in this file are on virtual time.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/tokenbucket"
+	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 )
 
 // These values affect only fairness and cost. The cluster enforces the limit.

@@ -12,9 +12,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/layout"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/internal/retrylog"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // ErrUnhealthy means that an instance was removed after staying critical beyond [DeregisterAfter].

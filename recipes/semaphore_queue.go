@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // permitRequest is a contender in the queue of a semaphore.

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/layout"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // CommitFunc applies operations as one transaction. [client.Client.Multi] and [Hold.Commit] are

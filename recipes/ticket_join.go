@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // Join adds a ticket to the lock's queue through commit. Unlike [Lock.Enter] it always adds one, so

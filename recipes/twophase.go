@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // TwoPhase implements two-phase commit: either all participants apply a transaction to their

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // A PendingTransaction is a transaction that a participant has yet to vote on or complete.

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/budget"
-	"github.com/coxswain-io/coxswain/internal/metric"
+	"github.com/coxswain-io/coxswain/internal/base/metric"
+	"github.com/coxswain-io/coxswain/internal/core/watch"
+	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
-	"github.com/coxswain-io/coxswain/server/watch"
 )
 
 func TestCallerAppliesLimitsWithoutAConnection(t *testing.T) {

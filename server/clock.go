@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/bootclock"
+	"github.com/coxswain-io/coxswain/internal/base/bootclock"
 )
 
 // Clock is a monotonic clock with tickers.

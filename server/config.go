@@ -14,16 +14,16 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/coxswain-io/coxswain/internal/etcd/kv"
-	"github.com/coxswain-io/coxswain/server/audit"
-	"github.com/coxswain-io/coxswain/server/backup/archive"
-	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/server/login"
-	"github.com/coxswain-io/coxswain/server/measure"
-	"github.com/coxswain-io/coxswain/server/overload"
-	"github.com/coxswain-io/coxswain/server/state"
-	"github.com/coxswain-io/coxswain/server/watch"
-	"github.com/coxswain-io/coxswain/server/zookeeper"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/core/kv"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/core/watch"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper"
+	"github.com/coxswain-io/coxswain/internal/service/audit"
+	"github.com/coxswain-io/coxswain/internal/service/backup/archive"
+	"github.com/coxswain-io/coxswain/internal/service/login"
+	"github.com/coxswain-io/coxswain/internal/service/measure"
+	"github.com/coxswain-io/coxswain/internal/service/overload"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/sasl"
-	"github.com/coxswain-io/coxswain/internal/tlsfiles"
-	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/sasl"
 	"github.com/coxswain-io/coxswain/server/internal/reaper"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"

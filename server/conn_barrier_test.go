@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus"
 )
 
 // barrierCounter is a log whose barriers the test completes.

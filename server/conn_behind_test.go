@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/wire"
-	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 // A laggingCluster has a follower that can be kept exactly one transaction behind.

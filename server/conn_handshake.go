@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/clientport"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/ports/native/clientport"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )

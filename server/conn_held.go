@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/service/measure"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
-	"github.com/coxswain-io/coxswain/server/measure"
 )
 
 // holdWrite hands a copy of w to the scheduler, which proposes it after the reader has moved on and

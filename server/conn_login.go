@@ -3,9 +3,9 @@ package server
 import (
 	"fmt"
 
-	"github.com/coxswain-io/coxswain/internal/budget"
-	"github.com/coxswain-io/coxswain/server/login"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/service/budget"
+	"github.com/coxswain-io/coxswain/internal/service/login"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )

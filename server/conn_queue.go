@@ -2,7 +2,7 @@ package server
 
 import (
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/server/overload"
+	"github.com/coxswain-io/coxswain/internal/service/overload"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/budget"
-	"github.com/coxswain-io/coxswain/server/measure"
+	"github.com/coxswain-io/coxswain/internal/service/budget"
+	"github.com/coxswain-io/coxswain/internal/service/measure"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"

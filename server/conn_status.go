@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/server/internal/native"
+	"github.com/coxswain-io/coxswain/internal/ports/native"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )

@@ -3,9 +3,9 @@ package server
 import (
 	"slices"
 
-	"github.com/coxswain-io/coxswain/internal/layout"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/core/watch"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // Watch headroom lets a client replace a fired watch or wait in a lock queue even at --max-watches,

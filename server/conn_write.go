@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/budget"
-	"github.com/coxswain-io/coxswain/server/audit"
+	"github.com/coxswain-io/coxswain/internal/service/audit"
+	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/session"

@@ -4,7 +4,7 @@ import (
 	"crypto/x509"
 	"net"
 
-	"github.com/coxswain-io/coxswain/server/clientport"
+	"github.com/coxswain-io/coxswain/internal/ports/native/clientport"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

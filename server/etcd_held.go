@@ -3,11 +3,11 @@ package server
 import (
 	"time"
 
-	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
+	etcd "github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/service/measure"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
-	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )

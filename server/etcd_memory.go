@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/budget"
-	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
-	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
-	"github.com/coxswain-io/coxswain/internal/etcd/kv"
-	"github.com/coxswain-io/coxswain/internal/metric"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/metric"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
+	"github.com/coxswain-io/coxswain/internal/core/kv"
+	etcd "github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/server/internal/etcdpeers"
 	"github.com/coxswain-io/coxswain/wire"
 )

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/health"
-	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
-	"github.com/coxswain-io/coxswain/internal/etcd/kv"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/core/kv"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	etcd "github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
 )
 
 type etcdServer struct {

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/duty"
+	"github.com/coxswain-io/coxswain/internal/base/duty"
 	"github.com/coxswain-io/coxswain/server/internal/clockpause"
 	"github.com/coxswain-io/coxswain/server/internal/lease"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"

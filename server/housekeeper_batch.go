@@ -3,8 +3,8 @@ package server
 import (
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/service/measure"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
-	"github.com/coxswain-io/coxswain/server/measure"
 )
 
 // finishBatch encodes the periodic commands of a sealed batch.

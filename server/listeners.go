@@ -15,11 +15,11 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/budget"
-	"github.com/coxswain-io/coxswain/internal/clientcerts"
-	"github.com/coxswain-io/coxswain/internal/sleep"
-	"github.com/coxswain-io/coxswain/internal/tlsfiles"
-	"github.com/coxswain-io/coxswain/server/clientport"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/network/clientcerts"
+	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
+	"github.com/coxswain-io/coxswain/internal/ports/native/clientport"
+	"github.com/coxswain-io/coxswain/internal/service/budget"
 )
 
 // The backoff after a failed accept, typically for lack of file descriptors.

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/sasl"
-	"github.com/coxswain-io/coxswain/server/login"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/sasl"
+	"github.com/coxswain-io/coxswain/internal/service/login"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

@@ -7,9 +7,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/duty"
-	"github.com/coxswain-io/coxswain/server/login"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/base/duty"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/service/login"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/service/measure"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/duty"
-	"github.com/coxswain-io/coxswain/internal/layout"
-	"github.com/coxswain-io/coxswain/internal/migration"
-	"github.com/coxswain-io/coxswain/server/backup/archive"
+	"github.com/coxswain-io/coxswain/internal/base/duty"
+	"github.com/coxswain-io/coxswain/internal/core/migration"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
+	"github.com/coxswain-io/coxswain/internal/service/backup/archive"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 )
 

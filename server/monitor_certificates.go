@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/duty"
-	"github.com/coxswain-io/coxswain/internal/tlsfiles"
+	"github.com/coxswain-io/coxswain/internal/base/duty"
+	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 )
 
 // portCredentials returns the credentials of the ports that use TLS, by port name.

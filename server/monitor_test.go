@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus"
 )
 
 // leaderLog is the log of a leader, as far as it tells how far the members are.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/internal/core/watch"
 )
 
 // watchersMax limits the number of watchers listed in a response to a peer or a client. At up to

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/coxswain-io/coxswain/server/internal/native"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/core/watch"
+	"github.com/coxswain-io/coxswain/internal/ports/native"
+	"github.com/coxswain-io/coxswain/internal/ports/native/wrongport"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
-	"github.com/coxswain-io/coxswain/server/internal/wrongport"
-	"github.com/coxswain-io/coxswain/server/state"
-	"github.com/coxswain-io/coxswain/server/watch"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )

@@ -2,8 +2,8 @@ package server
 
 import (
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/server/audit"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/service/audit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )

@@ -3,8 +3,8 @@ package server
 import (
 	"testing"
 
-	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/session"
 )
 

@@ -1,6 +1,6 @@
 package server
 
-import "github.com/coxswain-io/coxswain/server/watch"
+import "github.com/coxswain-io/coxswain/internal/core/watch"
 
 // scheduleLagging schedules event delivery for the connections that have newly postponed events.
 // The caller holds the state lock exclusively.

@@ -3,10 +3,10 @@ package server
 import (
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/etcd/kv"
-	"github.com/coxswain-io/coxswain/server/internal/native"
+	"github.com/coxswain-io/coxswain/internal/core/kv"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/ports/native"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
-	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )

@@ -1,8 +1,8 @@
 package server
 
 import (
-	"github.com/coxswain-io/coxswain/internal/metric"
-	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/internal/base/metric"
+	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

@@ -3,8 +3,8 @@ package server
 import (
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/metric"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/base/metric"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

@@ -6,8 +6,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/coxswain-io/coxswain/server/state"
-	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/core/watch"
 )
 
 // Since [state.LevelHeads], the state in a Raft snapshot is followed by the change history, so that

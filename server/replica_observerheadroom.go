@@ -3,7 +3,7 @@ package server
 import (
 	"sync/atomic"
 
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

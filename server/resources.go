@@ -5,10 +5,10 @@ import (
 	"math"
 	"sync/atomic"
 
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/service/overload"
 	"github.com/coxswain-io/coxswain/server/internal/memlimit"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
-	"github.com/coxswain-io/coxswain/server/overload"
-	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

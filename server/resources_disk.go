@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/duty"
+	"github.com/coxswain-io/coxswain/internal/base/duty"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 )
 

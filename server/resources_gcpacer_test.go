@@ -5,7 +5,7 @@ import (
 	"runtime/metrics"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/server/overload"
+	"github.com/coxswain-io/coxswain/internal/service/overload"
 )
 
 func TestGarbagePercent(t *testing.T) {

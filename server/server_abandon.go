@@ -3,8 +3,8 @@ package server
 import (
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/measure"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/service/measure"
 )
 
 // hangUpGrace is a grace period for writes whose connection has closed. For this long after it was

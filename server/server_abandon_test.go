@@ -12,13 +12,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
-	"github.com/coxswain-io/coxswain/internal/etcd/kv"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/core/kv"
+	etcd "github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
-	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 // hangUpAfter sends requests on a new session with the ephemeral node /e, and hangs up. The log stalls

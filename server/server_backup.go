@@ -7,10 +7,10 @@ import (
 	"io"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/backup"
-	"github.com/coxswain-io/coxswain/server/backup/archive"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/service/backup"
+	"github.com/coxswain-io/coxswain/internal/service/backup/archive"
 	"github.com/coxswain-io/coxswain/server/internal/memlimit"
-	"github.com/coxswain-io/coxswain/server/state"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

@@ -6,8 +6,8 @@ import (
 	"net"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/budget"
-	"github.com/coxswain-io/coxswain/server/clientport"
+	"github.com/coxswain-io/coxswain/internal/ports/native/clientport"
+	"github.com/coxswain-io/coxswain/internal/service/budget"
 )
 
 // Connect opens an in-process connection on behalf of a remote client, as a gateway does. It is

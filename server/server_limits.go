@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/server/problem"
-	"github.com/coxswain-io/coxswain/server/watch"
+	"github.com/coxswain-io/coxswain/internal/core/watch"
+	"github.com/coxswain-io/coxswain/internal/service/problem"
 )
 
 // SetLimits applies these fields of config to a running server: ConnectionsMax,

@@ -4,7 +4,7 @@ import (
 	"crypto/x509"
 	"net"
 
-	"github.com/coxswain-io/coxswain/server/login"
+	"github.com/coxswain-io/coxswain/internal/service/login"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

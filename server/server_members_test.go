@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
 func TestObserversNeedTheirFeatureLevel(t *testing.T) {

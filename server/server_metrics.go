@@ -7,8 +7,8 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/metric"
-	"github.com/coxswain-io/coxswain/server/measure"
+	"github.com/coxswain-io/coxswain/internal/base/metric"
+	"github.com/coxswain-io/coxswain/internal/service/measure"
 )
 
 // WriteMetrics writes the server, log and process metrics in the Prometheus text format.

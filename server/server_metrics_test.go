@@ -16,16 +16,16 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
+	"github.com/coxswain-io/coxswain/internal/service/measure"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/server/measure"
 	"github.com/coxswain-io/coxswain/server/servertest"
-	"github.com/coxswain-io/coxswain/server/state"
-	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 var (

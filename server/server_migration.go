@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/coxswain-io/coxswain/internal/migration"
-	"github.com/coxswain-io/coxswain/internal/sleep"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/core/migration"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 )
 
 // openToAll returns a warning if other machines can use the cluster without a login or a client

@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/inprocess"
-	"github.com/coxswain-io/coxswain/internal/layout"
-	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
-	"github.com/coxswain-io/coxswain/server/login"
+	"github.com/coxswain-io/coxswain/internal/consensus/raftaddr"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
+	"github.com/coxswain-io/coxswain/internal/service/inprocess"
+	"github.com/coxswain-io/coxswain/internal/service/login"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )

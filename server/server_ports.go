@@ -5,9 +5,9 @@ import (
 	"net"
 	"slices"
 
-	"github.com/coxswain-io/coxswain/internal/clientcerts"
-	etcd "github.com/coxswain-io/coxswain/internal/etcd/backend"
-	"github.com/coxswain-io/coxswain/server/zookeeper"
+	"github.com/coxswain-io/coxswain/internal/network/clientcerts"
+	etcd "github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper"
 )
 
 // Etcd returns the server's side of the port at [Config].EtcdAddr, for the serve command.

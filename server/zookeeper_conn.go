@@ -7,12 +7,12 @@ import (
 	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/sasl"
-	"github.com/coxswain-io/coxswain/server/internal/native"
-	"github.com/coxswain-io/coxswain/server/internal/wrongport"
-	"github.com/coxswain-io/coxswain/server/state"
-	"github.com/coxswain-io/coxswain/server/watch"
-	"github.com/coxswain-io/coxswain/server/zookeeper"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/core/watch"
+	"github.com/coxswain-io/coxswain/internal/ports/native"
+	"github.com/coxswain-io/coxswain/internal/ports/native/wrongport"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/sasl"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )

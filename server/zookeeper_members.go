@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/server/zookeeper"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

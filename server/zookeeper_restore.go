@@ -3,10 +3,10 @@ package server
 import (
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/server/internal/redirect"
-	"github.com/coxswain-io/coxswain/server/zookeeper"
 	"github.com/coxswain-io/coxswain/wire"
-	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

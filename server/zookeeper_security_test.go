@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/saslclient"
-	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 func startRequiringSASL(t *testing.T) *Server {

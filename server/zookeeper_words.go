@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/watch"
-	"github.com/coxswain-io/coxswain/server/zookeeper"
+	"github.com/coxswain-io/coxswain/internal/core/watch"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper"
 	"github.com/coxswain-io/coxswain/session"
 )
 

@@ -226,7 +226,7 @@
 // Since feature level 13, operation 21 of a transaction, [s path, b bucket, i tokens, guard], draws
 // from a token bucket; see client.DrawOp. Its result has the node's stat and data. Since level
 // 14, operation 22, [s path, b request, guard], refills a bucket and reserves tokens. Its result
-// also has a count. Package internal/tokenbucket defines the request and the count.
+// also has a count. Package internal/schema/tokenbucket defines the request and the count.
 //
 // KillSession ends another session as if it had expired. Its ephemeral nodes are deleted before the
 // reply is sent, and its client is sent SessionExpired. If that client misses the goodbye, it

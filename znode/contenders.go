@@ -4,9 +4,9 @@ import (
 	"iter"
 	"math"
 
-	"github.com/coxswain-io/coxswain/internal/layout"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/internal/sorted"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/sorted"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // Contends reports whether n's name marks it as part of a lock, election or semaphore, such as a

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // raisedCounterMax is the highest value to which a client can raise a counter. It is low enough

@@ -3,7 +3,7 @@ package znode
 import (
 	"cmp"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // Editor changes the tree within one [Tree.Edit].

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // Holders finds the sessions and leases that own ephemeral nodes in the subtree at root, and

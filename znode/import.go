@@ -1,7 +1,7 @@
 package znode
 
 import (
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // Import creates nodes exported from another service, in one transaction. It preserves their times,

@@ -1,6 +1,6 @@
 package znode
 
-import "github.com/coxswain-io/coxswain/internal/layout"
+import "github.com/coxswain-io/coxswain/internal/schema/layout"
 
 // Since feature level 14, the tree issues the sequence numbers of all queue items from one counter.
 // A queue therefore does not need to keep a node just to avoid reusing item IDs. An item number

@@ -1,6 +1,6 @@
 package znode
 
-import "github.com/coxswain-io/coxswain/internal/nodepath"
+import "github.com/coxswain-io/coxswain/internal/base/nodepath"
 
 // Limits of the tree. All of them are enforced inside [Tree.Apply], so they are
 // constants: two replicas that disagreed about one would diverge.

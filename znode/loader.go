@@ -3,7 +3,7 @@ package znode
 import (
 	"cmp"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // Loader builds a tree from records supplied in any order. It returns an error if the records are

@@ -2,7 +2,7 @@ package znode
 
 import (
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // Stat holds a node's metadata (rules S-1 to S-7). All numbers are 64-bit, and ZooKeeper's 32-bit

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"github.com/coxswain-io/coxswain/internal/sorted"
+	"github.com/coxswain-io/coxswain/internal/base/sorted"
 )
 
 // place is a node's identity from creation to deletion, shared by all its versions. Directories and

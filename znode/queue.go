@@ -5,9 +5,9 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/layout"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/internal/sorted"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/sorted"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // This file implements the tree's support for recipes.Queue. An item's children are claim or delay

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // TestReadyItemsModel compares the index with a list to which items are appended when they become

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // QuotaUse is a quota together with the current usage of its subtree.

@@ -1,6 +1,6 @@
 package znode
 
-import "github.com/coxswain-io/coxswain/internal/layout"
+import "github.com/coxswain-io/coxswain/internal/schema/layout"
 
 // These values are part of feature level 9.
 const (

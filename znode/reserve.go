@@ -3,9 +3,9 @@ package znode
 import (
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/layout"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/internal/tokenbucket"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
+	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 )
 
 // reserve applies an OpReserve to n. It stores the refilled bucket even if no tokens are granted.

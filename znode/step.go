@@ -3,7 +3,7 @@ package znode
 import (
 	"slices"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // step is the smallest change to a tree: one node is created (old is nil), deleted (new is nil) or

@@ -3,7 +3,7 @@ package znode
 import (
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // Tree holds the nodes, indexed by path, and the state derived from them. See the package comment

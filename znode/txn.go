@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // Txn holds the parameters of a transaction, other than its operations. They come from the proposer

@@ -3,7 +3,7 @@ package znode
 import (
 	"strconv"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // Validate runs the checks that do not depend on the tree, in the same order as Apply, so that a

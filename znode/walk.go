@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // ComparePaths compares paths in the order in which [Tree.Walk] visits them: a node before its

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
 )
 
 // bigListChildren is the default number of children.

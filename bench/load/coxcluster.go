@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
 // CoxCluster is a coxswain cluster of processes on loopback.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
 )
 
 // crash fills the tree, and repeatedly kills all servers while clients overwrite random nodes as fast as

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
 )
 
 // PIDs returns the processes of all servers of a cluster. They must be running.

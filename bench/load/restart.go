@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"github.com/coxswain-io/coxswain/bench/load"
-	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
 // coxswain is a cluster of ours that ZooKeeper and etcd clients can use, too.

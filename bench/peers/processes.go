@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/child"
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/test/child"
 )
 
 // processes are the servers of one peer's cluster. They keep their addresses and their data over kills and restarts, and end

@@ -12,7 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/bench/load"
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
 )
 
 // bigPath is the parent of the nodes that heavy operations work on.

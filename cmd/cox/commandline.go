@@ -10,7 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/internal/clientenv"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 )
 
 // globalOptions declares the options that precede the command, for parsing, help and completion.

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/completion"
+	"github.com/coxswain-io/coxswain/internal/frontend/completion"
 )
 
 func completionVerb() *verb {

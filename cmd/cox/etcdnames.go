@@ -2,8 +2,8 @@ package main
 
 import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 )
 
 // etcdNote returns a suffix that shows the etcd key encoded in the name of the node at path, or ""

@@ -7,7 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/nodejson"
+	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
 )
 
 func getVerb() *verb {

@@ -14,7 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
-	"github.com/coxswain-io/coxswain/internal/clientenv"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 )
 
 func main() {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/internal/reference"
+	"github.com/coxswain-io/coxswain/internal/frontend/reference"
 )
 
 func init() {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
 const extensionAdvice = "outside namespaces a rotation keeps the token's expiry; " +

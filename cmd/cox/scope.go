@@ -11,8 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/internal/clientenv"
-	"github.com/coxswain-io/coxswain/internal/namespace"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
+	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
 )
 
 // namespaceVariable sets --namespace.

@@ -13,7 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
 // Passwords come from a prompt or a file, never from a command line, where other users of the machine and the history would see them.

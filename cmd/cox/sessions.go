@@ -7,7 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/internal/nodejson"
+	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
 )
 
 // usersOption adds a user column. It is off by default unless stdout is a terminal, because scripts

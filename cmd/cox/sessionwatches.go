@@ -8,7 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/nodejson"
+	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
 )
 
 // listedClient is a row of the session list: either a session, or an etcd client that has watches

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
 )
 
 // sharedSession is the file through which successive cox commands share one session. It is locked

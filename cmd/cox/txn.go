@@ -8,7 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/namespace"
+	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
 )
 
 func txnVerb() *verb {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 )
 
 // warnOfKeyspaceMove warns if a change of roles means that the user's etcd clients lose access to

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
 // A verb defines a command: its syntax, help and implementation. Each verb has its own file. Single

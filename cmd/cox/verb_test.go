@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
 func TestParse(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/buildinfo"
+	"github.com/coxswain-io/coxswain/internal/base/buildinfo"
 )
 
 func versionVerb() *verb {

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/test/ports"
-	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
 // playground contains the addresses of the tour's servers.

@@ -13,12 +13,12 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/urfave/cli/v2"
 
-	"github.com/coxswain-io/coxswain/internal/buildinfo"
-	"github.com/coxswain-io/coxswain/internal/usertext"
-	"github.com/coxswain-io/coxswain/internal/wholefile"
+	"github.com/coxswain-io/coxswain/internal/base/buildinfo"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/service/backup"
 	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/backup"
-	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
 // backupRateMin is the lowest allowed backup rate, in bytes per second. The server gives up on a

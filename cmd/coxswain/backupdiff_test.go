@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/export"
+	"github.com/coxswain-io/coxswain/internal/frontend/export"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

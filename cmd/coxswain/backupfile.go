@@ -9,9 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/coxswain-io/coxswain/server/backup"
-	"github.com/coxswain-io/coxswain/server/backup/archive"
-	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/service/backup"
+	"github.com/coxswain-io/coxswain/internal/service/backup/archive"
 )
 
 // verifyCommand returns the verify command. Like inspect, it reads backup files and needs no

@@ -14,12 +14,12 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/preflight"
-	"github.com/coxswain-io/coxswain/internal/tlsfiles"
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
+	"github.com/coxswain-io/coxswain/internal/ports/admin"
+	"github.com/coxswain-io/coxswain/internal/service/backup/archive"
 	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/admin"
-	"github.com/coxswain-io/coxswain/server/backup/archive"
-	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
 // errProblems is returned by a check after it has printed its problems.

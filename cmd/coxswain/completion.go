@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/coxswain-io/coxswain/internal/completion"
+	"github.com/coxswain-io/coxswain/internal/frontend/completion"
 )
 
 func completionCommand() *cli.Command {

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/server/servertest"
-	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // zooKeeperFiles are those of a ZooKeeper 3.8 server.
-const zooKeeperFiles = "../../wire/jute/datadir/testdata/3.8"
+const zooKeeperFiles = "../../internal/ports/zookeeper/jute/datadir/testdata/3.8"
 
 // runImportOf runs coxswain import as a user does, and returns all that it prints.
 func runImportOf(t *testing.T, args ...string) (text string, ok bool) {

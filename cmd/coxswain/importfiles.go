@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
-	"github.com/coxswain-io/coxswain/wire/jute/datadir"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute/datadir"
 )
 
 // readFiles loads and verifies the directories of a stopped ZooKeeper server.

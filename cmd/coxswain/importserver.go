@@ -12,7 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
-	"github.com/coxswain-io/coxswain/internal/addr"
+	"github.com/coxswain-io/coxswain/internal/network/addr"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/urfave/cli/v2"
 
-	"github.com/coxswain-io/coxswain/internal/buildinfo"
+	"github.com/coxswain-io/coxswain/internal/base/buildinfo"
 )
 
 func main() {

@@ -9,8 +9,8 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/usertext"
-	"github.com/coxswain-io/coxswain/server/overload"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/service/overload"
 )
 
 // uncountedBytes estimates the memory that the Go runtime's limit does not cover: the mapped

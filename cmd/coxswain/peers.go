@@ -11,9 +11,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/coxswain-io/coxswain/internal/wholefile"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
+	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
 // peerTLSName is the name of a file in the data directory that records the paths of the server's

@@ -17,16 +17,16 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/takeover"
-	"github.com/coxswain-io/coxswain/console"
-	"github.com/coxswain-io/coxswain/gateway"
-	"github.com/coxswain-io/coxswain/gateway/healthcheck"
-	"github.com/coxswain-io/coxswain/gateway/nameserver"
-	"github.com/coxswain-io/coxswain/internal/addr"
-	"github.com/coxswain-io/coxswain/internal/etcd/port"
-	"github.com/coxswain-io/coxswain/internal/tlsfiles"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/network/addr"
+	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
+	"github.com/coxswain-io/coxswain/internal/ports/admin"
+	"github.com/coxswain-io/coxswain/internal/ports/console"
+	"github.com/coxswain-io/coxswain/internal/ports/etcd"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/ports/nameserver"
 	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/admin"
-	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // listenAdmin opens the admin port. A non-loopback address uses the client port's certificate.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/coxswain-io/coxswain/internal/reference"
+	"github.com/coxswain-io/coxswain/internal/frontend/reference"
 )
 
 func init() {

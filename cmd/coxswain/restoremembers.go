@@ -7,9 +7,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/coxswain-io/coxswain/internal/consensus/peerquery"
+	"github.com/coxswain-io/coxswain/internal/consensus/raftaddr"
 	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/consensus/peerquery"
-	"github.com/coxswain-io/coxswain/server/consensus/raftaddr"
 )
 
 // The members and join settings are read only at the first start, so a configuration file may keep

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/kubernetes"
-	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus"
 )
 
 // oldLogPrefix is the name prefix of the Raft logs that "members recover" has replaced.

@@ -18,12 +18,12 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/tracing"
-	"github.com/coxswain-io/coxswain/internal/buildinfo"
-	"github.com/coxswain-io/coxswain/internal/clientenv"
-	"github.com/coxswain-io/coxswain/internal/etcd/port"
+	"github.com/coxswain-io/coxswain/internal/base/buildinfo"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus/loglines"
+	"github.com/coxswain-io/coxswain/internal/ports/etcd"
 	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/server/consensus/loglines"
 )
 
 // drainMax bounds a graceful shutdown. A shutdown that is cut short loses no data, but may cause an

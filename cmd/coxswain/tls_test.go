@@ -13,7 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/urfave/cli/v2"
 
-	"github.com/coxswain-io/coxswain/internal/tlsfiles"
+	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 )
 
 // contents returns the files of a directory by name. Keys must be for their owner only.

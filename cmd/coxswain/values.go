@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coxswain-io/coxswain/gateway/nameserver"
-	"github.com/coxswain-io/coxswain/internal/addr"
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/network/addr"
+	"github.com/coxswain-io/coxswain/internal/ports/nameserver"
 )
 
 func verbatim(text string) (string, error) { return text, nil }

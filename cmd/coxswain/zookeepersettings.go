@@ -13,8 +13,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
-	"github.com/coxswain-io/coxswain/internal/tlsfiles"
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 )
 
 // zooKeeperSettings is the part of [options.settings] that tunes and secures the ZooKeeper ports.

@@ -98,7 +98,7 @@ def generate_references() -> None:
     go = os.environ.get("GO", "go")
     for program in "cox", "coxswain":
         write(REFERENCE / f"{program}.md", run(go, "run", "-tags=reference", f"./cmd/{program}", "markdown"))
-    run(go, "run", "./internal/reference/api", REFERENCE)
+    run(go, "run", "./internal/frontend/reference/api", REFERENCE)
     routes = openapi.render(json.loads((REFERENCE / "openapi.json").read_text()))
     write(REFERENCE / "http/routes.md", "\n".join(routes) + "\n")
     write(REFERENCE / "http.md", "\nThis site also has a copy of [the OpenAPI document](openapi.json).\n")

@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/grpc/resolver"
 
-	"github.com/coxswain-io/coxswain/internal/retrylog"
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 

@@ -19,10 +19,10 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/ports/admin"
 	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/admin"
-	"github.com/coxswain-io/coxswain/server/consensus"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -152,7 +152,7 @@ func noChangesByHTTP(t *testing.T) {
 	}
 }
 
-// noForwardedAddress: what the admin port tells depends on the client's certificate, see TestWhoMayReadByTLS in server/admin, and what the port
+// noForwardedAddress: what the admin port tells depends on the client's certificate, see TestWhoMayReadByTLS in internal/ports/admin, and what the port
 // for clients tells on the address of the socket.
 func noForwardedAddress(t *testing.T) {
 	cluster, _ := withUsers(t, 1, nil)

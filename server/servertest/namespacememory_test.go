@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
+	"github.com/coxswain-io/coxswain/internal/service/overload"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/overload"
-	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

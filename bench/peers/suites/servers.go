@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
 )
 
 // What Debian's packages install.

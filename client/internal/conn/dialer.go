@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/addr"
-	"github.com/coxswain-io/coxswain/internal/reach"
+	"github.com/coxswain-io/coxswain/internal/network/addr"
+	"github.com/coxswain-io/coxswain/internal/network/reach"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

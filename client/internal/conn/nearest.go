@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/reach"
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/network/reach"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

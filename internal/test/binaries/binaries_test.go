@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
-	"github.com/coxswain-io/coxswain/server/process"
 )
 
 var early = flag.Bool("binaries.early", false, "build in TestMain, which must fail")

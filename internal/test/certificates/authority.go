@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/tlsfiles"
+	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 )
 
 // lifetime of all certificates.

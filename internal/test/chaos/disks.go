@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	datadir "github.com/coxswain-io/coxswain/server/consensus/disk"
+	datadir "github.com/coxswain-io/coxswain/internal/consensus/disk"
 )
 
 // injection makes system calls of one running server fail or take long, through strace.

@@ -5,8 +5,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/resident"
-	"github.com/coxswain-io/coxswain/server/process"
 )
 
 // Processes is how the servers' processes have grown, where /proc tells: a leak shows as a slope over hours. A restart begins

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/internal/test/contract"
-	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
 // secure prepares TLS and logins for the servers at places and for the spare server. The spare runs

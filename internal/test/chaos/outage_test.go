@@ -11,7 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
-	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
 // raftPort is where the servers of this test listen for each other.

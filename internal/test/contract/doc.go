@@ -47,12 +47,12 @@
 //   - Linearizability, session order and exactly-once writes: Porcupine and an independent tree
 //     model, in package history.
 //   - Raft's safety and liveness, session expiry and watch order: package simulation, the models in
-//     session and server/consensus/readindex, and make test-model for offers.
+//     session and internal/consensus/readindex, and make test-model for offers.
 //   - Identical replicas: state digests after every run, which servers also compare in production.
 //   - Fences, guards, watches and keys across breaks in history: TestFencesNeverRepeat and
 //     TestFailoverModel.
-//   - Enabling TLS and logins without downtime: server/process.
-//   - Agreement between ZooKeeper and native clients: random operations in server/zookeeper.
+//   - Enabling TLS and logins without downtime: internal/test/process.
+//   - Agreement between ZooKeeper and native clients: random operations in internal/ports/zookeeper.
 //   - The memory limit: TestMemoryLimitHoldsInEveryPhase.
 //   - Agreement with ZooKeeper and etcd: TestInteropDifferential (5,000 requests in make ci-full),
 //     TestInteropSASL, the suite etcd (3,000), and the client suites in bench/README.md.

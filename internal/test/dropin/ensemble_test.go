@@ -21,12 +21,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/internal/core/migration"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute/datadir"
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/zookeeperserver"
-	"github.com/coxswain-io/coxswain/wire/jute"
-	"github.com/coxswain-io/coxswain/wire/jute/datadir"
 )
 
 // layout describes a ZooKeeper ensemble.

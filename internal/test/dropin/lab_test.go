@@ -17,7 +17,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
-	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
 var binary = flag.String("dropin.binary", "", "the coxswain to test; default: build it")

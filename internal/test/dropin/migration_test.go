@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/internal/core/migration"
 )
 
 var switches = flag.Int("dropin.switches", 4, "switches and hand-backs for each ensemble in TestMigrationMatrix")

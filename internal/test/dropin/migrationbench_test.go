@@ -13,9 +13,9 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/resident"
-	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/buildinfo"
+	"github.com/coxswain-io/coxswain/internal/base/buildinfo"
 )
 
 // TestDebianPackage follows docs/install.md from the installation to the purge.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
-	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
 var record = flag.String("golden.record", "", "rewrite testdata using the coxswain and cox in this directory")

@@ -5,7 +5,7 @@ import (
 
 	"github.com/lni/vfs"
 
-	"github.com/coxswain-io/coxswain/server/consensus/disk"
+	"github.com/coxswain-io/coxswain/internal/consensus/disk"
 )
 
 // New returns the operating system's file system without syncs and space reservations.

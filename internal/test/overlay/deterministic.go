@@ -35,12 +35,12 @@ func isolated() []Replacement {
 			New:  "	return \"simulated\", nil\n",
 		},
 		{ // Servers report their free disk space to each other.
-			File: "server/consensus/disk/space.go",
+			File: "internal/consensus/disk/space.go",
 			Old:  "	return freeBytes(&st), nil\n",
 			New:  "	return 1 << 40, nil\n",
 		},
 		{ // Restores bypass the simulated disk, and a memory file system would clear the reserved space.
-			File: "server/consensus/disk/filesystem_linux.go",
+			File: "internal/consensus/disk/filesystem_linux.go",
 			Old:  "unix.FALLOC_FL_KEEP_SIZE, 0, n)",
 			New:  "unix.FALLOC_FL_KEEP_SIZE, 0, min(n, 1))",
 		},

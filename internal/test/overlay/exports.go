@@ -6,7 +6,7 @@ const logExports = `package consensus
 import (
 	"github.com/lni/dragonboat/v4/raftpb"
 
-	"github.com/coxswain-io/coxswain/server/consensus/readindex"
+	"github.com/coxswain-io/coxswain/internal/consensus/readindex"
 )
 
 // SimAnswerRead returns how the log would respond to a read query now.
@@ -41,12 +41,12 @@ func exported() []Replacement {
 	const annotate = "func (t *Transport) annotate(response *raftpb.Message) {"
 	const adapt = "hasObserver bool) {"
 	return []Replacement{
-		{File: "server/consensus/simexports.go", New: logExports},
-		{File: "server/consensus/transport/transport.go", Old: transport, New: transport + " SimOnDeliver func(raftpb.Message); SimOmitAnnotations bool;"},
-		{File: "server/consensus/transport/progress.go", Old: annotate, New: annotate + " if t.SimOmitAnnotations { return };"},
-		{File: "server/consensus/transport/leadership.go", Old: deliver, New: deliver + " if t.SimOnDeliver != nil { t.SimOnDeliver(m) };"},
-		{File: "server/consensus/offerer.go", Old: offerer, New: offerer + " simIgnoreLag, simIgnoreObservers bool;"},
-		{File: "server/consensus/offerer.go", Old: adapt, New: adapt + " hasObserver = hasObserver && !o.simIgnoreObservers;"},
-		{File: "server/consensus/offerer.go", Old: keepUp, New: keepUp + " if o.simIgnoreLag { return true };"},
+		{File: "internal/consensus/simexports.go", New: logExports},
+		{File: "internal/consensus/transport/transport.go", Old: transport, New: transport + " SimOnDeliver func(raftpb.Message); SimOmitAnnotations bool;"},
+		{File: "internal/consensus/transport/progress.go", Old: annotate, New: annotate + " if t.SimOmitAnnotations { return };"},
+		{File: "internal/consensus/transport/leadership.go", Old: deliver, New: deliver + " if t.SimOnDeliver != nil { t.SimOnDeliver(m) };"},
+		{File: "internal/consensus/offerer.go", Old: offerer, New: offerer + " simIgnoreLag, simIgnoreObservers bool;"},
+		{File: "internal/consensus/offerer.go", Old: adapt, New: adapt + " hasObserver = hasObserver && !o.simIgnoreObservers;"},
+		{File: "internal/consensus/offerer.go", Old: keepUp, New: keepUp + " if o.simIgnoreLag { return true };"},
 	}
 }

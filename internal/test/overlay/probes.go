@@ -9,19 +9,19 @@ import (
 // reveal. Each is a condition on entry to a function, so that it survives changes to the body.
 var probes = []struct{ situation, file, function, condition string }{
 	{
-		"follower window full", "server/consensus/transport/window.go",
+		"follower window full", "internal/consensus/transport/window.go",
 		"(w *window) admit(m *raftpb.Message, now time.Time) (pause bool)", "w.bytes >= windowBytes",
 	},
 	{
-		"leader's own removal acknowledged", "server/consensus/transport/leadership.go",
+		"leader's own removal acknowledged", "internal/consensus/transport/leadership.go",
 		"(t *Transport) withholdOwnRemoval(ack *raftpb.Message, removal uint64)", "removal != 0 && ack.LogIndex >= removal",
 	},
 	{
-		"read falls back to ReadIndex", "server/consensus/barrier.go",
+		"read falls back to ReadIndex", "internal/consensus/barrier.go",
 		"(b *barrier) raftReadIndex() error", "b.ready.Load()",
 	},
 	{
-		"read rounds overlap", "server/consensus/barrier.go",
+		"read rounds overlap", "internal/consensus/barrier.go",
 		"(b *barrier) finish(r round)", "len(b.overlapping) > 0",
 	},
 	{
@@ -50,11 +50,11 @@ var probes = []struct{ situation, file, function, condition string }{
 		"(t *Table) Admit(id ID, seq, ack Seq) (Verdict, []byte, Code)", "e := t.sessions[id]; e != nil && e.replies.full()",
 	},
 	{
-		"mirror batch overtaken", "server/state/mirror.go",
+		"mirror batch overtaken", "internal/core/state/mirror.go",
 		"(s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error", "c.Batch.From != m.Checkpoint",
 	},
 	{
-		"past version unreadable", "server/internal/native/changes.go",
+		"past version unreadable", "internal/ports/native/changes.go",
 		"(b *batcher) skipUnreadable(failure *znode.Error) (err *znode.Error)", "true",
 	},
 	{
@@ -70,7 +70,7 @@ var probes = []struct{ situation, file, function, condition string }{
 		"(w waiter) restoreRepeat(e *state.Effect)", "w.repeat != nil",
 	},
 	{
-		"large entry outlasts its leader", "server/consensus/pipeline.go",
+		"large entry outlasts its leader", "internal/consensus/pipeline.go",
 		"(s *submission) confirmLoss(ctx context.Context) error", "s.sentIn != s.leadership.view()",
 	},
 	{
@@ -78,7 +78,7 @@ var probes = []struct{ situation, file, function, condition string }{
 		"(c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseForm) (_ []byte, code wire.Code, complete bool)", "c.replica.st.emptied",
 	},
 	{
-		"one-shot event postponed", "server/watch/backlog.go",
+		"one-shot event postponed", "internal/core/watch/backlog.go",
 		"(b *Backlog[W]) addOneShot(w W, e *queuedEvent)", "true",
 	},
 	{
@@ -86,15 +86,15 @@ var probes = []struct{ situation, file, function, condition string }{
 		"(o *Outbox) release(next znode.Zxid)", "len(o.held) > 0",
 	},
 	{
-		"backlog spilled", "server/watch/backlog.go",
+		"backlog spilled", "internal/core/watch/backlog.go",
 		"(b *Backlog[W]) Laggards(n int) (laggards []W)", "true",
 	},
 	{
-		"quiet subtree resumed", "server/internal/native/quiet.go", quietSkip,
+		"quiet subtree resumed", "internal/ports/native/quiet.go", quietSkip,
 		beyondHistory + "q.subtreeUnchanged(path, since, q.state.Zxid())",
 	},
 	{
-		"subtree resumed at the history's start", "server/internal/native/quiet.go", quietSkip,
+		"subtree resumed at the history's start", "internal/ports/native/quiet.go", quietSkip,
 		beyondHistory + "!q.subtreeUnchanged(path, since, q.state.Zxid()) && q.subtreeUnchanged(path, since, q.history.Floor())",
 	},
 }

@@ -20,7 +20,7 @@ var contextBugs = []Bug{
 	{
 		Name:   "stream-ignores-disconnect",
 		Breaks: "an event stream ends with its connection: one that follows a value waits for the next change",
-		Edits:  []overlay.Replacement{edit("gateway/follow.go", "case <-r.ctx.Done():", "case <-r.gateway.closing.Done():")},
-		Suite:  Suite{Package: "./gateway", Run: "^TestEveryStreamEndsWithItsConnection$", Words: `disconnected after`},
+		Edits:  []overlay.Replacement{edit("internal/ports/gateway/follow.go", "case <-r.ctx.Done():", "case <-r.gateway.closing.Done():")},
+		Suite:  Suite{Package: "./internal/ports/gateway", Run: "^TestEveryStreamEndsWithItsConnection$", Words: `disconnected after`},
 	},
 }

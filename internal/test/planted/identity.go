@@ -13,8 +13,8 @@ var identityBugs = []Bug{
 	{
 		Name:   "stream-ignores-namespace",
 		Breaks: "?namespace= confines a request: an event stream in a session follows the cluster's root",
-		Edits:  []overlay.Replacement{edit("gateway/follow.go", "pooled, r.rooted(pooled)", "pooled, pooled.client")},
-		Suite:  Suite{Package: "./gateway", Run: "^TestEveryRouteHonoursOrRejectsNamespace$", Words: `escaped the namespace`},
+		Edits:  []overlay.Replacement{edit("internal/ports/gateway/follow.go", "pooled, r.rooted(pooled)", "pooled, pooled.client")},
+		Suite:  Suite{Package: "./internal/ports/gateway", Run: "^TestEveryRouteHonoursOrRejectsNamespace$", Words: `escaped the namespace`},
 	},
 	{
 		Name:   "revoked-client-keeps-session",
@@ -25,7 +25,7 @@ var identityBugs = []Bug{
 	{
 		Name:   "renewal-hides-old-certificate",
 		Breaks: "an expiring certificate in use is reported: another program's renewal on its host hides it",
-		Edits:  []overlay.Replacement{edit("internal/clientcerts/tracker.go", "	tracked.replaced = false\n", "")},
-		Suite:  Suite{Package: "./internal/clientcerts", Run: "^TestTrackerReportsShortLived", Words: `reported hosts`},
+		Edits:  []overlay.Replacement{edit("internal/network/clientcerts/tracker.go", "	tracked.replaced = false\n", "")},
+		Suite:  Suite{Package: "./internal/network/clientcerts", Run: "^TestTrackerReportsShortLived", Words: `reported hosts`},
 	},
 }

@@ -12,7 +12,7 @@ var largeWriteBugs = []Bug{
 	{
 		Name:   "large-write-twice",
 		Breaks: "a write is applied exactly once: a large one that is resent is applied again",
-		Edits: []overlay.Replacement{edit("server/state/write.go", "	if !s.admit(id, req.Seq, req.Ack, brief) {\n", `
+		Edits: []overlay.Replacement{edit("internal/core/state/write.go", "	if !s.admit(id, req.Seq, req.Ack, brief) {\n", `
 	if info, ok := s.sessions.Get(id); ok && req.Seq <= info.Last && len(body) > 8<<10 && req.Idempotency.Key == "" {
 		s.carryOut(id, req, s.replyLimit(id))
 	}
@@ -23,7 +23,7 @@ var largeWriteBugs = []Bug{
 	{
 		Name:   "large-retry-twice",
 		Breaks: "a keyed write is applied once: a large one loses its key, so its retry is applied again",
-		Edits:  []overlay.Replacement{edit("server/state/write.go", `req.Idempotency.Key != "" {`, `req.Idempotency.Key != "" && len(body) <= 8<<10 {`)},
+		Edits:  []overlay.Replacement{edit("internal/core/state/write.go", `req.Idempotency.Key != "" {`, `req.Idempotency.Key != "" && len(body) <= 8<<10 {`)},
 		Suite:  simulatedLargeWrites(`applied twice \(under a key: true|K2: another large value`),
 	},
 	{
@@ -35,7 +35,7 @@ var largeWriteBugs = []Bug{
 	{
 		Name:   "reused-key-replayed",
 		Breaks: "a key that is reused with other content is rejected: a large write gets the first result",
-		Edits:  []overlay.Replacement{edit("server/state/idempotency.go", "key.Sequence, requestFingerprint(id, &req))", "key.Sequence, first.request)")},
+		Edits:  []overlay.Replacement{edit("internal/core/state/idempotency.go", "key.Sequence, requestFingerprint(id, &req))", "key.Sequence, first.request)")},
 		Suite:  simulatedLargeWrites(`K2: another large value`),
 	},
 	{

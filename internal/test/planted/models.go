@@ -14,7 +14,7 @@ var modelBugs = []Bug{
 	{
 		Name:   "promotion-repeats-fences",
 		Breaks: "a promoted standby's fences exceed its source's: it continues after the last one that the mirror saw",
-		Edits:  []overlay.Replacement{edit("server/state/promotion.go", "s.zxidAfterBreak(last, s.header.TimeMS)", "min(last, m.Fence)+1")},
+		Edits:  []overlay.Replacement{edit("internal/core/state/promotion.go", "s.zxidAfterBreak(last, s.header.TimeMS)", "min(last, m.Fence)+1")},
 		Suite:  simulatedStandby(`M4: `),
 	},
 	{
@@ -26,19 +26,19 @@ var modelBugs = []Bug{
 	{
 		Name:   "break-repeats-job-ids",
 		Breaks: "a job's ID is never reused: a restored or promoted cluster continues after the last one that it knows",
-		Edits:  []overlay.Replacement{edit("server/state/apply.go", "s.itemNumbering()", "znode.ItemNumbering{TimeMS: clockFloorMS}")},
+		Edits:  []overlay.Replacement{edit("internal/core/state/apply.go", "s.itemNumbering()", "znode.ItemNumbering{TimeMS: clockFloorMS}")},
 		Suite:  simulatedStandby(`J1: `),
 	},
 	{
 		Name:   "standby-never-shrinks",
 		Breaks: "a standby holds whatever its source holds: the parts of a move must fit beside the old nodes",
-		Edits:  []overlay.Replacement{edit("internal/mirror/shrink.go", "began.Before(l.nextShrink)", "true")},
+		Edits:  []overlay.Replacement{edit("internal/standby/mirror/shrink.go", "began.Before(l.nextShrink)", "true")},
 		Suite:  simulatedStandby(`M5: `),
 	},
 	{
 		Name:   "watch-resumes-across-promotion",
 		Breaks: "a watch that cannot resume reports a gap: the history ignores breaks",
-		Edits:  []overlay.Replacement{edit("server/watch/breaks.go", "first = b.first", "first = 0")},
+		Edits:  []overlay.Replacement{edit("internal/core/watch/breaks.go", "first = b.first", "first = 0")},
 		Suite:  simulatedStandby(`M8: `),
 	},
 	{
@@ -50,25 +50,25 @@ var modelBugs = []Bug{
 	{
 		Name:   "switch-over-skips-drain",
 		Breaks: "a switch-over loses no write: the standby is promoted at any complete checkpoint",
-		Edits:  []overlay.Replacement{edit("internal/mirror/switchplan.go", "s.record.Checkpoint.Zxid >= zxid", "true")},
+		Edits:  []overlay.Replacement{edit("internal/standby/mirror/switchplan.go", "s.record.Checkpoint.Zxid >= zxid", "true")},
 		Suite:  simulatedStandby(`M10: the promoted standby differs`),
 	},
 	{
 		Name:   "switch-over-ignores-holders",
 		Breaks: "a lock has one holder across a switch-over: the source is superseded while it has some",
-		Edits:  []overlay.Replacement{edit("server/state/switchover.go", "s.expiresWithin(n, m.Path) <= c.WaitMS", "false")},
+		Edits:  []overlay.Replacement{edit("internal/core/state/switchover.go", "s.expiresWithin(n, m.Path) <= c.WaitMS", "false")},
 		Suite:  simulatedStandby(`M10: `),
 	},
 	{
 		Name:   "missing-key-compares-equal",
 		Breaks: "an etcd transaction runs the branch that its conditions select: a comparison always holds for a missing key",
-		Edits:  []overlay.Replacement{edit("internal/etcd/kv/eval.go", "return c.Field != FieldValue && accepts(cmp.Compare(0, c.Number))", "return true")},
+		Edits:  []overlay.Replacement{edit("internal/core/kv/eval.go", "return c.Field != FieldValue && accepts(cmp.Compare(0, c.Number))", "return true")},
 		Suite:  simulated(`E[12]: `),
 	},
 	{
 		Name:   "etcd-lease-unpadded",
 		Breaks: "an etcd lease lasts for its TTL: it is dated by the cluster clock, which lags by up to a step",
-		Edits:  []overlay.Replacement{edit("server/state/etcd.go", "txn.Zxid = view.Revision + 1", "txn.Zxid, txn.ClockMS = view.Revision+1, view.ClockMS")},
+		Edits:  []overlay.Replacement{edit("internal/core/state/etcd.go", "txn.Zxid = view.Revision + 1", "txn.Zxid, txn.ClockMS = view.Revision+1, view.ClockMS")},
 		Suite:  simulated(`S5: /etcd/leases`),
 	},
 }

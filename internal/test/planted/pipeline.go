@@ -6,26 +6,26 @@ func pipelineModel(words string) Suite {
 	return Suite{Package: "./server/internal/proposer", Run: "^TestPipelineModel$", Words: words}
 }
 
-var backgroundModel = Suite{Package: "./server/consensus/disk", Run: "^TestBackgroundSaveModel$", Words: `not durable`}
+var backgroundModel = Suite{Package: "./internal/consensus/disk", Run: "^TestBackgroundSaveModel$", Words: `not durable`}
 
 var pipelineBugs = []Bug{
 	{
 		Name:   "background-vote",
 		Breaks: "a server votes once per term: its vote leaves before it is synced",
-		Edits:  []overlay.Replacement{edit("server/consensus/disk/background.go", " && u.Vote == l.state.Vote", "")},
+		Edits:  []overlay.Replacement{edit("internal/consensus/disk/background.go", " && u.Vote == l.state.Vote", "")},
 		Suite:  backgroundModel,
 	},
 	{
 		Name:   "entry-overtakes",
 		Breaks: "a server's entries take effect in order: one is applied although its predecessor was lost",
-		Edits:  []overlay.Replacement{edit("server/state/order.go", "h.Number > last.number+1", "h.Number > last.number+2")},
+		Edits:  []overlay.Replacement{edit("internal/core/state/order.go", "h.Number > last.number+1", "h.Number > last.number+2")},
 		Suite:  pipelineModel(`overtook`),
 	},
 	{
 		Name:   "order-across-boots",
 		Breaks: "a server's entries take effect in order: an entry of another boot counts as the predecessor",
-		Edits:  []overlay.Replacement{edit("server/state/order.go", "h.Boot != last.boot || ", "")},
-		Suite:  Suite{Package: "./server/state", Run: "^TestOrderModel$", Words: `overtook`},
+		Edits:  []overlay.Replacement{edit("internal/core/state/order.go", "h.Boot != last.boot || ", "")},
+		Suite:  Suite{Package: "./internal/core/state", Run: "^TestOrderModel$", Words: `overtook`},
 	},
 	{
 		Name:   "claim-out-of-order",

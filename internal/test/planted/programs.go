@@ -26,8 +26,8 @@ var programBugs = []Bug{
 	{
 		Name:   "unsent-copy-survives",
 		Breaks: "a failed write stays failed: its copy waits in a socket until the partition heals",
-		Edits:  []overlay.Replacement{edit("server/consensus/transport/usertimeout.go", "tcp.SetLinger(0)", "tcp.SetLinger(-1)")},
-		Suite:  Suite{Package: "./internal/etcd/port", Run: "^TestTimedOutWriteIsNotResent$", Words: `the key is "old"`},
+		Edits:  []overlay.Replacement{edit("internal/consensus/transport/usertimeout.go", "tcp.SetLinger(0)", "tcp.SetLinger(-1)")},
+		Suite:  Suite{Package: "./internal/ports/etcd", Run: "^TestTimedOutWriteIsNotResent$", Words: `the key is "old"`},
 	},
 	{
 		Name:   "lease-lost-at-election",
@@ -38,7 +38,7 @@ var programBugs = []Bug{
 	{
 		Name:   "header-follows-leases",
 		Breaks: "a watch can reach the header's revision: leases advance it",
-		Edits:  []overlay.Replacement{edit("internal/etcd/kv/head.go", "if v.Head.Revision == 0 {\n\t\treturn v.Revision", "if v.Revision > 0 {\n\t\treturn v.Revision")},
+		Edits:  []overlay.Replacement{edit("internal/core/kv/head.go", "if v.Head.Revision == 0 {\n\t\treturn v.Revision", "if v.Revision > 0 {\n\t\treturn v.Revision")},
 		Suite:  afterCatchUp(`E5: |E2: .*LeaseGrantRequest.* did not make that revision`),
 	},
 }

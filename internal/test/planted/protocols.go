@@ -14,7 +14,7 @@ var protocolBugs = []Bug{
 	{
 		Name:   "foreign-lock-ignored",
 		Breaks: "a lock has one holder: recipes ignore the nodes of ZooKeeper libraries",
-		Edits: []overlay.Replacement{edit("internal/layout/contender.go",
+		Edits: []overlay.Replacement{edit("internal/schema/layout/contender.go",
 			"found && id != aliasID", `found && id == "none"`)},
 		Suite: contract("TestLockExcludesAndFences", `second holder: got error <nil>`),
 	},
@@ -37,14 +37,14 @@ var protocolBugs = []Bug{
 	{
 		Name:   "http-retry-applied-twice",
 		Breaks: "a retried HTTP write applies once: Idempotency-Key is ignored",
-		Edits: []overlay.Replacement{edit("gateway/idempotency.go",
+		Edits: []overlay.Replacement{edit("internal/ports/gateway/idempotency.go",
 			"key := r.Header.Get(keyHeader)\n	r.writes++", "key := \"\"\n	r.writes++")},
 		Suite: contract("TestWriteWithLostResponse", `write applied 2 times`),
 	},
 	{
 		Name:   "stream-renews-session",
 		Breaks: "a frozen HTTP client loses its lock: its open stream renews the session",
-		Edits:  []overlay.Replacement{edit("gateway/ownsession.go", " || r.caller.strict {", " {")},
+		Edits:  []overlay.Replacement{edit("internal/ports/gateway/ownsession.go", " || r.caller.strict {", " {")},
 		Suite:  contract("TestFrozenClient", `lock of a frozen client`),
 	},
 	{

@@ -23,10 +23,10 @@ func simulatedOlderFollowers(words string) Suite {
 }
 
 func inLog(file, before, after string) []overlay.Replacement {
-	return []overlay.Replacement{edit("server/consensus/"+file, before, after)}
+	return []overlay.Replacement{edit("internal/consensus/"+file, before, after)}
 }
 
-// raftBugs each undo one entry in server/consensus/doc.go. The simulation must find them.
+// raftBugs each undo one entry in internal/consensus/doc.go. The simulation must find them.
 var raftBugs = []Bug{
 	{
 		Name:   "unsaved-term-sent",

@@ -12,27 +12,27 @@ var recoveryBugs = []Bug{
 		Name:   "drill-users-stay-behind",
 		Breaks: "users follow the data: a fail-back does not copy them",
 		Edits: []overlay.Replacement{
-			edit("internal/mirror/reset.go", "l.accessFirst = s.sharesAccess()", "l.accessFirst = false"),
-			edit("internal/mirror/access.go", "case !s.to.record.Access && !s.from.record.Access:", "case !s.to.record.Access:"),
+			edit("internal/standby/mirror/reset.go", "l.accessFirst = s.sharesAccess()", "l.accessFirst = false"),
+			edit("internal/standby/mirror/access.go", "case !s.to.record.Access && !s.from.record.Access:", "case !s.to.record.Access:"),
 		},
 		Suite: drilled(`D1: .*(user|token) u`),
 	},
 	{
 		Name:   "drill-reset-from-superseded",
 		Breaks: "a reset keeps the writes since a failover: it copies the superseded source",
-		Edits:  []overlay.Replacement{edit("internal/mirror/guards.go", "if m.Outgoing() {", "if m.Outgoing() && false {")},
+		Edits:  []overlay.Replacement{edit("internal/standby/mirror/guards.go", "if m.Outgoing() {", "if m.Outgoing() && false {")},
 		Suite:  drilled(`D1: .* was discarded`),
 	},
 	{
 		Name:   "drill-promote-without-draining",
 		Breaks: "a promotion fetches the writes of a source that responds: it leaves them behind",
-		Edits:  []overlay.Replacement{edit("internal/mirror/guards.go", "can = true", "can = false")},
+		Edits:  []overlay.Replacement{edit("internal/standby/mirror/guards.go", "can = true", "can = false")},
 		Suite:  drilled(`D1: . is writable without`),
 	},
 	{
 		Name:   "drill-recover-without-certificate",
 		Breaks: "the only server with data can be recovered: empty peers with TLS count toward a majority",
-		Edits:  []overlay.Replacement{edit("server/consensus/census.go", "if files != (TLSFiles{}) {", "if false {")},
+		Edits:  []overlay.Replacement{edit("internal/consensus/census.go", "if files != (TLSFiles{}) {", "if false {")},
 		Suite:  drilled(`D3: .* cannot be recovered`),
 	},
 	{

@@ -15,8 +15,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/recipes"
-	"github.com/coxswain-io/coxswain/server/process"
 )
 
 var duration = flag.Duration("scale.for", 10*time.Second, "how long TestReport runs each load on server processes")

@@ -80,7 +80,7 @@ func (r *report) fanOut(t *testing.T, n int) {
 	if n < 100 {
 		t.Skip("below the usual size")
 	}
-	out, err := exec.CommandContext(t.Context(), "go", "test", "../../../server/process", "-count=1", "-v", "-timeout=0",
+	out, err := exec.CommandContext(t.Context(), "go", "test", "../process", "-count=1", "-v", "-timeout=0",
 		"-run=^TestFanOut$", fmt.Sprint("-fanout=", n/100)).CombinedOutput()
 	results := regexp.MustCompile(`scale: (.+): ([0-9.]+) (.+)`).FindAllStringSubmatch(string(out), -1)
 	if err != nil || len(results) == 0 {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/lni/vfs"
 
-	"github.com/coxswain-io/coxswain/server/consensus/disk"
+	"github.com/coxswain-io/coxswain/internal/consensus/disk"
 )
 
 // Hooks connect a disk to its simulation.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/server/consensus/disk"
+	"github.com/coxswain-io/coxswain/internal/consensus/disk"
 )
 
 // outcomes returns the contents that "file" has after power failures that follow prepare.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 )
 
 // inCluster calls f in a bubble with three servers.

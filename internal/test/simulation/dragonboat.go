@@ -7,7 +7,7 @@ import (
 
 	"github.com/lni/goutils/random"
 
-	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus"
 )
 
 // This file reaches into Dragonboat: for its global state, which real processes do not share, and

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

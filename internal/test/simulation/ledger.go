@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus"
 )
 
 // ledger is the sequence of commands as each was first applied.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus"
 )
 
 func TestLedgerComparesReplicas(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"maps"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
 // listInPages lists a subtree as of a past change, and checks that all pages show that transaction.

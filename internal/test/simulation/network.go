@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
 )
 

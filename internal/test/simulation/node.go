@@ -12,10 +12,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus/readindex"
 	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
 	"github.com/coxswain-io/coxswain/internal/test/simdisk"
-	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/server/consensus/readindex"
 )
 
 // A node is a machine with one server's data. It outlives the processes that run on it.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus"
 )
 
 // operate changes the membership at random until ctx is done. Changes may fail or stay undecided.

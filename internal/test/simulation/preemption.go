@@ -34,9 +34,9 @@ const (
 )
 
 var (
-	preempted = []string{module + "server", module + "internal/etcd/", module + "internal/budget", dragonboat}
+	preempted = []string{module + "server", module + "internal/etcd/", module + "internal/service/budget", dragonboat}
 	// These hold locks that all simulated processes share, and a paused process may be killed.
-	neverPreempted = []string{module + "server/consensus/loglines", dragonboat + "/logger"}
+	neverPreempted = []string{module + "internal/consensus/loglines", dragonboat + "/logger"}
 )
 
 func (w *world) siteAt(pc uintptr) *codeSite {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 )
 
 // replay checks that snapshots lose nothing. It applies entries to an empty state, and replaces

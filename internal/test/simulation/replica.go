@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus"
 )
 
 // replica is the smallest service that uses the log as a server does. Its commands are text.

@@ -13,9 +13,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/service/backup"
 	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/backup"
-	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // loseQuorum ends a healthy cluster in the middle of writes, and recovers it from one member as

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
-	"github.com/coxswain-io/coxswain/server/consensus"
 )
 
 // A trial checks a promise about progress, which random faults would obscure. It runs on a healthy

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/memnet"
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/test/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/overlay/probe"
 	"github.com/coxswain-io/coxswain/internal/test/tap"
 )

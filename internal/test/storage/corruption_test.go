@@ -17,8 +17,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/overlay"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/process"
 )
 
 var (
@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 		changed, err := tree.Write(dir, []overlay.Replacement{{
-			File: "server/consensus/limits.go", Old: "snapshotEntriesDefault = 20_000", New: "snapshotEntriesDefault = 40",
+			File: "internal/consensus/limits.go", Old: "snapshotEntriesDefault = 20_000", New: "snapshotEntriesDefault = 40",
 		}})
 		if err != nil {
 			panic(err)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
-	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
 var full = flag.Bool("storms.full", false, "storms of full size, and judge how long the steady clients wait")

@@ -14,12 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
-	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/wire"
-	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 // portsServer is a server with a port for every protocol.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 )
 
 // TestFeatureLevel raises the feature level of a cluster that was upgraded from the first release. Until then its servers can go back; afterwards

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"github.com/coxswain-io/coxswain/internal/buildinfo"
+	"github.com/coxswain-io/coxswain/internal/base/buildinfo"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
 )
 

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/recipes"
-	"github.com/coxswain-io/coxswain/server/process"
-	"github.com/coxswain-io/coxswain/server/state"
 )
 
 // TestRecipesAreSharedWithRelease runs workers of the latest releases beside today's, on servers of

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
-	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
 // releases are the versions that a cluster can be upgraded from, as git names them.

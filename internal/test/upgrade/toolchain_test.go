@@ -18,7 +18,7 @@ import (
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/contract"
-	"github.com/coxswain-io/coxswain/server/process"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
 var toolchain = flag.String("upgrade.toolchain", "", "GOTOOLCHAIN of the servers to mix with those built by this Go")

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/session"
 )
 

@@ -1,7 +1,7 @@
 package clockpause
 
 import (
-	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/session"
 )
 

@@ -3,7 +3,7 @@ package clockpause
 import (
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/session"
 )
 

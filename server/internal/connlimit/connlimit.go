@@ -4,7 +4,7 @@ import (
 	"container/list"
 	"net/netip"
 
-	"github.com/coxswain-io/coxswain/server/overload"
+	"github.com/coxswain-io/coxswain/internal/service/overload"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/zookeeper"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper"
 )
 
 // Recorder summarizes request durations for the four-letter words. It is safe for concurrent use.

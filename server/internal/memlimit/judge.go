@@ -1,6 +1,6 @@
 package memlimit
 
-import "github.com/coxswain-io/coxswain/internal/budget"
+import "github.com/coxswain-io/coxswain/internal/service/budget"
 
 // RecoveryShare sets when overload.Memory stops reporting a shortage: once 1/RecoveryShare of the
 // memory available for data is free.

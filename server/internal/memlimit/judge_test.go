@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/server/overload"
+	"github.com/coxswain-io/coxswain/internal/service/overload"
 )
 
 // spikeModel is a server with a limit of 96 MiB, of which 64 are usable. The allowance is 3 MiB,

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/coxswain-io/coxswain/internal/budget"
+	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

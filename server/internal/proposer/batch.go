@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

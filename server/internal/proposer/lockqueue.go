@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/layout"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/measure"
+	"github.com/coxswain-io/coxswain/internal/service/measure"
 )
 
 // Writer is a source of writes, such as a connection. Its callbacks run under the proposer's lock

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/server/consensus/pack"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/consensus/pack"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 )
 
 // Log is the part of [consensus.Log] that a proposer uses.

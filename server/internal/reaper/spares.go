@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/internal/sorted"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/sorted"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

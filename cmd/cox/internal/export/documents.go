@@ -9,7 +9,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/jsonerr"
+	"github.com/coxswain-io/coxswain/internal/base/jsonerr"
 )
 
 // documents reads a sequence of etcd responses or Consul exports, up to the end of the input. It

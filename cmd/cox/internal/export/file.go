@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
-	shared "github.com/coxswain-io/coxswain/internal/export"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	shared "github.com/coxswain-io/coxswain/internal/frontend/export"
 )
 
 // A File is an indexed export file. Its nodes are read on demand.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/etcd/keyspace"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 )
 
 // form identifies the program that wrote a file.

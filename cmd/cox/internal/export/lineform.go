@@ -3,8 +3,8 @@ package export
 import (
 	"iter"
 
-	shared "github.com/coxswain-io/coxswain/internal/export"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	shared "github.com/coxswain-io/coxswain/internal/frontend/export"
 )
 
 // The line format is shared with cmd/coxswain.

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/internal/jsonerr"
+	"github.com/coxswain-io/coxswain/internal/base/jsonerr"
 )
 
 // A placedError is an error at a byte offset in a value.

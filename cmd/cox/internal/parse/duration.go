@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
 // Duration parses a duration. A bare number means milliseconds, as in zkCli, but is rejected if it

@@ -3,7 +3,7 @@ package parse
 import (
 	"slices"
 
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
 // anyVersion is ZooKeeper's version for an unconditional write.

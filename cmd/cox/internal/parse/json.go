@@ -9,8 +9,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/coxswain-io/coxswain/internal/jsonerr"
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/jsonerr"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
 // JSONValue parses a JSON value in any encoding that an editor may use. Syntax errors include the

@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
 // Lines reads lines of UTF-8 or UTF-16 text, with or without a byte order mark, and with LF, CRLF

@@ -12,8 +12,8 @@ import (
 	"github.com/clipperhouse/uax29/v2/graphemes"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodejson"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 

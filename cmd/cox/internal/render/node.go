@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/nodejson"
+	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
 )
 
 // These types are embedded in the commands' JSON records.

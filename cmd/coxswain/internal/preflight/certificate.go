@@ -3,7 +3,7 @@ package preflight
 import (
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/tlsfiles"
+	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 )
 
 // Certificate checks the credentials of a port. loadErr is the error from loading them.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/reach"
+	"github.com/coxswain-io/coxswain/internal/network/reach"
 )
 
 // dialTimeout is how long another member may take to accept a connection.

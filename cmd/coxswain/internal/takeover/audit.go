@@ -12,9 +12,9 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
-	"github.com/coxswain-io/coxswain/internal/addr"
-	"github.com/coxswain-io/coxswain/internal/migration"
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/core/migration"
+	"github.com/coxswain-io/coxswain/internal/network/addr"
 )
 
 // Audit compares a running ZooKeeper member with the server that is to replace it.

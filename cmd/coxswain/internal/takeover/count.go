@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
-	"github.com/coxswain-io/coxswain/internal/keystore"
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/network/keystore"
 )
 
 // CredentialSettings lists the settings that name credential files. In a configuration translated

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
-	"github.com/coxswain-io/coxswain/internal/wholefile"
-	"github.com/coxswain-io/coxswain/server/consensus/disk"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
+	"github.com/coxswain-io/coxswain/internal/consensus/disk"
 )
 
 // versionDir holds ZooKeeper's files in dataDir and dataLogDir.

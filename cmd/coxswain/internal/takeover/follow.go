@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
-	"github.com/coxswain-io/coxswain/internal/migration"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/core/migration"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute/datadir"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
-	"github.com/coxswain-io/coxswain/wire/jute/datadir"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/migration"
-	"github.com/coxswain-io/coxswain/internal/sleep"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/core/migration"
 )
 
 // An Operator runs one of the "coxswain zookeeper" commands on the machine of a ZooKeeper member.

@@ -20,12 +20,12 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
-	"github.com/coxswain-io/coxswain/internal/migration"
+	"github.com/coxswain-io/coxswain/internal/core/migration"
+	"github.com/coxswain-io/coxswain/internal/ports/admin"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/admin"
 	"github.com/coxswain-io/coxswain/session"
-	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 const holder, opCreateSession = 0x100004b8b470000, jute.Op(-10)

@@ -13,10 +13,10 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
-	"github.com/coxswain-io/coxswain/server/backup"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute/datadir"
+	"github.com/coxswain-io/coxswain/internal/service/backup"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
-	"github.com/coxswain-io/coxswain/wire/jute/datadir"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

@@ -10,8 +10,8 @@ import (
 	"syscall"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
-	"github.com/coxswain-io/coxswain/server/consensus"
-	"github.com/coxswain-io/coxswain/server/state"
+	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 )
 
 // staging replaces a member's files with a snapshot. Each step is a rename, so the names on disk

@@ -19,7 +19,7 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/coxswain-io/coxswain/server/measure"
+	"github.com/coxswain-io/coxswain/internal/service/measure"
 )
 
 // An Exporter turns requests into spans and sends them in the background. It drops spans while the

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/keystore"
-	"github.com/coxswain-io/coxswain/internal/sasl"
+	"github.com/coxswain-io/coxswain/internal/network/keystore"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/sasl"
 )
 
 // Resolve returns path as a process in the directory base sees it.

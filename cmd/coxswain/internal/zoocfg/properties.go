@@ -14,7 +14,7 @@ import (
 
 	"github.com/magiconair/properties"
 
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/migration"
-	"github.com/coxswain-io/coxswain/internal/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/core/migration"
 )
 
 // takeOverRaftPort is coxswain's default Raft port. A take-over uses it because ZooKeeper still

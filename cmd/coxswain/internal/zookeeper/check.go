@@ -3,8 +3,8 @@ package zookeeper
 import (
 	"slices"
 
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/wire/jute"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 )
 
 // Check rereads all nodes from ZooKeeper and compares them with c. It returns the first nodes that

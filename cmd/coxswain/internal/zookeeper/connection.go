@@ -9,9 +9,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/reach"
+	"github.com/coxswain-io/coxswain/internal/network/reach"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/wire"
-	"github.com/coxswain-io/coxswain/wire/jute"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute/datadir"
 	"github.com/coxswain-io/coxswain/server/servertest"
-	"github.com/coxswain-io/coxswain/server/state"
-	"github.com/coxswain-io/coxswain/wire/jute/datadir"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
 // someFiles are those of a ZooKeeper 3.8 server.
-var someFiles fs.FS = os.DirFS("../../../../wire/jute/datadir/testdata/3.8")
+var someFiles fs.FS = os.DirFS("../../../../internal/ports/zookeeper/jute/datadir/testdata/3.8")
 
 // newCluster starts a cluster that can import.
 func newCluster(t *testing.T) (*servertest.Cluster, *client.Client) {

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"net"
 
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/session"
-	"github.com/coxswain-io/coxswain/wire/jute"
 )
 
 // Marker describes a session that [Mark] opened and closed.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/nodepath"
-	"github.com/coxswain-io/coxswain/wire/jute"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

@@ -1,0 +1,67 @@
+package clientenv
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+)
+
+// Environment variables that select a namespace for some clients, but not for others.
+const (
+	CoxNamespace = "COX_NAMESPACE"
+	Namespace    = "COXSWAIN_NAMESPACE"
+	Servers      = "COXSWAIN_SERVERS"
+	HTTPServers  = "COXSWAIN_HTTP_SERVERS"
+)
+
+var namespaceInAddress = regexp.MustCompile(`[^/]/namespaces/([^/,\s]+)`)
+
+// IgnoredNamespace returns a warning if any of the environment variables selects a namespace that
+// does not contain root, and otherwise "". remedy tells the user how to select a namespace in the
+// program. If the program names its own servers (ownServers), that is the only advice given.
+func IgnoredNamespace(root string, ownServers bool, remedy string, variables ...string) string {
+	var ignored []string
+	selected := ""
+	for _, variable := range variables {
+		value := os.Getenv(variable)
+		name := value
+		if variable == Servers || variable == HTTPServers {
+			name = ""
+			if match := namespaceInAddress.FindStringSubmatch(value); match != nil {
+				name = match[1]
+			}
+		}
+		if name != "" && !strings.HasPrefix(root+"/", access.NamespacePath(name)+"/") {
+			selected = nodepath.Printable(name)
+			ignored = append(ignored, fmt.Sprintf("namespace %s in %s", selected, variable))
+		}
+	}
+	if ignored == nil {
+		return ""
+	}
+	warning := fmt.Sprintf("ignoring %s; to use it, %s", strings.Join(ignored, " and "), remedy)
+	if ownServers {
+		return warning
+	}
+	return fmt.Sprintf("%s, or also set %s=HOST:PORT%s, which every client reads unless it names its own servers",
+		warning, Servers, access.NamespacePath(selected))
+}
+
+var clientWarning sync.Once
+
+// WarnOnce calls warn with the [IgnoredNamespace] warning for a Go client rooted at root, at most
+// once per process.
+func WarnOnce(root string, ownServers bool, warn func(string)) {
+	const remedy = "call Client.Namespace before the first request"
+	if warning := IgnoredNamespace(root, ownServers, remedy, CoxNamespace, Namespace, Servers, HTTPServers); warning != "" {
+		clientWarning.Do(func() { warn(warning) })
+	}
+}
+
+// Silence disables [WarnOnce], for a program that chooses its clients' namespaces itself.
+func Silence() { clientWarning.Do(func() {}) }

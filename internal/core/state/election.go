@@ -1,0 +1,45 @@
+package state
+
+import (
+	"github.com/coxswain-io/coxswain/internal/core/kv"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+const electionFields = 3 // fields in a snapshot record, including the section number
+
+// election is the latest leader change recorded in the state. It is zero below [LevelHeads].
+type election struct {
+	term    uint64
+	clockMS int64 // cluster time of the election; see paddedClock
+}
+
+func (e election) appendTo(b []byte) []byte {
+	return wire.AppendInt(wire.AppendUint(b, e.term), e.clockMS)
+}
+
+// Elected adds a command that records the start of a leader's term, which restarts the TTLs of etcd
+// leases (rule M-12). It has no effect unless [State.AwaitsElected] is true for term.
+func (b *Batch) Elected(term uint64) {
+	b.begin(commandElected, 1)
+	b.commands = wire.AppendUint(b.commands, term)
+}
+
+// AwaitsElected reports whether the leader of term must add [Batch.Elected] before it advances the
+// clock or reaps nodes.
+func (s *State) AwaitsElected(term uint64) bool {
+	return s.level >= LevelHeads && term > s.election.term
+}
+
+func (s *State) elected(term uint64) {
+	if s.AwaitsElected(term) {
+		s.election = election{term, int64(s.paddedClock())}
+	}
+}
+
+// Reprieved reports whether n is an etcd lease that must not expire yet, because the latest leader
+// election restarted its TTL and that TTL is still running.
+func (s *State) Reprieved(n *znode.Node) bool {
+	deadline, restarted := kv.LeaseDeadline(n, s.election.clockMS)
+	return restarted && int64(s.sessions.Clock()) <= deadline
+}

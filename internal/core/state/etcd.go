@@ -1,0 +1,257 @@
+package state
+
+import (
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
+	"github.com/coxswain-io/coxswain/internal/core/kv"
+	"github.com/coxswain-io/coxswain/session"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// foreignRevisionMax limits how far a non-administrator may advance the zxid to continue from an
+// etcd cluster's revision, which is allowed only if no login is required. etcd itself would need
+// three years at 10,000 writes per second to reach this revision.
+const foreignRevisionMax = 1 << 40
+
+const etcdFields = 3 // fields in a snapshot record, including the section number
+
+// etcdState holds the replicated state for etcd clients that is not stored in the tree. It is empty
+// below [LevelEtcd].
+type etcdState struct {
+	// epoch is the zxid after the latest jump in the zxid sequence. Earlier revisions may be those
+	// of another cluster.
+	epoch znode.Zxid
+	// writes holds the number of each server's latest etcd write. These writes have no session, so
+	// this is what keeps a resent entry from applying them twice.
+	writes positions
+}
+
+func (e *etcdState) empty() bool { return e.epoch == 0 && len(e.writes) == 0 }
+
+func (e *etcdState) appendTo(b []byte) []byte {
+	b = wire.AppendArray(wire.AppendUint(b, uint64(e.epoch)), len(e.writes))
+	for _, p := range e.writes {
+		b = p.appendTo(wire.AppendArray(b, 3))
+	}
+	return b
+}
+
+func decodeEtcdState(d *wire.Decoder) etcdState {
+	e := etcdState{epoch: znode.Zxid(d.Uint())}
+	for range d.Array(0, CommandsMax) {
+		d.Array(3, 3)
+		e.writes = append(e.writes, decodePosition(d))
+	}
+	return e
+}
+
+// Etcd adds a write from an etcd client to the keyspace at root. request is an encoded [kv.Op].
+// number counts the proposing server's etcd writes in this boot. If it does not exceed the number
+// of that server's last applied etcd write, the write fails with [wire.CodeForgotten] and changes
+// nothing. client identifies the connection in the [RepliedEtcd] effect. Etcd has no effect below
+// [LevelEtcd].
+func (b *Batch) Etcd(number uint64, client session.ID, who *access.Identity, root string, request []byte) {
+	b.begin(commandEtcd, 5)
+	b.commands = wire.AppendUint(b.commands, number)
+	b.commands = wire.AppendIdentity(wire.AppendUint(b.commands, uint64(client)), who)
+	b.commands = wire.AppendBytes(wire.AppendString(b.commands, root), request)
+}
+
+// Keyspace returns the etcd keyspace at root as caller may see it. The view has no history of past
+// changes.
+func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
+	v := kv.View{
+		Space: keyspace.At(root), Tree: s.tree, Deletions: s.Deletions(), Caller: caller,
+		Revision: max(s.zxid, kv.FirstRevision), Epoch: s.etcd.epoch, ClockMS: int64(s.paddedClock()),
+		Head: s.heads.of(root), ElectedMS: s.election.clockMS,
+	}
+	for i := range s.mirrors {
+		if m := &s.mirrors[i]; m.Phase != wire.MirrorStandby && nodepath.Within(v.Keys, m.Path) {
+			v.Floor = m.Fence // clients may still hold revisions from the mirror's source
+		}
+	}
+	v.Floor = max(v.Floor, s.ResumeFloor(v.Keys))
+	return v
+}
+
+// revokeLeases revokes all etcd leases for [State.Refound]. A lock holder could otherwise renew its
+// lease, and never learn that the restore had lost its lock.
+func (s *State) revokeLeases() {
+	if s.level < LevelEtcd {
+		return
+	}
+	namespaces := []string{""}
+	s.tree.Children(access.NamespaceParent, "", func(name string, _ *znode.Node) bool {
+		namespaces = append(namespaces, name)
+		return true
+	})
+	var revoke []znode.Op
+	for _, namespace := range namespaces {
+		s.tree.Children(keyspace.At(keyspace.Root(namespace)).Leases(), "", func(_ string, n *znode.Node) bool {
+			if keyspace.Transient(n.Path(), n.Kind()) {
+				revoke = append(revoke, znode.Op{Kind: znode.OpDelete, Path: n.Path()})
+			}
+			return true
+		})
+	}
+	for i := range revoke {
+		// The delete fails only if the lease node has children. Keep such a lease, so that their
+		// data is not lost.
+		_, changes, _ := s.tree.Apply(znode.Txn{Zxid: s.zxid}, revoke[i:i+1], nil, nil)
+		s.tree.EndLeases(s.zxid, changes)
+	}
+}
+
+// Epoch returns the zxid after the latest jump in the zxid sequence, or 0 below [LevelEtcd].
+func (s *State) Epoch() znode.Zxid { return s.etcd.epoch }
+
+// skipTo sets the zxid to z, and starts a new etcd epoch if that skips any zxids.
+func (s *State) skipTo(z znode.Zxid) {
+	if z > s.zxid+1 && s.level >= LevelEtcd {
+		s.etcd.epoch = z
+	}
+	s.zxid = z
+}
+
+// continueAfter advances the zxid to revision, a revision of another service such as etcd, so that
+// later transactions have higher numbers. It does nothing if the zxid is already that high.
+func (s *State) continueAfter(by session.ID, revision znode.Zxid) *znode.Error {
+	txn := s.txn(by)
+	switch {
+	case revision <= s.zxid:
+		return nil
+	case revision > zxidMax/2:
+		return &znode.Error{Code: znode.CodeBadArguments, Detail: "the other service cannot have revision " + revision.String()}
+	case !txn.Caller.Administrator() && (revision > foreignRevisionMax || s.Access().Required() || s.NamespaceOf(by) != ""):
+		return &znode.Error{Code: znode.CodeNoAuth, Path: "/", Detail: "advancing the cluster's revision needs an administrator"}
+	}
+	txn.Zxid = revision
+	s.commit(txn, nil)
+	return nil
+}
+
+// ListEtcdKeys sets whether [State.LastWrite] includes an operation for each key that an etcd range
+// delete or lease revocation deletes. By default it does. That list accounts for a third of the
+// memory that such a delete needs.
+func (s *State) ListEtcdKeys(list bool) { s.omitsKeys = !list }
+
+// writeEtcd applies a [Batch.Etcd]. [State.LastWrite] then returns the operations that it
+// attempted.
+func (s *State) writeEtcd(number uint64, client session.ID, who access.Identity, root string, request []byte) {
+	s.request.Reset()
+	s.request.Kind = wire.Multi
+	e := Effect{Kind: RepliedEtcd, Session: client, Detail: s.homeOf(who.User)}
+	opsMax := kv.OpsMax
+	if s.level >= LevelBreaks {
+		opsMax = kv.OpsCeiling
+	}
+	switch op, err := kv.Decode(request, opsMax); {
+	case !s.etcd.writes.advance(position{s.header.Server, s.header.Boot, number}):
+		e.Failed = &znode.Error{Code: znode.Code(wire.CodeForgotten)}
+	case !s.serves():
+		e.Failed = &znode.Error{Code: znode.Code(wire.CodeBusy), Detail: "a ZooKeeper migration is in progress"}
+	case err != nil:
+		e.Failed = &znode.Error{Code: znode.Code(wire.CodeMarshalling), Detail: err.Error()}
+	default:
+		editor := recordingEditor{state: s}
+		e.Etcd, e.Failed = s.transactEtcd(&editor, who, root, &op)
+		e.Number = uint64(editor.attempted)
+	}
+	e.Zxid = s.zxid
+	if e.Failed != nil {
+		e.Code = wire.Code(e.Failed.Code)
+	}
+	s.effects = append(s.effects, e)
+}
+
+// deleteBytes is the memory for undoing, reporting and auditing one deletion.
+const deleteBytes = 1 << 10
+
+// extraDeletes returns how many keys an etcd request may delete beyond the usual limit, based on
+// the capacity that the entry leaves free. Memory is the constraint because every replica needs it
+// at the same moment, and again whenever it replays the entry.
+func (s *State) extraDeletes() int {
+	const unlimited = 1 << 30
+	switch {
+	case s.level < LevelBreaks:
+		return 0
+	case s.capacity == 0:
+		return unlimited
+	}
+	return int(min(max(s.capacity-s.Footprint(), 0)/deleteBytes, unlimited))
+}
+
+func (s *State) transactEtcd(editor *recordingEditor, who access.Identity, root string, op *kv.Op) (result *kv.Result, failed *znode.Error) {
+	txn := s.txn(0)
+	txn.Caller = s.CallerOf(who)
+	view := s.Keyspace(root, txn.Caller)
+	txn.Zxid = view.Revision + 1
+	txn.Conditional, txn.Fenced = len(op.If) > 0, op.Fenced()
+	s.limitSpace(&txn)
+	if len(s.mirrors) > 0 {
+		txn.Veto = directWriter{s, txn.Caller, who.User, nil}
+	}
+	s.changes, failed = s.tree.Edit(txn, s.changes, func(e *znode.Editor) (err *znode.Error) {
+		editor.tree = e
+		result, err = view.Write(op, s.extraDeletes(), editor)
+		return err
+	})
+	if failed != nil {
+		return nil, failed
+	}
+	// A request that changed nothing is in effect a read. Reject it if the keys have moved to
+	// another cluster, because the data here is stale.
+	if len(s.changes) == 0 && s.level >= levelReadOnly && s.Superseded(view.Keys, false) != nil {
+		return nil, txn.Veto.Veto(view.Keys)
+	}
+	if own := len(s.changes); own > 0 {
+		first := len(s.effects)
+		s.commit(txn, s.changes)
+		leased := s.effects[first].Changes[own:] // keys that commit deleted along with a revoked lease
+		editor.recordKeys(len(leased), func(i int) string { return leased[i].Path })
+	}
+	return result, nil
+}
+
+// recordingEditor records the operations that it attempts, for [State.LastWrite].
+type recordingEditor struct {
+	state     *State
+	tree      *znode.Editor
+	attempted int
+}
+
+func (e *recordingEditor) Do(op znode.Op) *znode.Error {
+	request := &e.state.request
+	e.attempted++
+	request.Ops = append(growOps(request.Ops, 1), op)
+	return e.tree.Do(&request.Ops[len(request.Ops)-1])
+}
+
+func (e *recordingEditor) Delete(nodes []*znode.Node) *znode.Error {
+	attempted, err := e.tree.Delete(nodes)
+	e.recordKeys(attempted, func(i int) string { return nodes[i].Path() })
+	return err
+}
+
+func (e *recordingEditor) recordKeys(n int, path func(i int) string) {
+	e.attempted += n
+	if e.state.omitsKeys {
+		return
+	}
+	request := &e.state.request
+	request.Ops = growOps(request.Ops, n)
+	for i := range n {
+		request.Ops = append(request.Ops, znode.Op{Kind: znode.OpDelete, Path: path(i)})
+	}
+}
+
+// growOps makes space for n more operations in one allocation. Appending them would leave four times
+// the final size as garbage, and slices.Grow allocates twice under the race detector.
+func growOps(ops []znode.Op, n int) []znode.Op {
+	if n <= cap(ops)-len(ops) {
+		return ops
+	}
+	return append(make([]znode.Op, 0, len(ops)+max(n, len(ops)/4)), ops...)
+}

@@ -1,0 +1,171 @@
+package export
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// Node is a node of a subtree.
+type Node struct {
+	Path  string // relative to the root of the subtree; "" is the root itself
+	Data  []byte
+	Null  bool // the data is null rather than empty
+	Kind  znode.Kind
+	TTLMS int64
+	Mzxid znode.Zxid  // 0 if unknown
+	ACL   access.List // nil if the node has no ACL
+
+	Counters znode.Counters // zero if the export omits them
+
+	// Implied is set if the file has no line for the node, but has one for a descendant. An implied
+	// node matches any existing node.
+	Implied bool
+
+	// Unreadable is set if the exporting user could not read the node, so only its path is known.
+	Unreadable bool
+}
+
+// Same reports whether two nodes have the same data, kind, TTL and access control list.
+func (n *Node) Same(other *Node) bool {
+	return n.Implied || other.Implied || n.Kind == other.Kind && n.TTLMS == other.TTLMS && n.SameData(other) && slices.Equal(n.ACL, other.ACL)
+}
+
+// SameData reports whether two nodes have the same data.
+func (n *Node) SameData(other *Node) bool {
+	return n.Null == other.Null && bytes.Equal(n.Data, other.Data)
+}
+
+// Header is the first line of a file.
+type Header struct {
+	Version int    `json:"coxswain_export"`
+	Root    string `json:"root"`
+
+	// Zxid is the transaction as of which the subtree was exported. If it is set, an import refuses
+	// to overwrite nodes that have changed since.
+	Zxid string `json:"zxid,omitempty"`
+}
+
+// NewHeader returns the first line of an export of root. A zxid of 0 is omitted.
+func NewHeader(root string, zxid znode.Zxid) Header {
+	h := Header{Version: Version, Root: root}
+	if zxid != 0 {
+		h.Zxid = zxid.String()
+	}
+	return h
+}
+
+// Version is the format version. It is incremented when an older cox would misread a file.
+const Version = 1
+
+// Incomplete is the last line of an export that has failed.
+type Incomplete struct {
+	Reason string `json:"incomplete"`
+}
+
+// A Line is the JSON encoding of one node.
+type Line struct {
+	Path       string `json:"path"`
+	Kind       string `json:"kind,omitempty"`
+	TTLMS      int64  `json:"ttl_ms,omitempty"`
+	Mzxid      string `json:"mzxid,omitempty"`
+	Sequence   int64  `json:"sequence,omitempty"`
+	Version    int64  `json:"version,omitempty"`
+	ACL        string `json:"acl,omitempty"` // in the format of [access.ParseList]
+	Data       string `json:"data,omitempty"`
+	Base64     []byte `json:"base64,omitempty"`
+	Null       bool   `json:"null,omitempty"`
+	Unreadable bool   `json:"unreadable,omitempty"` // if set, only Path is valid
+	Incomplete string `json:"incomplete,omitempty"` // see [Incomplete]; never set together with Path
+}
+
+// rootPath is the path of the root in a line. No node can have this name.
+const rootPath = "."
+
+// NewLine converts a node to a line. An mzxid of 0 is omitted.
+func NewLine(n *Node) Line {
+	l := Line{Path: n.Path, TTLMS: n.TTLMS, ACL: n.ACL.String(), Null: n.Null, Unreadable: n.Unreadable}
+	l.Sequence, l.Version = n.Counters.Sequence, n.Counters.Version
+	if n.Path == "" {
+		l.Path = rootPath
+	}
+	if n.Kind != znode.Persistent {
+		l.Kind = n.Kind.String()
+	}
+	if n.Mzxid != 0 {
+		l.Mzxid = n.Mzxid.String()
+	}
+	if utf8.Valid(n.Data) {
+		l.Data = string(n.Data)
+	} else {
+		l.Base64 = n.Data
+	}
+	return l
+}
+
+// Node validates l and converts it to a node.
+func (l *Line) Node() (Node, error) {
+	n := Node{Path: l.Path, Data: l.Base64, Null: l.Null, TTLMS: l.TTLMS, Unreadable: l.Unreadable}
+	n.Counters = znode.Counters{Sequence: l.Sequence, Version: l.Version}
+	switch {
+	case l.Sequence < 0 || l.Version < 0:
+		return n, errors.New(`"sequence" and "version" must not be negative`)
+	case l.Incomplete != "":
+		return n, fmt.Errorf("the export failed here, the rest is missing: %s", l.Incomplete)
+	case l.Path == "":
+		return n, errors.New(`"path" is missing; "." is the root`)
+	case l.Path == rootPath:
+		n.Path = ""
+	}
+	if l.Data != "" {
+		n.Data = []byte(l.Data)
+		if len(l.Base64) > 0 {
+			return n, errors.New(`"data" and "base64" exclude each other`)
+		}
+	}
+	if n.Null && len(n.Data) > 0 {
+		return n, errors.New(`"null" says that there are no data`)
+	}
+	switch l.Kind {
+	case "", "persistent":
+		n.Kind = znode.Persistent
+	case "container":
+		n.Kind = znode.Container
+	case "ttl":
+		n.Kind = znode.TTL
+	default:
+		return n, fmt.Errorf(`"kind" is persistent, container or ttl, not %q`, l.Kind)
+	}
+	switch {
+	case n.Kind != znode.TTL && l.TTLMS != 0:
+		return n, errors.New(`"ttl_ms" needs "kind":"ttl"`)
+	case n.Kind == znode.TTL && (l.TTLMS < 1 || l.TTLMS > znode.MaxTTLMS):
+		return n, fmt.Errorf(`"ttl_ms" is a number from 1 to %d, not %d`, int64(znode.MaxTTLMS), l.TTLMS)
+	}
+	var err error
+	if l.ACL != "" {
+		if n.ACL, err = access.ParseList(l.ACL); err != nil {
+			return n, fmt.Errorf(`"acl": %w`, err)
+		}
+	}
+	n.Mzxid, err = ParseZxid("mzxid", l.Mzxid)
+	return n, err
+}
+
+// ParseZxid parses text, the value of the named field. An empty string yields 0.
+func ParseZxid(field, text string) (znode.Zxid, error) {
+	if text == "" {
+		return 0, nil
+	}
+	z, err := usertext.Uint(text)
+	if err != nil {
+		return 0, fmt.Errorf("%q is a transaction such as 0x1f, not %q", field, text)
+	}
+	return znode.Zxid(z), nil
+}

@@ -1,0 +1,153 @@
+package gateway
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+var accessRoutes = []route{
+	{
+		method: "GET", path: "/v1/roots", summary: "list where the caller can start browsing: / if it is readable, else the top nodes of the caller's grants",
+		id: "listRoots", answer: getRoots, params: []param{staleParam},
+		returns: []response{{http.StatusOK, mediaJSON, rootsJSON{}}},
+	},
+	{
+		method: "GET", path: "/v1/may/{path...}", summary: "get the caller's permissions (cdrwa) on a node, with the reason for each denial",
+		id: "getPermissions", answer: getPermissions, params: []param{staleParam},
+		returns: []response{{http.StatusOK, mediaJSON, permissionsJSON{}}},
+	},
+	{
+		method: "GET", path: "/v1/acl/{path...}", summary: "get a node's ACL", params: levelParams,
+		id: "getACL", answer: getACL,
+		returns: []response{{http.StatusOK, mediaJSON, aclJSON{}}},
+	},
+	{
+		method: "PUT", path: "/v1/acl/{path...}", summary: "replace a node's ACL; an empty list removes it", body: `{"acl":["user:alice:rw"]}`,
+		params: []param{{"version", "required ACL version (aversion in the stat)", integerSchema}},
+		id:     "setACL", answer: putACL, guards: []string{holdHeader, keyHeader, ifMatch}, accepts: aclUpdateJSON{},
+		returns: []response{{http.StatusOK, mediaJSON, aclJSON{}}},
+	},
+}
+
+type rootsJSON struct {
+	Roots []string `json:"roots"`
+}
+
+func getRoots(r *request) error {
+	if err := r.queryLevel(); err != nil {
+		return err
+	}
+	roots, err := r.readableRoots()
+	if err != nil {
+		return err
+	}
+	return r.reply(http.StatusOK, rootsJSON{roots})
+}
+
+// readableRoots returns the roots of the disjoint subtrees in which the caller can start reading.
+func (r *request) readableRoots() ([]string, error) {
+	roots := []string{}
+	for e, err := range r.client.Find(r.ctx, "/", wire.FindRoots) {
+		if errors.Is(err, client.ErrNoAuth) { // the caller has no role that grants access to any node
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		if len(roots) == 0 || !nodepath.Within(e.Path, roots[len(roots)-1]) {
+			roots = append(roots, e.Path)
+		}
+	}
+	return roots, nil
+}
+
+type permissionsJSON struct {
+	Path    string `json:"path"`
+	Allowed string `json:"allowed"`
+	// Why gives the reason for each denial, keyed by permission name.
+	Why map[string]string `json:"why,omitempty"`
+}
+
+func getPermissions(r *request) error {
+	if err := r.queryLevel(); err != nil {
+		return err
+	}
+	answer := permissionsJSON{Path: r.node(), Why: map[string]string{}}
+	var allowed access.Perms
+	for _, p := range []access.Perms{access.Create, access.Delete, access.Read, access.Write, access.Admin} {
+		yes, why, err := r.client.May(r.ctx, "", p, r.node())
+		if errors.Is(err, client.ErrUnimplemented) {
+			yes, err = true, nil // the cluster's feature level predates access control
+		}
+		if err != nil {
+			return err
+		}
+		if yes {
+			allowed |= p
+		} else {
+			answer.Why[p.Word()] = why
+		}
+	}
+	if allowed != 0 {
+		answer.Allowed = allowed.String()
+	}
+	return r.reply(http.StatusOK, answer)
+}
+
+// aclJSON is an access control list, with entries in the format that cox uses.
+type aclJSON struct {
+	Path     string   `json:"path,omitempty"`
+	ACL      []string `json:"acl"`
+	Aversion int64    `json:"aversion"`
+}
+
+func getACL(r *request) error {
+	options, err := r.freshness()
+	if err != nil {
+		return err
+	}
+	list, stat, err := r.client.ACL(r.ctx, r.node(), options...)
+	if err != nil {
+		return err
+	}
+	return r.replyACL(list, stat)
+}
+
+func (r *request) replyACL(list access.List, stat client.Stat) error {
+	answer := aclJSON{Path: r.node(), ACL: []string{}, Aversion: stat.Aversion}
+	for _, e := range list {
+		answer.ACL = append(answer.ACL, e.String())
+	}
+	return r.reply(http.StatusOK, answer)
+}
+
+type aclUpdateJSON struct {
+	ACL *[]string `json:"acl" api:"required"`
+}
+
+func putACL(r *request) error {
+	var body aclUpdateJSON
+	if err := r.readJSON(&body); err != nil {
+		return err
+	}
+	if body.ACL == nil {
+		return badRequest(`the body has no acl: want {"acl":["user:alice:rw"]}`)
+	}
+	var list access.List
+	for _, text := range *body.ACL {
+		entry, err := access.ParseList(text)
+		if err != nil {
+			return badRequest("%v", err)
+		}
+		list = append(list, entry...)
+	}
+	result, err := r.writeGuarded(func(guards ...client.WriteOption) client.Op { return client.SetACLOp(r.node(), list, guards...) })
+	if err != nil {
+		return err
+	}
+	return r.replyACL(list, result.Stat)
+}

@@ -1,0 +1,415 @@
+package gateway
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
+	"github.com/coxswain-io/coxswain/internal/service/budget"
+	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+// A server accepts up to checksMax health checks in each namespace, the same number outside
+// namespaces, and allChecksMax in total. The limits do not apply to the checks of a session that
+// moves here from another server, because rejecting those would leave their instances marked as
+// passing with nothing checking them.
+const (
+	checksMax    = 1000
+	allChecksMax = 10 * checksMax
+)
+
+// checkRetry is the maximum delay before a check retries a failed read or write.
+const checkRetry = 5 * time.Second
+
+// checks runs the health checks of the instances whose sessions are attached to this server. A
+// check is stored in its instance's record, so the next server to attach the session resumes it.
+type checks struct {
+	clients *clients
+	prober  *healthcheck.Prober // nil if only TTL checks are enabled
+	closing context.Context     // canceled to stop all checks; [clients.close] waits for them
+
+	mu      sync.Mutex
+	running map[sessionPath]*runningCheck
+}
+
+type runningCheck struct {
+	sessionPath
+	plan    healthcheck.Plan
+	who     caller          // the caller that registered the instance
+	shared  *shared         // the client attached to the session; the check stops when it closes
+	reports chan assessment // holds the latest health that the instance reported itself
+	began   time.Time
+	stop    context.CancelFunc
+	// written is the health that this check last stored. It is nil if the check has stored none, or
+	// if the instance has reported its own health since.
+	written *assessment
+	// settled is set if written was stored more than handoverMax after the check began. By then, no
+	// late write from the session's previous server can overwrite it, so an unchanged result need
+	// not be written again.
+	settled bool
+}
+
+// An assessment is an instance's health and, if it is critical, the reason.
+type assessment struct {
+	health recipes.Health
+	note   string
+}
+
+func (c *checks) init(closing context.Context, all *clients, prober *healthcheck.Prober) {
+	c.closing, c.clients, c.prober, c.running = closing, all, prober, map[sessionPath]*runningCheck{}
+}
+
+// accept validates spec and returns its plan. It fails if this server cannot run the check.
+func (c *checks) accept(spec *healthcheck.Spec) (healthcheck.Plan, error) {
+	plan, err := spec.Plan()
+	if err != nil {
+		return plan, badRequest("%v", err)
+	}
+	if c.prober == nil && !plan.Reports {
+		return plan, &problem{Status: http.StatusForbidden, Code: "ChecksOff", Detail: "HTTP and TCP checks are disabled on this server; enable them with --check-networks, or use a ttl check"}
+	}
+	return plan, nil
+}
+
+// checkCapacity returns an error if a check for the instance would exceed a limit.
+func (c *checks) checkCapacity(of sessionPath) error {
+	registry := func(k sessionPath) string { return nodepath.Parent(nodepath.Parent(k.path)) }
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.running[of] != nil {
+		return nil
+	}
+	count, limit := len(c.running), allChecksMax
+	if count < limit {
+		count, limit = 0, checksMax
+		for k := range c.running {
+			if registry(k) == registry(of) {
+				count++
+			}
+		}
+	}
+	if count >= limit {
+		return problemOf(wire.CodeBusy, fmt.Sprintf("health check limit (%d) reached; open the session on another server", limit))
+	}
+	return nil
+}
+
+// has reports whether an instance has a running check.
+func (c *checks) has(of sessionPath) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.running[of] != nil
+}
+
+// start starts a check for an instance, replacing any previous one. If the same check is already
+// running, it continues, and the call counts as a passing report.
+func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.Plan) {
+	c.mu.Lock()
+	k := c.running[of]
+	c.mu.Unlock()
+	if k != nil && k.shared == s && k.plan == *plan {
+		c.report(of, assessment{health: recipes.HealthPassing})
+		return
+	}
+	ctx, stop := context.WithCancel(c.closing)
+	// Store results through the caller's pooled client. Writing through the instance's session
+	// would renew that session and keep it from expiring.
+	k = &runningCheck{sessionPath: of, plan: *plan, who: who.withoutSession(), shared: s, reports: make(chan assessment, 1), began: time.Now(), stop: stop}
+	c.mu.Lock()
+	if old := c.running[of]; old != nil {
+		old.stop()
+	}
+	c.running[of] = k
+	c.mu.Unlock()
+	started := c.clients.attend(s, func() {
+		holder := s.peer().NewHolder(nil)
+		defer holder.Close()
+		// Charge the check's memory at priority Always, which cannot fail. The memory limit was
+		// already checked when the instance registered.
+		_ = holder.Charge(checkBytes, budget.Always)
+		c.run(ctx, k)
+		c.end(k)
+	})
+	if !started {
+		c.end(k)
+	}
+}
+
+// end stops k and removes it from the running checks.
+func (c *checks) end(k *runningCheck) {
+	k.stop()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.running[k.sessionPath] == k {
+		delete(c.running, k.sessionPath)
+	}
+}
+
+// stop stops an instance's check, if it has one.
+func (c *checks) stop(of sessionPath) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if k := c.running[of]; k != nil {
+		k.stop()
+		delete(c.running, of)
+	}
+}
+
+// asks reports whether the instance has an HTTP or TCP check, which the server probes.
+func (c *checks) asks(of sessionPath) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k := c.running[of]
+	return k != nil && !k.plan.Reports
+}
+
+// report passes an instance's own health report to its TTL check, if it has one.
+func (c *checks) report(of sessionPath, health assessment) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k := c.running[of]
+	if k == nil || !k.plan.Reports {
+		return
+	}
+	select {
+	case <-k.reports: // discard the previous report
+	default:
+	}
+	k.reports <- health // cannot block: only this function sends, and it holds mu
+}
+
+// resume starts the health checks stored in a session's service instances. It is called when the
+// session has been attached to this server.
+func (c *checks) resume(s *shared, who caller) {
+	var nodes []string
+	c.persist(c.closing, s, func(ctx context.Context) (err error) {
+		if nodes, err = s.client.Ephemerals(ctx, "/"); errors.Is(err, client.ErrNoAuth) {
+			err = c.asGateway(ctx, func(cl *client.Client) (err error) {
+				nodes, err = cl.EphemeralsOf(ctx, who.session.Session(), "/")
+				return err
+			})
+		}
+		return err
+	})
+	namespaced := access.Grant{Pattern: access.NamespacePath("*") + layout.ServicesRoot}
+	for _, path := range nodes {
+		if nodepath.Within(path, layout.ServicesRoot) || namespaced.Covers(path) {
+			c.load(c.closing, s, who, path)
+		}
+	}
+}
+
+// persist retries read until it succeeds, fails permanently or s has ended. It has no retry limit,
+// because a check that is never loaded would leave its instance marked as passing.
+func (c *checks) persist(ctx context.Context, s *shared, read func(context.Context) error) {
+	for {
+		attempt, cancel := context.WithTimeout(ctx, answerMax)
+		err := read(attempt)
+		cancel()
+		if err == nil || isPermanent(err) || s.ended() || sleep.For(ctx, checkRetry) != nil {
+			return
+		}
+	}
+}
+
+// isPermanent reports whether retrying a read cannot help.
+func isPermanent(err error) bool {
+	return errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrBadArguments) ||
+		errors.Is(err, client.ErrUnimplemented) || errors.Is(err, client.ErrTooLarge)
+}
+
+// load starts the check that is stored in the session's instance at path, if there is one.
+func (c *checks) load(ctx context.Context, s *shared, who caller, path string) {
+	var node client.Node
+	c.persist(ctx, s, func(ctx context.Context) (err error) {
+		if node, err = s.client.Get(ctx, path); errors.Is(err, client.ErrNoAuth) {
+			err = c.asGateway(ctx, func(cl *client.Client) (err error) {
+				node, err = cl.Get(ctx, path)
+				return err
+			})
+		}
+		if errors.Is(err, client.ErrNoNode) {
+			return nil
+		}
+		return err
+	})
+	var record layout.Instance
+	var spec healthcheck.Spec
+	if json.Unmarshal(node.Data, &record) != nil || json.Unmarshal(record.Check, &spec) != nil {
+		return
+	}
+	if plan, err := spec.Plan(); err == nil {
+		c.start(sessionPath{who.session.Session(), path}, s, who, &plan)
+	}
+}
+
+// run checks an instance until it is deregistered or its session expires or moves. If the session's
+// login is revoked and the client presents no new credentials before the next check is due, run
+// marks the instance critical and returns.
+func (c *checks) run(ctx context.Context, k *runningCheck) {
+	timer := time.NewTimer(k.firstDelay())
+	defer timer.Stop()
+	for {
+		state, changed := k.shared.client.State()
+		if state.Final() && !k.loggedOut() {
+			return
+		} else if state.Final() {
+			changed = nil
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+			continue
+		case reported := <-k.reports:
+			// Store the report again if this check has written a result, which may have overwritten
+			// it. If the write fails, the next report or TTL expiry writes again.
+			if k.written != nil {
+				_ = c.write(ctx, k, reported)
+			}
+			k.written = nil
+			timer.Reset(k.plan.Every)
+			continue
+		case <-timer.C:
+		}
+		next, last := k.plan.Every, k.loggedOut()
+		if err := c.write(ctx, k, c.assess(ctx, k, last)); isOver(err) || last && err == nil {
+			return
+		} else if err != nil {
+			next = min(next, checkRetry)
+		}
+		timer.Reset(next)
+	}
+}
+
+// firstDelay returns the time until the first check: a full TTL for an instance that reports its
+// own health, and zero for one that is probed.
+func (k *runningCheck) firstDelay() time.Duration {
+	if k.plan.Reports {
+		return k.plan.Every
+	}
+	return 0
+}
+
+// loggedOut reports whether the credentials that attached the session are no longer valid.
+func (k *runningCheck) loggedOut() bool {
+	return errors.Is(k.shared.client.Err(), client.ErrAuthFailed)
+}
+
+// assess probes an instance and returns its health. For a TTL check it is called only when the TTL
+// has expired, so the result is critical.
+func (c *checks) assess(ctx context.Context, k *runningCheck, loggedOut bool) assessment {
+	var wrong string
+	switch {
+	case loggedOut:
+		wrong = "the credentials of its session are no longer valid"
+	case k.plan.Reports:
+		wrong = "no report for " + k.plan.Every.String()
+	case c.prober == nil:
+		wrong = "its session has moved to a server without --check-networks"
+	default:
+		wrong = c.prober.ProbeFor(ctx, nodepath.Parent(nodepath.Parent(k.path)), &k.plan)
+	}
+	if wrong == "" {
+		return assessment{health: recipes.HealthPassing}
+	}
+	return assessment{recipes.HealthCritical, wrong}
+}
+
+// write stores an instance's health if it has changed, acting as the user who registered it. If
+// that fails and the health is critical, write retries with the gateway's own permissions.
+func (c *checks) write(ctx context.Context, k *runningCheck, health assessment) error {
+	if ctx.Err() != nil || k.written != nil && *k.written == health && k.settled {
+		return nil
+	}
+	err := c.writeAsUser(ctx, k, health)
+	if err != nil && !isOver(err) && health.health == recipes.HealthCritical {
+		ctx, cancel := context.WithTimeout(ctx, answerMax)
+		defer cancel()
+		err = c.asGateway(ctx, func(cl *client.Client) error {
+			// Check that the session is still on this server. A client whose login was revoked is
+			// not notified when its session moves.
+			here := func(e client.SessionEntry) bool { return e.Server == cl.Session().Server }
+			if err := k.checkSession(ctx, cl, here); err != nil {
+				return err
+			}
+			return k.setHealth(ctx, cl, health, cl.Multi)
+		})
+	}
+	if err == nil {
+		k.written, k.settled = &health, time.Since(k.began) > handoverMax
+	}
+	return err
+}
+
+func (c *checks) writeAsUser(ctx context.Context, k *runningCheck, health assessment) error {
+	if k.loggedOut() {
+		return k.shared.client.Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkRetry)
+	defer cancel()
+	writer, release, err := c.clients.acquire(ctx, k.who)
+	if errors.Is(err, client.ErrTooMany) {
+		// A session limit prevents opening a pooled client. Write through the instance's own
+		// session instead: that renews the session, but is better than leaving its health out of
+		// date.
+		writer, release, err = k.shared, func() {}, nil
+	}
+	if err != nil {
+		return err
+	}
+	defer release()
+	return k.setHealth(ctx, writer.client, health, writer.client.Multi)
+}
+
+func (c *checks) asGateway(ctx context.Context, f func(*client.Client) error) error {
+	s, release, err := c.clients.share(ctx, theGateway)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return f(s.client)
+}
+
+// checkSession looks up the instance's session and passes it to ours, which reports whether this
+// server should still run the check. It returns [recipes.ErrNotRegistered] if the session has ended
+// or ours returns false.
+func (k *runningCheck) checkSession(ctx context.Context, cl *client.Client, ours func(client.SessionEntry) bool) error {
+	for e, err := range cl.SessionsAfter(ctx, k.session-1) {
+		if err != nil || e.ID == k.session && ours(e) {
+			return err
+		}
+		break
+	}
+	return recipes.ErrNotRegistered
+}
+
+func (k *runningCheck) setHealth(ctx context.Context, cl *client.Client, health assessment, commit recipes.CommitFunc) error {
+	service := nodepath.Parent(k.path)
+	record, err := recipes.NewRegistry(cl, nodepath.Parent(service)).Record(nodepath.Name(service), nodepath.Name(k.path), k.session)
+	if err != nil {
+		return err
+	}
+	return record.SetHealth(ctx, health.health, health.note, func(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
+		if len(ops) == 0 {
+			return nil, nil
+		}
+		return commit(ctx, ops...)
+	})
+}
+
+// isOver reports whether err means that the check's instance is gone or invalid.
+func isOver(err error) bool {
+	return errors.Is(err, recipes.ErrNotRegistered) || errors.Is(err, recipes.ErrInvalid)
+}

@@ -1,0 +1,87 @@
+package gateway
+
+import (
+	"net/http"
+
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
+	"github.com/coxswain-io/coxswain/internal/frontend/deadlock"
+	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+// explainedMax is the maximum number of nodes in one explain response. The limit is needed because
+// the whole response is built in the server's memory.
+const explainedMax = 200_000
+
+var explainRoutes = []route{{
+	method: "GET", path: "/v1/explain/{path...}", summary: "get the holders and waiters of a lock, election or semaphore",
+	params: []param{
+		{"recursive", "cover the whole subtree and report deadlocks", booleanSchema},
+		{"unconfirmed", "with recursive, report wait cycles as deadlocks without watching them for 5 s", booleanSchema},
+		staleParam,
+	},
+	id: "explain", answer: getExplanation,
+	returns: []response{{http.StatusOK, mediaJSON, explanationsJSON{}}},
+}}
+
+type deadlockJSON struct {
+	Circle []nodejson.Claim `json:"circle"`
+}
+
+type explanationsJSON struct {
+	Explanations []nodejson.Explanation `json:"explanations"`
+	Deadlocks    []deadlockJSON         `json:"deadlocks"`
+}
+
+// explanationBytes estimates the maximum size of the explain response for path.
+func explanationBytes(p peer, path string) int {
+	// The contenders for an etcd lock are siblings of path rather than its children, so measure the
+	// parent.
+	if keyspace.IsLock(path) {
+		path = nodepath.Parent(path)
+	}
+	nodes, bytes := p.SubtreeBytes(path)
+	return min(nodes, explainedMax) * (entryBytes + bytes/max(nodes, 1))
+}
+
+func getExplanation(r *request) error {
+	if err := r.queryLevel(); err != nil {
+		return err
+	}
+	recursive, err := r.flag("recursive")
+	if err != nil {
+		return err
+	}
+	unconfirmed, err := r.flag("unconfirmed")
+	if err != nil {
+		return err
+	}
+	if err := r.expect(explanationBytes(r.shared.peer(), r.absolute(r.node()))); err != nil {
+		return err
+	}
+	var found []recipes.Explanation
+	if recursive {
+		found, err = recipes.ExplainTreeUpTo(r.ctx, r.client, r.node(), explainedMax)
+	} else {
+		found = make([]recipes.Explanation, 1)
+		found[0], err = recipes.Explain(r.ctx, r.client, r.node())
+	}
+	if err != nil {
+		return err
+	}
+	var cycles [][]recipes.Claim
+	if unconfirmed || !recursive { // clients list a lock's contenders this way, and must not wait
+		cycles = deadlock.Suspects(found)
+	} else if cycles, err = deadlock.Confirm(r.ctx, r.client, found, answerMax); err != nil {
+		return err
+	}
+	answer := explanationsJSON{[]nodejson.Explanation{}, []deadlockJSON{}}
+	for _, e := range found {
+		answer.Explanations = append(answer.Explanations, nodejson.NewExplanation(e))
+	}
+	for _, circle := range cycles {
+		answer.Deadlocks = append(answer.Deadlocks, deadlockJSON{nodejson.NewClaims(circle)})
+	}
+	return r.reply(http.StatusOK, answer)
+}

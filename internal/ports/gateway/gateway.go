@@ -1,0 +1,211 @@
+package gateway
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/network/clientcerts"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/service/budget"
+)
+
+// Server is the in-process server that a gateway uses.
+// [github.com/coxswain-io/coxswain/server.Server] implements it and documents its methods.
+type Server interface {
+	Connect(from net.Addr, certificate *x509.Certificate) (net.Conn, error)
+	CheckLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error
+}
+
+// fullServer contains the methods that package server added after [Server] was released. They are
+// optional, because adding them to Server would break other implementations.
+type fullServer interface {
+	CheckStaleLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error
+	ChecksLogins() bool
+	ReportHTTPLimit(reason string)
+	MemoryBudget() *budget.Pool
+}
+
+// administeredServer is a [Server] that can open a connection with every permission. Health checks
+// use it when the user who registered an instance has lost access to it.
+type administeredServer interface {
+	ConnectAdministrator() (net.Conn, error)
+}
+
+// poolingServer is a [Server] that can open connections for the gateway's pooled sessions, which do
+// not count against the callers' limits.
+type poolingServer interface {
+	ConnectPooled(from net.Addr, certificate *x509.Certificate) (net.Conn, error)
+}
+
+// trackingServer is a [Server] with a tracker to which the listener reports client certificates and
+// failed handshakes, so that operators can be warned about them.
+type trackingServer interface {
+	ClientCertificates() *clientcerts.Tracker
+}
+
+// Gateway is an [http.Handler] that serves a cluster's data.
+type Gateway struct {
+	clients     clients
+	checks      checks
+	slots       slots
+	feeds       feeds
+	limits      *limits
+	mux         *http.ServeMux
+	origins     *http.CrossOriginProtection
+	description json.RawMessage // the OpenAPI document
+
+	closing context.Context // canceled to end streams and waits
+	close   context.CancelFunc
+}
+
+// New returns a gateway to s. Close the gateway before closing s. prober runs HTTP and TCP health
+// checks; if it is nil, they are disabled.
+func New(s Server, prober *healthcheck.Prober) *Gateway { return newGateway(s, prober, streamsDefault) }
+
+func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
+	g := &Gateway{limits: newLimits(s, streams), mux: http.NewServeMux(), origins: http.NewCrossOriginProtection()}
+	g.closing, g.close = context.WithCancel(context.Background())
+	g.slots.active = map[sessionPath]*slot{}
+	g.feeds.topics = map[topicKey]*topic{}
+	g.clients.init(s, g.closing)
+	g.checks.init(g.closing, &g.clients, prober)
+	g.clients.resume = g.checks.resume
+	all := routes()
+	// Encode the OpenAPI document once. Encoding it per request would use unaccounted memory,
+	// because public routes are not charged to the memory budget.
+	g.description = encodeJSON(describe(all))
+	for _, r := range all {
+		answer := func(w http.ResponseWriter, hr *http.Request) { g.answer(w, hr, r) }
+		g.mux.HandleFunc(r.method+" "+r.path, answer)
+		if base, _, whole := strings.Cut(r.path, "/{"); whole && strings.HasSuffix(r.path, "...}") {
+			g.mux.HandleFunc(r.method+" "+base, answer)
+		}
+	}
+	return g
+}
+
+// pool returns the memory budget for requests that have no client yet.
+func (g *Gateway) pool() *budget.Pool {
+	if s, ok := g.clients.server.(fullServer); ok {
+		return s.MemoryBudget()
+	}
+	return &g.clients.foreignPool
+}
+
+// endStreams cancels all event streams and waits, which would otherwise block a shutdown.
+func (g *Gateway) endStreams() { g.close() }
+
+// Close ends the gateway's streams and closes its clients. Later requests fail. Sessions opened by
+// HTTP clients survive and can be used through another server.
+func (g *Gateway) Close(ctx context.Context) {
+	g.endStreams()
+	g.clients.close(ctx)
+}
+
+// ServeHTTP implements [http.Handler].
+func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	limitBodyTime(w, r)
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Cache-Control", "no-store")
+	if p := g.refusal(r); p != nil {
+		p.write(w, r)
+		return
+	}
+	if _, pattern := g.mux.Handler(r); pattern != "" {
+		g.mux.ServeHTTP(w, r)
+		return
+	}
+	g.unknownPath(r).write(w, r)
+}
+
+// refusal returns the error response for a request that must be rejected before routing, or nil if
+// r is acceptable.
+func (g *Gateway) refusal(r *http.Request) *problem {
+	if err := g.origins.Check(r); err != nil {
+		return &problem{Status: http.StatusForbidden, Code: "CrossOrigin", Detail: "write request from another site rejected: " + err.Error()}
+	}
+	if !g.hostAllowed(r) {
+		return &problem{Status: http.StatusForbidden, Code: "Host", Detail: "requests without a login must use localhost or an IP address as the host, to prevent DNS rebinding"}
+	}
+	if path := r.URL.EscapedPath(); strings.Contains(path, "//") || strings.Contains(path+"/", "/./") || strings.Contains(path+"/", "/../") {
+		return &problem{Status: http.StatusBadRequest, Code: "BadArguments", Detail: "the path contains an empty, . or .. component"}
+	}
+	return nil
+}
+
+// hostAllowed reports whether r's Host header is acceptable. To prevent DNS rebinding, a loopback
+// port accepts only localhost names and IP addresses. Requests with credentials are exempt if the
+// cluster verifies them, because an attacker's web page does not know valid credentials.
+func (g *Gateway) hostAllowed(r *http.Request) bool {
+	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	if !ok || !local.IP.IsLoopback() || r.Header.Get("Authorization") != "" && g.clients.checksLogins() {
+		return true
+	}
+	host := r.Host
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	host = strings.ToLower(strings.Trim(host, "[]"))
+	return net.ParseIP(host) != nil || host == "localhost" || strings.HasSuffix(host, ".localhost")
+}
+
+// unknownPath returns the 404 or 405 response for a request that matches no route.
+func (g *Gateway) unknownPath(r *http.Request) *problem {
+	var allowed []string
+	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete} {
+		other := *r
+		other.Method = method
+		if _, pattern := g.mux.Handler(&other); pattern != "" {
+			allowed = append(allowed, method)
+		}
+	}
+	if len(allowed) > 0 {
+		allow := strings.Join(allowed, ", ")
+		return &problem{Status: http.StatusMethodNotAllowed, Code: "Method", Detail: r.Method + " is not allowed on this resource; use " + allow, allow: allow}
+	}
+	return &problem{Status: http.StatusNotFound, Code: "UnknownResource", Detail: "no such resource; see GET / for examples. Nodes are under /v1/nodes/"}
+}
+
+// Timeouts.
+const (
+	answerMax = 10 * time.Second // for a response from the cluster
+	bodyMax   = 30 * time.Second // for reading a request body
+	openMax   = 5 * time.Second  // for opening a caller's client
+	idleMax   = 2 * time.Minute  // idle time before a caller's client is closed
+	yieldMax  = time.Second      // longest pause before taking a session back from another server
+
+	shutdownGrace = 2 * time.Second // for cleaning up during shutdown
+)
+
+// answer serves a request to a route. If another server takes the request's session in the
+// meantime, answer reattaches the session and retries, unless a write may already have been
+// applied.
+func (g *Gateway) answer(w http.ResponseWriter, hr *http.Request, to route) {
+	began, body := time.Now(), new(body)
+	defer body.release()
+	for {
+		r := &request{Request: hr, w: w, gateway: g, route: to, began: began, body: body}
+		err := r.run()
+		if err == nil {
+			return
+		}
+		if clientcerts.CloseIfExpired(hr) { // the client must retry with a renewed certificate
+			return
+		}
+		began = r.began
+		_, final := errors.AsType[*problem](err)
+		if final || !r.moved(err) || outcome(err) != "" || time.Now().After(r.deadline()) || hr.Context().Err() != nil {
+			r.problem(err).write(w, hr)
+			return
+		}
+		if r.shared != nil {
+			g.clients.interrupted(r.shared)
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/service/inprocess"
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+func TestHangingProbesDelayNoOtherNamespace(t *testing.T) {
+	const probesPerNamespace = 64
+	arrived := make(chan struct{}, probesPerNamespace)
+	service := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/hanging" {
+			arrived <- struct{}{}
+			<-r.Context().Done()
+		}
+	}))
+	defer service.Close()
+	networks, err := healthcheck.ParseNetworks("127.0.0.0/8")
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := checks{prober: healthcheck.NewProber(networks, nil)}
+	checkIn := func(namespace string) *runningCheck {
+		spec := healthcheck.Spec{HTTP: service.URL + "/" + namespace, Timeout: "10s"}
+		plan, err := spec.Plan()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &runningCheck{sessionPath: sessionPath{path: "/namespaces/" + namespace + "/services/web/a"}, plan: plan}
+	}
+
+	var probing sync.WaitGroup
+	defer probing.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var timedOut atomic.Bool
+	hanging := checkIn("hanging")
+	for range probesPerNamespace {
+		probing.Go(func() {
+			all.assess(ctx, hanging, false)
+			timedOut.Store(true)
+		})
+		<-arrived
+	}
+	if got := all.assess(ctx, checkIn("healthy"), false); got.health != recipes.HealthPassing || timedOut.Load() {
+		t.Errorf("got %+v; waited for another namespace: %t", got, timedOut.Load())
+	}
+}
+
+func TestOrphanIsLeftAloneIfItsTargetIsOutOfReach(t *testing.T) {
+	var probes atomic.Int32
+	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { probes.Add(1) }))
+	defer service.Close()
+	for _, test := range []struct {
+		networks, check string
+		remote          bool
+	}{
+		{"127.0.0.0/8", `{"http":"` + service.URL + `"}`, true},
+		{"127.0.0.0/8", `{"tcp":"` + service.Listener.Addr().String() + `"}`, true},
+		{"127.9.0.0/16", `{"http":"` + service.URL + `"}`, false},
+	} {
+		networks, err := healthcheck.ParseNetworks(test.networks)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all := checks{prober: healthcheck.NewProber(networks, nil)} // without clients, a write panics
+		all.runOrphan(t.Context(), inprocess.Orphan{Path: "/services/web/a", Check: test.check, Authorized: true, Remote: test.remote})
+		if probes.Load() > 0 {
+			t.Fatalf("%+v: the service was probed", test)
+		}
+	}
+}

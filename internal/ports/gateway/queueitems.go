@@ -1,0 +1,360 @@
+package gateway
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
+	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+const (
+	queuesListedMax = 1000
+	itemsCountedMax = 100_000 // most items that one listing counts, across all queues
+	itemsPerState   = 50      // items listed per state on each page
+	readyListedMax  = 1000    // ready items across all pages; each page rereads them in delivery order
+	payloadBytesMax = 4 << 10 // largest payload shown, so that a page's payloads fit in one MultiRead
+)
+
+var queueItemRoutes = []route{
+	{
+		method: "GET", path: "/v1/queues", summary: "list the queues below /queues, or below a confined caller's grants",
+		id: "listQueues", answer: getQueues, params: []param{queuesFormatParam, staleParam},
+		returns: []response{{http.StatusOK, mediaJSON, queuesJSON{}}, {http.StatusOK, mediaText, ""}},
+	},
+	{
+		method: "GET", path: queuePath + "/items", summary: "count a queue's items by state, and list up to 50 in each state",
+		id: "listItems", answer: getItems,
+		params:  []param{{"after", "pagination cursor: a state's entry in the next field of the previous page", stringSchema}, staleParam},
+		returns: []response{{http.StatusOK, mediaJSON, itemsJSON{}}},
+	},
+	{
+		method: "POST", path: queuePath + "/items/{item}/due", summary: "end an item's delay",
+		id: "makeItemDue", answer: postDue, guards: writeGuards,
+		returns: []response{noContent},
+	},
+	{
+		method: "POST", path: queuePath + "/cancel", summary: "remove an item that is not claimed",
+		body: "the item's id, and optionally the data or czxid that it must have", accepts: cancelJSON{},
+		id: "cancelItem", answer: postCancel, guards: writeGuards,
+		returns: []response{noContent},
+	},
+}
+
+type itemCountsJSON struct {
+	Ready    int64 `json:"ready"`
+	Claimed  int64 `json:"claimed"`
+	Delayed  int64 `json:"delayed"`
+	Blocked  int64 `json:"blocked"`
+	OldestMS int64 `json:"oldest_ms,omitempty"` // when the oldest ready item was added or retried
+}
+
+func (c *itemCountsJSON) add(item recipes.ItemInfo) {
+	switch item.State {
+	case recipes.ItemReady:
+		c.Ready++
+		c.OldestMS = min(cmp.Or(c.OldestMS, item.Stat.CtimeMS), item.Stat.CtimeMS)
+	case recipes.ItemClaimed:
+		c.Claimed++
+	case recipes.ItemDelayed:
+		c.Delayed++
+	default:
+		c.Blocked++
+	}
+}
+
+type queuesJSON struct {
+	Queues  []queueSummaryJSON `json:"queues"`
+	Partial bool               `json:"partial,omitempty"` // more queues may exist
+}
+
+type queueSummaryJSON struct {
+	queueJSON
+	Consumers int64 `json:"consumers"`
+	// Counts is absent if counting this queue would take the listing over itemsCountedMax.
+	Counts     *itemCountsJSON `json:"counts,omitempty"`
+	Unreadable bool            `json:"unreadable,omitempty"` // the caller may not read the queue, so the numbers are unknown
+}
+
+func getQueues(r *request) error {
+	asMetrics, err := r.wantsMetrics()
+	if err := cmp.Or(err, r.queryLevel(), r.expectPage("/", 0, false)); err != nil {
+		return err
+	}
+	roots, err := r.readableRoots()
+	if err != nil {
+		return err
+	}
+	if len(roots) == 0 || slices.Contains(roots, "/") {
+		roots = []string{layout.QueuesRoot}
+	}
+	answer := queuesJSON{Queues: []queueSummaryJSON{}}
+	var paths []string
+	for _, root := range roots {
+		found, complete, err := recipes.FindQueues(r.ctx, r.client, root)
+		if err != nil {
+			return err
+		}
+		paths = append(paths, found...)
+		answer.Partial = answer.Partial || !complete || len(paths) > queuesListedMax
+	}
+	countable := int64(itemsCountedMax)
+	for _, path := range slices.Compact(paths[:min(len(paths), queuesListedMax)]) {
+		summary, err := r.summarizeQueue(path, countable)
+		summary.Unreadable = errors.Is(err, client.ErrNoAuth)
+		if err != nil && !summary.Unreadable {
+			return err
+		}
+		if summary.Counts != nil {
+			countable -= summary.Length
+		}
+		answer.Queues = append(answer.Queues, summary)
+	}
+	if asMetrics {
+		return r.send(http.StatusOK, mediaMetrics, answer.metrics(time.Now()))
+	}
+	return r.reply(http.StatusOK, answer)
+}
+
+// summarizeQueue describes the queue at path. It also counts the items by state, unless the queue
+// has more than countable items.
+func (r *request) summarizeQueue(path string, countable int64) (s queueSummaryJSON, err error) {
+	s.Queue = path
+	queue := recipes.NewQueue(r.client, path)
+	if s.Consumers, err = queue.Consumers(r.ctx); err != nil {
+		return s, err
+	}
+	if s.Length, err = queue.Len(r.ctx); err != nil || s.Length > countable {
+		return s, err
+	}
+	var counts itemCountsJSON
+	for item, err := range queue.Items(r.ctx) {
+		if err != nil {
+			return s, err
+		}
+		counts.add(item)
+	}
+	s.Counts = &counts
+	return s, nil
+}
+
+type itemsJSON struct {
+	Queue   string            `json:"queue"`
+	Counts  itemCountsJSON    `json:"counts"`
+	Items   []listedItemJSON  `json:"items"`
+	Next    map[string]string `json:"next"`              // cursor for each state with more items
+	Partial bool              `json:"partial,omitempty"` // some items are missing because the caller may not read them
+}
+
+type listedItemJSON struct {
+	ID        string `json:"id"`
+	Name      string `json:"name"`
+	Path      string `json:"path"`
+	Czxid     string `json:"czxid"`
+	State     string `json:"state"`
+	Priority  int    `json:"priority"`
+	Attempts  int64  `json:"attempts"`
+	AddedMS   int64  `json:"added_ms"`
+	DueMS     int64  `json:"due_ms,omitempty"`
+	ClaimedMS int64  `json:"claimed_ms,omitempty"`
+	Session   string `json:"session,omitempty"`
+	Bytes     int64  `json:"bytes"`
+	valueJSON        // absent above payloadBytesMax, or if the item has just been removed
+}
+
+func newListedItem(i recipes.ItemInfo) listedItemJSON {
+	item := listedItemJSON{
+		ID: i.ID(), Name: i.Name, Path: i.Path, Czxid: i.Stat.Czxid.String(), State: string(i.State), Priority: i.Priority,
+		Attempts: i.Attempts, AddedMS: i.Stat.CtimeMS, Bytes: i.Stat.DataLength,
+	}
+	switch i.State {
+	case recipes.ItemDelayed:
+		item.DueMS = i.Due.UnixMilli()
+	case recipes.ItemClaimed:
+		item.ClaimedMS, item.Session = i.Claimed.UnixMilli(), i.Session.String()
+	}
+	return item
+}
+
+func getItems(r *request) error {
+	path, err := r.queue()
+	if err := cmp.Or(r.queryLevel(), err); err != nil {
+		return err
+	}
+	if err := r.expectPage(path, 0, true); err != nil {
+		return err
+	}
+	rank, err := r.deliveryRanks(path)
+	if err != nil {
+		return err
+	}
+	var ready []recipes.ItemInfo
+	answer := itemsJSON{Queue: path, Items: []listedItemJSON{}, Next: map[string]string{}}
+	listed, after := map[recipes.ItemState][]recipes.ItemInfo{}, r.query.Get("after")
+	order := orderAfter(after)
+	for item, err := range recipes.NewQueue(r.client, path).Items(r.ctx) {
+		if errors.Is(err, client.ErrNoAuth) && answer.Counts != (itemCountsJSON{}) {
+			answer.Partial = true
+			break
+		} else if err != nil {
+			return err
+		}
+		answer.Counts.add(item)
+		if item.State == recipes.ItemReady {
+			// An item without a rank has become ready since the ranks were read. Rank it last.
+			if rank[item.Name] == 0 && len(rank) < readyListedMax {
+				rank[item.Name] = len(rank) + 1
+			}
+			if rank[item.Name] > rank[after] {
+				ready = append(ready, item)
+			}
+		} else if order.cursor(item) > after {
+			listed[item.State] = order.addToPage(listed[item.State], item)
+		}
+	}
+	slices.SortFunc(ready, func(a, b recipes.ItemInfo) int { return cmp.Compare(rank[a.Name], rank[b.Name]) })
+	listed[recipes.ItemReady] = ready
+	for _, state := range slices.Sorted(maps.Keys(listed)) {
+		page := listed[state]
+		if len(page) > itemsPerState {
+			page = page[:itemsPerState]
+			answer.Next[string(state)] = order.cursor(page[itemsPerState-1])
+		}
+		for _, item := range page {
+			answer.Items = append(answer.Items, newListedItem(item))
+		}
+	}
+	if err := r.addPayloads(answer.Items); err != nil {
+		return err
+	}
+	return r.reply(http.StatusOK, answer)
+}
+
+// itemOrder sorts items by name, and optionally the delayed ones by when they are due.
+type itemOrder struct{ byDue bool }
+
+var dueCursor = regexp.MustCompile(`^\d{15}-`)
+
+// orderAfter returns the sort order to use for the page after cursor. If the cursor comes from
+// release 0.7.0, which sorted all items by name, the listing continues in that order.
+func orderAfter(cursor string) itemOrder {
+	return itemOrder{byDue: cursor == "" || dueCursor.MatchString(cursor)}
+}
+
+// cursor returns the cursor for the items after item.
+func (o itemOrder) cursor(item recipes.ItemInfo) string {
+	if o.byDue && item.State == recipes.ItemDelayed {
+		return fmt.Sprintf("%015d-%s", item.Due.UnixMilli(), item.Name)
+	}
+	return item.Name
+}
+
+// addToPage inserts item in cursor order. It keeps one extra item, to detect that there is another
+// page.
+func (o itemOrder) addToPage(page []recipes.ItemInfo, item recipes.ItemInfo) []recipes.ItemInfo {
+	at, _ := slices.BinarySearchFunc(page, o.cursor(item), func(other recipes.ItemInfo, cursor string) int {
+		return cmp.Compare(o.cursor(other), cursor)
+	})
+	page = slices.Insert(page, at, item)
+	return page[:min(len(page), itemsPerState+1)]
+}
+
+// deliveryRanks maps the names of a queue's next ready items to their positions in delivery order,
+// starting at 1.
+func (r *request) deliveryRanks(queue string) (map[string]int, error) {
+	page, err := r.client.ChildrenPage(r.ctx, nodepath.Join(queue, layout.ItemsName), "", readyListedMax, client.PreferReadyItems())
+	if err != nil && !errors.Is(err, client.ErrNoNode) {
+		return nil, err
+	}
+	rank := map[string]int{}
+	for i, item := range page.Children {
+		rank[item.Name] = i + 1
+	}
+	return rank, nil
+}
+
+func (r *request) addPayloads(items []listedItemJSON) error {
+	var small []*listedItemJSON
+	var reads []client.ReadOp
+	for i, item := range items {
+		if item.Bytes <= payloadBytesMax {
+			small = append(small, &items[i])
+			reads = append(reads, client.GetOf(item.Path))
+		}
+	}
+	results, _, err := r.client.MultiRead(r.ctx, reads)
+	for i, result := range results {
+		if result.Err == nil && result.Stat.Czxid.String() == small[i].Czxid {
+			small[i].valueJSON = newValue(result.Data)
+		}
+	}
+	return err
+}
+
+func postDue(r *request) error {
+	path, err := r.queue()
+	if err != nil {
+		return err
+	}
+	ops, err := recipes.NewQueue(r.client, path).DueOps(r.PathValue("item"))
+	if err != nil {
+		return err
+	}
+	if _, err := r.write(nil, ops, nil); errors.Is(err, client.ErrNoNode) {
+		return problemOf(wire.CodeNoNode, "the item is not delayed, or has left the queue")
+	} else if err != nil {
+		return err
+	}
+	return r.replyEmpty(http.StatusNoContent)
+}
+
+type cancelJSON struct {
+	ID     string          `json:"id" api:"required"`
+	Text   *string         `json:"text" api:"nonnull"`
+	JSON   json.RawMessage `json:"json"`
+	Base64 *string         `json:"base64" api:"nonnull"`
+	Czxid  string          `json:"czxid" api:"guard"`
+}
+
+func (c *cancelJSON) guards() ([]client.WriteOption, error) {
+	guards, err := (&guardJSON{Czxid: c.Czxid}).guards()
+	if err != nil {
+		return nil, err
+	}
+	data, err := (&valueJSON{Text: c.Text, JSON: c.JSON, Base64: c.Base64}).bytes()
+	if data != nil {
+		guards = append(guards, client.IfData(data))
+	}
+	return guards, err
+}
+
+func postCancel(r *request) error {
+	var body cancelJSON
+	path, err := r.queue()
+	if err := cmp.Or(err, r.readJSON(&body)); err != nil {
+		return err
+	}
+	guards, err := body.guards()
+	if err != nil {
+		return err
+	}
+	_, err = r.once(func(commit recipes.CommitFunc) error {
+		return recipes.NewQueue(r.client, path).CancelThrough(r.ctx, commit, body.ID, guards...)
+	})
+	if errors.Is(err, recipes.ErrHeld) {
+		return problemOf(wire.CodeNodeExists, "a consumer has claimed the item; wait for it, or end its session first")
+	} else if err != nil {
+		return err
+	}
+	return r.replyEmpty(http.StatusNoContent)
+}

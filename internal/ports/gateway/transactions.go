@@ -1,0 +1,256 @@
+package gateway
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"sort"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
+	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+var transactionRoutes = []route{{
+	method: "POST", path: "/v1/transactions", summary: "apply several operations atomically",
+	body: `{"if": conditions, "then": operations, "else": operations}`,
+	id:   "transact", answer: postTransaction, guards: writeGuards, accepts: transactionJSON{},
+	returns: []response{{http.StatusOK, mediaJSON, transactionResultJSON{}}},
+}}
+
+// transactionJSON applies Then if all conditions in If hold, and Else otherwise. A condition is a
+// check or absent operation.
+type transactionJSON struct {
+	If   []operationJSON `json:"if"`
+	Then []operationJSON `json:"then"`
+	Else []operationJSON `json:"else"`
+}
+
+// operationJSON is one operation: one of its fields is set.
+type operationJSON struct {
+	Create  *createJSON  `json:"create"`
+	Set     *setJSON     `json:"set"`
+	Delete  *deleteJSON  `json:"delete"`
+	Check   *guardJSON   `json:"check"`  // the node exists and satisfies the guards
+	Absent  *pathJSON    `json:"absent"` // there is no such node
+	Get     *pathJSON    `json:"get"`
+	Incr    *incrJSON    `json:"incr"`
+	Enqueue *enqueueJSON `json:"enqueue"`
+	// Put is always rejected, with an error that suggests an equivalent.
+	Put *setJSON `json:"put" api:"rejected"`
+}
+
+type pathJSON struct {
+	Path string `json:"path" api:"required"`
+}
+
+// guardJSON is a node path with optional preconditions.
+type guardJSON struct {
+	pathJSON
+	Version *int64 `json:"version" api:"guard"`
+	Czxid   string `json:"czxid" api:"guard"`
+	Mzxid   string `json:"mzxid" api:"guard"`
+}
+
+type createJSON struct {
+	pathJSON
+	valueJSON
+	Kind       string `json:"kind"`
+	TTL        string `json:"ttl"`
+	Sequential bool   `json:"sequential"`
+	Parents    bool   `json:"parents"`
+	IfAbsent   bool   `json:"if_absent"` // succeed without effect if the node exists
+}
+
+type setJSON struct {
+	guardJSON
+	valueJSON
+}
+
+// incrJSON adds to the number in a node, and creates it and its parents if it is absent.
+type incrJSON struct {
+	pathJSON
+	By *int64 `json:"by"` // defaults to 1
+}
+
+type deleteJSON struct {
+	guardJSON
+	Recursive bool `json:"recursive"`
+}
+
+// guards returns the guards of an operation.
+func (g *guardJSON) guards() (guards []client.WriteOption, err error) {
+	if g.Version != nil {
+		guards = append(guards, client.IfVersion(*g.Version))
+	}
+	for _, z := range []struct {
+		name, text string
+		guard      func(client.Zxid) client.WriteOption
+	}{{"czxid", g.Czxid, client.IfCzxid}, {"mzxid", g.Mzxid, client.IfMzxid}} {
+		if z.text == "" {
+			continue
+		}
+		zxid, err := usertext.Uint(z.text)
+		if err != nil {
+			return nil, badRequest("%s: %v", z.name, err)
+		}
+		guards = append(guards, z.guard(client.Zxid(zxid)))
+	}
+	return guards, nil
+}
+
+// ops converts o to client operations. There is exactly one, except for an enqueue with a delay.
+func (o *operationJSON) ops(r *request, position string) ([]client.Op, error) {
+	fields := 0
+	for _, set := range []bool{o.Create != nil, o.Set != nil, o.Delete != nil, o.Check != nil, o.Absent != nil, o.Get != nil, o.Incr != nil, o.Enqueue != nil} {
+		if set {
+			fields++
+		}
+	}
+	switch {
+	case o.Put != nil:
+		return nil, badRequest("a transaction has no put: create with if_absent, followed by set, does the same")
+	case fields != 1:
+		return nil, badRequest("an operation is one of create, set, delete, check, absent, get, incr and enqueue")
+	case o.Enqueue != nil:
+		return o.Enqueue.ops(r, position)
+	}
+	op, err := o.nodeOp(r)
+	return []client.Op{op}, err
+}
+
+// nodeOp converts o, which must not be an enqueue, to a client operation.
+func (o *operationJSON) nodeOp(r *request) (op client.Op, err error) {
+	var guards []client.WriteOption
+	var data []byte
+	switch {
+	case o.Create != nil:
+		options, err := r.kindOptions(o.Create)
+		if err == nil {
+			data, err = o.Create.bytes()
+		}
+		return client.CreateOp(o.Create.Path, data, options...), err
+	case o.Set != nil:
+		if guards, err = o.Set.guards(); err == nil {
+			data, err = o.Set.bytes()
+		}
+		return client.SetOp(o.Set.Path, data, guards...), err
+	case o.Delete != nil:
+		guards, err = o.Delete.guards()
+		if o.Delete.Recursive {
+			return client.DeleteTreeOp(o.Delete.Path, guards...), err
+		}
+		return client.DeleteOp(o.Delete.Path, guards...), err
+	case o.Check != nil:
+		guards, err = o.Check.guards()
+		return client.CheckOp(o.Check.Path, guards...), err
+	case o.Absent != nil:
+		return client.AbsentOp(o.Absent.Path), nil
+	case o.Incr != nil:
+		by := int64(1)
+		if o.Incr.By != nil {
+			by = *o.Incr.By
+		}
+		return client.IncrOp(o.Incr.Path, by, client.OrCreate(client.Parents())), nil
+	}
+	return client.GetOp(o.Get.Path), nil
+}
+
+// resultJSON is the outcome of one operation.
+type resultJSON struct {
+	nodeJSON
+	Existed *bool  `json:"existed,omitempty"` // set for get, and for create with if_absent
+	Deleted int64  `json:"deleted,omitempty"` // number of nodes removed by a recursive delete
+	Sum     *int64 `json:"sum,omitempty"`     // the new value after incr
+}
+
+type transactionResultJSON struct {
+	Held    bool         `json:"held"`             // all conditions held
+	Failed  *int         `json:"failed,omitempty"` // index of the first condition that failed
+	Results []resultJSON `json:"results"`
+}
+
+func postTransaction(r *request) error {
+	var t transactionJSON
+	if err := r.readJSON(&t); err != nil {
+		return err
+	}
+	return r.runTransaction(&t)
+}
+
+// runTransaction applies t and responds with its results. The operations in last are appended to
+// the then branch, but their results are not reported.
+func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
+	var parts [3][]client.Op
+	var starts [3][]int // for each of the request's operations, the index in parts at which it starts
+	read := 0           // total size of the values read, in bytes
+	for i, part := range [3][]operationJSON{t.If, t.Then, t.Else} {
+		for at := range part {
+			ops, err := part[at].ops(r, fmt.Sprint(i, at))
+			if p, ok := err.(*problem); ok {
+				p.Branch, p.Operation = [3]string{"if", "then", "else"}[i], &at
+			}
+			if err != nil {
+				return err
+			}
+			starts[i] = append(starts[i], len(parts[i]))
+			parts[i] = append(parts[i], ops...)
+			if get := part[at].Get; get != nil {
+				read += r.shared.peer().ValueBytes(r.absolute(get.Path))
+			}
+		}
+	}
+	if err := r.expect(min(read, wire.DataMax)); err != nil {
+		return err
+	}
+	r.parted = true
+	done, err := r.write(parts[0], append(parts[1], last...), parts[2])
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Index > 0 {
+		// Convert the index of the failed client operation to that of the request's operation. They
+		// can differ, because an enqueue may expand to several client operations.
+		branch := 1
+		if e.Branch == client.BranchIf {
+			branch = 0
+		} else if e.Branch == client.BranchElse {
+			branch = 2
+		}
+		e.Index = sort.SearchInts(append(starts[branch], len(parts[branch])), e.Index+1) - 1
+	}
+	if err != nil {
+		return err
+	}
+	answer := transactionResultJSON{Held: done.Held, Results: []resultJSON{}}
+	operations, indexes := t.Then, starts[1]
+	if !done.Held {
+		operations, indexes, answer.Failed = t.Else, starts[2], &done.Failed
+		if check := t.If[done.Failed].Check; check != nil && len(t.Else) == 0 && r.mayOmitNamespace() {
+			if err := namespace.CheckCondition(r.ctx, r.client, check.Path); err != nil {
+				return err
+			}
+		}
+	}
+	for i, asked := range operations {
+		result := done.Results[indexes[i]]
+		one := resultJSON{nodeJSON: nodeJSON{Path: result.Path}}
+		if asked.Incr != nil {
+			one.Sum = &result.Count
+		} else {
+			one.Deleted = result.Count
+		}
+		if asked.Get != nil || asked.Create != nil && asked.Create.IfAbsent {
+			one.Existed = &result.Existed
+		}
+		if asked.Create != nil || asked.Set != nil || asked.Incr != nil || result.Existed {
+			one.Stat = nodejson.NewStat(result.Stat)
+		}
+		if asked.Get != nil && result.Existed {
+			if err := one.setValue(result.Data, ""); err != nil {
+				return err
+			}
+		}
+		answer.Results = append(answer.Results, one)
+	}
+	return r.reply(http.StatusOK, answer)
+}

@@ -1,0 +1,281 @@
+package nameserver
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
+	"github.com/coxswain-io/coxswain/internal/service/inprocess"
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+// textBytesMax limits the total size of an instance's TXT record, and stringBytesMax each string in
+// it.
+const (
+	textBytesMax   = 1024
+	stringBytesMax = 255
+)
+
+// nameBytesMax is the length of the longest DNS name, with its final dot.
+const nameBytesMax = 254
+
+// A catalog indexes services by DNS label. It builds a service's records on the first query after
+// each change.
+type catalog struct {
+	domain  string // fully qualified, with a trailing dot
+	udpSize int    // see Config.UDPSize
+
+	namespaces atomic.Pointer[map[string]*catalog]    // by namespace; set only in the top-level catalog
+	moves      atomic.Pointer[inprocess.MoveReporter] // see [catalog.moved]; set only in the top-level catalog
+
+	mu       sync.RWMutex
+	cache    *recipes.Cache      // mirrors layout.ServicesRoot; nil until the first load
+	names    map[string][]string // service names by label; nil if it must be rebuilt
+	services map[string]*service // keyed by label; built on demand
+}
+
+// service is what is registered under one label: one service, or several whose names differ in case.
+type service struct {
+	group                   // all instances
+	below map[string]*group // keyed by the label of an instance ID or tag
+}
+
+// A group is the set of healthy instances under one DNS name. A name whose instances are all
+// unhealthy has an empty group.
+type group struct {
+	instances []*instance
+	endpoints []*instance  // one per SRV target and port, sorted
+	ipv4      []netip.Addr // deduplicated instance addresses
+	ipv6      []netip.Addr
+	hosts     []string // deduplicated host names of the instances without an IP address
+}
+
+// instance is a healthy instance.
+type instance struct {
+	target string     // target name in SRV records
+	ip     netip.Addr // invalid if the address is a host name
+	port   uint16
+	weight uint16
+	text   []string
+}
+
+// mirror keeps the catalog up to date with the services under root until ctx is done or it fails.
+func (c *catalog) mirror(ctx context.Context, cl *client.Client, root string) error {
+	view, err := cl.Chroot(root)
+	if err != nil {
+		return err
+	}
+	cache, err := recipes.NewCache(ctx, view, layout.ServicesRoot)
+	if err != nil {
+		return err
+	}
+	defer cache.Close()
+	changes := cache.Changes()
+	defer changes.Close()
+	c.follow(cache)
+	for change := range client.Until(ctx, changes.C()) {
+		c.apply(&change)
+	}
+	return cmp.Or(ctx.Err(), changes.Err())
+}
+
+// follow switches the catalog to a new cache and discards the derived records.
+func (c *catalog) follow(cache *recipes.Cache) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cache, c.names, c.services = cache, nil, map[string]*service{}
+}
+
+// apply invalidates the records affected by change. The cache's view already includes the change.
+func (c *catalog) apply(change *recipes.Change) {
+	path := cmp.Or(change.New.Path, change.Old.Path)
+	name, instance, _ := strings.Cut(strings.TrimPrefix(path, layout.ServicesRoot+"/"), "/")
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if change.Type == recipes.Reset || instance == "" {
+		c.names = nil
+		clear(c.services)
+		return
+	}
+	for _, label := range labelsOf(name) {
+		delete(c.services, label)
+	}
+}
+
+// loaded reports whether the services are known.
+func (c *catalog) loaded() bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.cache != nil
+}
+
+// find returns the service with the given label, or nil.
+func (c *catalog) find(label string) *service {
+	c.mu.RLock()
+	found, names := c.services[label], c.names
+	c.mu.RUnlock()
+	if found != nil || names != nil && names[label] == nil {
+		return found
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if found := c.services[label]; found != nil {
+		return found
+	}
+	view, _ := c.cache.View()
+	if c.names == nil {
+		c.names = map[string][]string{}
+		for node := range view.Children(layout.ServicesRoot) {
+			name := node.Path[len(layout.ServicesRoot)+1:]
+			for _, label := range labelsOf(name) {
+				c.names[label] = append(c.names[label], name)
+			}
+		}
+	}
+	var all []recipes.ServiceInstance
+	for _, name := range c.names[label] {
+		all = append(all, recipes.InstancesIn(view, layout.ServicesRoot+"/"+name)...)
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	found = newService(all, c.domain)
+	c.services[label] = found
+	return found
+}
+
+func newService(all []recipes.ServiceInstance, domain string) *service {
+	s := &service{below: map[string]*group{}}
+	healthy := make([]*instance, len(all))
+	for i := range all {
+		if all[i].Health == recipes.HealthPassing {
+			healthy[i] = newInstance(&all[i], domain)
+		}
+		s.add(healthy[i])
+		for _, label := range labelsOf(all[i].ID) {
+			s.groupBelow(label).add(healthy[i])
+		}
+	}
+	// Remember which labels are instance IDs. A tag with the same label is ignored, because SRV
+	// records use the ID's name as their target.
+	ids := maps.Clone(s.below)
+	// newest maps a tag's label to 1 + the index of the last instance added under it, so that no
+	// instance is added twice.
+	newest := map[string]int{}
+	for i := range all {
+		for _, tag := range all[i].Tags {
+			for _, label := range labelsOf(tag) {
+				if ids[label] == nil && newest[label] != i+1 {
+					newest[label] = i + 1
+					s.groupBelow(label).add(healthy[i])
+				}
+			}
+		}
+	}
+	s.unique()
+	for _, g := range s.below {
+		g.unique()
+	}
+	return s
+}
+
+func (s *service) groupBelow(label string) *group {
+	g := s.below[label]
+	if g == nil {
+		g = new(group)
+		s.below[label] = g
+	}
+	return g
+}
+
+// add adds i to g. It ignores nil, which stands for an unhealthy instance.
+func (g *group) add(i *instance) {
+	if i == nil {
+		return
+	}
+	g.instances = append(g.instances, i)
+	switch {
+	case !i.ip.IsValid():
+		g.hosts = append(g.hosts, i.target)
+	case i.ip.Is4():
+		g.ipv4 = append(g.ipv4, i.ip)
+	default:
+		g.ipv6 = append(g.ipv6, i.ip)
+	}
+}
+
+// unique builds g.endpoints, and sorts and deduplicates g's addresses.
+func (g *group) unique() {
+	g.endpoints = slices.DeleteFunc(slices.Clone(g.instances), func(i *instance) bool { return i.port == 0 })
+	order := func(a, b *instance) int { return cmp.Or(cmp.Compare(a.target, b.target), cmp.Compare(a.port, b.port)) }
+	slices.SortStableFunc(g.endpoints, order)
+	g.endpoints = slices.CompactFunc(g.endpoints, func(a, b *instance) bool { return order(a, b) == 0 })
+	slices.SortFunc(g.ipv4, netip.Addr.Compare)
+	slices.SortFunc(g.ipv6, netip.Addr.Compare)
+	slices.Sort(g.hosts)
+	g.ipv4, g.ipv6, g.hosts = slices.Compact(g.ipv4), slices.Compact(g.ipv6), slices.Compact(g.hosts)
+}
+
+// newInstance converts a registered instance to the data for its DNS records. It returns nil if the
+// address is neither a usable IP address nor a valid host name.
+func newInstance(s *recipes.ServiceInstance, domain string) *instance {
+	host, port, err := net.SplitHostPort(s.Address)
+	if err != nil {
+		host = s.Address
+	}
+	i := &instance{weight: 1, text: textOf(s)}
+	if n, err := strconv.ParseUint(port, 10, 16); err == nil {
+		i.port = uint16(n)
+	}
+	if n, err := strconv.ParseUint(s.Metadata["weight"], 10, 16); err == nil {
+		i.weight = uint16(n)
+	}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		i.ip, i.target = ip.Unmap(), Label(s.ID)+"."+Label(s.Name)+".service."+domain
+		// The name can be too long only in a namespace, whose domain is longer.
+		if len(i.target) > nameBytesMax {
+			i.target, i.port = "", 0 // keep the address records, but omit the SRV record
+		}
+		if ip.Zone() != "" {
+			return nil // an IPv6 address with a zone is meaningful only on one machine
+		}
+		return i
+	}
+	var ok bool
+	i.target, ok = hostName(host)
+	if !ok {
+		return nil
+	}
+	return i
+}
+
+// textOf returns the strings of an instance's TXT record: its ID, tags and metadata as key=value.
+// It omits strings that do not fit.
+func textOf(s *recipes.ServiceInstance) (texts []string) {
+	left := textBytesMax
+	add := func(key, value string) {
+		text := key + "=" + value
+		if len(text) <= min(stringBytesMax, left) {
+			left -= len(text)
+			// Package dns expects escaped backslashes.
+			texts = append(texts, strings.ReplaceAll(text, `\`, `\\`))
+		}
+	}
+	add("id", s.ID)
+	if len(s.Tags) > 0 {
+		add("tags", strings.Join(s.Tags, ","))
+	}
+	for _, key := range slices.Sorted(maps.Keys(s.Metadata)) {
+		add(key, s.Metadata[key])
+	}
+	return texts
+}

@@ -1,0 +1,157 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/standby"
+	"github.com/coxswain-io/coxswain/wire"
+)
+
+const (
+	// pollInterval is the minimum time between fetches once the mirror has caught up. It bounds the
+	// load on both clusters. It adds to the standby's lag only if a round trip to the source takes
+	// less time than that.
+	pollInterval = 25 * time.Millisecond
+
+	// heartbeatInterval is how often an idle mirror advances its checkpoint, which keeps the reported
+	// lag current and the checkpoint within the source's history.
+	heartbeatInterval = time.Second
+)
+
+// batch is a fetched batch.
+type batch struct {
+	wire.MirrorBatch
+	requested time.Time // when the fetch began; the batch is at least this recent
+}
+
+// follow fetches and applies the batches after state's checkpoint, until an error occurs.
+func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
+	if state.SourcePath != l.Source.Path {
+		return fmt.Errorf("%w: it mirrors %s, not %s", ErrOtherSource, state.SourcePath, l.Source.Path)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	batches := make(chan batch)
+	var fetcher errgroup.Group
+	defer func() {
+		cancel()
+		_ = fetcher.Wait() // wait for the fetcher to stop, because it uses l.source
+	}()
+	fetcher.Go(func() error {
+		defer close(batches)
+		return l.fetchAll(ctx, state, batches)
+	})
+	checked := time.Now()
+	for b := range batches {
+		// Copy the access records before and after the batch: a batch may need a new namespace, but
+		// a namespace can be deleted only after the batch that empties it. An error here is ignored
+		// because the second call retries.
+		_ = l.followAccess(ctx)
+		err := l.apply(ctx, wire.MirrorApply, b)
+		if lacksSpace(err) && !b.To.Complete() {
+			err = &crowdedError{err, b.From, b.To}
+		}
+		if err := cmp.Or(err, l.followAccess(ctx)); err != nil {
+			return err
+		}
+		l.announceResync(&b.MirrorBatch)
+		// The target may apply only part of a batch, so read its mirror record to confirm that the
+		// copy is complete.
+		caughtUp := b.To.Complete() && l.last.Kind != string(standby.Following)
+		if !caughtUp && time.Since(checked) < heartbeatInterval {
+			continue
+		}
+		checked = time.Now()
+		now, err := l.standby(ctx)
+		if err != nil {
+			return err
+		}
+		if caughtUp && now.Checkpoint.Complete() {
+			l.announce(Event{string(standby.Following), fmt.Sprintf("the standby equals the source as of zxid %v", now.Checkpoint.Zxid)})
+		}
+	}
+	return fetcher.Wait()
+}
+
+// fetchAll sends consecutive batches to out. It merges empty batches into the next one.
+func (l *link) fetchAll(ctx context.Context, state wire.MirrorState, out chan<- batch) error {
+	var sentAt time.Time
+	for sent, fetched := state.Checkpoint, state.Checkpoint; ; {
+		b, err := l.fetch(ctx, state.Source, fetched)
+		if err != nil {
+			return err
+		}
+		fetched = b.To
+		idle := len(b.Deltas)+len(b.Keys) == 0 && b.To.Next == b.From.Next && b.Listed == ""
+		if !idle || time.Since(sentAt) >= heartbeatInterval {
+			b.From, sent, sentAt = sent, b.To, time.Now()
+			select {
+			case out <- b:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		if idle || b.Current && b.To.Complete() {
+			if err := sleep.For(ctx, pollInterval-time.Since(b.requested)); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func (l *link) fetch(ctx context.Context, source wire.Cluster, from wire.Checkpoint) (b batch, err error) {
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
+	defer cancel()
+	if err := l.dialSource(ctx); err != nil {
+		return b, err
+	}
+	b.requested = time.Now()
+	b.MirrorBatch, err = l.source.MirrorBatch(ctx, l.Source.Path, source, from)
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == wire.CodeMismatch {
+		return b, fmt.Errorf("%w: it follows cluster %v, and %s", ErrOtherSource, source, e.Detail)
+	} else if errors.Is(err, client.ErrUnimplemented) {
+		// The client's error does not advise an upgrade, so return one that does.
+		return b, &SourceError{errors.New("it cannot be mirrored; upgrade the source's servers, which also need feature level 2 or higher")}
+	} else if err != nil {
+		return b, &SourceError{err}
+	}
+	return b, nil
+}
+
+func (l *link) dialSource(ctx context.Context) (err error) {
+	if l.source != nil {
+		return nil
+	}
+	if l.source, err = l.Source.Dial(ctx); err != nil {
+		return &SourceError{err}
+	}
+	return nil
+}
+
+func (b *batch) command(action wire.MirrorAction) wire.MirrorCommand {
+	return wire.MirrorCommand{Action: action, RequestedMS: b.requested.UnixMilli(), Batch: b.MirrorBatch}
+}
+
+func (l *link) apply(ctx context.Context, action wire.MirrorAction, b batch) error {
+	return l.send(ctx, b.command(action))
+}
+
+// announceResync reports the resynchronization that b belongs to, if any.
+func (l *link) announceResync(b *wire.MirrorBatch) {
+	resyncing := func(why string) { l.announce(Event{string(standby.Resynchronizing), why}) }
+	switch {
+	case b.Listed == "/" && b.From.Next != "/":
+		resyncing("the source's history no longer reaches back to the checkpoint; comparing all nodes")
+	case b.From.Complete() && !b.To.Complete():
+		resyncing("a source transaction exceeds one request; copying it in parts")
+	case !b.To.Complete() && l.last.Kind != string(standby.Resynchronizing):
+		resyncing("copying the subtree")
+	}
+}
