@@ -14,7 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/frontend/export"
+	"github.com/coxswain-io/coxswain/internal/frontend/exportline"
 	"github.com/coxswain-io/coxswain/internal/service/backup"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -64,17 +64,17 @@ status 1 if the backups differ.`,
 
 // exported yields a backup's non-ephemeral nodes in the order in which they are stored. It prefixes
 // errors with the file name.
-func exported(b *backup.Reader, name string) iter.Seq2[export.Node, error] {
-	return func(yield func(export.Node, error) bool) {
+func exported(b *backup.Reader, name string) iter.Seq2[exportline.Node, error] {
+	return func(yield func(exportline.Node, error) bool) {
 		for node, err := range b.Nodes() {
 			if err != nil {
-				yield(export.Node{}, fmt.Errorf("%s: %w", name, err))
+				yield(exportline.Node{}, fmt.Errorf("%s: %w", name, err))
 				return
 			}
 			if node.Kind == znode.Ephemeral {
 				continue
 			}
-			if !yield(export.Node{Path: node.Path, Data: node.Data, Null: node.Null, Kind: node.Kind, TTLMS: node.TTLMS, ACL: node.ACL}, nil) {
+			if !yield(exportline.Node{Path: node.Path, Data: node.Data, Null: node.Null, Kind: node.Kind, TTLMS: node.TTLMS, ACL: node.ACL}, nil) {
 				return
 			}
 		}
@@ -82,13 +82,13 @@ func exported(b *backup.Reader, name string) iter.Seq2[export.Node, error] {
 }
 
 // differences returns the nodes that differ, in path order. It keeps only those nodes in memory.
-func differences(before, after iter.Seq2[export.Node, error]) ([]export.Difference, error) {
+func differences(before, after iter.Seq2[exportline.Node, error]) ([]exportline.Difference, error) {
 	type placed struct {
 		path string
-		export.Difference
+		exportline.Difference
 	}
 	var found []placed
-	for p, err := range export.Compare(before, after, znode.CompareStored) {
+	for p, err := range exportline.Compare(before, after, znode.CompareStored) {
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +96,7 @@ func differences(before, after iter.Seq2[export.Node, error]) ([]export.Differen
 			continue
 		}
 		path := cmp.Or(p.Old, p.New).Path
-		for _, side := range []*export.Node{p.Old, p.New} {
+		for _, side := range []*exportline.Node{p.Old, p.New} {
 			if side != nil {
 				side.Path = nodepath.Relative(path, "/")
 			}
@@ -104,14 +104,14 @@ func differences(before, after iter.Seq2[export.Node, error]) ([]export.Differen
 		found = append(found, placed{path, p.Difference()})
 	}
 	slices.SortFunc(found, func(a, b placed) int { return nodepath.Compare(a.path, b.path) })
-	sorted := make([]export.Difference, len(found))
+	sorted := make([]exportline.Difference, len(found))
 	for i := range found {
 		sorted[i] = found[i].Difference
 	}
 	return sorted, nil
 }
 
-func printDifferences(w io.Writer, all []export.Difference, asJSON bool) error {
+func printDifferences(w io.Writer, all []exportline.Difference, asJSON bool) error {
 	out := bufio.NewWriter(w)
 	lines := json.NewEncoder(out)
 	lines.SetEscapeHTML(false)

@@ -7,15 +7,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/frontend/export"
+	"github.com/coxswain-io/coxswain/internal/frontend/exportline"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
 // stored returns nodes in the order in which a backup has them.
-func stored(nodes map[string]string) iter.Seq2[export.Node, error] {
-	return func(yield func(export.Node, error) bool) {
+func stored(nodes map[string]string) iter.Seq2[exportline.Node, error] {
+	return func(yield func(exportline.Node, error) bool) {
 		for _, path := range slices.SortedFunc(maps.Keys(nodes), znode.CompareStored) {
-			if !yield(export.Node{Path: path, Data: []byte(nodes[path])}, nil) {
+			if !yield(exportline.Node{Path: path, Data: []byte(nodes[path])}, nil) {
 				return
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/state"
-	"github.com/coxswain-io/coxswain/internal/frontend/export"
+	"github.com/coxswain-io/coxswain/internal/frontend/exportline"
 	"github.com/coxswain-io/coxswain/internal/service/backup"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -82,7 +82,7 @@ func writeExport(w io.Writer, tree *znode.Tree, root string, counters func(*znod
 	out := bufio.NewWriter(w)
 	lines := json.NewEncoder(out)
 	lines.SetEscapeHTML(false)
-	if err := lines.Encode(export.NewHeader(root, 0)); err != nil {
+	if err := lines.Encode(exportline.NewHeader(root, 0)); err != nil {
 		return 0, err
 	}
 	var write func(path string, node *znode.Node) bool
@@ -92,9 +92,9 @@ func writeExport(w io.Writer, tree *znode.Tree, root string, counters func(*znod
 			ephemerals++
 			return true
 		}
-		n := export.Node{Path: nodepath.Relative(path, root), Data: node.Data(), Null: node.Null(), Kind: stat.Kind, TTLMS: stat.TTLMS, ACL: node.ACL()}
+		n := exportline.Node{Path: nodepath.Relative(path, root), Data: node.Data(), Null: node.Null(), Kind: stat.Kind, TTLMS: stat.TTLMS, ACL: node.ACL()}
 		n.Counters = counters(node)
-		if err = lines.Encode(export.NewLine(&n)); err != nil {
+		if err = lines.Encode(exportline.NewLine(&n)); err != nil {
 			return false
 		}
 		tree.Children(path, "", func(name string, child *znode.Node) bool {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zkimport"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/network/addr"
 )
@@ -165,7 +165,7 @@ func (i *importer) left() string {
 }
 
 func (i *importer) run(c *cli.Context) error {
-	if err := zookeeper.Ready(i.ctx, i.cluster); errors.Is(err, client.ErrNotEmpty) {
+	if err := zkimport.Ready(i.ctx, i.cluster); errors.Is(err, client.ErrNotEmpty) {
 		i.note("The cluster is not empty: only an interrupted import can be resumed")
 	} else if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (i *importer) run(c *cli.Context) error {
 	return i.done(nodes)
 }
 
-func (i *importer) done(nodes *zookeeper.Copy) error {
+func (i *importer) done(nodes *zkimport.Copy) error {
 	verdict := "both sides agree"
 	if i.incomplete {
 		verdict = "the files may be incomplete"
@@ -196,7 +196,7 @@ func (i *importer) done(nodes *zookeeper.Copy) error {
 }
 
 // check applies --skip, and fails if any remaining node cannot be imported.
-func (i *importer) check(c *cli.Context, nodes *zookeeper.Copy) error {
+func (i *importer) check(c *cli.Context, nodes *zkimport.Copy) error {
 	for _, path := range c.StringSlice("skip") {
 		if !strings.HasPrefix(path, "/") || len(path) > 1 && strings.HasSuffix(path, "/") {
 			return usageError{fmt.Errorf("--skip: want the path of a node, such as /app, not %q", path)}
@@ -212,7 +212,7 @@ func (i *importer) check(c *cli.Context, nodes *zookeeper.Copy) error {
 
 // checkUser fails if some nodes have ACLs and the user is not an administrator. The final
 // comparison must be able to read every imported node.
-func (i *importer) checkUser(nodes *zookeeper.Copy) error {
+func (i *importer) checkUser(nodes *zkimport.Copy) error {
 	protected := nodes.Protected()
 	if protected == 0 {
 		return nil
@@ -226,7 +226,7 @@ func (i *importer) checkUser(nodes *zookeeper.Copy) error {
 }
 
 // write writes the nodes to the cluster, then reads them back and compares them with the copy.
-func (i *importer) write(nodes *zookeeper.Copy) error {
+func (i *importer) write(nodes *zkimport.Copy) error {
 	if nodes.Ephemerals > 0 {
 		i.note("Left out: ephemeral nodes, %d of %d sessions", nodes.Ephemerals, nodes.Sessions)
 	}
@@ -249,7 +249,7 @@ func (i *importer) write(nodes *zookeeper.Copy) error {
 }
 
 // report prints first, the first few of count problems, and returns an error if count is not zero.
-func (i *importer) report(first []zookeeper.Problem, count int, what string) error {
+func (i *importer) report(first []zkimport.Problem, count int, what string) error {
 	for _, p := range first {
 		i.note("%v", p)
 	}

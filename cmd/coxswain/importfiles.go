@@ -9,12 +9,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zkimport"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute/datadir"
 )
 
 // readFiles loads and verifies the directories of a stopped ZooKeeper server.
-func (i *importer) readFiles(c *cli.Context) (*zookeeper.Copy, error) {
+func (i *importer) readFiles(c *cli.Context) (*zkimport.Copy, error) {
 	data := c.String("from-zookeeper-dir")
 	logs := cmp.Or(c.String("from-zookeeper-log-dir"), data)
 	i.note("Reading %s", data)
@@ -37,5 +37,5 @@ func (i *importer) readFiles(c *cli.Context) (*zookeeper.Copy, error) {
 		i.note("Last transaction: %v at %s. If ZooKeeper took writes after that, the newest log is missing",
 			tree.Zxid, time.UnixMilli(ms).UTC().Format(time.RFC3339))
 	}
-	return zookeeper.FromFiles(tree), nil
+	return zkimport.FromFiles(tree), nil
 }

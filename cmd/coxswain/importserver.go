@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zkimport"
 	"github.com/coxswain-io/coxswain/internal/network/addr"
 )
 
@@ -36,7 +36,7 @@ func (i *importer) fromServer(c *cli.Context) error {
 	}
 	ctx, cancel := context.WithCancel(i.ctx)
 	defer cancel()
-	source, err := zookeeper.Dial(ctx, from, credentials, func(n int) { i.progress.print(func() string { return nodesText(int64(n)) }) })
+	source, err := zkimport.Dial(ctx, from, credentials, func(n int) { i.progress.print(func() string { return nodesText(int64(n)) }) })
 	if err != nil {
 		return fmt.Errorf("ZooKeeper at %s: %w", from, err)
 	}
@@ -68,7 +68,7 @@ func zooKeeperCredentials(file string) (string, error) {
 
 // read copies the nodes while ZooKeeper's clients are running. It then waits for the operator to
 // stop the clients, and copies the remaining changes.
-func (i *importer) read(c *cli.Context, source *zookeeper.Reader, from string) (*zookeeper.Copy, error) {
+func (i *importer) read(c *cli.Context, source *zkimport.Reader, from string) (*zkimport.Copy, error) {
 	failed := func(err error) error { return fmt.Errorf("reading ZooKeeper at %s: %w%s", from, err, i.left()) }
 	i.note("Reading %s", from)
 	if err := source.Read(); err != nil {
@@ -113,7 +113,7 @@ func (i *importer) read(c *cli.Context, source *zookeeper.Reader, from string) (
 }
 
 // awaitEnter keeps the copy up to date until the user presses Enter.
-func (i *importer) awaitEnter(source *zookeeper.Reader) error {
+func (i *importer) awaitEnter(source *zkimport.Reader) error {
 	entered := make(chan error, 1)
 	go func() {
 		// The read cannot be interrupted, so this goroutine may live until the process exits.
@@ -137,9 +137,9 @@ func (i *importer) awaitEnter(source *zookeeper.Reader) error {
 
 // checkSource compares ZooKeeper with the copy in the background, while the copy is being written.
 // The returned function waits for the result.
-func (i *importer) checkSource(source *zookeeper.Reader, nodes *zookeeper.Copy) (result func() error) {
+func (i *importer) checkSource(source *zkimport.Reader, nodes *zkimport.Copy) (result func() error) {
 	type outcome struct {
-		first          []zookeeper.Problem
+		first          []zkimport.Problem
 		count, deleted int
 		err            error
 	}

@@ -124,7 +124,7 @@ type gateways struct {
 	console  *gateway.Gateway   // backs the console on the admin port; nil if disabled
 	http     *gateway.Listener  // nil if disabled
 	dns      *nameserver.Server // nil if disabled
-	etcd     *port.Port         // nil if disabled
+	etcd     *etcd.Port         // nil if disabled
 	etcdAddr string
 	prober   *healthcheck.Prober // nil without --check-networks
 	log      zerolog.Logger
@@ -212,7 +212,7 @@ func (g *gateways) started(s *server.Server) {
 	}
 	g.etcdAddr = s.EtcdAddr()
 	if g.etcdAddr != "" {
-		g.etcd = port.Serve(s.Etcd(), g.log)
+		g.etcd = etcd.Serve(s.Etcd(), g.log)
 	}
 }
 

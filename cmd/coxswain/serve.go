@@ -198,7 +198,7 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	}
 	gateways.started(s)
 	if gateways.etcd != nil && ports.port != nil {
-		gateways.etcd.ServeMetrics(port.Metrics{Permit: o.metricsRule(ports.port.Addr()).permit, Write: s.WriteMetrics})
+		gateways.etcd.ServeMetrics(etcd.Metrics{Permit: o.metricsRule(ports.port.Addr()).permit, Write: s.WriteMetrics})
 	}
 	current := &reloader{given: given, server: s, log: log, texts: o.texts}
 	if err := ports.control(s, current.reload, agent.Handler(s)); err != nil {

@@ -1,4 +1,4 @@
-// Package port serves etcd's v3 API, over gRPC and as JSON, on top of a [backend.Server].
+// Package etcd serves etcd's v3 API, over gRPC and as JSON, on top of a [backend.Server].
 //
 //	connection ──┬─ only HTTP/2 ──▶ gRPC's server ───────────┬─▶ services ──▶ backend.Client
 //	             └─ otherwise ────▶ net/http: JSON or gRPC ──┘
@@ -148,4 +148,4 @@
 //     waiter whose lease expires gets an error at once.
 //   - MemberList waits up to two seconds for a member that does not respond, and lacks the URL of a
 //     member that has been down since this server started.
-package port
+package etcd

@@ -1,4 +1,4 @@
-package port
+package etcd
 
 import (
 	"bufio"

@@ -95,13 +95,13 @@ func (s *servers) launch(in *instance) (service, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &program{started, port.Serve(started.Etcd(), zerolog.Nop())}, nil
+	return &program{started, etcd.Serve(started.Etcd(), zerolog.Nop())}, nil
 }
 
 // program is a server with its etcd port, as the serve command runs them.
 type program struct {
 	*server.Server
-	etcd *port.Port
+	etcd *etcd.Port
 }
 
 // Drain implements service.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	shared "github.com/coxswain-io/coxswain/internal/frontend/export"
+	"github.com/coxswain-io/coxswain/internal/frontend/exportline"
 )
 
 // A File is an indexed export file. Its nodes are read on demand.
@@ -175,8 +175,8 @@ func (f *File) readHeader(line []byte) error {
 	var any struct {
 		Version int `json:"coxswain_export"`
 	}
-	if json.Unmarshal(line, &any) == nil && any.Version > shared.Version {
-		return fmt.Errorf("the export has format %d, this cox reads up to %d: use the version that wrote it", any.Version, shared.Version)
+	if json.Unmarshal(line, &any) == nil && any.Version > exportline.Version {
+		return fmt.Errorf("the export has format %d, this cox reads up to %d: use the version that wrote it", any.Version, exportline.Version)
 	}
 	if err := decodeStrictly(line, &h); err != nil {
 		return err
@@ -184,7 +184,7 @@ func (f *File) readHeader(line []byte) error {
 	if h.Version == 0 {
 		return errUnknownForm
 	}
-	zxid, err := shared.ParseZxid("zxid", h.Zxid)
+	zxid, err := exportline.ParseZxid("zxid", h.Zxid)
 	if err != nil {
 		return err
 	}

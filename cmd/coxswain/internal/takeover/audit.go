@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zkimport"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
-	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/internal/network/addr"
@@ -58,7 +58,7 @@ func conflicts(running *zoocfg.Running, settings *zoocfg.Settings) []string {
 // log in. marker shows how ZooKeeper treated a test session without a login, and required lists the
 // authentication schemes that the server requires. If the member has only a TLS port, the test
 // session presented a certificate, and so counts as authenticated by x509.
-func checkLogin(marker zookeeper.Marker, local *zoocfg.Server, required []string) error {
+func checkLogin(marker zkimport.Marker, local *zoocfg.Server, required []string) error {
 	admitted := len(required) == 0 || slices.Contains(required, access.IP) || local.Addr == "" && slices.Contains(required, access.X509)
 	switch {
 	case marker.LoginRequired && admitted:

@@ -13,8 +13,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/preflight"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zkimport"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
-	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
@@ -241,7 +241,7 @@ func checkStat(scratch *znode.Tree, r znode.Record, last znode.Zxid) error {
 	path := r.Path
 	r.Path, r.Data = "/node", nil
 	if err := scratch.Mirror(znode.Txn{Zxid: last, Strict: true, LongPaths: true}, []znode.Record{r}); err != nil {
-		return errors.New(zookeeper.Problem{Path: path, Reason: err.Detail}.String())
+		return errors.New(zkimport.Problem{Path: path, Reason: err.Detail}.String())
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zkimport"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute/datadir"
@@ -220,7 +220,7 @@ func (f *follower) send(ctx context.Context, v *view, paths []string, sessions [
 	for _, path := range paths {
 		if n := f.source.Node(path); n != nil {
 			changes.nodes = append(changes.nodes, n)
-		} else if !nodepath.Within(path, zookeeper.SystemRoot) {
+		} else if !nodepath.Within(path, zkimport.SystemRoot) {
 			// Nodes under /zookeeper are never copied, so they need not be deleted.
 			changes.deleted = append(changes.deleted, path)
 		}
@@ -277,7 +277,7 @@ func (q *changeQueue) fill(part *migration.Command) (err error) {
 
 // mark opens and closes a ZooKeeper session, and returns its ID.
 func (f *follower) mark(ctx context.Context, v *view) (uint64, error) {
-	var marker zookeeper.Marker
+	var marker zkimport.Marker
 	if err := f.request(ctx, ControlPath+"marker", []byte{}, into(&marker)); err != nil {
 		return 0, fmt.Errorf("opening a ZooKeeper session: %w", err)
 	}

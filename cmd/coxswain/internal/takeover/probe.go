@@ -17,8 +17,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zkimport"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
-	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 )
@@ -99,15 +99,15 @@ func (p *prober) word(ctx context.Context, word string) (string, error) {
 }
 
 // mark opens and closes a session.
-func (p *prober) mark(ctx context.Context) (zookeeper.Marker, error) {
+func (p *prober) mark(ctx context.Context) (zkimport.Marker, error) {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	socket, err := p.dial(ctx)
 	if err != nil {
-		return zookeeper.Marker{}, err
+		return zkimport.Marker{}, err
 	}
 	context.AfterFunc(ctx, func() { socket.Close() })
-	return zookeeper.Mark(socket)
+	return zkimport.Mark(socket)
 }
 
 // connectStringAdvice returns a warning about the clients connected to the member, given its

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zkimport"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
-	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute/datadir"
 	"github.com/coxswain-io/coxswain/internal/service/backup"
 	"github.com/coxswain-io/coxswain/session"
@@ -110,7 +110,7 @@ func (s *source) differences(from io.Reader) (paths []string, _ error) {
 // asStored converts n to the record that the cluster would store for it, so that the two can be
 // compared. For example, it removes duplicate ACL entries.
 func asStored(n *datadir.Node) znode.Record {
-	r := zookeeper.RecordOf(n)
+	r := zkimport.RecordOf(n)
 	r.Created = max(r.Created, int64(n.NumChildren))
 	if len(r.ACL) > 1 {
 		if distinct, err := r.ACL.Resolve(nil); err == nil {
@@ -124,8 +124,8 @@ func checkNode(r znode.Record) error {
 	// Check the node as if it were persistent. Unsupported is written for an import, which rejects
 	// ephemeral nodes, but a take-over accepts them.
 	r.Kind = znode.Persistent
-	if reason := zookeeper.Unsupported(&r); reason != "" {
-		return errors.New(zookeeper.Problem{Path: r.Path, Reason: reason}.String())
+	if reason := zkimport.Unsupported(&r); reason != "" {
+		return errors.New(zkimport.Problem{Path: r.Path, Reason: reason}.String())
 	}
 	return nil
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zkimport"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
-	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zookeeper"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/server"
 )
@@ -69,12 +69,12 @@ func Try(ctx context.Context, local *zoocfg.Server, config *server.Config, offse
 	return nil
 }
 
-func readNodes(local *zoocfg.Server) (*zookeeper.Copy, error) {
+func readNodes(local *zoocfg.Server) (*zkimport.Copy, error) {
 	files, err := loadSource(local, 0)
 	if err != nil {
 		return nil, err
 	}
-	nodes := zookeeper.FromNodes(files.Zxid(), slices.Collect(files.Nodes()))
+	nodes := zkimport.FromNodes(files.Zxid(), slices.Collect(files.Nodes()))
 	if first, count := nodes.Problems(1); count > 0 {
 		return nil, fmt.Errorf("%v; run coxswain zookeeper check first", first[0])
 	}
@@ -103,7 +103,7 @@ func trialConfig(config *server.Config, offset int) (trial server.Config, _ erro
 	return trial, free.Close()
 }
 
-func fill(ctx context.Context, s *server.Server, nodes *zookeeper.Copy) error {
+func fill(ctx context.Context, s *server.Server, nodes *zkimport.Copy) error {
 	if err := s.Ready(ctx); err != nil {
 		return err
 	}

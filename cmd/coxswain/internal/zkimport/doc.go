@@ -1,4 +1,4 @@
-// Package zookeeper copies the nodes of a ZooKeeper service into a cluster.
+// Package zkimport copies the nodes of a ZooKeeper service into a cluster.
 //
 //	directory of a stopped server ── FromFiles ──┐
 //	                                             ├─▶ Copy ── Write ──▶ cluster
@@ -22,4 +22,4 @@
 // The files cannot reveal that they come from a lagging follower, or that the newest log is missing
 // if the previous one ends exactly at the newest snapshot. Before 3.6, they also cannot reveal a
 // log that is missing at the end of an epoch.
-package zookeeper
+package zkimport
