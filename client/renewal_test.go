@@ -27,7 +27,7 @@ func TestWritesInFlightSurviveAReplacedToken(t *testing.T) {
 		}
 		ctx, super, file := t.Context(), filepath.Join(t.TempDir(), "super"), filepath.Join(t.TempDir(), "token")
 		must(os.WriteFile(super, []byte("root:correct horse"), 0o600))
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		cluster := servertest.StartVirtual(t, 3, func(c *server.Config) { c.SuperUserFile = super })
 		users := admin.UsersOf(cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("correct horse") }))
 		must(users.Put(ctx, "app", "admin"))
 		install := func(number int) {

@@ -119,7 +119,7 @@ func TestBarrierWithSomethingBelowItIsNotLifted(t *testing.T) {
 // The question whether the barrier is up may be under way when the session ends. It is asked again in the next.
 func TestBarrierAsksAgainInTheNextSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c, other := cluster.Client(t, renewing), cluster.Client(t)
 		raise(t, recipes.NewBarrier(other, "/b"))
 		id := c.Session().ID
@@ -136,7 +136,7 @@ func TestBarrierAsksAgainInTheNextSession(t *testing.T) {
 // TestBarrierUnderFaults: the barrier is not the session's, and so is not the waiting for it.
 func TestBarrierUnderFaults(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		b := recipes.NewBarrier(cluster.Client(t), "/b")
 		raiser := cluster.Client(t)
 		raise(t, recipes.NewBarrier(raiser, "/b"))

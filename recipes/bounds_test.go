@@ -56,7 +56,7 @@ func newDistant(t *testing.T, level state.Level) *distant {
 
 func startAtLevel(t *testing.T, servers int, level state.Level) *servertest.Cluster {
 	if level == state.LevelNewest {
-		return servertest.StartVirtual(t, servers, servertest.WithNewestLevel())
+		return servertest.StartVirtual(t, servers)
 	}
 	cluster := servertest.StartVirtual(t, servers)
 	must(t, cluster.Server(0).RaiseLevel(within(t), uint64(level)))

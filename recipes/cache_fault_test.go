@@ -30,7 +30,7 @@ func rewrite(t *testing.T, c *client.Client, top string, n int) (last client.Zxi
 // again. Its readers are told the differences, as if it had seen them, and the view has never gone back.
 func TestCacheTellsWhatItHasMissed(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SnapshotEntries = 50 })
+		cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SnapshotEntries = 50 })
 		writer := cluster.Client(t)
 		away := cluster.Client(t, func(c *client.Config) { c.SessionTimeout = 30 * time.Second })
 		for _, path := range []string{"/t", "/t/stays", "/t/set", "/t/goes", "/t/goes/too", "/t/other"} {
@@ -95,7 +95,7 @@ func TestCacheTellsWhatItHasMissed(t *testing.T) {
 func TestCacheIsExactThroughFaults(t *testing.T) {
 	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(c *server.Config) { c.SnapshotEntries = 100 })
+		cluster := servertest.StartVirtual(t, 3, func(c *server.Config) { c.SnapshotEntries = 100 })
 		setup, judge := cluster.Client(t), cluster.Client(t)
 		_, _, err := setup.Create(within(t), "/t", nil)
 		must(t, err)
@@ -204,7 +204,7 @@ const cacheFaults = 16
 
 func TestCacheGoesOnInTheNextSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		writer := cluster.Client(t)
 		c := cluster.Client(t, func(c *client.Config) { c.Renew = true })
 		_, _, err := writer.Create(within(t), "/t", nil)
@@ -231,7 +231,7 @@ func TestCacheGoesOnInTheNextSession(t *testing.T) {
 // A wait is under way when the session ends, and goes on in the next.
 func TestCacheWaitGoesOnInTheNextSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		writer, c := cluster.Client(t), cluster.Client(t, renewing)
 		cache := cached(t, c, "/t")
 		id := c.Session().ID
@@ -252,7 +252,7 @@ func TestCacheWaitGoesOnInTheNextSession(t *testing.T) {
 // TestCacheIsFilledAlthoughItsSessionEnds: a list of many pages is under way when the session expires, and goes on in the next.
 func TestCacheIsFilledAlthoughItsSessionEnds(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		writer := cluster.Client(t)
 		for i := range 30 {
 			_, _, err := writer.Create(within(t), fmt.Sprintf("/t/%d", i), make([]byte, 200<<10), client.Parents())
@@ -280,7 +280,7 @@ func TestCacheIsFilledAlthoughItsSessionEnds(t *testing.T) {
 
 func TestCacheEndsWithItsSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t)
 		_, _, err := c.Create(within(t), "/t", nil)
 		must(t, err)

@@ -160,7 +160,7 @@ type stage struct {
 }
 
 func newStage(t *testing.T) *stage {
-	s := &stage{T: t, cluster: servertest.StartVirtual(t, 1, servertest.WithNewestLevel())}
+	s := &stage{T: t, cluster: servertest.StartVirtual(t, 1)}
 	s.plain = s.cluster.Client(t)
 	s.observed = s.cluster.Client(t, func(cfg *client.Config) { *cfg = s.config() })
 	s.idle = bubble.Goroutines()

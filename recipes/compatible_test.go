@@ -97,7 +97,7 @@ func TestLocksWaitForForeignContenders(t *testing.T) {
 
 func TestUnsafeLockMixIsReported(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c, ctx := cluster.Client(t), within(t)
 		for _, tt := range []struct {
 			path, foreign string

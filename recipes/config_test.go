@@ -320,7 +320,7 @@ func TestConfigFindsAStrangersValue(t *testing.T) {
 
 func TestConfigCallsEndWithTheirContext(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t)
 		cf := recipes.NewConfig[limits](c, "/c")
 		if _, err := cf.Set(within(t), limits{1}); err != nil {

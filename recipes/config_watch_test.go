@@ -97,7 +97,7 @@ func TestConfigWatchStaysWithTheLastGoodValue(t *testing.T) {
 
 func TestConfigWatchGoesOnThroughFaults(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		follower := cluster.Client(t, func(c *client.Config) { c.Renew = true })
 		final := cluster.Client(t)
 		cf := recipes.NewConfig(cluster.Client(t), "/c", recipes.WithValidation(positive))
@@ -143,7 +143,7 @@ func TestConfigWatchGoesOnThroughFaults(t *testing.T) {
 // TestConfigWatchBeginsWithWhatWasSet asks a server that has yet to hear of it.
 func TestConfigWatchBeginsWithWhatWasSet(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		behind := (cluster.Leader() + 1) % 3
 		at := func(server int) func(*client.Config) {
 			return func(c *client.Config) { c.Servers = []string{cluster.Addrs()[server]} }
@@ -171,7 +171,7 @@ func TestConfigWatchBeginsWithWhatWasSet(t *testing.T) {
 // arrived.
 func TestConfigWatchReadsAgainInTheNextSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		v := &valve{held: make(chan struct{}, 1)}
 		follower := cluster.Client(t, renewing, wrapConns(v.wrap))
 		cf := recipes.NewConfig(cluster.Client(t), "/c", recipes.WithValidation(positive))

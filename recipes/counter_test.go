@@ -79,7 +79,7 @@ func TestCounterAddsOneAfterTheOther(t *testing.T) {
 
 func TestCounterAddsOnceWhateverBreaks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		counters := make([]*recipes.Counter, 3)
 		clients := make([]*client.Client, len(counters))
 		for i := range counters {
@@ -173,7 +173,7 @@ func TestCounterComparesWithWhatIsThere(t *testing.T) {
 
 func TestCounterOfCallersWhoGiveUp(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t)
 		n := recipes.NewCounter(c, "/n")
 		if _, err := n.Add(within(t), 1); err != nil {
@@ -206,7 +206,7 @@ func TestCounterOfCallersWhoGiveUp(t *testing.T) {
 // What ends a caller's waiting says nothing about his part, even if it would as the answer to a call.
 func TestCounterDoesNotTakeTheCauseOfAnEndForAnAnswer(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c, other := cluster.Client(t), cluster.Client(t)
 		n := recipes.NewCounter(c, "/n")
 		_, err := n.Add(within(t), 1)
@@ -254,7 +254,7 @@ func givenUp(t *testing.T, call func(context.Context)) (left func() int) {
 
 func TestCounterForgetsCallersWhoGiveUp(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t)
 		n := recipes.NewCounter(c, "/n")
 		_, err := n.Add(within(t), 1)

@@ -16,7 +16,7 @@ import (
 // it is not released, although its context never ends.
 func TestGivingBackDuringAnOutage(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t, shortSession)
 		ctx := within(t)
 		type release = func(context.Context) error
@@ -71,7 +71,7 @@ func TestGivingBackDuringAnOutage(t *testing.T) {
 // Calls may be given up during an outage. Holds may not: neither is one lost, nor does one stay that was released.
 func TestHoldsDoNotDependOnRetryFor(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t, func(c *client.Config) { c.RetryFor = time.Millisecond })
 		held, err := recipes.NewLock(c, "/lock").Acquire(within(t))
 		must(t, err)

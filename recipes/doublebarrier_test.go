@@ -235,7 +235,7 @@ func TestDoubleBarrierCountsItsMembersOnly(t *testing.T) {
 // TestDoubleBarrierUnderFaults: members that die, hang, are deleted, or lose their server.
 func TestDoubleBarrierUnderFaults(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		watcher := cluster.Client(t)
 		eventuallyInLine := func(path string, n int) {
 			poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, path) == n })

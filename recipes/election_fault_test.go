@@ -16,7 +16,7 @@ import (
 // TestElectionUnderFaults: what each fault means for a leader and for who observes it. See TestElections for all at random.
 func TestElectionUnderFaults(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		watcher := cluster.Client(t)
 
 		bubble.Step(t, "the leader hangs past its timeout, and comes back", func(t *testing.T) {
@@ -97,7 +97,7 @@ func TestElectionUnderFaults(t *testing.T) {
 // back is told who leads, and that it may have missed something, unless that is certainly not so.
 func TestObserverComesBackTooLate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SnapshotEntries, c.HistorySize = 50, 1<<20 })
+		cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SnapshotEntries, c.HistorySize = 50, 1<<20 })
 		c := cluster.Client(t)
 		e := recipes.NewElection(c, "/e")
 		forget := func() { // write more than the history holds

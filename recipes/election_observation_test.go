@@ -274,7 +274,7 @@ func TestObserverThatMissesAPartOfATransaction(t *testing.T) {
 // TestObserveAfterWhatAServerHasYetToHear waits for it, also if the client's reads mostly do not.
 func TestObserveAfterWhatAServerHasYetToHear(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		behind := (cluster.Leader() + 1) % 3
 		at := func(server int) func(*client.Config) {
 			return func(c *client.Config) { c.Servers, c.Level = []string{cluster.Addrs()[server]}, client.Session }
@@ -307,7 +307,7 @@ func TestObserveAfterWhatAServerHasYetToHear(t *testing.T) {
 func TestObservationThatBeginsAtAnyTime(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		// The shared server forgets its first transactions after ten minutes.
-		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel()).Client(t)
+		c := servertest.StartVirtual(t, 1).Client(t)
 		e := recipes.NewElection(c, "/e")
 		l, err := e.Campaign(t.Context(), []byte("a"))
 		must(t, err)

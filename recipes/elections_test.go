@@ -53,7 +53,7 @@ const (
 func TestElections(t *testing.T) {
 	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(c *server.Config) {
+		cluster := servertest.StartVirtual(t, 3, func(c *server.Config) {
 			log := c.Log.Level(zerolog.ErrorLevel) // elections are no news here
 			c.Log = &log
 		})

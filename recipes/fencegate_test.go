@@ -227,7 +227,7 @@ func TestZnodeGateThatSomebodyWritesTo(t *testing.T) {
 // TestFenceGateStopsAHolderThatWasPaused is what gates are for.
 func TestFenceGateStopsAHolderThatWasPaused(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		slow, other := cluster.Client(t, shortSession), cluster.Client(t)
 		g := recipes.NewMemoryGate(0)
 		old := acquire(t, recipes.NewLock(slow, "/l"))

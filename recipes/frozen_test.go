@@ -17,7 +17,7 @@ func TestLocksSurviveFrozenServer(t *testing.T) {
 	const clients, timeout = 200, 4 * time.Second
 	for name, afterLeader := range map[string]int{"leader": 0, "follower": 1} {
 		bubble.Run(t, name, func(t *testing.T) {
-			cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+			cluster := servertest.StartVirtual(t, 3)
 			var holds []*recipes.Hold
 			for i := range clients {
 				c := cluster.Client(t, func(cfg *client.Config) { cfg.SessionTimeout = timeout })

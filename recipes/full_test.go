@@ -42,7 +42,7 @@ func newLimitedTeam(t *testing.T, servers int) *limitedTeam {
 	super := filepath.Join(t.TempDir(), "super")
 	must(t, os.WriteFile(super, []byte("root:rootpass\n"), 0o600))
 	team := &limitedTeam{T: t}
-	team.cluster = servertest.StartVirtual(t, servers, servertest.WithNewestLevel(), func(c *server.Config) {
+	team.cluster = servertest.StartVirtual(t, servers, func(c *server.Config) {
 		c.SuperUserFile, c.ReadHeap = super, func() overload.Heap { return overload.Heap{} }
 	})
 	team.cluster.Agree()

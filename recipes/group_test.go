@@ -144,7 +144,7 @@ func TestGroupNameBelongsToOneMember(t *testing.T) {
 // metadata, and shows by Joined that it is another one.
 func TestGroupMembersComeAndGoWithTheirSessions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		mortal, observer := cluster.Client(t), cluster.Client(t)
 		lasting := cluster.Client(t, func(c *client.Config) { c.Renew = true })
 		members, err := recipes.NewGroup(observer, "/g").Watch(within(t))

@@ -85,7 +85,7 @@ func replaceNodeBefore(t *testing.T, at int, f family, w way, c, rival *client.C
 
 func TestTryAtLaggingServerSeesRelease(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		ahead, behind, block := apart(t, cluster)
 		for i, f := range families {
 			for j, w := range f.distinctWays() {
@@ -129,7 +129,7 @@ func TestWaitEndsWithItsClient(t *testing.T) {
 // A grant that arrives when the session may have expired counts only once a server has confirmed it.
 func TestGrantInSuspectSessionIsConfirmed(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		operator := cluster.Client(t)
 		for path, want := range map[string]error{"/kept": nil, "/replaced": recipes.ErrLost} {
 			var c *client.Client

@@ -95,7 +95,7 @@ var modelPaths = []string{"/a", "/b", "/c"}
 
 func newHoldModel(t *testing.T, f family, seed uint64) *holdModel {
 	m := &holdModel{family: f, t: t, random: rand.New(rand.NewPCG(seed, 0))}
-	m.cluster = servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+	m.cluster = servertest.StartVirtual(t, 1)
 	m.operator = m.cluster.Client(t)
 	for range 4 {
 		m.clients = append(m.clients, m.dial(client.Handover{}))

@@ -30,7 +30,7 @@ func TestInteropRevokedClientLosesLock(t *testing.T) {
 			t.Parallel()
 			ctx, super := within(t), filepath.Join(t.TempDir(), "super")
 			must(t, os.WriteFile(super, []byte("root:secret"), 0o600))
-			cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) {
+			cluster := servertest.Start(t, 1, func(c *server.Config) {
 				c.SuperUserFile, c.ZooKeeperAddr, c.ZooKeeper.SessionTimeoutMax = super, "127.0.0.1:0", 8*time.Second
 			})
 			root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
@@ -54,7 +54,7 @@ func TestInteropKazooLockOutlivesIdlePathAndRestart(t *testing.T) {
 	t.Parallel()
 	addrs, err := ports.Free(1)
 	must(t, err)
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) {
+	cluster := servertest.Start(t, 1, func(c *server.Config) {
 		c.ZooKeeperAddr, c.ZooKeeper.ContainerGrace = addrs[0], time.Millisecond
 	})
 	c, foreign := cluster.Client(t), startDriver(t, "/usr/bin/python3", "testdata/interop/kazoo_locks.py", addrs[0])

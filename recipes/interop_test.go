@@ -22,7 +22,7 @@ import (
 const blockedFor = 500 * time.Millisecond
 
 func startZooKeeperPort(t *testing.T) (*client.Client, string) {
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
+	cluster := servertest.Start(t, 1, func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
 	return cluster.Client(t), cluster.Server(0).ZooKeeperAddr()
 }
 

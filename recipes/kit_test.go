@@ -68,7 +68,7 @@ func runTests(m *testing.M) (status int) {
 // onVirtualServer runs f in a bubble, with a server of its own in place of the shared one.
 func onVirtualServer(t *testing.T, f func(*testing.T)) {
 	bubble.Test(t, func(t *testing.T) {
-		virtual.Store(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel()))
+		virtual.Store(t, servertest.StartVirtual(t, 1))
 		defer virtual.Delete(t)
 		f(t)
 	})

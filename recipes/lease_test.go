@@ -203,7 +203,7 @@ func TestLeaseIsDeletedByAStranger(t *testing.T) {
 // A holder whose answers do not come counts from when it asked, and a service that goes on counts from when it heard.
 func TestLeaseUnderFaults(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		bubble.Step(t, "answers are lost, and connections break", func(t *testing.T) {
 			c := cluster.Client(t)
 			l := recipes.NewLease(c, "/lost")

@@ -131,7 +131,7 @@ func TestLockDelayOfAMomentIsFine(t *testing.T) {
 func TestLocksAreReleasedWhenTheDiskIsLow(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var config *server.Config
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { config = c })
+		cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { config = c })
 		c := cluster.Client(t)
 		holds := []*recipes.Hold{
 			acquire(t, recipes.NewLock(c, "/plain")),

@@ -20,7 +20,7 @@ func renewing(c *client.Config)     { c.Renew = true }
 // TestLockUnderFaults: what each fault means for who holds a lock and for who waits.
 func TestLockUnderFaults(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		watcher := cluster.Client(t)
 		dial := func(change ...func(*client.Config)) *client.Client { return cluster.Client(t, change...) }
 

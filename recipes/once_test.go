@@ -150,7 +150,7 @@ func TestOnceTellsADeadlineFromACancellation(t *testing.T) {
 
 func TestOnceForgetsAfterItsTime(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), servertest.WithManualClock())
+		cluster := servertest.StartVirtual(t, 1, servertest.WithManualClock())
 		once := recipes.NewOnce(cluster.Client(t), "/once", time.Minute)
 		run := func() bool {
 			_, ran, err := once.Do(within(t), "k", func(context.Context, *recipes.Hold) ([]byte, []client.Op, error) { return nil, nil, nil })
@@ -190,7 +190,7 @@ func stuck(t *testing.T, once *recipes.Once, resume chan struct{}, ops []client.
 
 func TestOnceRunsAgainIfTheFirstWasCutOff(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		next := cluster.Client(t)
 		for _, ending := range []struct {
 			name string
@@ -248,7 +248,7 @@ func TestOnceRunsAgainIfTheFirstWasCutOff(t *testing.T) {
 // The result is written and its answer is lost: it is the answer that is sent again, and not the step that is run again.
 func TestOnceWhateverBreaks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		c := cluster.Client(t)
 		once := recipes.NewOnce(c, "/once", time.Hour)
 		result, ran, err := once.Do(within(t), "k", func(context.Context, *recipes.Hold) ([]byte, []client.Op, error) {

@@ -64,7 +64,7 @@ func TestAbandonedCallsModel(t *testing.T) {
 		},
 	}
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		var sent, unsent sync.Map // by the first name of a path
 		c := cluster.Client(t, wrapConns(func(conn net.Conn) net.Conn {
 			return tap.Wrap(conn, tap.Requests(func(r *wire.Request, frame []byte) []byte {

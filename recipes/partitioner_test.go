@@ -326,7 +326,7 @@ func TestPartitionsBelongToAMemberWithAName(t *testing.T) {
 // The name of a member whose session has ended may be another process's when it comes back: then it owns nothing.
 func TestPartitionsOfAMemberWhoseNameIsTaken(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		comesBack, stays, watcher := cluster.Client(t, renewing), cluster.Client(t), cluster.Client(t)
 		first, err := recipes.NewPartitioner(comesBack, workPath, []string{"p"}).Join(within(t), "m")
 		must(t, err)
@@ -370,7 +370,7 @@ func TestPartitionsOfAMemberWhoseNameIsTaken(t *testing.T) {
 // partition, as the ledger checks, and in the end each is owned.
 func TestPartitionerUnderFaults(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		l := newLedger(t)
 		const n = 16
 		members := []string{"a", "b", "c"}

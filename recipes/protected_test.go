@@ -21,7 +21,7 @@ func TestNodesOfRecipesAreProtected(t *testing.T) {
 		if err := os.WriteFile(super, []byte("root:rootpass\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 		ctx := t.Context()
 		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("rootpass") })
 		c := root.Protected(access.Creator())

@@ -263,7 +263,7 @@ func interrupt(t *testing.T, q *recipes.Queue, names ...string) {
 
 func TestConsumeOutlastsItsSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		for _, renew := range []bool{true, false} {
 			c := cluster.Client(t, func(c *client.Config) { c.Renew = renew })
 			path := tree(t)

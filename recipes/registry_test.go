@@ -283,7 +283,7 @@ func TestRegisterWaitsForThePreviousInstance(t *testing.T) {
 
 func TestInstanceThroughTheEndOfItsSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		change := func(c *client.Config) { c.Renew, c.SessionTimeout = true, time.Second }
 		c := cluster.Client(t, change)
 		other := recipes.NewRegistry(cluster.Client(t), "/s")
@@ -335,7 +335,7 @@ func TestInstanceThroughTheEndOfItsSession(t *testing.T) {
 
 func TestInstanceEndsWithItsClient(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t)
 		i := register(t, recipes.NewRegistry(c, "/s"), "a", recipes.WithTTL(time.Minute))
 		cluster.ExpireSession(c.Session().ID)

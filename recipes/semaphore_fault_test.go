@@ -55,7 +55,7 @@ func contests() []contest {
 func TestSharedHoldsUnderFaults(t *testing.T) {
 	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		watcher := cluster.Client(t)
 		type match struct {
 			contest

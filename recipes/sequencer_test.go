@@ -71,7 +71,7 @@ func TestSequencerGivesOutEachNumberOnce(t *testing.T) {
 
 func TestSequencerGivesOutEachNumberOnceWhateverBreaks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		sequencers := make([]*recipes.Sequencer, 3)
 		clients := make([]*client.Client, len(sequencers))
 		for i := range sequencers {

@@ -233,7 +233,7 @@ func TestTicketLabelCannotDowngradeWriter(t *testing.T) {
 
 func TestTicketKeepsNoWatchAfterWaiting(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t)
 		a := applicant{ctx: t.Context(), c: c, paths: []string{"/l"}}
 		first, err := joinLock(a)

@@ -263,7 +263,7 @@ func TestTwoPhaseOfAsManyAsThereMayBe(t *testing.T) {
 // TestTwoPhaseUnderFaults: nothing belongs to a session, so it goes on where it was.
 func TestTwoPhaseUnderFaults(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		coordinator, immortal := cluster.Client(t), cluster.Client(t, renewing)
 		begun(t, recipes.NewTwoPhase(coordinator, twoPhasePath), "1")
 		dies := background(func() error {
@@ -318,7 +318,7 @@ func TestTwoPhaseUnderFaults(t *testing.T) {
 // What is under way when a session ends is done again in the next one.
 func TestTwoPhaseGoesOnInTheNextSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c, other := cluster.Client(t, renewing), recipes.NewTwoPhase(cluster.Client(t), twoPhasePath)
 		tp := recipes.NewTwoPhase(c, twoPhasePath)
 		for _, id := range []string{"1", "2", "3"} {

@@ -17,7 +17,7 @@ import (
 // TestATimeoutDuringAnOutageSaysSo: who has waited in vain for a lock must see whether somebody has it or no server was reached.
 func TestATimeoutDuringAnOutageSaysSo(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t)
 		waits := map[string]func(context.Context) error{
 			"lock":      func(ctx context.Context) error { _, err := recipes.NewLock(c, "/lock").Acquire(ctx); return err },

@@ -22,7 +22,7 @@ import (
 func startWithRoot(t *testing.T) (*servertest.Cluster, *client.Client) {
 	super := filepath.Join(t.TempDir(), "super")
 	must(t, os.WriteFile(super, []byte("root:rootpass\n"), 0o600))
-	cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+	cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 	return cluster, cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("rootpass") })
 }
 

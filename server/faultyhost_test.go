@@ -62,7 +62,7 @@ type hostFault struct {
 func startFaulty(t *testing.T, n int) *faultyCluster {
 	c := &faultyCluster{t: t}
 	c.fault.Store(&hostFault{})
-	c.Cluster = servertest.StartVirtual(t, n, servertest.WithNewestLevel(), func(config *server.Config) {
+	c.Cluster = servertest.StartVirtual(t, n, func(config *server.Config) {
 		h := faultyHost{nosync.New(), c, config.RaftAddr, make(chan struct{}, 1)}
 		config.OpenLog = h.openLog
 		config.ZooKeeperAddr = "127.0.0.1:0"

@@ -28,7 +28,7 @@ func TestMirrorFailuresAreReported(t *testing.T) {
 	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
 		const root = "/secret"
-		c := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		c := servertest.StartVirtual(t, 3)
 		cl := c.Client(t)
 		send := func(command wire.MirrorCommand) {
 			t.Helper()
@@ -111,7 +111,7 @@ func TestMirrorFailuresAreReported(t *testing.T) {
 
 func TestSupersededSourceIsReportedAtOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c := servertest.StartVirtual(t, 1)
 		cl := c.Client(t)
 		command := wire.MirrorCommand{Path: "/", Successor: wire.Successor{Cluster: wire.Cluster{1}, Path: "/"}}
 		for _, command.Action = range []wire.MirrorAction{wire.MirrorFreeze, wire.MirrorSupersede} {
@@ -138,7 +138,7 @@ func TestStandbyRejectsRevocationsThatItCannotRecord(t *testing.T) {
 	}
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		c := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 		login := func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") }
 		copier, operator := c.Client(t, login), c.Client(t, login)
 		send := func(command wire.MirrorCommand) {

@@ -29,7 +29,7 @@ func TestTokenInUseWarnsBeforeExpiry(t *testing.T) {
 		}
 		super := filepath.Join(t.TempDir(), "super")
 		must(os.WriteFile(super, []byte("root:correct horse"), 0o600))
-		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		c := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 		users := admin.UsersOf(c.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("correct horse") }))
 		must(users.Put(t.Context(), "app", "admin"))
 		connect := func(name string, lifetime time.Duration) *client.Client {
@@ -77,7 +77,7 @@ func TestTokenWarningSurvivesChangesThatExtendNothing(t *testing.T) {
 		}
 		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
 		must(os.WriteFile(super, []byte("root:correct horse"), 0o600))
-		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		c := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 		root := c.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("correct horse") })
 		users := admin.UsersOf(root)
 		issue := func(user string, lifetime time.Duration, roles ...string) client.Secret {
@@ -136,7 +136,7 @@ type tokenCluster struct {
 func startTokenCluster(t *testing.T) *tokenCluster {
 	c, super := &tokenCluster{t: t}, filepath.Join(t.TempDir(), "super")
 	c.must(os.WriteFile(super, []byte("root:correct horse"), 0o600))
-	c.Cluster = servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+	c.Cluster = servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 	root := c.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("correct horse") })
 	c.users = admin.UsersOf(root)
 	c.must(admin.Require(t.Context(), root, true))

@@ -44,7 +44,7 @@ func newHolder(t *testing.T, required bool, options ...servertest.Option) *holde
 	h := &holder{T: t, super: filepath.Join(t.TempDir(), "super"), jaas: filepath.Join(t.TempDir(), "jaas"), random: rand.New(rand.NewPCG(1, uint64(len(t.Name()))))}
 	h.write(h.super, "root:secret")
 	h.write(h.jaas, "Server { M required user_app=first user_other=x; };")
-	h.cluster = servertest.StartVirtual(t, 3, append(options, servertest.WithNewestLevel(), func(c *server.Config) {
+	h.cluster = servertest.StartVirtual(t, 3, append(options, func(c *server.Config) {
 		c.SuperUserFile, c.ZooKeeperAddr, c.ZooKeeper.JAASFile = h.super, fmt.Sprint("127.0.0.1:", 2180+c.ID), h.jaas
 	})...)
 	users := admin.UsersOf(h.cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") }))

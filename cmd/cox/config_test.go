@@ -12,7 +12,7 @@ import (
 // config watch prints each version.
 func TestConfigWatch(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	config := recipes.NewConfig[int](c, "/config/n")
 	p := start(t, cluster, "config", "watch", "n")

@@ -22,7 +22,7 @@ import (
 func TestNoQuorum(t *testing.T) {
 	slow.Skip(t)
 	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 3)
 	if status, _, stderr := cox(cluster, "", "create", "/a", "x"); status != 0 {
 		t.Fatal(stderr)
 	}
@@ -105,7 +105,7 @@ func TestTimeoutWithoutUnit(t *testing.T) {
 // A command that is interrupted reports it, and the session is closed.
 func TestInterrupted(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	var out, errs strings.Builder
 	s := &shell{mode: script, verbs: allVerbs(), servers: cluster.Addrs(), timeout: timeoutDefault, out: render.New(&out, &errs)}

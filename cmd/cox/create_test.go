@@ -13,7 +13,7 @@ import (
 // Many sessions can create the same parents at the same time.
 func TestCreateParentsTogether(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	const creators = 16
 	var all sync.WaitGroup
 	for i := range creators {

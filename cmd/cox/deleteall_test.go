@@ -31,7 +31,7 @@ func fill(t *testing.T, c *client.Client, paths []string) {
 // Lists may have several pages, and deleteall may delete more nodes than a batch.
 func TestLargeTree(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	const nodes = 2500
 	if _, _, err := c.Create(t.Context(), "/big", nil); err != nil {
@@ -67,7 +67,7 @@ func TestLargeTree(t *testing.T) {
 // because those parts need the CPU to finish within cox's timeout.
 func TestDeleteallInParts(t *testing.T) {
 	slow.Skip(t)
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	paths := []string{"/big", "/big/wide", "/big/deep"}
 	for i := range 51_000 {
@@ -96,7 +96,7 @@ func TestDeleteallInParts(t *testing.T) {
 // Others may delete nodes and create children during a deletion in parts.
 func TestDeleteallInPartsWithOthers(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	paths := []string{"/w"}
 	for i := range 3_000 {

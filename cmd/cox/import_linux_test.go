@@ -12,7 +12,7 @@ import (
 
 func TestImportGuardsAgainstTruncatedExport(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	const (
 		export  = `{"coxswain_export":1,"root":"/app"}` + "\n" + `{"path":"m"}` + "\n"
 		warning = "may be truncated: --delete removes 1 node after its last path: /app/z"

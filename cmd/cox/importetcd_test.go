@@ -19,7 +19,7 @@ func TestImportForEtcdNamesItsLevel(t *testing.T) {
 
 func TestImportForEtcdNeedsItsNamespace(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	if status, _, stderr := cox(cluster, "", "create", "-p", "/namespaces/plain"); status != 0 {
 		t.Fatal(stderr)
 	}
@@ -35,7 +35,7 @@ func TestImportForEtcdNeedsItsNamespace(t *testing.T) {
 
 func TestLargestEtcdValueSurvivesExport(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	run := func(stdin string, args ...string) string {
 		status, stdout, stderr := cox(cluster, stdin, args...)
 		if status != 0 {

@@ -11,7 +11,7 @@ import (
 // The ephemeral nodes of a killed session are deleted.
 func TestKillSession(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c, victim := cluster.Client(t), cluster.Client(t)
 	if _, _, err := victim.Create(t.Context(), "/e", nil, client.Ephemeral()); err != nil {
 		t.Fatal(err)

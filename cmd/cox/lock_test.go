@@ -43,7 +43,7 @@ const stubborn = `trap "" TERM; sleep 1000 & echo $!; wait; wait`
 // When a lock is taken away, the program and its children end, even if they ignore SIGTERM.
 func TestLockIsLostAndTheProgramEnds(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	for _, tt := range []struct {
 		name, want string
@@ -73,7 +73,7 @@ func TestLockIsLostAndTheProgramEnds(t *testing.T) {
 func TestLockIsUncertainAndTheProgramEnds(t *testing.T) {
 	slow.Skip(t)
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	p := start(t, cluster, "lock", "--session", "4s", "a", "--", "sh", "-c",
 		`trap "echo 2; exit 0" TERM; echo 1; while :; do sleep 0.01; done`)
@@ -92,7 +92,7 @@ func TestLockIsUncertainAndTheProgramEnds(t *testing.T) {
 // The program gets the signals that are sent to cox. The lock is held until the program has ended.
 func TestSignalsArePassedOn(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	p := start(t, cluster, "lock", "a", "--", "sh", "-c",
 		`exec 2>&-; trap "echo 2" INT; trap "echo 3; exit 7" TERM; echo 1; while :; do sleep 0.01; done`)
@@ -115,7 +115,7 @@ func TestSignalsArePassedOn(t *testing.T) {
 // A signal releases a lock without a program. While cox waits for the lock, a signal ends the wait and deletes its node.
 func TestLockUntilInterrupted(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
 		first := start(t, cluster, "lock", "a")
@@ -144,7 +144,7 @@ func TestLockUntilInterrupted(t *testing.T) {
 // A second signal does not wait for servers that do not answer.
 func TestSecondSignalEndsAtOnce(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	p := start(t, cluster, "lock", "a")
 	if !p.lines.Scan() {
 		t.Fatal(p.stderr.String())
@@ -161,7 +161,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 // --timeout limits requests and not the wait for others, so cox names the option that does.
 func TestWaitWithTimeoutNamesItsLimit(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	holder := start(t, cluster, "lock", "a")
 	inLine(t, c, "/locks/a", 1)
@@ -190,7 +190,7 @@ func TestWaitWithTimeoutNamesItsLimit(t *testing.T) {
 // Signals that were ignored when cox was started, as by nohup, stay ignored.
 func TestIgnoredSignalsStayIgnored(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	first := start(t, cluster, "lock", "a")
 	inLine(t, c, "/locks/a", 1)
@@ -219,7 +219,7 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 // A stopped program gets the signals that end it, so that the lock is released.
 func TestStoppedProgramEnds(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
 		p := start(t, cluster, "lock", "a", "--", "sh", "-c", `trap "exit 7" TERM INT HUP; echo $$; while :; do sleep 0.01; done`)
@@ -241,7 +241,7 @@ func TestStoppedProgramEnds(t *testing.T) {
 func TestStatusWithoutRelease(t *testing.T) {
 	slow.Skip(t)
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	done := t.TempDir() + "/done"
 	p := start(t, cluster, "lock", "--session", "1m", "a", "--", "sh", "-c", "echo 1; until test -e "+done+"; do sleep 0.01; done")
 	p.next(t)
@@ -259,7 +259,7 @@ func TestStatusWithoutRelease(t *testing.T) {
 func TestLockWithoutQuorum(t *testing.T) {
 	slow.Skip(t)
 	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 3)
 	var out, errs strings.Builder
 	s := &shell{mode: script, verbs: allVerbs(), servers: cluster.Addrs(), timeout: timeoutDefault, out: render.New(&out, &errs)}
 	if err := s.runLine(t.Context(), "sync"); err != nil {

@@ -32,7 +32,7 @@ func TestListsTakeNoMemory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short: this makes 60,000 nodes")
 	}
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	const few, many = 10_000, 50_000 // both are more than a page, so that what grows is what is kept
 	var paths []string

@@ -61,7 +61,7 @@ func setUpScript(e *testscript.Env) error {
 		return err
 	}
 	start := func() string {
-		return servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super }).Addrs()[0]
+		return servertest.Start(t, 1, func(c *server.Config) { c.SuperUserFile = super }).Addrs()[0]
 	}
 	e.Setenv("COXSWAIN_SERVERS", start())
 	if strings.Contains(t.Name(), "/mirror") {

@@ -24,7 +24,7 @@ func TestConcurrentAccessCopiesAllSucceed(t *testing.T) {
 			t.Fatal(err)
 		}
 		start := func() mirror.Side {
-			cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+			cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 			cluster.Delay(time.Millisecond) // so that all copies are planned before one commits
 			return mirror.Side{Path: "/", Dial: func(context.Context) (*client.Client, error) {
 				return cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") }), nil

@@ -11,7 +11,7 @@ import (
 
 func TestOnceIsTakenOverByOneWaiter(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	const lock = "/once/job/locks/key-today"
 	first := start(t, cluster, "once", "job", "today", "--", "sh", "-c", "echo 1; exec 2>&-; while echo; do sleep 0.1; done")
@@ -34,7 +34,7 @@ func TestOnceIsTakenOverByOneWaiter(t *testing.T) {
 
 func TestOnceDoesNotRecordInterruptedRun(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	p := start(t, cluster, "once", "job", "today", "--", "sh", "-c", `trap "exit 0" TERM; echo 1; while :; do sleep 0.01; done`)
 	p.next(t)
 	if err := p.Process.Signal(syscall.SIGTERM); err != nil {
@@ -50,7 +50,7 @@ func TestOnceDoesNotRecordInterruptedRun(t *testing.T) {
 
 func TestOnceRecordExpires(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	for range 2 {
 		poll.Eventually(t, "a run", func() bool {
 			_, out := startShell(t, cluster, "cox once --keep 1ms job today -- echo ran").ended()

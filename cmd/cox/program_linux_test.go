@@ -13,7 +13,7 @@ import (
 // If cox is killed, the kernel kills the program.
 func TestProgramDiesWithCox(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	p := start(t, cluster, "lock", "a", "--", "sh", "-c", `echo $$; while :; do sleep 0.01; done`)
 	program := p.next(t)
 	if err := p.Process.Kill(); err != nil {
@@ -26,7 +26,7 @@ func TestProgramDiesWithCox(t *testing.T) {
 // At a terminal the program reads the input and gets Ctrl-C, and Ctrl-Z does not stop it. Afterwards the terminal is back with the shell.
 func TestProgramAtATerminal(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	cmd := exec.Command("sh", "-ic", `set +m
 		cox lock a -- sh -c 'trap "hit=1; echo interrupted" INT; read x; echo got $x
 			while test -z "$hit"; do sleep 0.01; done; read z; echo then $z; exit 4'
@@ -53,7 +53,7 @@ func TestProgramAtATerminal(t *testing.T) {
 // A program in the background that reads from the terminal stops, and continues when cox is in the foreground.
 func TestProgramFromTheBackground(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	cmd := exec.Command("sh", "-ic", `set -m
 		cox lock a -- sh -c 'read x; echo got $x; exit 4' &
 		read x; fg >/dev/null; echo status $?
@@ -76,7 +76,7 @@ func TestProgramFromTheBackground(t *testing.T) {
 // A program whose stdin is not the terminal, such as one that asks for a password, gets the terminal when it opens it.
 func TestProgramOpensTheTerminal(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	cmd := exec.Command("sh", "-c", `cox lock a -- sh -c 'read x </dev/tty; echo got $x; exit 4' </dev/null
 		echo status $?; read x; echo shell got $x`)
 	cmd.Env = append(os.Environ(), "TERM=xterm", "COXSWAIN_SERVERS="+strings.Join(cluster.Addrs(), ","))
@@ -95,7 +95,7 @@ func TestProgramOpensTheTerminal(t *testing.T) {
 // A user at a terminal learns who holds the lock. Ctrl-Z does not stop cox, because a stopped cox could not end its program.
 func TestWaitingAtATerminal(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	first := start(t, cluster, "lock", "-l", "nightly", "a")
 	first.lines.Scan()
 	cmd := exec.Command("sh", "-c", `exec cox lock a -- sh -c 'echo mine; while :; do sleep 0.01; done' </dev/null`)

@@ -18,7 +18,7 @@ func TestQuotaCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = file })
+	cluster := servertest.Start(t, 1, func(c *server.Config) { c.SuperUserFile = file })
 	want := func(wantStatus int, output string, args ...string) {
 		t.Helper()
 		status, stdout, stderr := cox(cluster, "", args...)
@@ -66,7 +66,7 @@ func TestQuotaCommands(t *testing.T) {
 }
 
 func TestQuotaCommandsWithoutUsers(t *testing.T) {
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	for _, step := range []struct {
 		command string
 		status  int

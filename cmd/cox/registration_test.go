@@ -13,7 +13,7 @@ import (
 // A registration that waits because another session has the node reports that session.
 func TestRegistrationReportsTheOwner(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	for _, tt := range []struct{ command, path, done string }{
 		{"group join web a", "/groups/web/a", "Joined /groups/web as a"},
 		{"service register web a localhost:80", "/services/web/a", "Registered localhost:80 as a of web"},
@@ -35,7 +35,7 @@ func TestRegistrationReportsTheOwner(t *testing.T) {
 // A member joins again in the next session, and its program continues.
 func TestMemberJoinsAgain(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	watch := start(t, cluster, "group", "watch", "web")
 	p := start(t, cluster, "group", "join", "web", "a", "x", "--", "sh", "-c", `trap "exit 0" TERM; echo 1; while :; do sleep 0.01; done`)
@@ -71,7 +71,7 @@ func TestMemberJoinsAgain(t *testing.T) {
 // A service is registered when its check has passed. Then the check sets its health, and service watch prints each change.
 func TestServiceCheck(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	sick := t.TempDir() + "/sick"
 	if err := os.WriteFile(sick, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -114,7 +114,7 @@ func TestServiceCheck(t *testing.T) {
 func TestServiceCheckOfItsProgram(t *testing.T) {
 	slow.Skip(t)
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	serves := t.TempDir() + "/serves"
 	p := start(t, cluster, "service", "register", "web", "a1", "localhost:80", "--check", "test -e "+serves, "--",
 		"sh", "-c", "touch "+serves+"; until cox service list web | grep -q passing; do :; done; exit 5")

@@ -150,7 +150,7 @@ func saved(text string) map[string]string {
 // Scripts, operations and JSON values mean the same in every form in which editors save them. The data of a node are stored as they are.
 func TestSavedByAnyEditor(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	for form, script := range saved("create /a \"Größe 1\"\nget /a\ndelete /a\n") {
 		if status, stdout, stderr := cox(cluster, script); status != exitDone || stdout != "Created /a\nGröße 1\n" {
 			t.Errorf("a script, %s: exit status %d, %q, %s", form, status, stdout, stderr)
@@ -187,7 +187,7 @@ func TestSavedByAnyEditor(t *testing.T) {
 // Text that cannot be read as it was meant is rejected with the cause and the position.
 func TestSavedWrongly(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	for _, tt := range []struct {
 		input string
 		args  []string

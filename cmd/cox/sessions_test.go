@@ -14,7 +14,7 @@ import (
 
 func TestSessionsShowWatchesOfAllServers(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 3)
 	for i, addr := range cluster.Addrs() {
 		c := cluster.Client(t, func(c *client.Config) { c.Servers, c.Name = []string{addr}, fmt.Sprint("app", i) })
 		for n := range 10 * i {

@@ -14,7 +14,7 @@ import (
 // Commands that run at the same time use their session one after the other.
 func TestSharedSessionInTurn(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	file := filepath.Join(t.TempDir(), "session")
 	if status, _, stderr := cox(cluster, "", "--session-file", file, "session", "create", "--ttl", "1m"); status != exitDone {
 		t.Fatal(stderr)
@@ -42,7 +42,7 @@ func TestSharedSessionInTurn(t *testing.T) {
 // mistake that write's reply for its own.
 func TestSharedSessionAfterKill(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	file := filepath.Join(t.TempDir(), "session")
 	run := func(args ...string) (int, string) {
 		status, _, stderr := cox(cluster, "", append([]string{"--session-file", file}, args...)...)
@@ -96,7 +96,7 @@ func TestSharedSessionIsInTheFileOfItsName(t *testing.T) {
 
 func TestSharedSessionSurvivesKilledCommand(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	file := filepath.Join(t.TempDir(), "session")
 	run := func(args ...string) {
 		t.Helper()

@@ -21,7 +21,7 @@ import (
 
 func TestStatusShowsMigrationPhaseAndLag(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	s := cluster.Server(0)
 	for _, c := range []migration.Command{
 		{ID: 1, Op: migration.Begin, Members: []migration.Member{{ID: 1, Voter: true}}},
@@ -46,7 +46,7 @@ func TestMemberDiagnosesASessionLimit(t *testing.T) {
 	if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+	cluster := servertest.Start(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 	root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
 	spec := admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay", Sessions: 1}}
 	setup := cmp.Or(admin.NamespacesOf(root).Create(ctx, spec), admin.UsersOf(root).Put(ctx, "bob", "pay"))

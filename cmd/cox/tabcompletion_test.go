@@ -14,7 +14,7 @@ import (
 func TestComplete(t *testing.T) { bubble.Test(t, testComplete) }
 
 func testComplete(t *testing.T) {
-	c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel()).Client(t)
+	c := servertest.StartVirtual(t, 1).Client(t)
 	for _, path := range []string{"/app", "/app/config", "/app/config/db", "/app/cache", "/apple", "/two words", "/rtl\u202ex"} {
 		if _, _, err := c.Create(t.Context(), path, nil); err != nil {
 			t.Fatal(err)

@@ -103,7 +103,7 @@ func (u *typist) expects(texts ...string) string {
 // TestInteractive uses the interactive shell as a user would.
 func TestInteractive(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	state := t.TempDir()
 	cmd := exec.Command("cox")
@@ -193,7 +193,7 @@ func TestInteractive(t *testing.T) {
 
 func TestPaste(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	cmd := exec.Command("cox")
 	cmd.Env = append(os.Environ(), "TERM=xterm", "XDG_STATE_HOME="+t.TempDir(), "COXSWAIN_SERVERS="+cluster.Addrs()[0])
@@ -234,7 +234,7 @@ func TestPaste(t *testing.T) {
 // Long lines are wrapped between words.
 func TestNarrowTerminal(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	cmd := exec.Command("cox")
 	cmd.Env = append(os.Environ(), "TERM=xterm", "XDG_STATE_HOME="+t.TempDir(), "COXSWAIN_SERVERS="+cluster.Addrs()[0])
 	u := openTerminal(t, cmd)
@@ -271,7 +271,7 @@ func TestNarrowTerminal(t *testing.T) {
 // SIGTERM and SIGHUP end a shell at its prompt at once, and close its session. SIGINT does not end it.
 func TestSignalsAtThePrompt(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGHUP} {
 		cmd := exec.Command("cox")
@@ -310,7 +310,7 @@ func TestPasswordPrompt(t *testing.T) {
 	if err := os.WriteFile(super, []byte("root:rootpass\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+	cluster := servertest.Start(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 	state := t.TempDir()
 	command := func(args ...string) *exec.Cmd {
 		cmd := exec.Command("cox", args...)

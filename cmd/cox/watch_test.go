@@ -21,7 +21,7 @@ import (
 // watch continues after a lost connection and in a new session, until Ctrl-C.
 func TestWatchContinues(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	begin := c.LastZxid()
 	p := start(t, cluster, "watch", "-r", "--since", begin.String(), "--values", "/")
@@ -59,7 +59,7 @@ func TestWatchContinues(t *testing.T) {
 // Ctrl-C also ends the program that runs for an event.
 func TestWatchProgramInterrupted(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	begin := c.LastZxid()
 	if _, _, err := c.Create(t.Context(), "/a", nil); err != nil {
@@ -78,7 +78,7 @@ func TestWatchProgramInterrupted(t *testing.T) {
 
 func TestWatchProgramNeedsNoReadForChildren(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	begin := c.LastZxid()
 	for _, path := range []string{"/a", "/a/b"} {
@@ -153,7 +153,7 @@ func TestGap(t *testing.T) {
 // A single command with -w prints the answer, waits for the event and ends.
 func TestOneShotWatch(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	if _, _, err := c.Create(t.Context(), "/a", []byte("old")); err != nil {
 		t.Fatal(err)
@@ -187,7 +187,7 @@ func TestOneShotWatch(t *testing.T) {
 // A script prints events while it waits for its next line.
 func TestScriptRelaysEvents(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	script, input := io.Pipe()
 	output, out := io.Pipe()
@@ -219,7 +219,7 @@ func TestScriptRelaysEvents(t *testing.T) {
 // Any number of events is printed before the answer that follows them, in their order.
 func TestManyEventsBeforeTheAnswer(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	const nodes = 700
 	script := "create /w\naddWatch /w\naddWatch -m PERSISTENT /w/x\nmulti\n"
 	for i := range nodes {
@@ -244,7 +244,7 @@ func TestManyEventsBeforeTheAnswer(t *testing.T) {
 // A watch that replaces another continues where that one ended.
 func TestAddWatchReplaces(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	status, stdout, stderr := cox(cluster, "create /w\naddWatch -m PERSISTENT /w\ncreate /w/a\naddWatch /w\nset /w/a x\nls /w\n")
 	var events []string
 	for line := range strings.Lines(stdout) {

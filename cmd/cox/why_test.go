@@ -14,7 +14,7 @@ import (
 // why reports sessions that wait for each other.
 func TestWhyReportsDeadlocks(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	waited := make(chan error, 2)
 	clients := []*client.Client{cluster.Client(t), cluster.Client(t)}
@@ -54,7 +54,7 @@ func TestWhyReportsDeadlocks(t *testing.T) {
 
 func TestWhyNotesHTTPHolders(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	for path, name := range map[string]string{"/locks/http": "HTTP client at 127.0.0.1", "/locks/native": "worker"} {
 		c := cluster.Client(t, func(config *client.Config) { config.Name = name })
 		if _, err := recipes.NewLock(c, path).Acquire(t.Context()); err != nil {

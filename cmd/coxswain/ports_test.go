@@ -21,7 +21,7 @@ import (
 )
 
 func TestClosingPortsCompletesUnreadResponses(t *testing.T) {
-	s := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.EtcdAddr = "127.0.0.1:0" }).Server(0)
+	s := servertest.Start(t, 1, func(c *server.Config) { c.EtcdAddr = "127.0.0.1:0" }).Server(0)
 	httpPort, err := gateway.Listen("127.0.0.1:0", 8, nil)
 	if err != nil {
 		t.Fatal(err)

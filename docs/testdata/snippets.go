@@ -29,7 +29,7 @@ func init() { signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) }
 // callAll calls each function on one new server. Only those named follow… may run until a deadline.
 func callAll(t *testing.T, functions ...any) {
 	synctest.Test(t, func(t *testing.T) {
-		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel()).Client(t)
+		c := servertest.StartVirtual(t, 1).Client(t)
 		for _, f := range functions {
 			name := runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name()
 			err := call(t.Context(), c, f)

@@ -8,7 +8,7 @@ import (
 )
 
 func TestHello(t *testing.T) {
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	t.Setenv("COXSWAIN_SERVERS", strings.Join(cluster.Addrs(), ","))
 	if err := hello(t.Context()); err != nil {
 		t.Fatal(err)

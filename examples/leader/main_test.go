@@ -11,7 +11,7 @@ import (
 
 // TestLeader: when the leader stops, the other process leads and writes the plan.
 func TestLeader(t *testing.T) {
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	t.Setenv("COXSWAIN_SERVERS", strings.Join(cluster.Addrs(), ","))
 	plans, err := cluster.Client(t).AddWatch(t.Context(), "/plan", client.WithNode())
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 
 // TestReport: of several processes that are started at the same time, one does the work.
 func TestReport(t *testing.T) {
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	t.Setenv("COXSWAIN_SERVERS", strings.Join(cluster.Addrs(), ","))
 	var worked atomic.Int32
 	work := func(context.Context) ([]byte, error) {

@@ -12,7 +12,7 @@ import (
 
 // TestFollow: each value that an operator sets is applied, also if it is written to the node directly, where no number is counted.
 func TestFollow(t *testing.T) {
-	c := servertest.Start(t, 1, servertest.WithNewestLevel()).Client(t)
+	c := servertest.Start(t, 1).Client(t)
 	ctx, stop := context.WithCancel(t.Context())
 	applied, ended := make(chan Limits), make(chan error)
 	go func() { ended <- follow(ctx, c, func(l Limits) { applied <- l }) }()

@@ -14,7 +14,7 @@ import (
 
 // TestWeb: an instance is found while it serves, and not when it has ended.
 func TestWeb(t *testing.T) {
-	registry := recipes.NewRegistry(servertest.Start(t, 1, servertest.WithNewestLevel()).Client(t), "/services")
+	registry := recipes.NewRegistry(servertest.Start(t, 1).Client(t), "/services")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	output, out := io.Pipe()

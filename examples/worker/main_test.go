@@ -10,7 +10,7 @@ import (
 )
 
 func TestWorkerStoresOneResultForEachName(t *testing.T) {
-	c := servertest.Start(t, 1, servertest.WithNewestLevel()).Client(t)
+	c := servertest.Start(t, 1).Client(t)
 	jobs := recipes.NewQueue(c, "/queues/jobs")
 	for _, job := range []string{"a", "b", "a"} {
 		if _, err := jobs.Put(t.Context(), []byte(job)); err != nil {

@@ -26,7 +26,7 @@ func withUsers(t *testing.T, servers int, roles map[string]string, options ...se
 	if err := os.WriteFile(super, []byte("root:first\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cluster := servertest.StartVirtual(t, servers, append(options, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })...)
+	cluster := servertest.StartVirtual(t, servers, append(options, func(c *server.Config) { c.SuperUserFile = super })...)
 	cluster.Agree()
 	root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("first") })
 	for user, role := range roles {
@@ -250,7 +250,7 @@ func TestAServerWithoutTheSuperUserFileSaysSo(t *testing.T) {
 		var log written
 		super := filepath.Join(t.TempDir(), "super")
 		must(t, os.WriteFile(super, []byte("root:first\n"), 0o600))
-		cluster := servertest.StartVirtual(t, 2, servertest.WithNewestLevel(), func(c *server.Config) {
+		cluster := servertest.StartVirtual(t, 2, func(c *server.Config) {
 			if c.ID == 1 {
 				c.SuperUserFile = super
 				return

@@ -105,7 +105,7 @@ func noSecretInLogs(t *testing.T) {
 func noReverseLookup(t *testing.T) {
 	t.Parallel()
 	files := certificates.NewAuthority(t, "servers").Issue(t, t.TempDir(), "localhost") // the name of 127.0.0.1
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.ClientTLS = consensus.TLSFiles{Cert: files.Cert, Key: files.Key} })
+	cluster := servertest.Start(t, 1, func(c *server.Config) { c.ClientTLS = consensus.TLSFiles{Cert: files.Cert, Key: files.Key} })
 	config, err := client.LoadTLS(files.CA, "", "")
 	if err != nil {
 		t.Fatal(err)
@@ -137,7 +137,7 @@ func statusOf(t *testing.T, method, addr, path string) int {
 
 func noChangesByHTTP(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	l, err := admin.Listen("127.0.0.1:0", cluster.Server(0))
 	if err != nil {
 		t.Fatal(err)
@@ -218,7 +218,7 @@ func noRogueServer(t *testing.T) {
 	t.Parallel()
 	ours, others := certificates.NewAuthority(t, "servers"), certificates.NewAuthority(t, "others")
 	var addr string
-	servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) {
+	servertest.Start(t, 1, func(c *server.Config) {
 		addr = c.RaftAddr
 		c.TLS = consensus.TLSFiles(ours.Issue(t, t.TempDir(), "127.0.0.1"))
 	})

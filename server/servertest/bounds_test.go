@@ -18,7 +18,7 @@ import (
 const peerRTT = 80 * time.Millisecond
 
 func startDistant(t *testing.T, options ...servertest.Option) *servertest.Cluster {
-	cluster := servertest.StartVirtual(t, 3, append(options, servertest.WithNewestLevel())...)
+	cluster := servertest.StartVirtual(t, 3, options...)
 	cluster.DelayPeers(peerRTT / 2)
 	return cluster
 }

@@ -50,7 +50,7 @@ func still(t *testing.T, c *client.Client, path string) {
 // the client is told so when it comes back. All that takes half a minute of the servers' time, and no time of the test's.
 func TestClientThatHangs(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), servertest.WithManualClock())
+		cluster := servertest.StartVirtual(t, 3, servertest.WithManualClock())
 		hanging, watching := cluster.Client(t, withTimeout), cluster.Client(t, withTimeout)
 		_, _, err := hanging.Create(t.Context(), "/n", nil, client.Ephemeral())
 		must(t, err)
@@ -72,7 +72,7 @@ func TestClientThatHangs(t *testing.T) {
 // TestTimeFlies: sessions whose clients are there outlive any time, leases are renewed in it, and it goes by quickly.
 func TestTimeFlies(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), servertest.WithManualClock())
+		cluster := servertest.StartVirtual(t, 3, servertest.WithManualClock())
 		var clients []*client.Client
 		for i := range 6 {
 			c := cluster.Client(t, on(cluster, i%3), func(c *client.Config) { c.SessionTimeout = time.Second })
@@ -99,7 +99,7 @@ func TestTimeFlies(t *testing.T) {
 // the server's lease has ended and their timeout has passed after it, with the steps of the clock; not before.
 func TestServerAndClientDieTogether(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), servertest.WithManualClock())
+		cluster := servertest.StartVirtual(t, 3, servertest.WithManualClock())
 		const victim = 0
 		dying, watching := cluster.Client(t, on(cluster, victim), withTimeout), cluster.Client(t, on(cluster, 1, 2), withTimeout)
 		_, _, err := dying.Create(t.Context(), "/n", nil, client.Ephemeral())
@@ -118,7 +118,7 @@ func TestServerAndClientDieTogether(t *testing.T) {
 // TestTTLByTheClusterClock: a TTL node goes when its time has passed on the cluster clock, however long the test takes.
 func TestTTLByTheClusterClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), servertest.WithManualClock())
+		cluster := servertest.StartVirtual(t, 1, servertest.WithManualClock())
 		c := cluster.Client(t)
 		_, _, err := c.Create(t.Context(), "/day", nil, client.TTL(24*time.Hour))
 		must(t, err)
@@ -138,7 +138,7 @@ func TestTTLByTheClusterClock(t *testing.T) {
 // but only for as long as its lease lasts. Then it sends its clients away and takes no new ones, and says why.
 func TestNoSessionReadsWithoutQuorum(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), servertest.WithManualClock())
+		cluster := servertest.StartVirtual(t, 3, servertest.WithManualClock())
 		c := cluster.Client(t, on(cluster, 0), withTimeout)
 		_, _, err := c.Create(t.Context(), "/n", nil)
 		must(t, err)

@@ -54,10 +54,10 @@ func (machine) Dial(ctx context.Context, network, addr string) (net.Conn, error)
 // An Option modifies each server's configuration before the server starts.
 type Option func(*server.Config)
 
-// WithNewestLevel starts the cluster at the newest feature level, as coxswain serve does for a new
-// cluster. By default the cluster starts at the first level, where later features such as
-// [client.Client.Incr] and access control lists fail with [client.ErrUnimplemented].
-func WithNewestLevel() Option { return func(c *server.Config) { c.NewestLevel = true } }
+// WithNewestLevel has no effect.
+//
+// Deprecated: Every new cluster starts at the newest feature level.
+func WithNewestLevel() Option { return func(*server.Config) {} }
 
 // Start starts a cluster of n servers and waits until they are ready. The servers are stopped when
 // the test ends.
@@ -116,7 +116,7 @@ func startAt(t testing.TB, addrs []string, between *serverNet, clients *clientNe
 		members[id] = addrs[2*i+1]
 		c.configs = append(c.configs, server.Config{
 			DataDir: filepath.Join(dir, strconv.Itoa(i+1)), ID: id, ClientAddr: addrs[2*i], RaftAddr: members[id], Log: &log, Members: members,
-			Interrupt: interrupt,
+			Interrupt: interrupt, NewestLevel: true,
 		})
 	}
 	for i := range c.configs {

@@ -35,7 +35,7 @@ func on(cluster *servertest.Cluster, servers ...int) func(*client.Config) {
 // TestReadsAreLinearizable: what one client was told is done, every client sees at once, on every server.
 func TestReadsAreLinearizable(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		writer := cluster.Client(t)
 		_, _, err := writer.Create(t.Context(), "/n", nil)
 		must(t, err)
@@ -60,7 +60,7 @@ func TestReadsAreLinearizable(t *testing.T) {
 // TestSessionReadsSeeOwnWrites, and never go back, also while the session moves from server to server.
 func TestSessionReadsSeeOwnWrites(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		c := cluster.Client(t)
 		_, _, err := c.Create(t.Context(), "/n", nil)
 		must(t, err)
@@ -83,7 +83,7 @@ func TestSessionReadsSeeOwnWrites(t *testing.T) {
 // TestEventBeforeChange: with many clients reading and writing, nobody sees a change before the event about it (W-9).
 func TestEventBeforeChange(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		writer := cluster.Client(t)
 		_, _, err := writer.Create(t.Context(), "/n", nil)
 		must(t, err)
@@ -138,7 +138,7 @@ func seeChange(ctx context.Context, c *client.Client) error {
 // move or after it.
 func TestWatchesSurviveTheServer(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		writer := cluster.Client(t, on(cluster, 1, 2))
 		watcher := cluster.Client(t, on(cluster, 0, 1, 2))
 		_, _, err := writer.Create(t.Context(), "/set", nil)
@@ -191,7 +191,7 @@ func TestWatchesSurviveTheServer(t *testing.T) {
 // TestExactlyOnceWhileServersStop: writers that check every answer, while each server is stopped and started in turn.
 func TestExactlyOnceWhileServersStop(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		c := cluster.Client(t)
 		_, _, err := c.Create(t.Context(), "/q", nil)
 		must(t, err)
@@ -242,7 +242,7 @@ func TestExactlyOnceWhileServersStop(t *testing.T) {
 // TestFollowerThatFellBehind: a server that was down for longer than the log reaches back gets a snapshot, and has the same.
 func TestFollowerThatFellBehind(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(c *server.Config) { c.SnapshotEntries = 50 })
+		cluster := servertest.StartVirtual(t, 3, func(c *server.Config) { c.SnapshotEntries = 50 })
 		c := cluster.Client(t, on(cluster, 0, 1))
 		cluster.Stop(2)
 		for i := range 300 {
@@ -263,7 +263,7 @@ func TestFollowerThatFellBehind(t *testing.T) {
 // TestNoQuorum: without a majority nothing is answered wrongly: calls wait for their context and say why.
 func TestNoQuorum(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		c := cluster.Client(t)
 		_, _, err := c.Create(t.Context(), "/n", nil, client.Ephemeral())
 		must(t, err)
@@ -298,7 +298,7 @@ func TestNoQuorum(t *testing.T) {
 // while it is not.
 func TestCloseWaitsForTheFirst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		c := cluster.Client(t)
 		_, _, err := c.Create(t.Context(), "/e", nil, client.Ephemeral())
 		must(t, err)

@@ -3,7 +3,7 @@
 // inject network, machine and operator faults at any point.
 //
 //	func TestMine(t *testing.T) {
-//		cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
+//		cluster := servertest.Start(t, 3)
 //		c := cluster.Client(t)
 //		lost := cluster.DropReply(c.Session().ID)
 //		_, _, err := c.Create(t.Context(), "/a", []byte("hello")) // applied once, though the first reply is lost

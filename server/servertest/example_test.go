@@ -54,7 +54,7 @@ func awaitState(t *testing.T, c *client.Client, want client.State) {
 // then. It was carried out once. That goes for closing the session, too.
 func TestReplyLostAfterTheCommit(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		c := cluster.Client(t)
 		lost := cluster.DropReply(c.Session().ID)
 
@@ -80,7 +80,7 @@ func TestReplyLostAfterTheCommit(t *testing.T) {
 // reach all goes on with the majority, and when the partition is over what has waited is done.
 func TestLeaderIsCutOff(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		leader := cluster.Leader()
 		stranded, c := cluster.Client(t, on(cluster, leader)), cluster.Client(t)
 		_, _, err := c.Create(t.Context(), "/n", nil)
@@ -111,7 +111,7 @@ func TestLeaderIsCutOff(t *testing.T) {
 // TestOneWayLoss: a leader that is heard by one follower only, and hears both, still has a majority.
 func TestOneWayLoss(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		leader := cluster.Leader()
 		deaf := others(cluster, leader)[0]
 		c := cluster.Client(t, on(cluster, others(cluster, deaf)...))
@@ -126,7 +126,7 @@ func TestOneWayLoss(t *testing.T) {
 // TestPausedLeader: a leader that hangs is replaced, its clients leave it by themselves, and when it goes on it follows.
 func TestPausedLeader(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		leader := cluster.Leader()
 		// Both sessions outlast any election. Pending requests make the clients notice the pause.
 		lasting := func(c *client.Config) { c.SessionTimeout = time.Minute }
@@ -152,7 +152,7 @@ func TestPausedLeader(t *testing.T) {
 // TestKilledLeader: what was acknowledged is there after an abrupt end, and so is the session.
 func TestKilledLeader(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		c := cluster.Client(t)
 		_, _, err := c.Create(t.Context(), "/n", nil, client.Ephemeral())
 		must(t, err)
@@ -173,7 +173,7 @@ func TestKilledLeader(t *testing.T) {
 // TestDrainedLeader: an orderly end costs the clients a reconnect and nobody an election.
 func TestDrainedLeader(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		leader := cluster.Leader()
 		c := cluster.Client(t)
 		cluster.Drain(leader)
@@ -189,7 +189,7 @@ func TestDrainedLeader(t *testing.T) {
 // its ephemeral nodes do not notice.
 func TestClientLosesItsServer(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		c := cluster.Client(t)
 		_, _, err := c.Create(t.Context(), "/n", nil, client.Ephemeral())
 		must(t, err)
@@ -218,7 +218,7 @@ func TestClientLosesItsServer(t *testing.T) {
 // TestDelay: each call takes a delay there and one back; calls that are made at once share them.
 func TestDelay(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t)
 		const delay = 100 * time.Millisecond
 		cluster.Delay(delay)
@@ -242,7 +242,7 @@ func TestDelay(t *testing.T) {
 // the client is told and does not go on as if nothing had happened.
 func TestExpiredSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c, other := cluster.Client(t), cluster.Client(t)
 		_, _, err := c.Create(t.Context(), "/n", nil, client.Ephemeral())
 		must(t, err)
@@ -263,7 +263,7 @@ func TestFaultsEndWithTheTest(t *testing.T) {
 	t.Parallel()
 	began := time.Now()
 	t.Run("test", func(t *testing.T) {
-		cluster := servertest.Start(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.Start(t, 3)
 		c, held := cluster.Client(t), cluster.Client(t)
 		cluster.Partition()
 		cluster.Block(0, 1)

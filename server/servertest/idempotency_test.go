@@ -13,7 +13,7 @@ import (
 
 func TestIdempotencyKeyAcrossServers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 2, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 2)
 		a, b := cluster.Client(t, on(cluster, 0)), cluster.Client(t, on(cluster, 1))
 		keyed := func(key string) context.Context { return client.WithIdempotencyKey(t.Context(), key) }
 		for _, c := range []*client.Client{a, b, a} {

@@ -41,7 +41,7 @@ const (
 // or with data: nothing is missing, nothing is there twice, and the lister holds about a page.
 func TestLargeParent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		began := time.Now()
 		if testing.Short() {
 			*children = min(*children, 5_000)
@@ -144,7 +144,7 @@ func measured(largest *atomic.Int64) func(*client.Config) {
 func TestPagesOfLargeValues(t *testing.T) {
 	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		var largest atomic.Int64
 		c := cluster.Client(t, measured(&largest))
 		const small, large = 1500, 6

@@ -39,7 +39,7 @@ func TestAHealthyStartWarnsOfNothing(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		warnings := new(lines)
 		log := zerolog.New(warnings).Level(zerolog.WarnLevel)
-		c := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(cfg *server.Config) { cfg.Log = &log })
+		c := servertest.StartVirtual(t, 3, func(cfg *server.Config) { cfg.Log = &log })
 		c.Drain(c.Leader())
 		if got := warnings.String(); got != "" {
 			t.Errorf("the log has\n%s", got)
@@ -51,7 +51,7 @@ func TestSessionExpiryIsCountedAndLogged(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		out := new(lines)
 		log := zerolog.New(out)
-		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(cfg *server.Config) { cfg.Log = &log })
+		c := servertest.StartVirtual(t, 1, func(cfg *server.Config) { cfg.Log = &log })
 		expect := func(counted, logged int) {
 			t.Helper()
 			var metrics strings.Builder

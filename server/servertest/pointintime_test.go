@@ -36,7 +36,7 @@ const (
 func TestListShowsOnePointInTime(t *testing.T) {
 	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		h := &history{}
 		writer, lister := cluster.Client(t), cluster.Client(t)
 		h.begin(t, writer)

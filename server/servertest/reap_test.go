@@ -17,7 +17,7 @@ import (
 // through the log, with an event, on every server.
 func TestReaping(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		c := cluster.Client(t)
 		create := func(path string, opts ...client.CreateOption) {
 			t.Helper()
@@ -56,7 +56,7 @@ func TestReaping(t *testing.T) {
 // A backlog of containers delays a lease by nothing, and is gone long before the next sweep.
 func TestReapingKeepsUp(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel()).Client(t)
+		c := servertest.StartVirtual(t, 1).Client(t)
 		var ops []client.Op
 		for i := range 500 {
 			path := fmt.Sprint("/locks/", i, strings.Repeat("/a", 10))
@@ -82,7 +82,7 @@ func TestReapingKeepsUp(t *testing.T) {
 func TestEmptyQueuesYieldToNewQuota(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const queues = 40
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		c := cluster.Client(t)
 		queueAt := func(i int) string { return fmt.Sprint("/replies/", i) }
 		for i := range queues {

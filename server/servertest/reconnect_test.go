@@ -36,7 +36,7 @@ func TestReconnects(t *testing.T) {
 			*reconnects = min(*reconnects, 100)
 		}
 		defer profileAll()()
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		var dials atomic.Int64
 		c := cluster.Client(t, func(config *client.Config) {
 			// The client pauses after each round of all servers without a steady connection, up to a second. With the one server
@@ -88,7 +88,7 @@ func TestReconnects(t *testing.T) {
 // that it is no burden to the server.
 func TestReconnectPauses(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t)
 		const cuts = 8
 		began := time.Now()

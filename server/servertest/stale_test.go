@@ -21,7 +21,7 @@ func stale(c *servertest.Cluster, i int) func(*client.Config) {
 func TestStaleReadsNeedNoQuorum(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var configs []*server.Config
-		c := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(config *server.Config) { configs = append(configs, config) })
+		c := servertest.StartVirtual(t, 3, func(config *server.Config) { configs = append(configs, config) })
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
 		writer := c.Client(t)
@@ -91,7 +91,7 @@ func TestStaleReadsNeedNoQuorum(t *testing.T) {
 // Whatever the server has missed: an answer shows each write that had returned at the time for which it claims to be up to date.
 func TestAStaleAnswerIsNoOlderThanItSays(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		c := servertest.StartVirtual(t, 3)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
 		away := (c.Leader() + 1) % 3
@@ -136,7 +136,7 @@ func TestAStaleAnswerIsNoOlderThanItSays(t *testing.T) {
 
 func TestAStaleClientOnlyReads(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		c := servertest.StartVirtual(t, 1)
 		ctx := t.Context()
 		cl, usual := c.Client(t, stale(c, 0)), c.Client(t)
 		var at time.Time

@@ -21,7 +21,7 @@ import (
 
 // startZooKeeper starts a cluster for clients of ZooKeeper.
 func startZooKeeper(t *testing.T, servers int) *servertest.Cluster {
-	c := servertest.StartVirtual(t, servers, servertest.WithNewestLevel(), func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
+	c := servertest.StartVirtual(t, servers, func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
 	return c
 }
 
@@ -200,7 +200,7 @@ func TestSessionsOfZooKeeperClientsOutliveALostQuorum(t *testing.T) {
 // Monitoring for ZooKeeper compares the followers of the leader with those that are in sync.
 func TestTheLeaderCountsItsFollowers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
+		cluster := servertest.StartVirtual(t, 3, func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
 		leader := cluster.Leader()
 		monitor := func() string {
 			t.Helper()

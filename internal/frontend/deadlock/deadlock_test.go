@@ -74,7 +74,7 @@ func TestConfirm(t *testing.T) {
 	for hold, deadlocks := range map[time.Duration]int{200 * time.Millisecond: 0, Stall - time.Second: 0, time.Hour: 1} {
 		t.Run(hold.String(), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				c := servertest.StartVirtual(t, 1, servertest.WithNewestLevel()).Client(t)
+				c := servertest.StartVirtual(t, 1).Client(t)
 				var workers sync.WaitGroup
 				defer workers.Wait()
 				ctx, cancel := context.WithCancel(t.Context())
@@ -130,7 +130,7 @@ func TestSuspectsTellStandbysFromBlockedCandidates(t *testing.T) {
 // Two sessions deadlock, and also take turns at a lock that sorts first.
 func TestConfirmSeesPastBusyLock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		a, b := cluster.Client(t), cluster.Client(t)
 		var workers sync.WaitGroup
 		defer workers.Wait()

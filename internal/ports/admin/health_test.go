@@ -25,7 +25,7 @@ func codes(c *health.Cluster) (all []health.Code) {
 // One server that is left says what is wrong, to clients and on its admin port, until it is well again.
 func TestWhatIsWrongIsSaidWithoutAQuorum(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		eventually := func(wanted func(*health.Cluster) bool) (c *health.Cluster) {
 			t.Helper()
 			poll.Eventually(t, "the cluster's health", func() bool {

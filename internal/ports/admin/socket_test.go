@@ -56,7 +56,7 @@ func closed(t *testing.T, l *admin.Listener) {
 }
 
 func TestByTCPNothingCanBeChanged(t *testing.T) {
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	l, err := admin.Listen("127.0.0.1:0", cluster.Server(0))
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +77,7 @@ func TestByTCPNothingCanBeChanged(t *testing.T) {
 }
 
 func TestTheSocketAnswersChanges(t *testing.T) {
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.Start(t, 1)
 	dir, err := os.MkdirTemp("", "socket") // short, unlike the test's own
 	if err != nil {
 		t.Fatal(err)
@@ -171,7 +171,7 @@ func TestAliveBeforeTheServer(t *testing.T) {
 		"/readyz": "503 not ready: the server is starting", "/status": "503", "/metrics": "503",
 		"/commands/ruok": "200 {",
 	})
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) {
+	cluster := servertest.Start(t, 1, func(c *server.Config) {
 		c.Version, c.Commit, c.CommitDate = "v1.2.3", "0123456789ab", "2026-01-02T03:04:05Z"
 	})
 	l.Started(cluster.Server(0))

@@ -22,7 +22,7 @@ func TestWhoMayReadByTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := admin.ListenTLS("127.0.0.1:0", servertest.Start(t, 1, servertest.WithNewestLevel()).Server(0), credentials.ServerConfig(tls.VerifyClientCertIfGiven, nil))
+	l, err := admin.ListenTLS("127.0.0.1:0", servertest.Start(t, 1).Server(0), credentials.ServerConfig(tls.VerifyClientCertIfGiven, nil))
 	if err != nil {
 		t.Fatal(err)
 	}

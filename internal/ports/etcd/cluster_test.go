@@ -64,7 +64,7 @@ func (c countingConn) Read(p []byte) (int, error) {
 
 func start(t *testing.T, n int, options ...servertest.Option) *cluster {
 	withPort := func(c *server.Config) { c.EtcdAddr = fmt.Sprintf("127.0.0.1:%d", 2378+c.ID) }
-	c := &cluster{Cluster: servertest.StartVirtual(t, n, append([]servertest.Option{servertest.WithNewestLevel(), withPort}, options...)...), t: t}
+	c := &cluster{Cluster: servertest.StartVirtual(t, n, append([]servertest.Option{withPort}, options...)...), t: t}
 	for i := range n {
 		c.ports = append(c.ports, Serve(recorder{c.Server(i).Etcd(), c}, zerolog.New(zerolog.NewTestWriter(t))))
 	}

@@ -16,7 +16,7 @@ func TestAbandonedWriteIsNotResent(t *testing.T) {
 	for _, partition := range []time.Duration{100 * time.Millisecond, 3 * time.Second} {
 		t.Run(partition.String(), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+				cluster := servertest.StartVirtual(t, 3)
 				leader := cluster.Leader()
 				follower, third := (leader+1)%3, (leader+2)%3
 				alone, other := serve(t, cluster, follower), serve(t, cluster, leader)
@@ -45,7 +45,7 @@ func TestAbandonedWriteIsNotResent(t *testing.T) {
 func TestAbandonedWaitBlocksNobody(t *testing.T) {
 	for _, path := range []string{"/v1/locks/l", "/v1/elections/e"} {
 		bubble.Run(t, path, func(t *testing.T) {
-			s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel()), 0)
+			s := serve(t, servertest.StartVirtual(t, 1), 0)
 			holder, quitter, next := s.open(t, "?ttl=10m"), s.open(t, "?ttl=10m"), s.open(t, "?ttl=10m")
 			s.expect(t, 200, "POST "+path, "", holder)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -68,7 +68,7 @@ func TestAbandonedWaitBlocksNobody(t *testing.T) {
 
 func TestLongPath(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel()), 0)
+		s := serve(t, servertest.StartVirtual(t, 1), 0)
 		path := "/v1/nodes/" + strings.Repeat("%25", 32<<10-1)
 		for request, want := range map[string]int{"PUT " + path: 201, "PUT " + path + "a": 413} {
 			if got := s.ask(t, request, "value").status; got != want {

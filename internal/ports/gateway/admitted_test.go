@@ -34,7 +34,7 @@ func startTeam(t *testing.T, servers int, limits access.Namespace, sessionsPerUs
 	if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cluster := servertest.StartVirtual(t, servers, servertest.WithNewestLevel(), func(c *server.Config) {
+	cluster := servertest.StartVirtual(t, servers, func(c *server.Config) {
 		c.SuperUserFile, c.SessionsPerUserMax, c.SnapshotEntries = super, sessionsPerUser, 10
 	})
 	cluster.Agree()

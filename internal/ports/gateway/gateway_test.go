@@ -127,7 +127,7 @@ func (s *site) run(t *testing.T, steps []step) {
 
 func TestNodes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel()), 0)
+		s := serve(t, servertest.StartVirtual(t, 1), 0)
 		s.run(t, []step{
 			{"GET /", "", "", 200, "curl"},
 			{"PUT /v1/nodes/a", "one", "", 201, `{"path":"/a","created":true,"stat":{"czxid":"0x`},
@@ -181,7 +181,7 @@ func TestNodes(t *testing.T) {
 
 func TestBadRequestsChangeNothing(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel()), 0)
+		s := serve(t, servertest.StartVirtual(t, 1), 0)
 		s.run(t, []step{
 			{"GET /v1/unknown", "", "", 404, "no such resource"},
 			{"PATCH /v1/nodes/a", "x", "", 405, "use GET, HEAD, POST, PUT, DELETE"},
@@ -217,7 +217,7 @@ func TestBadRequestsChangeNothing(t *testing.T) {
 // A script that has an answer finds it counted, also one that is larger than the buffers of its connection.
 func TestAnAnswerIsCountedBeforeItComes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel()), 0)
+		s := serve(t, servertest.StartVirtual(t, 1), 0)
 		s.ask(t, "PUT /v1/nodes/large", strings.Repeat("x", 100_000))
 		for n := range 100 {
 			s.ask(t, "GET /v1/nodes/large", "")
@@ -232,7 +232,7 @@ func TestAnAnswerIsCountedBeforeItComes(t *testing.T) {
 
 func TestStaleReadsNeedNoQuorum(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		s := serve(t, cluster, 0)
 		s.run(t, []step{{"PUT /v1/nodes/a", "one", "", 201, ""}, {"GET /v1/nodes/a?level=stale", "", "", 200, "one"}})
 		s.expect(t, 200, "PUT /v1/config/c", "1")

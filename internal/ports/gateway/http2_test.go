@@ -90,7 +90,7 @@ func serveFrames(t *testing.T, options ...servertest.Option) (*site, func(from s
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster := servertest.StartVirtual(t, 1, append(options, servertest.WithNewestLevel())...)
+	cluster := servertest.StartVirtual(t, 1, options...)
 	s := serveOn(t, gateway.Serve(socket, 8, nil), host.Dial, cluster.Server(0), nil)
 	return s, func(from string) *stalledClient {
 		conn, err := network.Host(from).Dial(t.Context(), "tcp", s.Addr())
@@ -197,7 +197,7 @@ func TestHTTP2ConnectionWindowFitsAllStreams(t *testing.T) {
 
 func TestHTTP2WaitingUploadsBlockNoOtherBody(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
+		s := serve(t, servertest.StartVirtual(t, 1, withSmallMemory), 0)
 		s.useHTTP2()
 		s.LimitUnread(8 * 64 << 10) // one address gets seven uploads
 		s.run(t, []step{{"PUT /v1/nodes/small", "1", "", 201, ""}})
@@ -250,7 +250,7 @@ func TestHTTP2RejectedUploadIsNotBuffered(t *testing.T) {
 
 func TestHTTP2UploadIsRejectedOnlyWithoutMemory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
+		s := serve(t, servertest.StartVirtual(t, 1, withSmallMemory), 0)
 		s.useHTTP2()
 		s.LimitUnread(0)
 		upload := func(bytes, want int) {

@@ -15,7 +15,7 @@ import (
 
 func TestSmallRequestPassesLargeWritesOfItsCaller(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		s := serve(t, cluster, cluster.Leader())
 		put := func(path, value string) {
 			if a := s.ask(t, "PUT /v1/nodes"+path, value); a.status >= http.StatusMultipleChoices {

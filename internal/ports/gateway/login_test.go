@@ -25,7 +25,7 @@ func startWithSuperUser(t *testing.T) (*servertest.Cluster, *client.Client) {
 	if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+	cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 	root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
 	return cluster, root
 }
@@ -40,7 +40,7 @@ func TestLogins(t *testing.T) {
 			}
 		}
 		password("first")
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+		cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 		s := serve(t, cluster, 0)
 		user := access.UserRecord{Name: "alice", Tokens: []access.Token{{Name: "t", Hash: sha256.Sum256([]byte("alice:token")), EndMS: 1 << 50}}}
 		s.run(t, []step{

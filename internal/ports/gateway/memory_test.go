@@ -36,7 +36,7 @@ func (s *site) fillMemory(t *testing.T, priority budget.Priority) {
 
 func TestFullServerKeepsHoldsAndStreams(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
+		s := serve(t, servertest.StartVirtual(t, 1, withSmallMemory), 0)
 		session := s.open(t, "?ttl=10m")
 		var holds []string
 		for i := range 30 {
@@ -60,7 +60,7 @@ func TestFullServerKeepsHoldsAndStreams(t *testing.T) {
 
 func TestFullServerAdmitsLockWaits(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
+		s := serve(t, servertest.StartVirtual(t, 1, withSmallMemory), 0)
 		holder, waiter := s.open(t, "?ttl=5s"), s.open(t, "?ttl=10m")
 		s.ask(t, "POST /v1/locks/a", "", holder).field(t, "hold")
 		s.fillMemory(t, budget.Connect)
@@ -70,7 +70,7 @@ func TestFullServerAdmitsLockWaits(t *testing.T) {
 
 func TestFullServerAdmitsNewClientsThatDelete(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
+		s := serve(t, servertest.StartVirtual(t, 1, withSmallMemory), 0)
 		s.fillMemory(t, budget.Resume)
 		s.run(t, []step{{"PUT /v1/nodes/a", "x", "", 429, "--memory-limit"}, {"DELETE /v1/nodes/a", "", "", 404, ""}})
 	})
@@ -80,7 +80,7 @@ func TestFullServerAdmitsNewClientsThatDelete(t *testing.T) {
 func TestFullServerResumesStreamsOfNewCallers(t *testing.T) {
 	for name, filled := range map[string]budget.Priority{"watch": budget.Ordinary, "connection": budget.Connect} {
 		bubble.Run(t, name, func(t *testing.T) {
-			s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory), 0)
+			s := serve(t, servertest.StartVirtual(t, 1, withSmallMemory), 0)
 			s.fillMemory(t, filled)
 			for i := range 5 { // more than the watches that a connection's own charge covers
 				s.follow(t, fmt.Sprintf("/v1/watch/%02000d", i), "Last-Event-ID: 0x1")

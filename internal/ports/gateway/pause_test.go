@@ -68,7 +68,7 @@ func serveNarrow(t *testing.T, connections int) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.StartVirtual(t, 1)
 	s := serveOn(t, gateway.Serve(socket, connections, nil), host.Dial, cluster.Server(0), nil)
 	s.expect(t, 201, "PUT /v1/nodes/large", megabyte)
 	synctest.Wait() // until that connection is idle, so that another can replace it

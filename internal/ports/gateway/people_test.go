@@ -16,7 +16,7 @@ import (
 // What people want to know who look after a cluster: who holds what, and who may do what.
 func TestWhatPeopleAsk(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		s := serve(t, cluster, 0)
 		s.run(t, []step{{"GET /v1/may/locks", "", "", 200, `"allowed":"cdrwa"`}}) // before the feature level of access control
 		holder := cluster.Client(t, func(c *client.Config) { c.Name = "nightly" })
@@ -55,7 +55,7 @@ func TestWhatPeopleAsk(t *testing.T) {
 // One stream follows several nodes, and continues where another one has ended.
 func TestChanges(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel()), 0)
+		s := serve(t, servertest.StartVirtual(t, 1), 0)
 		s.run(t, []step{{"PUT /v1/nodes/a", "", "", 201, ""}, {"PUT /v1/nodes/b", "", "", 201, ""}})
 		first := s.follow(t, "/v1/changes?paths=/a%0A/c")
 		if e := first.next(); e.data != `{"changed":[]}` || e.id == "" {
@@ -82,7 +82,7 @@ func TestChanges(t *testing.T) {
 
 func TestExplainWaitsOnlyToConfirmDeadlocksInSubtree(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		s, c := serve(t, cluster, 0), cluster.Client(t)
 		if _, err := recipes.NewLock(c, "/locks/l").Acquire(t.Context()); err != nil {
 			t.Fatal(err)

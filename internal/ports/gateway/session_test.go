@@ -16,7 +16,7 @@ import (
 // upToDate starts a cluster at the newest feature level that sessions by HTTP need, with a port for HTTP of each server.
 func upToDate(t *testing.T, n int) (cluster *servertest.Cluster, sites []*site) {
 	t.Helper()
-	cluster = servertest.StartVirtual(t, n, servertest.WithNewestLevel())
+	cluster = servertest.StartVirtual(t, n)
 	cluster.Agree()
 	for i := range n {
 		sites = append(sites, serve(t, cluster, i))

@@ -13,7 +13,7 @@ import (
 func TestServersContinueTheTraceOfARequest(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		traced := make(chan string, 10)
-		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) {
+		s := serve(t, servertest.StartVirtual(t, 1, func(c *server.Config) {
 			c.Traced = func(o measure.Operation) { traced <- fmt.Sprintf("%s %x-%x", o.Path, o.Trace.ID, o.Trace.Span) }
 		}), 0)
 		const id, span = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"

@@ -9,7 +9,7 @@ import (
 
 func TestTransactions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		s := serve(t, cluster, 0)
 		const url = "POST /v1/transactions"
 		s.run(t, []step{
@@ -45,7 +45,7 @@ func TestTransactions(t *testing.T) {
 
 func TestATreeIsAsOfOnePointInTime(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		s := serve(t, servertest.StartVirtual(t, 1, servertest.WithNewestLevel()), 0)
+		s := serve(t, servertest.StartVirtual(t, 1), 0)
 		s.run(t, []step{
 			{"PUT /v1/nodes/a/b?parents=true", "one", "", 201, ""},
 			{"PUT /v1/nodes/a/c", "two", "", 201, ""},

@@ -19,7 +19,7 @@ import (
 
 func TestWatch(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		s, c := serve(t, cluster, 0), cluster.Client(t)
 		children := s.follow(t, "/v1/watch/a")
 		all := s.follow(t, "/v1/watch/a?recursive=true&data=true")
@@ -62,7 +62,7 @@ func TestWatch(t *testing.T) {
 // A follower whose server has died continues at another one, and misses nothing.
 func TestAWatchContinuesAtAnotherServer(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		sites := []*site{serve(t, cluster, 0), serve(t, cluster, 1), serve(t, cluster, 2)}
 		write := func(s *site, n int) {
 			if a := s.ask(t, "PUT /v1/nodes/n", fmt.Sprint(n)); a.status >= 300 {
@@ -100,7 +100,7 @@ func TestASlowFollower(t *testing.T) {
 			writes = 150
 			size   = 128 << 10
 		)
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), withSmallMemory)
+		cluster := servertest.StartVirtual(t, 1, withSmallMemory)
 		s, c := serve(t, cluster, 0), cluster.Client(t)
 		if _, _, err := c.Create(t.Context(), "/n", nil); err != nil {
 			t.Fatal(err)
@@ -142,7 +142,7 @@ func TestASlowFollower(t *testing.T) {
 func TestSlowFollowerGetsNoGapWhileMemoryIsPlentiful(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const writes = 100
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		s, c := serve(t, cluster, 0), cluster.Client(t)
 		if _, _, err := c.Create(t.Context(), "/n", nil); err != nil {
 			t.Fatal(err)
@@ -164,7 +164,7 @@ func TestSlowFollowerGetsNoGapWhileMemoryIsPlentiful(t *testing.T) {
 func TestLargeDeletionCausesNoGap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const nodes = 12_000 // three times the Go client's default backlog
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 1)
 		s, c := serve(t, cluster, 0), cluster.Client(t)
 		for first := 0; first < nodes; first += 500 {
 			var ops []client.Op
@@ -189,7 +189,7 @@ func TestLargeDeletionCausesNoGap(t *testing.T) {
 
 func TestEvictedTransactionCausesNoGap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.HistorySize = 1 << 20 })
+		cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.HistorySize = 1 << 20 })
 		s, c := serve(t, cluster, 0), cluster.Client(t)
 		for _, path := range []string{"/n/watched", "/n/a", "/n/b", "/n/c"} {
 			if _, _, err := c.Create(t.Context(), path, make([]byte, 512<<10), client.Parents()); err != nil {

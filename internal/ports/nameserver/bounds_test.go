@@ -16,7 +16,7 @@ import (
 func TestRecordsFollowOnTime(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const peerRTT, ttl = 80 * time.Millisecond, 3 * time.Second
-		cluster := servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		cluster := servertest.StartVirtual(t, 3)
 		cluster.DelayPeers(peerRTT / 2)
 		s := &Server{catalog: &catalog{domain: "coxswain."}, closing: t.Context()} // sockets would stop the clock
 		s.Follow(cluster.Server(0).ConnectReader)

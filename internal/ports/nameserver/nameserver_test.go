@@ -194,7 +194,7 @@ func TestBeforeTheServicesAreKnown(t *testing.T) {
 }
 
 func TestMovedServicesAreNotAbsent(t *testing.T) {
-	s := start(t, 1, servertest.WithNewestLevel())
+	s := start(t, 1)
 	s.await(t, "web.service.coxswain A", "NXDOMAIN")
 	freeze := wire.MirrorCommand{Action: wire.MirrorFreeze, Path: "/", Successor: wire.Successor{Cluster: wire.Cluster{1}, Path: "/"}}
 	if err := s.client.Mirror(t.Context(), freeze); err != nil {

@@ -22,7 +22,7 @@ func TestNamespacesArePublished(t *testing.T) {
 	}
 	ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
 	must(os.WriteFile(super, []byte("root:first"), 0o600))
-	s := start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })
+	s := start(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 	root := s.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("first") })
 	namespaces := admin.NamespacesOf(root)
 	must(admin.Require(ctx, root, true))

@@ -25,7 +25,7 @@ func TestBothProtocolsHaveTheSameAnswers(t *testing.T) {
 	if testing.Short() {
 		steps = 300
 	}
-	cluster := servertest.Start(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
+	cluster := servertest.Start(t, 1, func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
 	foreign := &foreign{t: t, client: new(juteclient.Client)}
 	if _, err := foreign.client.Connect(cluster.Server(0).ZooKeeperAddr()); err != nil {
 		t.Fatal(err)

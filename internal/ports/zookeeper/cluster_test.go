@@ -15,7 +15,7 @@ import (
 )
 
 func startEnsemble(t *testing.T) *servertest.Cluster {
-	return servertest.Start(t, 3, servertest.WithNewestLevel(), func(c *server.Config) {
+	return servertest.Start(t, 3, func(c *server.Config) {
 		c.ZooKeeperAddr, c.ZooKeeper.ReadOnly, c.ZooKeeper.SessionTimeoutMin = "127.0.0.1:0", true, time.Minute
 	})
 }

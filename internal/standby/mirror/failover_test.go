@@ -66,7 +66,7 @@ func TestMirrorFitsWithinQuotaOfSource(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				limited := func() (*client.Client, Side) {
-					cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = superUser })
+					cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = superUser })
 					c := cluster.Client(t, func(c *client.Config) { c.User, c.Password, c.InsecureLogin = "root", client.NewSecret("secret"), true })
 					create(t, c, root)
 					must(t, admin.ChangeQuota(t.Context(), c, root, func(q *access.Quota) { q.Bytes.Hard = nodes * size }))
@@ -98,7 +98,7 @@ func TestMirrorFitsWithinMemoryOfSource(t *testing.T) {
 		limited := func(overhead *atomic.Uint64) *servertest.Cluster {
 			var cluster atomic.Pointer[servertest.Cluster]
 			var collections atomic.Uint64
-			cluster.Store(servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) {
+			cluster.Store(servertest.StartVirtual(t, 1, func(c *server.Config) {
 				c.MemoryLimit = overload.MemoryLimitMin
 				c.ReadHeap = func() overload.Heap {
 					heap := overload.Heap{Collections: collections.Add(1), Live: overhead.Load()}

@@ -228,7 +228,7 @@ func (k *killTest) run(t *testing.T, seed uint64, more func(round int) bool) {
 func TestKillsOnVirtualTime(t *testing.T) {
 	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {
-		source, target := servertest.StartVirtual(t, 3, servertest.WithNewestLevel()), servertest.StartVirtual(t, 3, servertest.WithNewestLevel())
+		source, target := servertest.StartVirtual(t, 3), servertest.StartVirtual(t, 3)
 		k := killTest{source: configOf(source), target: configOf(target), pause: 50 * time.Millisecond}
 		for i, c := range []*servertest.Cluster{source, target} {
 			k.killLeader[i] = func() {

@@ -92,7 +92,7 @@ type pair struct {
 }
 
 func newPair(t *testing.T) *pair {
-	p := &pair{source: servertest.StartVirtual(t, 1, servertest.WithNewestLevel()), target: servertest.StartVirtual(t, 1, servertest.WithNewestLevel())}
+	p := &pair{source: servertest.StartVirtual(t, 1), target: servertest.StartVirtual(t, 1)}
 	p.from, p.to = p.source.Client(t), p.target.Client(t)
 	create(t, p.from, root)
 	return p
@@ -232,7 +232,7 @@ func TestFailedStartIsAProblemOfTheTarget(t *testing.T) {
 
 func TestMirrorStopsWhenSourceIsReplaced(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		p, other := newPair(t), servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		p, other := newPair(t), servertest.StartVirtual(t, 1)
 		create(t, p.from, root+"/kept")
 		create(t, other.Client(t), root+"/new", client.Parents())
 		var current atomic.Pointer[servertest.Cluster]

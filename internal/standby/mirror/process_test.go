@@ -75,7 +75,7 @@ func TestLag(t *testing.T) {
 		rtt, rate, nodes = 80 * time.Millisecond, 5000, 10_000
 		tick             = 10 * time.Millisecond // each starts its share of the writes, one of them a probe
 	)
-	source, target := servertest.Start(t, 3, servertest.WithNewestLevel()), servertest.Start(t, 3, servertest.WithNewestLevel())
+	source, target := servertest.Start(t, 3), servertest.Start(t, 3)
 	from := dial(t, client.Config{Servers: []string{source.Server(source.Leader()).ClientAddr()}}) // not delayed
 	to, value := target.Client(t), make([]byte, 100)
 	create(t, from, root+"/probes", client.Parents())

@@ -19,7 +19,7 @@ import (
 func restored(t *testing.T, c *servertest.Cluster) Side {
 	var backup bytes.Buffer
 	must(t, c.Server(0).Backup(t.Context(), &backup))
-	return sideOf(configOf(servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) {
+	return sideOf(configOf(servertest.StartVirtual(t, 1, func(c *server.Config) {
 		_, err := server.Restore(*c, &backup)
 		must(t, err)
 	})))
@@ -57,7 +57,7 @@ func TestReplacedSourceIsReported(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		m := p.mirror(t)
-		m.Source = sideOf(configOf(servertest.StartVirtual(t, 1, servertest.WithNewestLevel())))
+		m.Source = sideOf(configOf(servertest.StartVirtual(t, 1)))
 		_, err := Promote(t.Context(), p.to, root, 0, false, time.Minute)
 		must(t, err)
 		events := runBothWays(t, *m)

@@ -278,7 +278,7 @@ func TestMirrorBothWaysWaitsInChain(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		p.mirror(t)
-		end := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+		end := servertest.StartVirtual(t, 1)
 		m := (&pair{source: p.target, target: end}).mirror(t)
 		_, err := Promote(t.Context(), end.Client(t), root, 0, false, time.Minute)
 		must(t, err)
@@ -318,7 +318,7 @@ func TestAccessIsCheckedOnceAndCopiedByOneMirror(t *testing.T) {
 		var sides [2]Side
 		var clients [2]*client.Client
 		for i := range sides {
-			config := configOf(servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = superUser }))
+			config := configOf(servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = superUser }))
 			config.User, config.Password, config.InsecureLogin = "root", client.NewSecret("secret"), true
 			sides[i], clients[i] = sideOf(config), dial(t, config)
 		}

@@ -51,7 +51,7 @@ func Start(t *testing.T, servers int) *Cluster {
 		}
 	}
 	must(os.WriteFile(super, []byte("root:secret"), 0o600))
-	c := &Cluster{Cluster: servertest.Start(t, servers, servertest.WithNewestLevel(), func(c *server.Config) { c.SuperUserFile = super })}
+	c := &Cluster{Cluster: servertest.Start(t, servers, func(c *server.Config) { c.SuperUserFile = super })}
 	c.root = c.Client(t, func(c *client.Config) {
 		c.User, c.Password, c.Name, c.SessionTimeout = "root", client.NewSecret("secret"), Outside, 10*time.Minute
 	})

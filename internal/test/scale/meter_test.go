@@ -30,7 +30,7 @@ type crowd struct {
 
 // measure runs a scenario in a bubble. It returns the number of operations that it performed.
 func measure(t *testing.T, n int, scenario func(*crowd) int) cost {
-	cluster := servertest.StartVirtual(t, 1, servertest.WithNewestLevel())
+	cluster := servertest.StartVirtual(t, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
 	c := &crowd{T: t, ctx: ctx, n: n, admin: cluster.Client(t)}

@@ -52,7 +52,7 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	s := &site{operations: *operations, monitor: tap.NewMonitor(0, 0)}
-	s.Cluster = servertest.StartVirtual(t, 3, servertest.WithNewestLevel(), func(c *server.Config) {
+	s.Cluster = servertest.StartVirtual(t, 3, func(c *server.Config) {
 		log := c.Log.Level(zerolog.ErrorLevel)
 		c.Log, c.SnapshotEntries = &log, 200 // so that servers send each other snapshots
 	})

@@ -92,7 +92,7 @@ func TestASignalBeforeTheProgramReachesIt(t *testing.T) {
 	p, _ := eventProgram(t, `echo; exec sleep 1000`)
 	r, w := io.Pipe()
 	p.Out = render.New(w, io.Discard)
-	session := Session{Client: servertest.Start(t, 1, servertest.WithNewestLevel()).Client(t), Out: p.Out}
+	session := Session{Client: servertest.Start(t, 1).Client(t), Out: p.Out}
 	h := &Holding{Path: "/a", session: session, status: session.Report("/a"), ctx: t.Context(), err: func() error { return nil }}
 	ctx, cancel := context.WithCancelCause(t.Context())
 	go func() {
