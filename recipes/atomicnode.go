@@ -16,15 +16,14 @@ type atomicNode struct {
 
 // content is a snapshot of a node.
 type content struct {
-	data     []byte
-	mzxid    client.Zxid // the transaction that wrote data; 0 if the node does not exist
-	czxid    client.Zxid // the transaction that created the node
-	mtimeMS  int64       // server timestamp of mzxid
-	children int64
+	data    []byte
+	mzxid   client.Zxid // the transaction that wrote data; 0 if the node does not exist
+	czxid   client.Zxid // the transaction that created the node
+	mtimeMS int64       // server timestamp of mzxid
 }
 
 func contentOf(data []byte, stat client.Stat) content {
-	return content{data: data, mzxid: stat.Mzxid, czxid: stat.Czxid, mtimeMS: stat.MtimeMS, children: stat.NumChildren}
+	return content{data: data, mzxid: stat.Mzxid, czxid: stat.Czxid, mtimeMS: stat.MtimeMS}
 }
 
 // read returns the node's content. The read is linearizable unless opts select another level.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
@@ -35,33 +34,16 @@ const (
 type distant struct {
 	*servertest.Cluster
 	t       *testing.T
-	level   state.Level
 	clients atomic.Int64
 }
 
 func onDistantServers(t *testing.T, f func(*testing.T, *distant)) {
-	onDistantServersAt(t, state.LevelNewest, f)
-}
-
-func onDistantServersAt(t *testing.T, level state.Level, f func(*testing.T, *distant)) {
-	bubble.Test(t, func(t *testing.T) { f(t, newDistant(t, level)) })
-}
-
-func newDistant(t *testing.T, level state.Level) *distant {
-	d := &distant{Cluster: startAtLevel(t, 3, level), t: t, level: level}
-	d.DelayPeers(peerRTT / 2)
-	time.Sleep(2 * time.Second) // the servers measure their links
-	return d
-}
-
-func startAtLevel(t *testing.T, servers int, level state.Level) *servertest.Cluster {
-	if level == state.LevelNewest {
-		return servertest.StartVirtual(t, servers)
-	}
-	cluster := servertest.StartVirtual(t, servers)
-	must(t, cluster.Server(0).RaiseLevel(within(t), uint64(level)))
-	cluster.Agree()
-	return cluster
+	bubble.Test(t, func(t *testing.T) {
+		d := &distant{Cluster: servertest.StartVirtual(t, 3), t: t}
+		d.DelayPeers(peerRTT / 2)
+		time.Sleep(2 * time.Second) // the servers measure their links
+		f(t, d)
+	})
 }
 
 // dial opens a session at each server in turn.

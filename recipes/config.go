@@ -114,13 +114,13 @@ type configChange struct {
 	user    string
 	guarded bool
 	current client.Zxid
-	commit  *CommitFunc // a pointer keeps the struct comparable, as in earlier releases
+	commit  CommitFunc
 }
 
 // CommitWith writes the change through commit. Pass [Hold.Commit] to change a config only while a
 // lock is held.
 func CommitWith(commit CommitFunc) ConfigSetOption {
-	return func(ch *configChange) { ch.commit = &commit }
+	return func(ch *configChange) { ch.commit = commit }
 }
 
 // WithComment stores a comment with the version.
@@ -258,7 +258,7 @@ func (cf *Config[T]) direct(ctx context.Context) (Versioned[T], error) {
 // revision and calls next again.
 func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revision) (T, []client.Op, error)) (Versioned[T], error) {
 	who, err := cf.c.WhoAmI(ctx)
-	if err != nil && !errors.Is(err, client.ErrUnimplemented) {
+	if err != nil {
 		return Versioned[T]{}, err
 	}
 	ch.user = who.User

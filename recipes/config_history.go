@@ -134,8 +134,8 @@ func (ch configChange) allowed(r *revision) error {
 
 // committer returns the function that writes the change.
 func (ch configChange) committer(c *client.Client) CommitFunc {
-	if ch.commit != nil && *ch.commit != nil {
-		return *ch.commit
+	if ch.commit != nil {
+		return ch.commit
 	}
 	return c.Multi
 }

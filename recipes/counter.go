@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
@@ -38,11 +37,11 @@ var ErrOverflow = errors.New("overflow")
 // Add costs one [client.Client.Incr] regardless of contention. Calls made while a write is in
 // flight are batched into the next write.
 //
-// CompareAndSet, and Add below feature level 6, use a conditional write against the last value
-// seen. One process succeeds per round trip and the rest retry. After a few conflicts a process
-// joins a wait queue, and queued processes take priority over other writers. The queue provides
-// only fairness; the conditional write alone ensures correctness. Each conflict costs an extra
-// write, and queuing costs two writes, two reads and a wakeup per batch.
+// CompareAndSet uses a conditional write against the last value seen. One process succeeds per round
+// trip and the rest retry. After a few conflicts a process joins a wait queue, and queued processes
+// take priority over other writers. The queue provides only fairness; the conditional write alone
+// ensures correctness. Each conflict costs an extra write, and queuing costs two writes, two reads
+// and a wakeup per batch.
 //
 // A Counter is safe for concurrent use. It runs a goroutine until pending writes finish, even if
 // their callers have given up, or until the session ends.
@@ -61,10 +60,6 @@ type Counter struct {
 
 	seen  content // latest known content; owned by the writer goroutine
 	known bool    // whether seen is valid; owned by the writer goroutine
-
-	// Use compare-and-set until this time, because the cluster recently rejected an increment as
-	// unimplemented.
-	compareUntil time.Time
 }
 
 // A counterUpdate is a pending Add or CompareAndSet call.

@@ -34,7 +34,7 @@ func (p *counterParts) add(u *counterUpdate) bool {
 
 // increment applies a batch with server-side increments. It reports false, having written nothing,
 // if compare-and-set is required: the batch contains other kinds of update, a part would overflow,
-// or the cluster does not support increments.
+// or the node does not hold a number.
 func (n *Counter) increment(ctx context.Context, batch []*counterUpdate) (done bool, err error) {
 	var parts counterParts
 	for _, u := range batch {
@@ -50,8 +50,8 @@ func (n *Counter) increment(ctx context.Context, batch []*counterUpdate) (done b
 			ops = append(ops, client.IncrOp(n.node.path, p.sum, client.OrCreate(client.Parents())))
 		}
 	}
-	if len(ops) == 0 || time.Now().Before(n.compareUntil) {
-		return len(ops) == 0, nil
+	if len(ops) == 0 {
+		return true, nil
 	}
 	r, err := n.node.c.Txn(ctx, client.If(client.AbsentOp(n.turns)).Then(ops...))
 	if err == nil && !r.Held {
@@ -60,9 +60,6 @@ func (n *Counter) increment(ctx context.Context, batch []*counterUpdate) (done b
 		}
 	}
 	switch {
-	case errors.Is(err, client.ErrUnimplemented):
-		n.compareUntil = time.Now().Add(compareFor)
-		return false, nil
 	case errors.Is(err, client.ErrNotNumber), errors.Is(err, client.ErrOverflow):
 		n.known = false
 		return false, nil

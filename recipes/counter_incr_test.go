@@ -12,25 +12,10 @@ import (
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
-// newest raises the feature level of a cluster to the newest one.
-func newest(t *testing.T, cluster *servertest.Cluster) {
-	t.Helper()
-	for {
-		next := cluster.Server(0).Levels(t.Context()).Next
-		if next == 0 {
-			return
-		}
-		if err := cluster.Server(0).RaiseLevel(within(t), next); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
 // Many processes add to one number, and connections break while they do.
 func TestCounterOfManyProcesses(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3)
-		newest(t, cluster)
 		counters := make([]*recipes.Counter, 30)
 		for i := range counters {
 			counters[i] = recipes.NewCounter(cluster.Client(t), "/a/n")
@@ -48,27 +33,9 @@ func TestCounterOfManyProcesses(t *testing.T) {
 	})
 }
 
-// The feature level rises while processes add: those that notice it late compare the number, while others already increment it.
-func TestCounterWhileTheLevelRises(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 1)
-		early, late := make([]*recipes.Counter, 3), make([]*recipes.Counter, 3)
-		for i := range early {
-			early[i], late[i] = recipes.NewCounter(cluster.Client(t), "/n"), recipes.NewCounter(cluster.Client(t), "/n")
-		}
-		first := oneAfterTheOther(t, addUp(t, early, 1, 5))
-		newest(t, cluster)
-		last := oneAfterTheOther(t, append(addUp(t, append(early, late...), 2, 8), sum{0, first}))
-		if now, err := early[0].Get(within(t)); now != last || err != nil {
-			t.Errorf("%d, not %d: %v", now, last, err)
-		}
-	})
-}
-
 func TestCounterAddsAndSubtractsAtTheLimit(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1)
-		newest(t, cluster)
 		n := recipes.NewCounter(cluster.Client(t), "/n")
 		if err := n.Set(within(t), math.MaxInt64-1); err != nil {
 			t.Fatal(err)

@@ -170,9 +170,9 @@ func explainEphemeral(ctx context.Context, c *client.Client, path string, stat c
 	return e, addSessions(ctx, c, all)
 }
 
-// listNodes reads the node at path and its descendants. If near is not nil, it keeps only the
-// descendants whose path relative to path satisfies near. It fails if the subtree has more than
-// explainMax nodes, since a partial result could omit a contender.
+// listNodes reads the node at path and those descendants whose path relative to path satisfies
+// near. It fails if the subtree has more than explainMax nodes, since a partial result could omit a
+// contender.
 func listNodes(
 	ctx context.Context, c *client.Client, path string, near func(name string) bool,
 ) (kept []client.Entry, missing missingChildren, zxid client.Zxid, err error) {
@@ -182,7 +182,7 @@ func listNodes(
 			return nil, nil, 0, err
 		}
 		missing.add(&e)
-		if near == nil || len(kept) == 0 || near(strings.TrimPrefix(e.Path[len(path):], "/")) {
+		if len(kept) == 0 || near(strings.TrimPrefix(e.Path[len(path):], "/")) {
 			if e.Stat.Kind != client.KindEphemeral && len(e.Data) > limitBytes {
 				e.Data = nil // not needed
 			}
@@ -279,9 +279,6 @@ func markHidden(ctx context.Context, c *client.Client, unlisted map[client.Sessi
 		return nil
 	}
 	who, err := c.WhoAmI(ctx)
-	if errors.Is(err, client.ErrUnimplemented) { // no access control at this feature level
-		return nil
-	}
 	if err != nil || who.Administrator || !who.LoginRequired {
 		return err
 	}

@@ -21,8 +21,7 @@ import (
 // A TTL node named results/key-… counts as the result of a [Once], not as a lease, and is omitted.
 // Above 10,000 nodes, ExplainTree skips TTL nodes that have children, which no recipe creates.
 //
-// It fails with [client.ErrNoNode], [client.ErrTooMany] above 10,000 nodes if the server predates
-// [client.Client.Find], or another error listed at [Explain].
+// It fails with [client.ErrNoNode] or another error listed at [Explain].
 func ExplainTree(ctx context.Context, c *client.Client, path string) ([]Explanation, error) {
 	return ExplainTreeUpTo(ctx, c, path, math.MaxInt)
 }
@@ -34,8 +33,6 @@ func ExplainTreeUpTo(ctx context.Context, c *client.Client, path string, limit i
 	truncated := errors.Is(err, client.ErrTooMany)
 	if truncated {
 		tree, missing, zxid, err = findNodes(ctx, c, path, wire.FindContenders, limit)
-	} else if errors.Is(err, client.ErrUnimplemented) {
-		tree, missing, zxid, err = listNodes(ctx, c, path, nil)
 	}
 	if err != nil {
 		return nil, failed("explain", path, err)
@@ -76,9 +73,6 @@ const findLockMax = 100_000
 // findLock explains the lock, election or semaphore at path from the contenders below root.
 func findLock(ctx context.Context, c *client.Client, root, path string) (e Explanation, found bool, err error) {
 	tree, missing, zxid, err := findNodes(ctx, c, root, wire.FindContenders, findLockMax)
-	if errors.Is(err, client.ErrUnimplemented) {
-		tree, missing, zxid, err = listNodes(ctx, c, root, nil)
-	}
 	if errors.Is(err, client.ErrNoNode) {
 		return Explanation{}, false, nil
 	} else if err != nil {

@@ -251,17 +251,14 @@ func (c withoutFind) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-func TestExplainTreeListsIfServerLacksFind(t *testing.T) {
+func TestExplainTreeNamesRemedyIfServerLacksFind(t *testing.T) {
 	onVirtualServer(t, func(t *testing.T) {
 		ctx, path := within(t), tree(t)
 		c := dial(t, wrapConns(func(nc net.Conn) net.Conn { return withoutFind{nc} }))
 		createContenders(t, c, path+"/a", "lock-", "lock-")
-		if all, err := recipes.ExplainTree(ctx, c, path); err != nil || len(all) != 1 || len(all[0].Waiters()) != 1 {
-			t.Errorf("small tree: %+v, %v", all, err)
-		}
-		createNumbered(t, c, path+"/n%d", 10_000)
-		if all, err := recipes.ExplainTree(ctx, c, path); !errors.Is(err, client.ErrTooMany) {
-			t.Errorf("large tree: %+v, %v", all, err)
+		all, err := recipes.ExplainTree(ctx, c, path)
+		if !errors.Is(err, client.ErrUnimplemented) || !strings.Contains(err.Error(), "coxswain members level") {
+			t.Errorf("got %+v, %v", all, err)
 		}
 	})
 }

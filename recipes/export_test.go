@@ -2,7 +2,6 @@ package recipes
 
 import (
 	"context"
-	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 )
@@ -22,28 +21,4 @@ func SampleLine(ctx context.Context, c *client.Client, line, before string) ([]s
 // BeforeTimers returns h as it is right after a process pause, when no timer has canceled its context.
 func BeforeTimers(h *Hold) *Hold {
 	return &Hold{c: h.c, nodes: h.nodes, ctx: context.WithoutCancel(h.ctx)}
-}
-
-// TakeAsOlderClient takes n tokens like a client of 0.8.0, which never reserves. l must have no other
-// callers.
-func TakeAsOlderClient(ctx context.Context, l *RateLimiter, n int) error {
-	defer l.leaveLegacyLine()
-	r := &tokenRequest{ctx: ctx, n: n, waits: true, began: time.Now()}
-	for {
-		switch pause, err := l.legacy.takeTokens([]*tokenRequest{r}); {
-		case err == errClusterRefills:
-			l.legacy.known = false
-		case err != nil:
-			return err
-		case r.decided:
-			return r.err
-		default:
-			l.sleep(pause)
-		}
-	}
-}
-
-// SetLimitAsOlderClient stores l's limit like a client of 0.8.0.
-func SetLimitAsOlderClient(ctx context.Context, l *RateLimiter) error {
-	return l.legacy.storeLimit(ctx, l.new)
 }

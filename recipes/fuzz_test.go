@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -17,32 +16,6 @@ import (
 
 // Anybody can write anything into the nodes that the recipes read: whatever is there gives an error or is left out, and what
 // is taken for good is written again as what it was.
-
-func FuzzBucket(f *testing.F) {
-	f.Add([]byte(`{"rate":10,"burst":5,"limit":1,"tokens":3.5,"taken":7}`), int64(time.Second), 1)
-	f.Add([]byte(`{"rate":1e-300,"burst":1,"tokens":1e300,"taken":-9223372036854775808}`), int64(1), 1)
-	f.Add([]byte(`{"rate":1e308,"burst":9223372036854775807,"tokens":0}`), int64(math.MaxInt64), math.MaxInt)
-	f.Add([]byte(`{"rate":0}`), int64(0), 0)
-	f.Add([]byte(`[`), int64(0), 0)
-	f.Fuzz(func(t *testing.T, data []byte, passed int64, n int) {
-		s, err := decodeBucket(data)
-		if err != nil {
-			return
-		}
-		if again, err := decodeBucket(s.encode()); err != nil || again != s {
-			t.Fatalf("%+v came back as %+v, %v", s, again, err)
-		}
-		if n < 1 || n > s.Burst {
-			return
-		}
-		begin := time.Unix(0, 0)
-		b := bucket{state: s, level: min(s.Tokens, float64(s.Burst)), at: begin}
-		b.observe(s, true, begin.Add(time.Duration(passed)))
-		if wait := b.timeUntil(n); math.IsNaN(b.level) || b.level > float64(s.Burst) || b.level < float64(n) && wait <= 0 {
-			t.Errorf("%+v after %v: %g tokens, %v until %d", s, time.Duration(passed), b.level, wait, n)
-		}
-	})
-}
 
 func FuzzNumbers(f *testing.F) {
 	for _, s := range []string{"", "0", "-0", "+1", "007", "-9223372036854775808", "9223372036854775808", "1 ", "0x1", "1_0", "é",

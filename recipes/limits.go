@@ -86,8 +86,8 @@ const (
 // Queue
 const (
 	// queuePageMin is the minimum size of the second page of items that a consumer reads. The first
-	// page usually suffices, except with older servers, which also list claimed items. Each further
-	// page is larger, up to queuePageMax.
+	// page suffices unless the server lists nodes that are not ready items. Each further page is
+	// larger, up to queuePageMax.
 	queuePageMin = 16
 	queuePageMax = 1 << 12
 
@@ -175,10 +175,6 @@ const (
 	// because queuing costs each process a write and a wakeup.
 	counterConflictsMax = 3
 
-	// compareFor is how long a [Counter] or [RateLimiter] falls back to compare-and-set before
-	// checking whether the cluster's feature level has been raised.
-	compareFor = time.Minute
-
 	// counterTurnMax is how long a process waits in a [Counter]'s queue before assuming that its
 	// predecessor is stuck and writing out of turn. It allows for 16 queued processes, even on a
 	// slow disk.
@@ -194,45 +190,7 @@ const (
 	// overflow.
 	rangeIncrMax = 1 << 32
 
-	// bucketMargin allows for clock drift: a [RateLimiter] does not credit 1/100 of elapsed time. A
-	// clock that is being slewed gains a twentieth of that margin (1/2,000). A larger margin would
-	// lower the effective rate for all processes.
-	bucketMargin = 100
-
-	// bucketSkew is the difference between server clocks that a [RateLimiter] tolerates. It is
-	// subtracted from idle time measured by server timestamps.
-	bucketSkew = 100 * time.Millisecond
-
-	// bucketIdleMin is how long a process must have gone without reading a bucket before it may
-	// spend a write to learn from server timestamps how long the bucket was idle. A process that
-	// calls more often measures the elapsed time on its own clock.
-	bucketIdleMin = time.Second
-
-	// tokenTurnMax is how long a [RateLimiter]'s first waiter may leave available tokens untaken
-	// before other waiters skip it. Waiters near the head reread the queue at intervals between
-	// tokenLinePause and tokenTurnMax.
-	tokenTurnMax   = time.Second
-	tokenLinePause = 5 * time.Millisecond
-
-	// tokenLinePage is the number of waiters whose token counts are read. Waiters beyond those are
-	// assumed to need one token each.
-	tokenLinePage = 4
-
-	// olderClientMemory is how long processes keep using compare-and-set on a bucket after a write
-	// by an older client, one that does not support [client.DrawOp]. That client is assumed to be
-	// active for this long.
-	olderClientMemory = 5 * time.Minute
-
-	// tokenPatience delays joining a [RateLimiter]'s wait queue. Serving a queued process takes
-	// about two writes, during which a small bucket is full and stops refilling. A process joins
-	// the queue only after waiting tokenPatience times as long as that lost refill time.
-	tokenPatience = 10
-
-	// drawsMax is the number of failed [client.DrawOp] writes after which [RateLimiter.Allow] gives
-	// up. One failure is not enough, because the first write may be based on a stale read.
-	drawsMax = 2
-
 	// bucketPauseMax is the longest a waiting process goes without rereading the bucket. In the
-	// meantime, other processes may have added more refill to the bucket or changed the limit.
+	// meantime, other processes may have refunded tokens or changed the limit.
 	bucketPauseMax = 10 * time.Second
 )

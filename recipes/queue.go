@@ -50,15 +50,14 @@ import (
 //
 // An item's ID is the path that Put returns, and the queue never gives it to another item. IDs are
 // not consecutive. An empty queue keeps its nodes until their space is needed, and for good if
-// /jobs or /jobs/items has data or an ACL. Below feature level 14, /jobs/items holds the counter for
-// item IDs and remains until you delete it.
+// /jobs or /jobs/items has data or an ACL.
 //
 // Queue corresponds to kazoo's LockingQueue and Curator's DistributedPriorityQueue with a lock
 // path.
 type Queue struct {
 	c      *client.Client
 	path   string
-	commit *CommitFunc // writes the claims of [Queue.TakeFor]; a pointer keeps Queue comparable
+	commit CommitFunc // writes the claims of [Queue.TakeFor]
 
 	// savesAttempts keeps a worker from using up an item's delivery attempts through no fault of the
 	// item. A Take that is canceled while its claim is in flight returns the item instead of

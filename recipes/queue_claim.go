@@ -79,8 +79,8 @@ func (q *Queue) takeWithoutTicket(ctx context.Context) (*Delivery, error) {
 	}
 }
 
-// free returns up to n ready items in order, and the zxid of the read. Older servers list by name
-// and may include claimed and delayed items, which are filtered out here.
+// free returns up to n ready items in order, and the zxid of the read. The server's selection is
+// only a preference, so claimed and delayed items are filtered out here too.
 func (q *Queue) free(ctx context.Context, n int) (free []node, at client.Zxid, _ error) {
 	for after, limit := "", n; ; limit = max(4*limit, queuePageMin) {
 		page, err := q.c.ChildrenPage(ctx, q.items(), after, min(limit, queuePageMax),
@@ -173,7 +173,7 @@ func (q *Queue) claim(ctx context.Context, item node, also ...client.Op) (*Deliv
 		return d, []contender{newContender(item.path, made)}
 	}
 	if q.commit != nil {
-		results, err := (*q.commit)(ctx, ops...)
+		results, err := q.commit(ctx, ops...)
 		if err != nil {
 			return nil, err
 		}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -15,14 +14,8 @@ import (
 
 // The queue is emptied in every way, and once the server restarts before the next item.
 func TestQueueNeverReusesID(t *testing.T) {
-	t.Run("with a counter", func(t *testing.T) { emptyQueueRepeatedly(t, state.LevelRecipes-1) })
-	t.Run("without a node", func(t *testing.T) { emptyQueueRepeatedly(t, state.LevelNewest) })
-}
-
-func emptyQueueRepeatedly(t *testing.T, level state.Level) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1)
-		must(t, cluster.Server(0).RaiseLevel(within(t), uint64(level)))
 		c := cluster.Client(t)
 		q := recipes.NewQueue(c, "/q")
 		random := rand.New(rand.NewPCG(1, 2))
@@ -50,11 +43,6 @@ func emptyQueueRepeatedly(t *testing.T, level state.Level) {
 				cluster.WaitReady(0)
 			}
 			awaitReaper(t, c)
-			if level >= state.LevelRecipes {
-				deleteEmptyQueue(t, c)
-			}
-		}
-		if level < state.LevelRecipes {
 			deleteEmptyQueue(t, c)
 		}
 	})

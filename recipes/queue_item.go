@@ -32,7 +32,7 @@ func (i Item) ID() string {
 // which are needed only during the call, belong to the session of q's client, so they do not
 // outlive this process.
 func (q *Queue) TakeFor(ctx context.Context, wait bool, commit CommitFunc) (Item, error) {
-	through := &Queue{c: q.c, path: q.path, commit: &commit}
+	through := &Queue{c: q.c, path: q.path, commit: commit}
 	take := through.TryTake
 	if wait {
 		take = through.Take

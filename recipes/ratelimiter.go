@@ -42,15 +42,11 @@ import (
 // Taking tokens costs one write, which concurrent calls share. A wait or a denial usually
 // costs a read.
 //
-// The description above applies since feature level 14. The rate limit is also enforced at lower
-// levels, and when clients older than 0.9.0 use the same bucket; see docs/older-releases.md for the
-// differences.
-//
 // A RateLimiter is safe for concurrent use, and serves its calls in order. It runs a goroutine until
 // shortly after the last call completes or is canceled.
 type RateLimiter struct {
 	node atomicNode
-	new  bucketState
+	new  tokenbucket.Bucket
 
 	quiet atomic.Bool // a different stored limit was logged, or SetLimit was called
 
@@ -62,9 +58,7 @@ type RateLimiter struct {
 	wake    chan struct{}
 
 	// Owned by the serving goroutine.
-	reserver    reserver
-	legacy      legacyLimiter
-	legacyUntil time.Time // when to try reserver again
+	reserver reserver
 }
 
 // tokenRequest is a call that takes tokens.
@@ -104,10 +98,9 @@ func (r *tokenRequest) finish(err error) {
 // within a process, so that its calls share writes and reservations.
 func NewRateLimiter(c *client.Client, path string, rate float64, burst int) *RateLimiter {
 	node := atomicNode{c: c, path: path}
-	full := bucketState{Rate: rate, Burst: burst, DrawsMS: 1, Tokens: float64(burst)}
+	full := fullBucket(rate, burst)
 	l := &RateLimiter{node: node, new: full, wake: make(chan struct{}, 1)}
 	l.reserver = newReserver(node, full, l.checkLimit)
-	l.legacy = legacyLimiter{node: node, new: full}
 	return l
 }
 
@@ -139,23 +132,42 @@ func (l *RateLimiter) Wait(ctx context.Context, n int) error {
 // overwrote restarts empty. SetLimit fails with [client.ErrBadArguments] or an error from
 // [client.Client.Get], [client.Client.Set] or [client.Client.Create].
 func (l *RateLimiter) SetLimit(ctx context.Context, rate float64, burst int) error {
-	return failed("limit", l.node.path, l.setLimit(ctx, bucketState{Rate: rate, Burst: burst, DrawsMS: 1}))
+	return failed("limit", l.node.path, l.setLimit(ctx, fullBucket(rate, burst)))
 }
 
-func (l *RateLimiter) setLimit(ctx context.Context, next bucketState) error {
-	if err := next.validate(); err != nil {
-		return l.invalidArgument(err.Error())
+func (l *RateLimiter) setLimit(ctx context.Context, next tokenbucket.Bucket) error {
+	if err := l.validateLimit(next); err != nil {
+		return err
 	}
 	l.quiet.Store(true)
-	op := client.ReserveOp(l.node.path, tokenbucket.SetLimit(next.Rate, int64(next.Burst)))
-	_, err := l.node.c.Multi(droppable(ctx), op)
-	if needsLegacy(err) || errors.Is(err, client.ErrNoNode) {
-		err = l.legacy.storeLimit(ctx, next)
-	}
+	err := l.storeLimit(ctx, next)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lookAgain()
 	return err
+}
+
+// storeLimit stores the limit of next. It creates, adopts or replaces the bucket as needed.
+func (l *RateLimiter) storeLimit(ctx context.Context, next tokenbucket.Bucket) error {
+	op := client.ReserveOp(l.node.path, tokenbucket.SetLimit(next.Rate, next.Burst))
+	for {
+		_, err := l.node.c.Multi(droppable(ctx), op)
+		if errors.Is(err, client.ErrNoNode) {
+			_, err = l.node.c.Multi(droppable(ctx), client.CreateOp(l.node.path, next.Encode(), client.Parents(), client.IfAbsent()), op)
+		}
+		if !errors.Is(err, client.ErrMismatch) {
+			return err
+		}
+		err = adoptBucket(ctx, l.node)
+		if errors.Is(err, ErrInvalid) {
+			next.Level = 0
+			_, err = l.node.set(ctx, next.Encode())
+			return err
+		}
+		if err != nil {
+			return err
+		}
+	}
 }
 
 // errNotEnough makes Allow return false.

@@ -12,40 +12,23 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // These tests check that competing limiters do not starve. All sleeps are on virtual time.
 
-// legacyLevel is the highest feature level at which clients refill buckets.
-const legacyLevel = state.LevelProgress
-
-// atLimiterLevels runs f in a bubble for each of the limiter's algorithms.
-func atLimiterLevels(t *testing.T, f func(*testing.T, state.Level)) {
-	for _, level := range []state.Level{legacyLevel, state.LevelNewest} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { f(t, level) })
-		})
-	}
-}
-
-func onDistantLimiters(t *testing.T, f func(*testing.T, *distant)) {
-	atLimiterLevels(t, func(t *testing.T, level state.Level) { f(t, newDistant(t, level)) })
-}
-
 func onLimiterServer(t *testing.T, f func(*testing.T)) {
-	atLimiterLevels(t, func(t *testing.T, level state.Level) {
-		virtual.Store(t, startAtLevel(t, 1, level))
+	bubble.Test(t, func(t *testing.T) {
+		virtual.Store(t, servertest.StartVirtual(t, 1))
 		defer virtual.Delete(t)
 		f(t)
 	})
 }
 
 func TestRateLimiterAllowDoesNotTakeTurns(t *testing.T) {
-	onDistantLimiters(t, func(t *testing.T, d *distant) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
 		d.compete(6, func(c *client.Client) workStep {
 			l := recipes.NewRateLimiter(c, "/r", 1000, 1000)
 			return func(context.Context) error {
@@ -80,7 +63,7 @@ func TestRateLimiterSharesItsRate(t *testing.T) {
 	const processes, seconds = 6, 10
 	for _, limit := range []struct{ rate, burst int }{{50, 50}, {50, 12}, {5, 5}} {
 		t.Run(fmt.Sprint(limit), func(t *testing.T) {
-			onDistantLimiters(t, func(t *testing.T, d *distant) {
+			onDistantServers(t, func(t *testing.T, d *distant) {
 				counts := d.compete(processes, waitingForTokens(float64(limit.rate), limit.burst, 1), sleeping(seconds*time.Second))
 				earned := limit.rate * seconds
 				if total := sumOf(counts); total < earned*9/10 || total > earned+limit.burst || slices.Min(counts) < earned/processes/2 {
@@ -92,67 +75,18 @@ func TestRateLimiterSharesItsRate(t *testing.T) {
 }
 
 func TestRateLimiterDoesNotStarveLargeRequest(t *testing.T) {
-	onDistantLimiters(t, func(t *testing.T, d *distant) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
 		const rate, burst = 10, 10
 		d.compete(3, waitingForTokens(rate, burst, 1), func() {
 			time.Sleep(2 * time.Second)
-			most := 3 * time.Second
-			if d.level > legacyLevel {
-				most = 3300*time.Millisecond + 2*slowCommit // 2 s of deferral, then 13 tokens
-			}
+			const most = 3300*time.Millisecond + 2*slowCommit // 2 s of deferral, then 13 tokens
 			d.takes(0, most, waitingForTokens(rate, burst, burst)(d.dial()))
 		})
 	})
 }
 
-func TestRateLimiterPassesDeadWaiters(t *testing.T) {
-	onDistantServersAt(t, legacyLevel, func(t *testing.T, d *distant) {
-		c := d.dial()
-		must(t, recipes.NewRateLimiter(c, "/r", 5, 1).SetLimit(within(t), 5, 1))
-		dead := client.CreateOp("/r/turn-", []byte("1"), client.Ephemeral(), client.Sequential())
-		must(t, errorOf(c.Multi(within(t), slices.Repeat([]client.Op{dead}, 40)...)))
-		caller := d.dial()
-		must(t, recipes.NewRateLimiter(caller, "/other", 1, 1).Wait(within(t), 1)) // it learns the level
-		wait := waitingForTokens(5, 1, 1)(caller)
-		d.takes(0, slowCommit, wait)
-		d.takes(time.Second, 2*time.Second+2*slowCommit, wait)
-		d.takes(0, 200*time.Millisecond+slowCommit, wait)
-	})
-}
-
-// The others ignore the place of a waiter that they have passed, so only its next call can succeed.
-func TestRateLimiterServesRetryOfPassedWaiter(t *testing.T) {
-	onDistantServersAt(t, legacyLevel, func(t *testing.T, d *distant) {
-		const rate, burst = 10, 10
-		observer := d.dial()
-		frozen := d.Client(t, func(c *client.Config) { c.SessionTimeout = time.Minute })
-		isQueued := func() bool {
-			page, err := observer.ChildrenPage(within(t), "/r", "", 10, client.WithStats())
-			must(t, err)
-			return slices.ContainsFunc(page.Children, func(child client.Child) bool {
-				return child.Stat.Owner == uint64(frozen.Session().ID)
-			})
-		}
-		d.compete(1, waitingForTokens(rate, burst, 1), func() {
-			time.Sleep(2 * time.Second)
-			wait := waitingForTokens(rate, burst, 8)(frozen)
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-			defer cancel()
-			var first sync.WaitGroup
-			first.Go(func() { _ = wait(ctx) })
-			poll.Eventually(t, "the waiter has a place", isQueued)
-			d.HoldSession(frozen.Session().ID)
-			time.Sleep(4 * time.Second)
-			d.ReleaseSession(frozen.Session().ID)
-			first.Wait()
-			time.Sleep(time.Second)
-			d.takes(0, 5*time.Second, wait)
-		})
-	})
-}
-
 func TestRateLimiterAllowDoesNotStarveWaiter(t *testing.T) {
-	onDistantLimiters(t, func(t *testing.T, d *distant) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
 		d.compete(1, func(c *client.Client) workStep {
 			l := recipes.NewRateLimiter(c, "/r", 5, 5)
 			return func(ctx context.Context) error {
@@ -161,17 +95,14 @@ func TestRateLimiterAllowDoesNotStarveWaiter(t *testing.T) {
 			}
 		}, func() {
 			time.Sleep(time.Second)
-			least := time.Duration(0)
-			if d.level > legacyLevel {
-				least = 2 * time.Second // it leaves gaps for Allow first
-			}
+			const least = 2 * time.Second // it leaves gaps for Allow first
 			d.takes(least, 12*time.Second, waitingForTokens(5, 5, 5)(d.dial()))
 		})
 	})
 }
 
 func TestRateLimiterNewLimitersDoNotStarveWaiter(t *testing.T) {
-	onDistantLimiters(t, func(t *testing.T, d *distant) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
 		d.compete(1, func(c *client.Client) workStep {
 			return func(ctx context.Context) error {
 				time.Sleep(50 * time.Millisecond)
@@ -188,7 +119,7 @@ func TestRateLimiterNewLimitersDoNotStarveWaiter(t *testing.T) {
 
 // Together, the callers ask for more than the rate, but each rarely sees the line.
 func TestRateLimiterInfrequentCallersDoNotStarveWaiter(t *testing.T) {
-	onDistantLimiters(t, func(t *testing.T, d *distant) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
 		const callers, gap = 200, 100 * time.Millisecond
 		d.compete(1, func(c *client.Client) workStep {
 			var limiters []*recipes.RateLimiter
@@ -209,9 +140,9 @@ func TestRateLimiterInfrequentCallersDoNotStarveWaiter(t *testing.T) {
 }
 
 func TestRateLimiterSharesBurstOfOne(t *testing.T) {
-	atLimiterLevels(t, func(t *testing.T, level state.Level) {
+	bubble.Test(t, func(t *testing.T) {
 		const rate, seconds = 20, 10
-		cluster := startAtLevel(t, 1, level)
+		cluster := servertest.StartVirtual(t, 1)
 		cluster.Delay(time.Millisecond)
 		ctx, cancel := context.WithTimeout(t.Context(), seconds*time.Second)
 		defer cancel()
@@ -228,9 +159,6 @@ func TestRateLimiterSharesBurstOfOne(t *testing.T) {
 		}
 		running.Wait()
 		total, each := rate*seconds*95/100, rate*seconds/4
-		if level == legacyLevel { // the bucket is full during the round trips of each turn
-			total, each = rate*seconds*2/3, rate*seconds/5
-		}
 		if sumOf(counts) < total || slices.Min(counts) < each {
 			t.Errorf("tokens: %v", counts)
 		}
@@ -241,8 +169,8 @@ func TestRateLimiterAllowsBesideOneBatchWorker(t *testing.T) {
 	const rate, seconds = 100, 30
 	for _, n := range []int{rate / 4, rate} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			atLimiterLevels(t, func(t *testing.T, level state.Level) {
-				cluster := startAtLevel(t, 1, level)
+			bubble.Test(t, func(t *testing.T) {
+				cluster := servertest.StartVirtual(t, 1)
 				cluster.Delay(time.Millisecond)
 				batch := recipes.NewRateLimiter(cluster.Client(t), "/r", rate, rate)
 				front := recipes.NewRateLimiter(cluster.Client(t), "/r", rate, rate)
@@ -291,7 +219,7 @@ func TestRateLimiterAllowsBesideBatchWorkers(t *testing.T) {
 }
 
 func TestRateLimiterAllowsIdleProcessPastDeadWaiter(t *testing.T) {
-	onDistantLimiters(t, func(t *testing.T, d *distant) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
 		c := d.dial()
 		l := recipes.NewRateLimiter(d.dial(), "/r", 10, 1)
 		must(t, l.Wait(within(t), 1))
@@ -306,7 +234,7 @@ func TestRateLimiterAllowsIdleProcessPastDeadWaiter(t *testing.T) {
 }
 
 func TestRateLimiterServesShortDeadlines(t *testing.T) {
-	onDistantLimiters(t, func(t *testing.T, d *distant) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
 		const rate, seconds = 5, 6
 		var tokens atomic.Int64
 		d.compete(12, func(c *client.Client) workStep {
@@ -326,28 +254,20 @@ func TestRateLimiterServesShortDeadlines(t *testing.T) {
 	})
 }
 
-// Draws never conflict, so a write that compares the bucket must not depend on a gap between them.
-func TestRateLimiterLetsComparingWritersIn(t *testing.T) {
-	onDistantLimiters(t, func(t *testing.T, d *distant) {
+func TestRateLimiterSetsLimitUnderLoad(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
 		c := d.dial()
-		counts := d.compete(6, waitingForTokens(1000, 1000, 1), func() {
+		d.compete(6, waitingForTokens(1000, 1000, 1), func() {
 			time.Sleep(time.Second)
 			d.takes(0, 5*slowCommit, func(ctx context.Context) error { return recipes.NewRateLimiter(c, "/r", 1, 1).SetLimit(ctx, 900, 900) })
 		})
-		const byOlderClient = `{"rate":1000,"burst":1000,"limit":0,"tokens":1000,"taken":0}`
-		must(t, errorOf(c.Set(within(t), "/r", []byte(byOlderClient))))
-		if beside := d.compete(6, waitingForTokens(1000, 1000, 1), sleeping(time.Second)); sumOf(beside) > sumOf(counts)/3 {
-			t.Errorf("processes drew %v beside an older client, and %v alone", beside, counts)
-		}
-		time.Sleep(5 * time.Second) // their backoff ends
 	})
 }
 
-// A process that cannot join or leave the line must still get its tokens.
 func TestRateLimiterNeedsOnlyReadAndWrite(t *testing.T) {
 	for _, perms := range []access.Perms{access.Read | access.Write, access.Read | access.Write | access.Create} {
 		t.Run(perms.String(), func(t *testing.T) {
-			onDistantLimiters(t, func(t *testing.T, d *distant) {
+			onDistantServers(t, func(t *testing.T, d *distant) {
 				owner := d.dial().Protected(access.List{{Perms: perms, ID: access.ID{Scheme: access.World, Name: "anyone"}}})
 				must(t, recipes.NewRateLimiter(owner, "/r", 5, 5).SetLimit(within(t), 5, 5))
 				if counts := d.compete(3, waitingForTokens(5, 5, 1), sleeping(4*time.Second)); sumOf(counts) < 15 {

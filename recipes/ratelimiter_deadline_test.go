@@ -8,8 +8,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // Two workers keep the bucket empty, so a third process rarely wins a race for its tokens.
@@ -27,8 +28,8 @@ func TestRateLimiterServesDeadlinesBesideBacklog(t *testing.T) {
 		{"large and patient", 20, 10, 10, near, 1200 * time.Millisecond, 3 * time.Second},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			atLimiterLevels(t, func(t *testing.T, level state.Level) {
-				cluster := startAtLevel(t, 3, level)
+			bubble.Test(t, func(t *testing.T) {
+				cluster := servertest.StartVirtual(t, 3)
 				cluster.Delay(near/2, 0)
 				cluster.Delay(test.rtt/2, 1)
 				limiterAt := func(server int) *recipes.RateLimiter {

@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"runtime"
 	"sync"
-	"time"
 	"weak"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -15,12 +14,10 @@ import (
 const limitWarningsMax = 1000
 
 // limiterNotes is what the rate limiters of one client share. Some programs create a new limiter
-// for each call. Without shared state, each new limiter would repeat the write that a cluster below
-// feature level 14 rejects, and log the same warning again.
+// for each call. Without shared state, each new limiter would log the same warning again.
 type limiterNotes struct {
-	mu       sync.Mutex
-	lowLevel time.Time       // until then, the cluster is assumed to be below feature level 14
-	warned   map[string]bool // by path
+	mu     sync.Mutex
+	warned map[string]bool // by path
 }
 
 var allLimiterNotes sync.Map // weak.Pointer[client.Client] to *limiterNotes
@@ -32,18 +29,6 @@ func limiterNotesOf(c *client.Client) *limiterNotes {
 		runtime.AddCleanup(c, allLimiterNotes.Delete, key)
 	}
 	return notes.(*limiterNotes)
-}
-
-func (n *limiterNotes) lowLevelUntil() time.Time {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.lowLevel
-}
-
-func (n *limiterNotes) setLowLevelUntil(t time.Time) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.lowLevel = t
 }
 
 // claimWarning reports whether the caller should warn about the bucket at path.
@@ -59,7 +44,7 @@ func (n *limiterNotes) claimWarning(path string) bool {
 
 // checkLimit warns once if the stored limit is not the one that l was created with.
 func (l *RateLimiter) checkLimit(rate float64, burst int64) {
-	if l.quiet.Load() || rate == l.new.Rate && burst == int64(l.new.Burst) {
+	if l.quiet.Load() || rate == l.new.Rate && burst == l.new.Burst {
 		return
 	}
 	l.quiet.Store(true)

@@ -16,9 +16,9 @@ const refundGrace = 20 * time.Millisecond
 
 // submit queues a request, starts the serving goroutine if needed, and waits for the result.
 func (l *RateLimiter) submit(ctx context.Context, n int, patient bool) error {
-	switch broken := l.new.validate(); {
+	switch broken := l.validateLimit(l.new); {
 	case broken != nil:
-		return l.invalidArgument(broken.Error())
+		return broken
 	case n < 0:
 		return l.invalidArgument(fmt.Sprintf("cannot take %d tokens", n))
 	case ctx.Err() != nil:
@@ -82,7 +82,7 @@ func (l *RateLimiter) serve() {
 		default:
 		}
 		batch := slices.Clone(l.line)
-		if len(batch) == 0 && l.legacy.others.place == nil && l.reserver.held.tokens == 0 {
+		if len(batch) == 0 && l.reserver.held.tokens == 0 {
 			close(l.served)
 			l.served = nil
 			l.mu.Unlock()
@@ -92,7 +92,6 @@ func (l *RateLimiter) serve() {
 
 		switch offline, changed := isOffline(l.node.c); {
 		case len(batch) == 0:
-			l.leaveLegacyLine()
 			l.reserver.refund()
 		// Wait for a connection. A write started now would be applied on reconnect, even if all
 		// callers had given up by then.
@@ -109,11 +108,11 @@ func (l *RateLimiter) serve() {
 
 // serveBatch finishes the requests that can be decided now, and sleeps if the others must wait.
 func (l *RateLimiter) serveBatch(batch []*tokenRequest) {
-	take := l.takeByReserving
-	if time.Now().Before(l.legacyUntil) {
-		take = l.takeByLegacy
+	pause, err := l.reserver.takeTokens(batch)
+	if errors.Is(err, client.ErrMismatch) {
+		l.reserver.forget()
+		err = adoptBucket(detach(batch[0].ctx), l.node)
 	}
-	pause, err := take(batch)
 	l.mu.Lock()
 	for _, r := range batch {
 		if err != nil && !r.decided {
@@ -129,72 +128,12 @@ func (l *RateLimiter) serveBatch(batch []*tokenRequest) {
 	}
 }
 
-// takeByReserving runs one step of the reserver, or switches to the legacy algorithm.
-func (l *RateLimiter) takeByReserving(batch []*tokenRequest) (time.Duration, error) {
-	notes := limiterNotesOf(l.node.c)
-	if until := notes.lowLevelUntil(); time.Now().Before(until) {
-		l.legacyUntil = until
-		return 0, nil
-	}
-	pause, err := l.reserver.takeTokens(batch)
-	if !needsLegacy(err) {
-		l.leaveLegacyLine()
-		l.legacy.known = false
-		return pause, err
-	}
-	l.reserver.forget()
-	l.legacyUntil = time.Now().Add(compareFor)
-	l.legacy.others.marks = errors.Is(err, client.ErrMismatch)
-	if errors.Is(err, client.ErrUnimplemented) {
-		notes.setLowLevelUntil(l.legacyUntil)
-	}
-	return 0, nil
-}
-
-// needsLegacy reports whether err means that the cluster does not refill the bucket.
-func needsLegacy(err error) bool {
-	return errors.Is(err, client.ErrUnimplemented) || errors.Is(err, client.ErrMismatch)
-}
-
-// takeByLegacy runs one step of the legacy algorithm, or switches to the reserver.
-func (l *RateLimiter) takeByLegacy(batch []*tokenRequest) (time.Duration, error) {
-	pause, err := l.legacy.takeTokens(batch)
-	if err == nil {
-		l.checkLimit(l.legacy.bucket.state.Rate, int64(l.legacy.bucket.state.Burst))
-	}
-	for _, r := range batch {
-		// takeTokens marks requests as decided before it writes, so an error voids the decisions.
-		r.decided = r.decided && err == nil
-		if r.decided {
-			r.finish(r.err)
-		}
-	}
-	if err == errClusterRefills {
-		l.legacyUntil = time.Time{}
-		limiterNotesOf(l.node.c).setLowLevelUntil(time.Time{})
-		return 0, nil
-	}
-	return pause, err
-}
-
-func (l *RateLimiter) leaveLegacyLine() {
-	if l.legacy.others.place != nil {
-		l.legacy.others.leave(l.node.c)
-	}
-}
-
-// sleep waits until pause has elapsed, the queue of requests has changed, the preceding waiter in
-// the bucket's wait queue has left, or the client has terminated. It waits at most bucketPauseMax.
+// sleep waits until pause has elapsed, the queue of requests has changed, or the client has
+// terminated. It waits at most bucketPauseMax.
 func (l *RateLimiter) sleep(pause time.Duration) {
 	timer := time.NewTimer(min(max(pause, time.Millisecond), bucketPauseMax))
 	defer timer.Stop()
-	previous, gone := l.legacy.others.watchPrevious(l.node)
-	var passed <-chan client.Event
-	if previous != nil {
-		defer previous.Close()
-		passed = previous.C()
-	}
-	for !gone {
+	for {
 		state, changed := l.node.c.State()
 		if state.Final() {
 			break
@@ -203,7 +142,6 @@ func (l *RateLimiter) sleep(pause time.Duration) {
 		case <-changed:
 			continue
 		case <-timer.C:
-		case <-passed:
 		case <-l.wake:
 		}
 		break

@@ -20,7 +20,7 @@ const (
 // time, so that processes take turns.
 type reserver struct {
 	node       atomicNode
-	new        bucketState
+	new        tokenbucket.Bucket
 	checkLimit func(rate float64, burst int64)
 
 	view   bucketView
@@ -28,7 +28,7 @@ type reserver struct {
 	scarce bool // the latest write did not grant all of its requests
 }
 
-func newReserver(node atomicNode, full bucketState, checkLimit func(float64, int64)) reserver {
+func newReserver(node atomicNode, full tokenbucket.Bucket, checkLimit func(float64, int64)) reserver {
 	v := reserver{node: node, new: full, checkLimit: checkLimit}
 	v.forget()
 	return v
@@ -37,7 +37,7 @@ func newReserver(node atomicNode, full bucketState, checkLimit func(float64, int
 // forget drops the reservation and resets the view to a new, full bucket. The next request is then
 // sent to the cluster rather than decided from the old view.
 func (v *reserver) forget() {
-	v.view = bucketView{Bucket: tokenbucket.Bucket{Rate: v.new.Rate, Burst: int64(v.new.Burst), Level: v.new.Tokens}}
+	v.view = bucketView{Bucket: v.new}
 	v.held = reservation{}
 }
 
@@ -180,7 +180,7 @@ func (v *reserver) reserve(ctx context.Context, batch, viable []*tokenRequest) (
 	if errors.Is(err, client.ErrNoNode) {
 		v.forget()
 		viable = v.reject(batch, v.view.Level)
-		result, err = v.sendCalls(ctx, viable, client.CreateOp(v.node.path, v.new.encode(), client.Parents(), client.IfAbsent()))
+		result, err = v.sendCalls(ctx, viable, client.CreateOp(v.node.path, v.new.Encode(), client.Parents(), client.IfAbsent()))
 	}
 	if err != nil || len(viable) == 0 {
 		return 0, err

@@ -16,12 +16,11 @@ import (
 	xrate "golang.org/x/time/rate"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // All sleeps in this file are on virtual time.
@@ -197,7 +196,7 @@ func TestRateLimiterKeepsServingWhenRaised(t *testing.T) {
 func TestRateLimiterDeliversReservedTokensOnTimeWhileServerIsSilent(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const processes, interval = 10, 100 * time.Millisecond
-		cluster := startAtLevel(t, 1, state.LevelNewest)
+		cluster := servertest.StartVirtual(t, 1)
 		served := make(chan time.Time, processes)
 		var sessions []client.SessionID
 		for range processes {
@@ -243,121 +242,23 @@ func TestRateLimiterRefillsWithoutSessions(t *testing.T) {
 // It replaces the default logger's output, so it must not run in parallel.
 func TestRateLimiterWarnsOnceOfStoredLimit(t *testing.T) {
 	defer log.SetOutput(log.Writer())
-	for _, level := range []state.Level{legacyLevel, state.LevelNewest} {
-		c := startAtLevel(t, 1, level).Client(t)
-		var logged bytes.Buffer
-		log.SetOutput(&logged)
-		first := recipes.NewRateLimiter(c, "/r", 1, 1)
-		must(t, first.SetLimit(within(t), 100, 50))
-		must(t, first.Wait(within(t), 1))
-		for range 3 {
-			must(t, recipes.NewRateLimiter(c, "/r", 100, 50).Wait(within(t), 1))
-			must(t, recipes.NewRateLimiter(c, "/r", 5, 2).Wait(within(t), 1))
-		}
-		const want = "call SetLimit to change it path=/r stored_rate=100 stored_burst=50 rate=5 burst=2"
-		if got := logged.String(); strings.Count(got, "rate limiter") != 1 || !strings.Contains(got, want) {
-			t.Errorf("level %d: logged %q", level, got)
-		}
+	c := servertest.StartVirtual(t, 1).Client(t)
+	var logged bytes.Buffer
+	log.SetOutput(&logged)
+	first := recipes.NewRateLimiter(c, "/r", 1, 1)
+	must(t, first.SetLimit(within(t), 100, 50))
+	must(t, first.Wait(within(t), 1))
+	for range 3 {
+		must(t, recipes.NewRateLimiter(c, "/r", 100, 50).Wait(within(t), 1))
+		must(t, recipes.NewRateLimiter(c, "/r", 5, 2).Wait(within(t), 1))
+	}
+	const want = "call SetLimit to change it path=/r stored_rate=100 stored_burst=50 rate=5 burst=2"
+	if got := logged.String(); strings.Count(got, "rate limiter") != 1 || !strings.Contains(got, want) {
+		t.Errorf("logged %q", got)
 	}
 }
 
-func clusterRefills(t *testing.T, c *client.Client) bool {
-	n, err := c.Get(within(t), "/r", client.AtLevel(client.Linearizable))
-	must(t, err)
-	b, _ := tokenbucket.Parse(n.Data)
-	return b.Reserves()
-}
-
-// Older clients arrive while the bucket is deep in debt, which they cannot see.
-func TestRateLimiterKeepsLimitBesideOlderClients(t *testing.T) {
-	withSeeds(t, func(t *testing.T, d *distant, random *rand.Rand) {
-		const limit = 5
-		burst := 2 + random.IntN(10)
-		var taken history.Tokens
-		taking := func(take func(context.Context, *recipes.RateLimiter, int) error) func(*client.Client) workStep {
-			return func(c *client.Client) workStep {
-				l, n := recipes.NewRateLimiter(c, "/r", limit, burst), 1+random.IntN(2)
-				return func(ctx context.Context) error {
-					began := time.Now()
-					err := take(ctx, l, n)
-					if err == nil {
-						taken.Add(began, n)
-					}
-					return err
-				}
-			}
-		}
-		wait := func(ctx context.Context, l *recipes.RateLimiter, n int) error { return l.Wait(ctx, n) }
-		d.compete(10, taking(wait), func() {
-			time.Sleep(3 * time.Second)
-			if counts := d.compete(2, taking(recipes.TakeAsOlderClient), sleeping(20*time.Second)); min(counts[0], counts[1]) < 2 {
-				t.Errorf("the older clients made %v calls", counts)
-			}
-			if clusterRefills(t, d.dial()) {
-				t.Error("the cluster refills the bucket beside older clients")
-			}
-		})
-		must(t, taken.Check(limit, float64(burst)))
-	})
-}
-
-// Beside small reservations, an older client never sees enough tokens to attempt a write.
-func TestRateLimiterYieldsToOlderWaiter(t *testing.T) {
-	onDistantServers(t, func(t *testing.T, d *distant) {
-		older := recipes.NewRateLimiter(d.dial(), "/r", 20, 10)
-		take := func(ctx context.Context) error { return recipes.TakeAsOlderClient(ctx, older, 5) }
-		d.compete(4, func(c *client.Client) workStep {
-			must(t, take(within(t))) // it stays a frequent caller, which does not probe
-			return waitingForTokens(20, 10, 1)(c)
-		}, func() {
-			time.Sleep(300 * time.Millisecond)
-			for range 10 {
-				d.takes(0, 4*time.Second, take)
-			}
-		})
-	})
-}
-
-func TestRateLimiterKeepsDebtWhenOlderClientSetsLimit(t *testing.T) {
-	onDistantServers(t, func(t *testing.T, d *distant) {
-		const limit, seconds = 20, 12
-		c := d.dial()
-		counts := d.compete(10, waitingForTokens(limit, limit, limit), func() {
-			end := time.After(seconds * time.Second)
-			time.Sleep(4 * time.Second)
-			must(t, recipes.SetLimitAsOlderClient(within(t), recipes.NewRateLimiter(c, "/r", 19.9, limit)))
-			<-end
-		})
-		n, err := c.Get(within(t), "/r")
-		if b, _ := tokenbucket.Parse(n.Data); sumOf(counts) > 1+seconds || b.Rate != 19.9 {
-			t.Errorf("%d batches in %d s from %s: %v", sumOf(counts), seconds, n.Data, err)
-		}
-	})
-}
-
-func TestRateLimiterSwitchesAlgorithms(t *testing.T) {
-	atLimiterLevels(t, func(t *testing.T, level state.Level) {
-		d := &distant{Cluster: startAtLevel(t, 1, level), t: t}
-		c, began := d.dial(), time.Now()
-		counts := d.compete(3, waitingForTokens(1, 3, 1), func() {
-			time.Sleep(5 * time.Second)
-			if level == legacyLevel {
-				must(t, d.Server(0).RaiseLevel(within(t), uint64(state.LevelNewest)))
-			} else {
-				must(t, recipes.TakeAsOlderClient(within(t), recipes.NewRateLimiter(c, "/r", 1, 3), 1))
-			}
-			time.Sleep(7 * time.Minute) // a waiter that has not learned the level yet counts as an older one
-			if stat, _, err := c.Exists(within(t), "/r"); !clusterRefills(t, c) || stat.NumChildren > 0 {
-				t.Errorf("the legacy algorithm still runs, with %d waiters: %v", stat.NumChildren, err)
-			}
-		})
-		if earned := time.Since(began).Seconds() + 3; float64(sumOf(counts)) > earned || float64(sumOf(counts)) < 0.9*earned {
-			t.Errorf("%v tokens of %g", counts, earned)
-		}
-	})
-}
-
-// A mirror or an import can bring a bucket from level 14 to a cluster that cannot refill it.
+// A mirror or an import can bring a bucket that was refilled on another cluster's clock.
 func TestRateLimiterUsesBucketFromAnotherCluster(t *testing.T) {
 	onLimiterServer(t, func(t *testing.T) {
 		c, began := dial(t), time.Now()

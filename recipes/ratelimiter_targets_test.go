@@ -10,7 +10,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
@@ -239,9 +238,9 @@ var limiterTargets = map[string]func(r *limiterRig){
 }
 
 var limiterConditions = map[string]func(r *limiterRig){
-	"healthy": func(r *limiterRig) { r.cluster = startAtLevel(r.T, 1, state.LevelNewest) },
+	"healthy": func(r *limiterRig) { r.cluster = servertest.StartVirtual(r.T, 1) },
 	"after a leader kill": func(r *limiterRig) {
-		r.cluster = startAtLevel(r.T, 3, state.LevelNewest)
+		r.cluster = servertest.StartVirtual(r.T, 3)
 		r.disturb = func() {
 			r.cluster.Kill(r.cluster.Leader())
 			for _, c := range r.clients {
@@ -250,7 +249,7 @@ var limiterConditions = map[string]func(r *limiterRig){
 		}
 	},
 	"commits of 400 ms": func(r *limiterRig) {
-		r.cluster = startAtLevel(r.T, 3, state.LevelNewest)
+		r.cluster = servertest.StartVirtual(r.T, 3)
 		r.cluster.DelayPeers(200 * time.Millisecond)
 		r.second = 12 * time.Second
 	},

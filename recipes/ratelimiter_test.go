@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // seldom is a rate that brings no token during a test.
@@ -219,8 +219,8 @@ func TestRateLimiterGivesTheNextCallerWhatWasWaitedFor(t *testing.T) {
 }
 
 func TestRateLimiterForgetsCallersWhoGiveUp(t *testing.T) {
-	atLimiterLevels(t, func(t *testing.T, level state.Level) {
-		cluster := startAtLevel(t, 1, level)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t)
 		l := recipes.NewRateLimiter(c, "/l", 1e6, 1000)
 		must(t, l.Wait(within(t), 1))
@@ -251,8 +251,8 @@ func TestRateLimiterEndsWithItsClient(t *testing.T) {
 }
 
 func TestRateLimiterEndsWithItsSession(t *testing.T) {
-	atLimiterLevels(t, func(t *testing.T, level state.Level) {
-		cluster := startAtLevel(t, 1, level)
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1)
 		c := cluster.Client(t)
 		l := recipes.NewRateLimiter(c, "/l", 100, 1)
 		if err := l.Wait(within(t), 1); err != nil {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/test/history"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -20,17 +19,13 @@ import (
 // virtual time.
 
 func withSeeds(t *testing.T, f func(*testing.T, *distant, *rand.Rand)) {
-	withSeedsAt(t, state.LevelNewest, f)
-}
-
-func withSeedsAt(t *testing.T, level state.Level, f func(*testing.T, *distant, *rand.Rand)) {
 	seeds := uint64(5)
 	if testing.Short() {
 		seeds = 1
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			onDistantServersAt(t, level, func(t *testing.T, d *distant) { f(t, d, rand.New(rand.NewPCG(seed, 99))) })
+			onDistantServers(t, func(t *testing.T, d *distant) { f(t, d, rand.New(rand.NewPCG(seed, 99))) })
 		})
 	}
 }
@@ -82,12 +77,7 @@ func TestSemaphoreKeepsLimitAmongDeaths(t *testing.T) {
 }
 
 func TestRateLimiterKeepsLimitAmongDeaths(t *testing.T) {
-	t.Run("legacy", func(t *testing.T) { keepLimitAmongDeaths(t, legacyLevel) })
-	keepLimitAmongDeaths(t, state.LevelNewest)
-}
-
-func keepLimitAmongDeaths(t *testing.T, level state.Level) {
-	withSeedsAt(t, level, func(t *testing.T, d *distant, random *rand.Rand) {
+	withSeeds(t, func(t *testing.T, d *distant, random *rand.Rand) {
 		const rate, burst, seconds = 30, 10, 10
 		var taken history.Tokens
 		d.mortals(8, seconds*time.Second, random, func(c *client.Client, random *rand.Rand) workStep {

@@ -14,8 +14,7 @@ import (
 // A request fits, and may be granted, once the limit covers its permits plus those of the holders
 // and of all requests ahead of it. This rule keeps the holders within the limit, in whatever order
 // the grants are applied: among any set of simultaneous holders, the one that queued last counted
-// all the others before it took its permits. Older releases of this package follow a stricter form
-// of the rule, and also wait until the request is first in the queue.
+// all the others before it took its permits.
 
 // A fit describes the requests at the head of a semaphore's queue that can be granted now.
 type fit struct {

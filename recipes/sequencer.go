@@ -25,7 +25,7 @@ import (
 // directly shifts it.
 //
 // Single numbers derive from a node's version, so each costs one write and concurrent requests
-// never conflict. Ranges cost a read and a write, and can conflict only below feature level 6.
+// never conflict. Ranges cost a read and a write, and only those above 2^32 can conflict.
 //
 // A Sequencer is stateless and safe for concurrent use. It corresponds to Redis INCR and to
 // ZooKeeper's sequential nodes, without leaving a node per number. If gaps are acceptable, any
@@ -79,7 +79,7 @@ func (s *Sequencer) reserve(ctx context.Context, n int64) (int64, error) {
 			results, err := s.ranges.c.Multi(ctx, s.make(), client.IncrOp(s.ranges.path, n), client.GetOp(s.next))
 			if err == nil {
 				return results[1].Count - n + results[2].Stat.Version + 1, nil
-			} else if !errors.Is(err, client.ErrUnimplemented) && !errors.Is(err, client.ErrNotNumber) && !errors.Is(err, client.ErrOverflow) {
+			} else if !errors.Is(err, client.ErrNotNumber) && !errors.Is(err, client.ErrOverflow) {
 				return 0, err
 			}
 			canIncr = false
