@@ -19,7 +19,7 @@ func WithACL(list access.List) CreateOption {
 // specifies [WithACL]. Pass the view to a recipe to protect its nodes. Like [Client.Chroot], it
 // shares c's session.
 func (c *Client) Protected(list access.List) *Client {
-	return &Client{core: c.core, root: c.root, acl: &list}
+	return &Client{core: c.core, root: c.root, acl: list}
 }
 
 // protect returns op with the view's ACL if op may create a node and specifies no ACL itself.
@@ -29,7 +29,7 @@ func (c *Client) protect(op *Op) *Op {
 		return op
 	}
 	protected := *op
-	protected.op.ACL = *c.acl
+	protected.op.ACL = c.acl
 	return &protected
 }
 
@@ -41,9 +41,8 @@ func SetACLOp(path string, list access.List, opts ...WriteOption) Op {
 // SetACL replaces a node's ACL, or removes it if list is nil, and returns the node's stat. The only
 // supported guard is [IfVersion], which here compares [Stat].Aversion.
 //
-// It can fail with [ErrNoNode], [ErrNoAuth], [ErrBadVersion], [ErrInvalidACL], [ErrBadArguments],
-// or [ErrUnimplemented] if the cluster's feature level is too low. See [Client.Create] for write
-// semantics.
+// It can fail with [ErrNoNode], [ErrNoAuth], [ErrBadVersion], [ErrInvalidACL] or [ErrBadArguments].
+// See [Client.Create] for write semantics.
 func (c *Client) SetACL(ctx context.Context, path string, list access.List, opts ...WriteOption) (Stat, error) {
 	const name = "set acl"
 	op := SetACLOp(path, list, opts...)
@@ -79,13 +78,11 @@ type Identity struct {
 	LoginRequired bool        // whether the cluster rejects anonymous clients
 
 	// Roles lists the user's roles. Namespaces lists the namespaces in which one of those roles
-	// grants a permission, and is empty for administrators. Both fields are empty if the server is
-	// too old to report them.
+	// grants a permission, and is empty for administrators.
 	Roles, Namespaces []string
 }
 
-// WhoAmI returns the client's identity. It fails with [ErrUnimplemented] if the cluster's feature
-// level is too low.
+// WhoAmI returns the client's identity.
 func (c *Client) WhoAmI(ctx context.Context) (Identity, error) {
 	info, err := c.access(ctx, "who am i", &wire.Request{Path: "/"})
 	return Identity{info.Identity.User, info.Identity.Super, info.Identity.IDs, info.Required, info.Roles, info.Namespaces}, err
@@ -94,8 +91,7 @@ func (c *Client) WhoAmI(ctx context.Context) (Identity, error) {
 // May reports whether user has the wanted permissions on path, and why. A missing node is treated
 // as having no ACL. An empty user means this client; only administrators may query other users.
 //
-// It can fail with [ErrNoAuth], [ErrBadArguments] (including for an unknown user), or
-// [ErrUnimplemented] if the cluster's feature level is too low.
+// It can fail with [ErrNoAuth] or [ErrBadArguments] (including for an unknown user).
 func (c *Client) May(ctx context.Context, user string, want access.Perms, path string) (allowed bool, why string, err error) {
 	info, err := c.access(ctx, "may", &wire.Request{User: user, Want: want, Path: path})
 	return info.Allowed, info.Why, err

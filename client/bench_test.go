@@ -35,7 +35,8 @@ func echoOn(nc net.Conn) {
 		return
 	}
 	out := wire.AppendWelcome(nil, &wire.Welcome{
-		Version: wire.ProtocolVersion, Server: 1, SessionID: 1, Password: wire.Password{1}, TimeoutMS: 10_000, Limits: wire.DefaultLimits(),
+		Capabilities: wire.CanReplayOneShots,
+		Version:      wire.ProtocolVersion, Server: 1, SessionID: 1, Password: wire.Password{1}, TimeoutMS: 10_000, Limits: wire.DefaultLimits(),
 	})
 	data, stat := make([]byte, 100), znode.Stat{Czxid: 1, Mzxid: 1, DataLength: 100, MtimeMS: 1_700_000_000_000}
 	results := []znode.Result{{Path: "/a", Stat: stat, Kind: znode.OpSet}}
@@ -116,7 +117,8 @@ func storm(b *testing.B, n int) string {
 			return
 		}
 		out := wire.AppendWelcome(nil, &wire.Welcome{
-			Version: wire.ProtocolVersion, Server: 1, SessionID: 1, Password: wire.Password{1}, TimeoutMS: 10_000, Limits: wire.DefaultLimits(),
+			Capabilities: wire.CanReplayOneShots,
+			Version:      wire.ProtocolVersion, Server: 1, SessionID: 1, Password: wire.Password{1}, TimeoutMS: 10_000, Limits: wire.DefaultLimits(),
 		})
 		data, stat := make([]byte, 100), znode.Stat{Czxid: 1, Mzxid: 1, DataLength: 100, MtimeMS: 1_700_000_000_000}
 		var r wire.Request

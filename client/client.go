@@ -45,7 +45,7 @@ const (
 type Client struct {
 	*core
 	root chroot
-	acl  *access.List // default ACL for new nodes; a pointer keeps Client comparable
+	acl  access.List // default ACL for new nodes
 }
 
 // core is the state shared by all views of a client.

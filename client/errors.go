@@ -262,6 +262,9 @@ type serviceError struct {
 
 func (e *serviceError) Error() string { return e.code.Error() }
 
+// upgradeHint is the remedy for a request that the cluster does not support.
+const upgradeHint = "upgrade the servers, and raise the feature level with coxswain members level"
+
 // of converts e to an [Error] for the given operation, requested path and expected version.
 func (e *serviceError) of(op, path string, guard znode.Guard) *Error {
 	f := e.failure
@@ -274,9 +277,8 @@ func (e *serviceError) of(op, path string, guard znode.Guard) *Error {
 	if e.code == wire.CodeMismatch && strings.HasPrefix(f.Detail, "its data, ") {
 		err.Detail = "its data differs from the expected data; read it again"
 	}
-	// This prefix comes from wire.UnknownKind.
-	if e.code == wire.CodeUnimplemented && strings.HasPrefix(f.Detail, "unknown kind") {
-		err.Detail += "; raise the feature level of the cluster: coxswain members level"
+	if e.code == wire.CodeUnimplemented {
+		err.Detail = strings.TrimPrefix(err.Detail+"; "+upgradeHint, "; ")
 	}
 	return err
 }

@@ -210,7 +210,7 @@ func (s *service) welcome(p *peer, h *wire.Hello) bool {
 			return true
 		}
 	}
-	w := wire.Welcome{Version: wire.ProtocolVersion, Server: s.servers[p.addr], SessionID: h.SessionID, Limits: s.limits, Zxid: s.zxid, Cluster: s.cluster}
+	w := wire.Welcome{Version: wire.ProtocolVersion, Capabilities: wire.CanReplayOneShots, Server: s.servers[p.addr], SessionID: h.SessionID, Limits: s.limits, Zxid: s.zxid, Cluster: s.cluster}
 	other, elsewhere := s.others[p.addr]
 	if elsewhere {
 		w.Cluster = other

@@ -167,7 +167,8 @@ func serveOnce(conn net.Conn, stream []byte, wanted chan<- struct{}) {
 		return
 	}
 	welcome := wire.Welcome{
-		Version: wire.ProtocolVersion, Server: 1, SessionID: 5, Password: wire.Password{1}, TimeoutMS: 10_000, Zxid: 8, Limits: wire.DefaultLimits(),
+		Capabilities: wire.CanReplayOneShots,
+		Version:      wire.ProtocolVersion, Server: 1, SessionID: 5, Password: wire.Password{1}, TimeoutMS: 10_000, Zxid: 8, Limits: wire.DefaultLimits(),
 	}
 	if _, err := conn.Write(wire.AppendWelcome(nil, &welcome)); err != nil {
 		return

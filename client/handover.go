@@ -117,10 +117,6 @@ const anySeq = ^session.Seq(0)
 // that another process has taken over the session. It may therefore overestimate the session's
 // validity by up to three seconds. To avoid that, count the session timeout from the start of a
 // successful [Client.Ping] instead.
-//
-// Lasting requires feature level 3, which new clusters support. At lower levels, a write by the
-// previous owner may be applied after the takeover, and the new owner may receive that write's
-// response for one of its own writes.
 func (h Handover) Lasting() Handover {
 	h.attempt, h.lastZxid, h.lastSeq = 0, 0, anySeq
 	return h

@@ -16,9 +16,6 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// errNoHealth means that the server does not support health requests.
-var errNoHealth = errors.New("the server is too old to report cluster health; upgrade it, or run coxswain members list on its machine")
-
 // Health returns the cluster's problems and each server's status. It needs one responsive server,
 // but no session or quorum. It returns a [*DialError] if no server responds, or [ErrAuthFailed] if
 // the credentials are rejected.
@@ -28,8 +25,8 @@ func Health(ctx context.Context, cfg Config) (*health.Cluster, error) {
 
 // Watchers returns the clients that have watches, by server ID. It includes only clients whose
 // sessions the caller could list with [Client.Sessions], and the result may be a second old.
-// Servers that do not respond or are too old are omitted; without a quorum, all servers are
-// omitted. It fails like [Health].
+// Servers that do not respond are omitted; without a quorum, all servers are omitted. It fails like
+// [Health].
 func Watchers(ctx context.Context, cfg Config) (map[uint64]health.Watchers, error) {
 	report, err := askAnyServer[struct{ Watchers map[uint64]health.Watchers }](ctx, cfg, wire.CanListWatchers)
 	if err != nil {
@@ -111,8 +108,8 @@ func askHealth[R any](c *core, nc net.Conn, which wire.Capabilities) (*conn.Conn
 	switch {
 	case err != nil:
 		return nil, nil, err
-	case welcome.Code == wire.CodeMarshalling:
-		return nil, nil, errNoHealth
+	case welcome.Code == wire.CodeMarshalling: // the server does not know health requests
+		return nil, nil, machine.ErrOldServer
 	case welcome.Code != wire.CodeOK:
 		return nil, nil, &machine.Rejection{Code: welcome.Code, Detail: welcome.Detail}
 	}

@@ -33,7 +33,7 @@ func TestAnOlderServerCannotTellHowTheClusterIs(t *testing.T) {
 		_, _ = io.Copy(io.Discard, c)
 	}()
 	_, err = client.Health(t.Context(), client.Config{Servers: []string{l.Addr().String()}})
-	if err == nil || !strings.Contains(err.Error(), "upgrade it, or run coxswain members list") {
+	if err == nil || !strings.Contains(err.Error(), "upgrade it to 0.10.0 or later") {
 		t.Errorf("got %v", err)
 	}
 	_ = l.Close()

@@ -19,8 +19,8 @@ import (
 // write with that key fails with [ErrKeyReused]. So does a repeated create of an ephemeral node, if
 // it comes from another session. Reads, Close, ImportPart, RotateToken and Mirror ignore the key.
 //
-// The write fails with [ErrBadArguments] unless the key is 1 to 255 bytes, with [ErrThrottled] if
-// the cluster holds too many keys, and with [ErrUnimplemented] below feature level 7.
+// The write fails with [ErrBadArguments] unless the key is 1 to 255 bytes, and with [ErrThrottled]
+// if the cluster holds too many keys.
 func WithIdempotencyKey(ctx context.Context, key string) context.Context {
 	return writekey.With(ctx, wire.Idempotency{Key: key})
 }
@@ -29,8 +29,7 @@ func WithIdempotencyKey(ctx context.Context, key string) context.Context {
 // [WithIdempotencyKey] or [Client.Once]. A sender that makes one write at a time can then reuse a
 // single key with increasing numbers, starting at 1. The cluster keeps only the latest result for
 // that key, so such a sender does not exhaust the memory reserved for keys. A write with a lower
-// number fails with [ErrKeyReused], and below feature level 9 any numbered write fails with
-// [ErrUnimplemented].
+// number fails with [ErrKeyReused].
 func WithKeySequence(ctx context.Context, n uint64) context.Context {
 	return writekey.WithSequence(ctx, n)
 }

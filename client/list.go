@@ -42,8 +42,7 @@ func (c *Client) List(ctx context.Context, path string, opts ...ReadOption) iter
 // for an unreadable node, and also for the root of a new cluster. Package wire describes the
 // result.
 //
-// Find also fails with [ErrTooMany], or with [ErrUnimplemented] if the server's release predates
-// it.
+// Find also fails with [ErrTooMany].
 func (c *Client) Find(ctx context.Context, path string, selection wire.Selection, opts ...ReadOption) iter.Seq2[Entry, error] {
 	return c.list(ctx, wire.Request{Kind: wire.Find, Path: path, Select: selection}, opts)
 }

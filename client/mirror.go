@@ -18,8 +18,7 @@ func (c *Client) MirrorBatch(ctx context.Context, path string, source wire.Clust
 }
 
 // MirrorStamps is like [Client.MirrorBatch], but returns each node's zxids and age, as a
-// [znode.DeltaStamp], starting at the path next. A server whose release predates feature level 13
-// returns ordinary changes instead, so rely on the stamps only if the batch's Level is at least 13.
+// [znode.DeltaStamp], starting at the path next.
 func (c *Client) MirrorStamps(ctx context.Context, path string, source wire.Cluster, next string) (wire.MirrorBatch, error) {
 	return c.changes(ctx, &wire.Request{Kind: wire.Changes, Path: path, Source: source, After: next, Stamps: true})
 }
@@ -37,7 +36,7 @@ func (c *Client) changes(ctx context.Context, req *wire.Request) (wire.MirrorBat
 
 // Mirror applies command to a standby subtree, or to the cluster's record of that subtree
 // ([wire.MirrorState]). It is the target side of cox mirror, and requires admin permission on
-// command.Path and feature level 9. See [Client.Create] for write semantics.
+// command.Path. See [Client.Create] for write semantics.
 func (c *Client) Mirror(ctx context.Context, command wire.MirrorCommand) error {
 	const name = "mirror"
 	path := command.Path

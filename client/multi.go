@@ -41,28 +41,16 @@ func IncrOp(path string, delta int64, opts ...WriteOption) Op {
 	return guarded(znode.Op{Kind: znode.OpIncr, Path: path, Delta: delta}, opts)
 }
 
-// DrawOp takes n tokens from the token bucket of a recipes.RateLimiter. bucket is the encoded
-// bucket that the caller would store after taking the tokens, assuming that no other client has
-// taken any since the caller read the node. The service subtracts the tokens that other clients did
-// take, stores the resulting bucket and returns it in [Result].Data. It fails with [ErrMismatch] if
-// too few tokens remain or the limit has changed, and with [ErrUnimplemented] below feature level
-// 13.
-func DrawOp(path string, bucket []byte, n int64, opts ...WriteOption) Op {
-	return guarded(znode.Op{Kind: znode.OpDraw, Path: path, Data: bucket, Delta: n}, opts)
-}
-
 // ReserveOp refills the token bucket of a recipes.RateLimiter and runs a request that the recipe
 // has encoded. [Result].Data contains the stored bucket. It fails with [ErrMismatch] if the node is
-// not a bucket or is in use by older clients, which refill it themselves, and with
-// [ErrUnimplemented] below feature level 14.
+// not a bucket or is one that the recipe has yet to convert from an earlier format.
 func ReserveOp(path string, request []byte, opts ...WriteOption) Op {
 	return guarded(znode.Op{Kind: znode.OpReserve, Path: path, Data: request}, opts)
 }
 
 // WithCounters returns a copy of a create or set operation that also raises the node's counters.
 // Afterward the node's data version is at least version, and the suffix of its next sequential
-// child is at least sequence. It is for programs that copy nodes. Clusters below feature level 12
-// ignore the counters; check the result's stat to detect that.
+// child is at least sequence. It is for programs that copy nodes.
 func WithCounters(op Op, sequence, version int64) Op {
 	op.op.Counters = &znode.Counters{Sequence: sequence, Version: version}
 	return op
@@ -126,7 +114,7 @@ type Result struct {
 	Path    string // node's final path; the destination for a copy or move
 	Stat    Stat   // as of this operation; zero for deletes, checks and missing nodes
 	Existed bool   // whether GetOp, IncrOp or CreateOp with [IfAbsent] found the node
-	Data    []byte // for GetOp, DrawOp and ReserveOp; nil if empty; owned by the caller
+	Data    []byte // for GetOp and ReserveOp; nil if empty; owned by the caller
 	Count   int64  // node count for DeleteTreeOp, CopyTreeOp and MoveTreeOp; sum for IncrOp
 }
 

@@ -200,24 +200,6 @@ func TestClientAvoidsFailedServer(t *testing.T) {
 	}
 }
 
-// Like earlier releases, the fake service restores one-shot watches from its current state.
-func TestWatchOnAbsentNodePostponesMoveToOldServer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := connectFar(t, newService("near:1", "far:2"), Config{Relocate: true})
-		var w *Watch
-		if _, _, err := c.Exists(t.Context(), "/absent", WithWatch(&w)); err != nil {
-			t.Fatal(err)
-		}
-		pass(2 * time.Minute)
-		watching := c.Session().Server
-		w.Close()
-		pass(2 * time.Minute)
-		if later := c.Session().Server; watching != 2 || later != 1 {
-			t.Errorf("at server %d and then %d, want 2 and 1", watching, later)
-		}
-	})
-}
-
 func TestClientMovesToDistantPreferredServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService("near:1", "far:2")

@@ -259,12 +259,12 @@ func WithData() ReadOption { return readOption(func(o *readOptions) { o.withData
 
 // PreferLeaves lets the server list only childless children in Children, ChildrenPage and
 // ChildrenSeq results. It is only a hint that reduces the response size. The server may still
-// include children that have children of their own, and older servers always do, so check each
-// child's stat. Other reads ignore this option.
+// include children that have children of their own, so check each child's stat. Other reads ignore
+// this option.
 func PreferLeaves() ReadOption { return readOption(func(o *readOptions) { o.leaves = true }) }
 
 // PreferReadyItems makes ChildrenPage return the next items of a recipes.Queue, in the order of
-// delivery and as a single page. Older servers treat it as [PreferLeaves].
+// delivery and as a single page.
 func PreferReadyItems() ReadOption {
 	return readOption(func(o *readOptions) { o.leaves, o.ready = true, true })
 }

@@ -90,16 +90,6 @@ func TestASessionEndsWithTheCauseIfOnlyAnotherClusterIsLeft(t *testing.T) {
 	}
 }
 
-// Clusters below feature level 2, and servers of older releases, have no identity.
-func TestWithoutAnIdentityTheSessionHasExpired(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, c := moved(t, wire.Cluster{}, another, notAttached)
-		if _, err := c.Get(t.Context(), "/a"); !errors.Is(err, ErrSessionExpired) || strings.Contains(err.Error(), "cluster") {
-			t.Errorf("got %v", err)
-		}
-	})
-}
-
 // A cluster that was restored or recovered knows that the sessions of the one before it have ended.
 func TestASuccessorEndsTheSessionAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -107,26 +97,6 @@ func TestASuccessorEndsTheSessionAtOnce(t *testing.T) {
 		began := time.Now()
 		if _, err := c.Get(t.Context(), "/a"); !errors.Is(err, ErrSessionExpired) || time.Since(began) > time.Second {
 			t.Errorf("after %v: %v", time.Since(began), err)
-		}
-	})
-}
-
-// A client that was connected before its cluster got an identity learns it when it connects again.
-func TestTheIdentityIsLearnedLater(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newService("one:1")
-		c := connect(t, s)
-		for _, cluster := range []wire.Cluster{own, {}, own} { // the second server is of an older release
-			s.script(func() { s.cluster = cluster })
-			s.cut()
-			if _, _, err := c.Create(t.Context(), "/a", nil); err != nil && !errors.Is(err, ErrNodeExists) {
-				t.Fatal(err)
-			}
-		}
-		s.script(func() { s.others = map[string]wire.Cluster{"one:1": another} })
-		s.cut()
-		if _, err := c.Get(t.Context(), "/a"); err == nil || !strings.Contains(err.Error(), "cluster 01") {
-			t.Errorf("got %v", err)
 		}
 	})
 }

@@ -37,8 +37,7 @@ func WithNode() WatchOption {
 func WithNodeStat() WatchOption { return func(o *watchOptions) { o.bring |= wire.WithStat } }
 
 // ReportHidden delivers an [EventGap] for a change to a node that the client may not read, provided
-// that the client may read the node's parent. By default, and on older servers, such changes are
-// omitted.
+// that the client may read the node's parent. By default, such changes are omitted.
 func ReportHidden() WatchOption { return func(o *watchOptions) { o.bring |= wire.ReportHidden } }
 
 // WithBacklog replaces the watch's default backlog limits with a single limit on the total size of

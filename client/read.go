@@ -227,7 +227,7 @@ func (c *Client) Ephemerals(ctx context.Context, prefix string, opts ...ReadOpti
 }
 
 // EphemeralsOf is like [Client.Ephemerals] for any session, omitting unreadable nodes. A terminated
-// session has none. It can fail with [ErrBadArguments] or, on older servers, [ErrUnimplemented].
+// session has none. It can fail with [ErrBadArguments].
 func (c *Client) EphemeralsOf(ctx context.Context, id SessionID, prefix string, opts ...ReadOption) ([]string, error) {
 	return c.ephemerals(ctx, wire.Request{Kind: wire.OwnedBy, Path: prefix, Target: id}, opts)
 }

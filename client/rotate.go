@@ -25,8 +25,8 @@ const (
 // expiry or the new secret's expiry. A client that logs in with the previous secret cannot rotate
 // the token again. [Client.RotatedLifetime] reports how long the new secret will last.
 //
-// It can fail with [ErrNoAuth], [ErrBadArguments], or [ErrUnimplemented] below feature level 8. If
-// the rotation may still take effect, the new secret is returned with the error; keep both secrets.
+// It can fail with [ErrNoAuth] or [ErrBadArguments]. If the rotation may still take effect, the new
+// secret is returned with the error; keep both secrets.
 func (c *Client) RotateToken(ctx context.Context, name string, lifetime, grace time.Duration) (Secret, error) {
 	const op = "rotate token"
 	who, err := c.WhoAmI(ctx)
@@ -47,8 +47,7 @@ func (c *Client) RotateToken(ctx context.Context, name string, lifetime, grace t
 
 // RotatedLifetime returns how long the secret from [Client.RotateToken] would last: lifetime, or
 // less if the user cannot extend the token. Call it before RotateToken, because a rotation without
-// a grace period logs c out. It returns zero if there is no such token, or the server's release is
-// older than 0.8.0.
+// a grace period logs c out. It returns zero if there is no such token.
 func (c *Client) RotatedLifetime(ctx context.Context, name string, lifetime time.Duration) (time.Duration, error) {
 	info, err := c.access(ctx, "rotated lifetime", &wire.Request{Path: "/"})
 	if err != nil {

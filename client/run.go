@@ -197,11 +197,11 @@ func (c *core) movable() bool {
 }
 
 // leave asks the session to close its connection at a suitable moment, in order to move to a better
-// server. can holds that server's capabilities.
-func (c *core) leave(can wire.Capabilities) {
+// server.
+func (c *core) leave() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.session.Leave(can, time.Now())
+	c.session.Leave(time.Now())
 	c.deliver()
 }
 

@@ -18,7 +18,7 @@ type SessionEntry struct {
 	Left       time.Duration // time until expiry on the service's clock; 0 while attached
 	Ephemerals int64         // number of ephemeral nodes owned
 	Writes     uint64        // number of writes made
-	User       string        // empty if anonymous, or on older servers
+	User       string        // empty if anonymous
 	Namespace  string        // namespace that the session is charged to, if any
 }
 

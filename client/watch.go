@@ -54,15 +54,15 @@ type Watch struct {
 	wake   chan<- struct{} // if not nil, signaled when the watch ends
 
 	// guarded by Client.mu
-	watch *machine.Watch // a pointer keeps Watch comparable
+	watch machine.Watch
 	err   error
 }
 
 // newWatch returns a watch relative to c's root and arranges for cl to set it.
 func (c *Client) newWatch(cl *machine.Call, key machine.WatchKey) *Watch {
-	w := &Watch{client: c.core, root: c.root, events: make(chan Event, 1), watch: &machine.Watch{Key: key}}
+	w := &Watch{client: c.core, root: c.root, events: make(chan Event, 1), watch: machine.Watch{Key: key}}
 	w.watch.User = w
-	cl.Watch, cl.Arms = w.watch, key
+	cl.Watch, cl.Arms = &w.watch, key
 	return w
 }
 
@@ -88,7 +88,7 @@ func (w *Watch) Close() {
 // close implements Close. The caller must hold mu.
 func (w *Watch) close() {
 	if !w.watch.Ended() {
-		w.client.session.RemoveWatch(w.watch, ErrClosed, time.Now())
+		w.client.session.RemoveWatch(&w.watch, ErrClosed, time.Now())
 		w.client.deliver()
 	}
 }

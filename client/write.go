@@ -56,9 +56,8 @@ func (c *Client) Set(ctx context.Context, path string, data []byte, opts ...Writ
 // sum and new stat. Empty data counts as 0, and [OrCreate] creates a missing node. Incr takes one
 // round trip regardless of contention.
 //
-// It can fail with [ErrNoNode], [ErrNotNumber], [ErrOverflow], [ErrBadVersion], [ErrMismatch],
-// [ErrNoSpace], or [ErrUnimplemented] below feature level 6. See [Client.Create] for write
-// semantics.
+// It can fail with [ErrNoNode], [ErrNotNumber], [ErrOverflow], [ErrBadVersion], [ErrMismatch] or
+// [ErrNoSpace]. See [Client.Create] for write semantics.
 func (c *Client) Incr(ctx context.Context, path string, delta int64, opts ...WriteOption) (int64, Stat, error) {
 	const name = "incr"
 	op := IncrOp(path, delta, opts...)
@@ -135,9 +134,8 @@ func (c *Client) copyTree(ctx context.Context, name string, op Op) (Stat, int64,
 }
 
 // ImportPart sends one batch of an import, as produced by Import in package client/admin. It can
-// fail with [ErrNotEmpty] if the cluster contains nodes, [ErrNoAuth], [ErrBadArguments], or
-// [ErrUnimplemented] if the cluster's feature level is too low. See [Client.Create] for write
-// semantics.
+// fail with [ErrNotEmpty] if the cluster contains nodes, [ErrNoAuth] or [ErrBadArguments]. See
+// [Client.Create] for write semantics.
 func (c *Client) ImportPart(ctx context.Context, part *wire.ImportPart) error {
 	const name = "import"
 	if c.root != "" && (part.ID != 0 || len(part.Nodes) > 0) {

@@ -14,7 +14,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -27,13 +26,6 @@ func start(t *testing.T) (*servertest.Cluster, *client.Client) {
 		t.Fatal(err)
 	}
 	cluster := servertest.Start(t, 1, func(c *server.Config) { c.SuperUserFile = file })
-	early := cluster.Client(t)
-	if err := admin.Require(t.Context(), early, true); !errors.Is(err, client.ErrUnimplemented) || !strings.Contains(err.Error(), "members level 3") {
-		t.Errorf("before access control: %v", err)
-	}
-	if err := cluster.Server(0).RaiseLevel(t.Context(), uint64(state.LevelNewest)); err != nil {
-		t.Fatal(err)
-	}
 	return cluster, cluster.Client(t, as("root", "rootpass"))
 }
 

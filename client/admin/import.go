@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"math/rand/v2"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -102,9 +100,6 @@ func (i *Import) Finish(ctx context.Context) error {
 
 func (i *Import) send(ctx context.Context) error {
 	err := i.c.ImportPart(ctx, &i.part)
-	if errors.Is(err, client.ErrUnimplemented) {
-		return fmt.Errorf("the cluster cannot import yet: raise its feature level with coxswain members level 4 (%w)", err)
-	}
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -35,12 +34,6 @@ func TestImportOfAQueue(t *testing.T) {
 			}
 		}
 		return i.Finish(ctx)
-	}
-	if err := put(admin.NewImport(c, newest)); !errors.Is(err, client.ErrUnimplemented) || !strings.Contains(err.Error(), "members level 4") {
-		t.Fatalf("below its level: %v", err)
-	}
-	if err := cluster.Server(0).RaiseLevel(ctx, uint64(state.LevelNewest)); err != nil {
-		t.Fatal(err)
 	}
 	i := admin.NewImport(c, newest)
 	for _, wrong := range []znode.Record{

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
@@ -83,10 +82,6 @@ func (n Namespaces) Create(ctx context.Context, spec NamespaceSpec) error {
 		failed.Path, failed.Detail = p.root, cmp.Or(failed.Detail, "namespace "+spec.Name+" already exists")
 	case errors.Is(err, client.ErrNodeExists):
 		failed.Detail = "a namespace needs a new root, roles and quota; remove this one or choose another name"
-	case strings.HasPrefix(failed.Detail, "below "+access.ReservedRoot):
-		// Older feature levels reject the path as reserved. Matching the text is safe, because
-		// messages recorded by Apply never change.
-		return fmt.Errorf("%w: namespaces require feature level 8; run coxswain members level 8", client.ErrUnimplemented)
 	}
 	return explain(ctx, n.c, standalone(failed, "create namespace"))
 }

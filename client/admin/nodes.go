@@ -145,8 +145,6 @@ func explain(ctx context.Context, c *client.Client, err error) error {
 	}
 	who, unknown := c.WhoAmI(ctx)
 	switch {
-	case errors.Is(unknown, client.ErrUnimplemented):
-		return fmt.Errorf("the cluster has no users, roles and quotas yet: raise its feature level with coxswain members level 3 (%w)", unknown)
 	case unknown != nil || who.Administrator:
 		return err
 	case who.User == "":

@@ -144,7 +144,7 @@ func busyServer(t *testing.T, rejections int) string {
 		if _, err := frames.Next(); err != nil {
 			return
 		}
-		reply := wire.AppendWelcome(nil, &wire.Welcome{Version: wire.ProtocolVersion, SessionID: 1, TimeoutMS: 10_000, Limits: wire.DefaultLimits()})
+		reply := wire.AppendWelcome(nil, &wire.Welcome{Version: wire.ProtocolVersion, Capabilities: wire.CanReplayOneShots, SessionID: 1, TimeoutMS: 10_000, Limits: wire.DefaultLimits()})
 		for {
 			if _, err := nc.Write(reply); err != nil {
 				return

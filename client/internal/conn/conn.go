@@ -23,7 +23,6 @@ type Conn struct {
 	previous int    // if Moved, the index of the server that it left
 
 	cluster wire.Cluster
-	can     wire.Capabilities
 	rtt     time.Duration // shortest round trip to the server; initially the handshake's
 	better  candidate     // the better server that [Dialer.Seek] has found, if any
 

@@ -65,7 +65,7 @@ func Handshake(nc net.Conn, hello *wire.Hello, patience time.Duration) (*Conn, *
 	}
 	frames.SetLimit(wire.ReplyFrameMax)
 	c := newConn(nc, frames)
-	c.cluster, c.can, c.rtt = welcome.Cluster, welcome.Capabilities, time.Since(sent)
+	c.cluster, c.rtt = welcome.Cluster, time.Since(sent)
 	input.progress = &c.partial
 	return c, &welcome, nil
 }

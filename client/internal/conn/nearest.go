@@ -16,10 +16,7 @@ import (
 // better one. That is a preferred server or, if none is configured and Nearest is set, one with a
 // shorter round trip. Seek returns when no server can be better than c's, or ctx is done. No other
 // method of d may be called meanwhile.
-//
-// leave receives the capabilities that both servers have, because the client returns to the current
-// server if the move fails.
-func (d *Dialer) Seek(ctx context.Context, c *Conn, leave func(wire.Capabilities)) {
+func (d *Dialer) Seek(ctx context.Context, c *Conn, leave func()) {
 	if len(d.servers) == 1 || c.server < d.preferred || d.preferred == 0 && !d.Nearest {
 		return
 	}
@@ -34,7 +31,7 @@ func (d *Dialer) Seek(ctx context.Context, c *Conn, leave func(wire.Capabilities
 		d.surveyPause = min(4*pause, surveyPauseMax)
 		if better, ok := d.survey(ctx, c); ok {
 			c.better = better
-			leave(c.can & better.can)
+			leave()
 		}
 	}
 }
@@ -71,7 +68,6 @@ func (d *Dialer) visit(ctx context.Context, attach Attach) *Conn {
 type candidate struct {
 	server int
 	rtt    time.Duration
-	can    wire.Capabilities
 }
 
 // survey probes the other servers for several rounds, and returns one that was ready and better
@@ -104,8 +100,8 @@ func (d *Dialer) survey(ctx context.Context, c *Conn) (candidate, bool) {
 			if rtt >= limit {
 				continue
 			}
-			if can, ok := d.ready(ctx, t, c.cluster); ok {
-				better = append(better, candidate{other.server, min(other.rtt, rtt), can})
+			if d.ready(ctx, t, c.cluster) {
+				better = append(better, candidate{other.server, min(other.rtt, rtt)})
 			}
 		}
 		candidates = better
@@ -137,12 +133,9 @@ func (d *Dialer) distance(ctx context.Context, t reach.Target) time.Duration {
 // ready reports whether t belongs to cluster and is in contact with a quorum. It sends a hello that
 // claims to have seen the highest possible zxid. A server rejects that only after a read barrier,
 // which needs a quorum, and before checking any login.
-func (d *Dialer) ready(ctx context.Context, t reach.Target, cluster wire.Cluster) (wire.Capabilities, bool) {
+func (d *Dialer) ready(ctx context.Context, t reach.Target, cluster wire.Cluster) bool {
 	welcome, _ := d.ask(ctx, t, &wire.Hello{Version: wire.ProtocolVersion, LastZxid: math.MaxInt64})
-	if welcome == nil {
-		return 0, false
-	}
-	return welcome.Capabilities, welcome.Code == wire.CodeZxidAhead && welcome.Cluster == cluster
+	return welcome != nil && welcome.Code == wire.CodeZxidAhead && welcome.Cluster == cluster
 }
 
 // ask sends hello on a separate connection. It returns the response, or nil, and the round-trip

@@ -11,7 +11,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/network/reach"
-	"github.com/coxswain-io/coxswain/wire"
 )
 
 // A server warns about a client certificate in the last fifth of its lifetime, and closes its
@@ -95,9 +94,9 @@ func (c *Conn) AwaitRenewal(ctx context.Context) bool {
 // Renew is like [Dialer.Seek], but for reconnecting to the same server with a renewed certificate.
 // It calls leave only if that server accepts the new certificate, so that a faulty certificate does
 // not end a working connection.
-func (d *Dialer) Renew(ctx context.Context, c *Conn, leave func(wire.Capabilities)) {
-	if can, ok := d.ready(ctx, reach.Target{Server: d.servers[c.server], Addr: c.Addr}, c.cluster); ok {
-		c.better = candidate{c.server, c.rtt, can}
-		leave(c.can & can)
+func (d *Dialer) Renew(ctx context.Context, c *Conn, leave func()) {
+	if d.ready(ctx, reach.Target{Server: d.servers[c.server], Addr: c.Addr}, c.cluster) {
+		c.better = candidate{c.server, c.rtt}
+		leave()
 	}
 }

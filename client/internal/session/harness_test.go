@@ -47,7 +47,7 @@ func connected(t *testing.T) *harness {
 // welcome answers a new hello with a valid welcome, after change has modified it.
 func (h *harness) welcome(change func(*wire.Welcome)) error {
 	hello := h.Hello(h.now)
-	w := &wire.Welcome{Version: hello.Version, Server: 1, SessionID: 7, TimeoutMS: 10_000, Limits: wire.DefaultLimits(), LastSeq: h.queue.acked}
+	w := &wire.Welcome{Version: hello.Version, Capabilities: wire.CanReplayOneShots, Server: 1, SessionID: 7, TimeoutMS: 10_000, Limits: wire.DefaultLimits(), LastSeq: h.queue.acked}
 	change(w)
 	return h.Welcome(w, h.now)
 }

@@ -21,16 +21,12 @@ func (s *Session) Movable() bool { return !s.lasting() && s.timeout >= leaveTime
 // Step does so right after a reply other than a ping's. Such a reply follows all earlier events, so
 // the next server has few to replay. Step prefers the first reply that leaves no call in flight. A
 // client that always has calls in flight resends them, as after any lost connection.
-//
-// can holds the next server's capabilities. If that server cannot replay one-shot watches, a watch
-// on an absent node cancels the move, because the node could be created and deleted unnoticed.
-func (s *Session) Leave(can wire.Capabilities, now time.Time) {
+func (s *Session) Leave(now time.Time) {
 	s.at(now)
 	if !s.link.up {
 		return
 	}
 	s.link.leaveBy = s.now.Add(leavePatience)
-	s.link.nextCan = can
 	kind := wire.Sync
 	// Send a request, so that there is a reply after which to leave. A client that only reads stale
 	// data may not send Sync, but it gets no events, so Ping is enough.
@@ -47,10 +43,6 @@ func (s *Session) mayLeave() bool {
 	}
 	late := s.now.Sub(s.link.leaveBy)
 	if late < 0 && len(s.queue.inFlight) > 0 || late > leavePatience {
-		return false
-	}
-	if s.link.nextCan&wire.CanReplayOneShots == 0 && s.watches.anyAbsent() {
-		s.link.leaveBy = time.Time{}
 		return false
 	}
 	left, _ := s.ValidFor(s.now)

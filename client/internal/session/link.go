@@ -20,8 +20,7 @@ type link struct {
 
 	ageMS int64 // for stale reads, the maximum age of the data in the next reply
 
-	leaveBy time.Time         // deadline for calls in flight to finish after [Session.Leave], or zero
-	nextCan wire.Capabilities // the capabilities passed to Leave
+	leaveBy time.Time // deadline for calls in flight to finish after [Session.Leave], or zero
 
 	replays   int  // unanswered AddWatches calls that replay missed events
 	deferring bool // new calls wait for the replays: see [Session.send]

@@ -159,15 +159,13 @@ func TestLastingSessionIsNotKeptAlive(t *testing.T) {
 func TestSessionLeavesOnlyAtSafeMoment(t *testing.T) {
 	for name, c := range map[string]struct {
 		watched   wire.Code
-		can       wire.Capabilities
 		closing   error
 		exporting bool
 		delay     time.Duration
 		want      error
 	}{
 		"watching a node":         {want: ErrLeaving},
-		"watching an absent node": {watched: wire.CodeNoNode},
-		"absent node with replay": {watched: wire.CodeNoNode, can: wire.CanReplayOneShots, want: ErrLeaving},
+		"watching an absent node": {watched: wire.CodeNoNode, want: ErrLeaving},
 		"closing":                 {closing: io.EOF},
 		"exporting":               {exporting: true},
 		"half the timeout left":   {delay: validFor - 5*time.Second, want: ErrLeaving},
@@ -176,7 +174,7 @@ func TestSessionLeavesOnlyAtSafeMoment(t *testing.T) {
 		h := connected(t)
 		h.watch("/a")
 		h.replyWith(wire.ServerFrame{Code: c.watched})
-		h.Leave(c.can, h.now)
+		h.Leave(h.now)
 		h.sends(wire.Exists, wire.Sync)
 		h.BeginClose(c.closing)
 		h.SetExporting(c.exporting)

@@ -105,7 +105,7 @@ func (s *service) welcome(c *connection, f frame) {
 	if err != nil {
 		panic(err)
 	}
-	w := wire.Welcome{Version: wire.ProtocolVersion, Server: 1, SessionID: h.SessionID, Limits: wire.DefaultLimits(), Zxid: s.zxid}
+	w := wire.Welcome{Version: wire.ProtocolVersion, Capabilities: wire.CanReplayOneShots, Server: 1, SessionID: h.SessionID, Limits: wire.DefaultLimits(), Zxid: s.zxid}
 	w.Limits.Window = 5
 	if h.SessionID == 0 {
 		s.opened++

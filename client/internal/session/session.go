@@ -160,6 +160,18 @@ func (s *Session) version() wire.Version {
 	return wire.ProtocolVersion
 }
 
+// ErrOldServer is the reason for not using a server whose release this client does not support.
+var ErrOldServer error = &Rejection{wire.CodeVersionMismatch, "the server is too old for this client; upgrade it to 0.10.0 or later"}
+
+// isOutdated reports whether w comes from a server that lacks stale reads, or could lose the events
+// of one-shot watches when the session reattaches.
+func (s *Session) isOutdated(w *wire.Welcome) bool {
+	if s.config.Stale {
+		return w.Code == wire.CodeVersionMismatch
+	}
+	return w.Code == wire.CodeOK && w.Capabilities&wire.CanReplayOneShots == 0
+}
+
 // Welcome handles the response to the latest hello. On success the session adopts the connection
 // and sends, in order, requests to restore its watches, queries for the previous session's writes,
 // and all pending calls.
@@ -172,15 +184,14 @@ func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 		return &OtherCluster{Own: s.cluster, Reached: w.Cluster}
 	case w.Code.EndsSession() && s.id == 0:
 		return fmt.Errorf("the server rejected a new session: %v", w.Code)
+	case s.isOutdated(w):
+		return ErrOldServer
 	case w.Code != wire.CodeOK:
 		if w.Code == wire.CodeLateAttempt {
 			// The service has seen a higher connection attempt number than this process has sent.
 			// If this process took over the session, that attempt came from another process, which
 			// now has the session. Otherwise the service has merely applied this attempt twice.
 			s.foreign = s.attemptBase != 0
-		}
-		if w.Code == wire.CodeVersionMismatch && s.config.Stale {
-			return &Rejection{w.Code, "the server's release may be too old for stale reads: " + w.Detail}
 		}
 		return &Rejection{w.Code, w.Detail}
 	case w.Version != s.version() || (w.SessionID == 0) != s.config.Stale || s.id != 0 && w.SessionID != s.id:
@@ -204,13 +215,10 @@ func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 	}
 	s.timeout = time.Duration(w.TimeoutMS) * time.Millisecond
 	s.server, s.limits = w.Server, usable(w.Limits)
-	if w.Cluster != (wire.Cluster{}) { // older servers do not report their cluster
-		s.cluster = w.Cluster
-	}
+	s.cluster = w.Cluster
 	s.lastZxid = max(s.lastZxid, w.Zxid)
 	s.belief.Welcomed(s.belief.Attempt(), w.TimeoutMS)
 
-	s.streams.reportsHidden = w.Capabilities&wire.CanReportHidden != 0
 	s.link.begin(s.now, s.belief.Attempt())
 	s.state, s.err = Connected, nil
 	s.queryOutcomes()

@@ -129,7 +129,7 @@ func TestPositionSkipsWhatItHasHad(t *testing.T) {
 func TestBusySessionLeavesAfterItsPatience(t *testing.T) {
 	h := connected(t)
 	began := h.now
-	h.Leave(wire.CanReplayOneShots, began)
+	h.Leave(began)
 	var err error
 	for err == nil && h.now.Sub(began) < 2*leavePatience {
 		h.call(wire.Sync, 1) // so that no reply is the last
@@ -139,4 +139,11 @@ func TestBusySessionLeavesAfterItsPatience(t *testing.T) {
 	if waited := h.now.Sub(began); err != ErrLeaving || waited != leavePatience {
 		t.Errorf("got %v after %v", err, waited)
 	}
+}
+
+func TestWelcomeRejectsOldServer(t *testing.T) {
+	h := newHarness(t, Config{Timeout: 10 * time.Second})
+	check(t, "without replay", h.welcome(func(w *wire.Welcome) { w.Capabilities = 0 }), ErrOldServer)
+	h = newHarness(t, Config{Stale: true})
+	check(t, "without stale reads", h.welcome(func(w *wire.Welcome) { w.Code = wire.CodeVersionMismatch }), ErrOldServer)
 }

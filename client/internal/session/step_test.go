@@ -148,7 +148,7 @@ func TestStaleClientDatesItsReads(t *testing.T) {
 		h.reply()
 		check(t, "up to date", cl.UpToDate, want)
 	}
-	h.Leave(0, h.now)
+	h.Leave(h.now)
 	check(t, "request before a move", h.queue.head().Kind, wire.Ping)
 	hello := h.Hello(h.now)
 	check(t, "version", hello.Version, wire.StaleVersion)

@@ -31,8 +31,6 @@ type streams struct {
 	watches map[wire.WatchID]*Stream
 	lastID  wire.WatchID // IDs are never reused
 
-	reportsHidden bool // the connected server supports wire.ReportHidden
-
 	// complete is the zxid through which all events have arrived, for every watch that is live on
 	// the current connection. A reply with zxid z advances it to z, and an event of transaction z
 	// to z-1. The watches share one value, so that the cost per frame does not depend on their
@@ -131,9 +129,6 @@ func (t *streams) addStreams(list []*Stream) *Call {
 		st.position.resume()
 		r.WatchList[i] = wire.WatchSpec{
 			ID: st.ID, Mode: st.Mode, Options: st.Options, Path: st.Path, FromNow: !st.position.known, Since: st.position.complete,
-		}
-		if !t.reportsHidden {
-			r.WatchList[i].Options &^= wire.ReportHidden
 		}
 	}
 	cl := request(&r)

@@ -107,16 +107,6 @@ func (t *watches) fireKey(r *Ready, key WatchKey, event *wire.Event) {
 	}
 }
 
-// anyAbsent reports whether a watch waits for a node to be created.
-func (t *watches) anyAbsent() bool {
-	for _, e := range t.table {
-		if e.absent && len(e.watches) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // endAll ends all watches because of err.
 func (t *watches) endAll(r *Ready, err error) {
 	for key, e := range t.table {

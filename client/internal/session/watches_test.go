@@ -109,13 +109,11 @@ func TestOnlyAcceptedStreamsShareARequest(t *testing.T) {
 	}
 	h.reply()
 	h.reply()
-	for can, options := range map[wire.Capabilities]wire.WatchOptions{0: 0, wire.CanReportHidden: wire.ReportHidden} {
-		h.Disconnected(io.EOF, h.now)
-		check(t, "welcome", h.welcome(func(w *wire.Welcome) { w.Capabilities = can }), nil)
-		first := h.sends(wire.AddWatches, wire.AddWatches, wire.AddWatches)[0].WatchList
-		check(t, "watches in the first request", len(first), 2)
-		check(t, "options", first[0].Options, options)
-	}
+	h.Disconnected(io.EOF, h.now)
+	check(t, "welcome", h.welcome(func(*wire.Welcome) {}), nil)
+	first := h.sends(wire.AddWatches, wire.AddWatches, wire.AddWatches)[0].WatchList
+	check(t, "watches in the first request", len(first), 2)
+	check(t, "options", first[0].Options, wire.ReportHidden)
 }
 
 func TestWriteWaitsForReplays(t *testing.T) {
