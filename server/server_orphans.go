@@ -16,8 +16,6 @@ import (
 // orphanScanNodes is how many nodes are visited at a time, so as not to block Apply.
 const orphanScanNodes = 1000
 
-var _ inprocess.OrphanLister = (*Server)(nil)
-
 // OrphanedInstances returns the service instances whose sessions are detached and whose health
 // checks this server must run. It is for use by package gateway. A server checks the instances
 // whose sessions were last attached to it, because that connection showed that the server can reach

@@ -80,9 +80,6 @@ func getPermissions(r *request) error {
 	var allowed access.Perms
 	for _, p := range []access.Perms{access.Create, access.Delete, access.Read, access.Write, access.Admin} {
 		yes, why, err := r.client.May(r.ctx, "", p, r.node())
-		if errors.Is(err, client.ErrUnimplemented) {
-			yes, err = true, nil // the cluster's feature level predates access control
-		}
 		if err != nil {
 			return err
 		}

@@ -225,8 +225,7 @@ func (c *checks) persist(ctx context.Context, s *shared, read func(context.Conte
 
 // isPermanent reports whether retrying a read cannot help.
 func isPermanent(err error) bool {
-	return errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrBadArguments) ||
-		errors.Is(err, client.ErrUnimplemented) || errors.Is(err, client.ErrTooLarge)
+	return errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrBadArguments) || errors.Is(err, client.ErrTooLarge)
 }
 
 // load starts the check that is stored in the session's instance at path, if there is one.
@@ -319,7 +318,7 @@ func (c *checks) assess(ctx context.Context, k *runningCheck, loggedOut bool) as
 	case c.prober == nil:
 		wrong = "its session has moved to a server without --check-networks"
 	default:
-		wrong = c.prober.ProbeFor(ctx, nodepath.Parent(nodepath.Parent(k.path)), &k.plan)
+		wrong = c.prober.Probe(ctx, nodepath.Parent(nodepath.Parent(k.path)), &k.plan)
 	}
 	if wrong == "" {
 		return assessment{health: recipes.HealthPassing}

@@ -137,8 +137,6 @@ type clients struct {
 	cleanup       context.Context
 	cancelCleanup context.CancelFunc
 
-	foreignPool budget.Pool // the memory budget used if the server has none; see [foreignPeer]
-
 	mu     sync.Mutex
 	open   map[key]*shared
 	closed bool
@@ -190,19 +188,13 @@ func (c *clients) keyOf(who caller) (k key) {
 // longer needed.
 func (c *clients) acquire(ctx context.Context, who caller) (s *shared, release func(), err error) {
 	check := c.server.CheckLogin
-	if s, ok := c.server.(fullServer); ok && who.stale {
-		check = s.CheckStaleLogin
+	if who.stale {
+		check = c.server.CheckStaleLogin
 	}
 	if err := check(who.from, who.certificate, who.user, who.secret); err != nil {
 		return nil, nil, err
 	}
 	return c.share(ctx, who)
-}
-
-// checksLogins reports whether the server verifies credentials.
-func (c *clients) checksLogins() bool {
-	s, ok := c.server.(fullServer)
-	return !ok || s.ChecksLogins()
 }
 
 // share is like acquire, but does not verify credentials. A caller normally has two clients, one

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
@@ -24,19 +25,19 @@ var configRoutes = []route{
 		method: "GET", path: configPath, summary: "read a configuration's JSON value",
 		params: []param{{"version", "version to read instead of the latest", integerSchema}, {"history", "list the retained versions, newest first", booleanSchema}, followParam, staleParam},
 		id:     "getConfig", answer: getConfig, guards: []string{ifMatch, ifNoneMatch},
-		returns: []response{{http.StatusOK, mediaJSON, json.RawMessage{}}, {http.StatusOK, mediaJSON, historyJSON{}}, {http.StatusOK, mediaEvents, versionJSON{}}, notModified},
+		returns: []response{{http.StatusOK, mediaJSON, json.RawMessage{}}, {http.StatusOK, mediaJSON, historyJSON{}}, {http.StatusOK, mediaEvents, nodejson.Version{}}, notModified},
 	},
 	{
 		method: "PUT", path: configPath, summary: "write a new version; use If-Match for compare-and-swap", body: "the JSON value",
 		params: []param{commentParam},
 		id:     "setConfig", answer: putConfig, guards: []string{holdHeader, keyHeader, ifMatch, ifNoneMatch}, accepts: json.RawMessage{},
-		returns: []response{{http.StatusOK, mediaJSON, versionJSON{}}},
+		returns: []response{{http.StatusOK, mediaJSON, nodejson.Version{}}},
 	},
 	{
 		method: "POST", path: configPath, summary: "roll back by saving an earlier value as a new version",
 		params: []param{{"rollback", "version to roll back to", integerSchema}, commentParam},
 		id:     "rollBackConfig", answer: postConfig, guards: []string{holdHeader, keyHeader, ifMatch, ifNoneMatch},
-		returns: []response{{http.StatusOK, mediaJSON, versionJSON{}}},
+		returns: []response{{http.StatusOK, mediaJSON, nodejson.Version{}}},
 	},
 }
 
@@ -46,30 +47,6 @@ type (
 	jsonConfig    = recipes.Config[json.RawMessage]
 	configVersion = recipes.Versioned[json.RawMessage]
 )
-
-// versionJSON is a version of a configuration.
-type versionJSON struct {
-	Path    string          `json:"path,omitempty"`
-	Version int64           `json:"version"`
-	Value   json.RawMessage `json:"value,omitempty"` // absent if the stored value is not JSON
-	Zxid    string          `json:"zxid"`
-	TimeMS  int64           `json:"time_ms"`
-	By      string          `json:"by,omitempty"` // ID of the session that wrote it
-	User    string          `json:"user,omitempty"`
-	Comment string          `json:"comment,omitempty"`
-	Error   string          `json:"error,omitempty"` // why Value is absent
-}
-
-func newVersion(path string, v *configVersion) versionJSON {
-	answer := versionJSON{Path: path, Version: v.Version, Value: v.Value, Zxid: v.Zxid.String(), TimeMS: max(v.Time.UnixMilli(), 0), User: v.User, Comment: v.Comment}
-	if v.By != 0 {
-		answer.By = v.By.String()
-	}
-	if v.Err != nil {
-		answer.Error = v.Err.Error()
-	}
-	return answer
-}
 
 // config returns the configuration that the URL names, and its path.
 func (r *request) config() (*jsonConfig, string, error) {
@@ -151,7 +128,7 @@ func configSnapshots(watch *recipes.ConfigWatch[json.RawMessage], path string, o
 		load: func() snapshot {
 			v, changed := watch.Value()
 			v.Err = watch.Err()
-			value := func(instanceFilter) any { return newVersion(path, &v) }
+			value := func(instanceFilter) any { return nodejson.NewVersion(path, &v) }
 			return snapshot{value: value, bytes: len(v.Value), err: v.Err, changed: changed}
 		},
 		// The watch keeps its last value after the node is deleted. A new stream must not be sent
@@ -164,8 +141,8 @@ func configSnapshots(watch *recipes.ConfigWatch[json.RawMessage], path string, o
 }
 
 type historyJSON struct {
-	Path     string        `json:"path"`
-	Versions []versionJSON `json:"versions"`
+	Path     string                   `json:"path"`
+	Versions []nodejson.Version `json:"versions"`
 }
 
 func (r *request) replyHistory(config *jsonConfig, path string) error {
@@ -179,9 +156,9 @@ func (r *request) replyHistory(config *jsonConfig, path string) error {
 	if err != nil {
 		return err
 	}
-	answer := historyJSON{path, []versionJSON{}}
+	answer := historyJSON{path, []nodejson.Version{}}
 	for i := range versions {
-		answer.Versions = append(answer.Versions, newVersion("", &versions[i]))
+		answer.Versions = append(answer.Versions, nodejson.NewVersion("", &versions[i]))
 	}
 	return r.reply(http.StatusOK, answer)
 }
@@ -237,7 +214,7 @@ func (r *request) changeConfig(change func(*jsonConfig, ...recipes.ConfigSetOpti
 	}
 	r.w.Header().Set("ETag", etag(v.Zxid))
 	r.zxid = v.Zxid
-	return r.reply(http.StatusOK, newVersion(path, &configVersion{Version: v.Version, Zxid: v.Zxid, Time: v.Time}))
+	return r.reply(http.StatusOK, nodejson.NewVersion(path, &configVersion{Version: v.Version, Zxid: v.Zxid, Time: v.Time}))
 }
 
 // configGuard converts If-Match and If-None-Match to options for a configuration write. For an

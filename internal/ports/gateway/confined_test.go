@@ -10,7 +10,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 func TestConfinedUserUntilRevocation(t *testing.T) {
@@ -57,14 +56,5 @@ func TestConfinedUserUntilRevocation(t *testing.T) {
 			}
 		}
 		s.expect(t, 401, "PUT /v1/session", "", bob, session)
-	})
-}
-
-func TestFirstFeatureLevelFailsClosed(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := serve(t, servertest.StartVirtual(t, 1), 0)
-		s.expect(t, 403, "GET /v1/nodes/", "", "Host: elsewhere.example", basic("any", "thing"))
-		s.expect(t, 501, "PUT /v1/nodes/a", "", "Idempotency-Key: k")
-		s.expect(t, 201, "PUT /v1/nodes/a", "")
 	})
 }

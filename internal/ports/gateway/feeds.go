@@ -106,8 +106,7 @@ var nowhere = &net.UnixAddr{Name: "this server", Net: "unix"}
 func subscribe[S source](r *request, sub subscription[S]) error {
 	end, path := r.shared.peer(), r.absolute(sub.path)
 	var who caller
-	switch _, foreign := end.(foreignPeer); {
-	case foreign:
+	switch {
 	case sub.filters || end.Granted(path):
 		who = caller{gateway: true, delegator: end, namespace: end.Namespace()}
 	case r.caller.user == "" && r.caller.certificate == nil:

@@ -13,40 +13,22 @@ import (
 	"github.com/coxswain-io/coxswain/internal/network/clientcerts"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
+	"github.com/coxswain-io/coxswain/internal/service/inprocess"
 )
 
 // Server is the in-process server that a gateway uses.
-// [github.com/coxswain-io/coxswain/server.Server] implements it and documents its methods.
+// [github.com/coxswain-io/coxswain/server.Server] implements it and documents its methods. Its
+// connections implement [inprocess.Peer].
 type Server interface {
 	Connect(from net.Addr, certificate *x509.Certificate) (net.Conn, error)
-	CheckLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error
-}
-
-// fullServer contains the methods that package server added after [Server] was released. They are
-// optional, because adding them to Server would break other implementations.
-type fullServer interface {
-	CheckStaleLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error
-	ChecksLogins() bool
-	ReportHTTPLimit(reason string)
-	MemoryBudget() *budget.Pool
-}
-
-// administeredServer is a [Server] that can open a connection with every permission. Health checks
-// use it when the user who registered an instance has lost access to it.
-type administeredServer interface {
-	ConnectAdministrator() (net.Conn, error)
-}
-
-// poolingServer is a [Server] that can open connections for the gateway's pooled sessions, which do
-// not count against the callers' limits.
-type poolingServer interface {
 	ConnectPooled(from net.Addr, certificate *x509.Certificate) (net.Conn, error)
-}
-
-// trackingServer is a [Server] with a tracker to which the listener reports client certificates and
-// failed handshakes, so that operators can be warned about them.
-type trackingServer interface {
+	ConnectAdministrator() (net.Conn, error)
+	CheckLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error
+	CheckStaleLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error
 	ClientCertificates() *clientcerts.Tracker
+	MemoryBudget() *budget.Pool
+	OrphanedInstances() []inprocess.Orphan
+	ReportHTTPLimit(reason string)
 }
 
 // Gateway is an [http.Handler] that serves a cluster's data.
@@ -91,12 +73,7 @@ func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
 }
 
 // pool returns the memory budget for requests that have no client yet.
-func (g *Gateway) pool() *budget.Pool {
-	if s, ok := g.clients.server.(fullServer); ok {
-		return s.MemoryBudget()
-	}
-	return &g.clients.foreignPool
-}
+func (g *Gateway) pool() *budget.Pool { return g.clients.server.MemoryBudget() }
 
 // endStreams cancels all event streams and waits, which would otherwise block a shutdown.
 func (g *Gateway) endStreams() { g.close() }
@@ -140,11 +117,11 @@ func (g *Gateway) refusal(r *http.Request) *problem {
 }
 
 // hostAllowed reports whether r's Host header is acceptable. To prevent DNS rebinding, a loopback
-// port accepts only localhost names and IP addresses. Requests with credentials are exempt if the
-// cluster verifies them, because an attacker's web page does not know valid credentials.
+// port accepts only localhost names and IP addresses. Requests with credentials are exempt,
+// because an attacker's web page does not know valid credentials.
 func (g *Gateway) hostAllowed(r *http.Request) bool {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	if !ok || !local.IP.IsLoopback() || r.Header.Get("Authorization") != "" && g.clients.checksLogins() {
+	if !ok || !local.IP.IsLoopback() || r.Header.Get("Authorization") != "" {
 		return true
 	}
 	host := r.Host

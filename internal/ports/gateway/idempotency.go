@@ -14,8 +14,6 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// sequenceParam is a query parameter rather than a header, so that an earlier release rejects it
-// instead of silently ignoring it.
 var sequenceParam = param{"sequence", "numbers the requests that reuse one " + keyHeader + ", from 1; only the latest can be retried", integerSchema}
 
 // errCompleted is returned for a retry whose first attempt finished without changing anything.
@@ -94,9 +92,7 @@ func (r *request) once(operation func(commit recipes.CommitFunc) error) (replaye
 // fingerprint returns a hash of everything that determines the request's effect.
 func (r *request) fingerprint() []byte {
 	query := r.query
-	// Leave the wait parameter out of the hash if a retry of this request may change it. For other
-	// requests it must stay in the hash, because their first attempt may have been recorded by an
-	// older server, which includes it.
+	// Leave the wait parameter out of the hash if a retry of this request may change it.
 	if r.query.Has(ticketParam.name) || r.route.waitMayVary {
 		query = maps.Clone(query)
 		query.Del(waitParam.name)

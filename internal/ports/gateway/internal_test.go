@@ -8,10 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/server"
 )
-
-var _ fullServer = (*server.Server)(nil)
 
 // Serve lets the external tests use an in-memory network.
 var Serve = serve
@@ -128,7 +125,7 @@ func TestNamespaceLeavesStreamsForOthers(t *testing.T) {
 	}
 }
 
-type millionNodePeer struct{ foreignPeer }
+type millionNodePeer struct{ peer }
 
 func (millionNodePeer) SubtreeBytes(string) (nodes, bytes int) { return 1_000_000, 100_000_000 }
 

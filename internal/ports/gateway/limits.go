@@ -71,9 +71,7 @@ func newLimits(s Server, streams int) *limits {
 func (l *limits) reject(which limit, format string, args ...any) *problem {
 	l.rejected[which].Add(1)
 	reason := fmt.Sprintf(format, args...)
-	if s, ok := l.server.(fullServer); ok {
-		s.ReportHTTPLimit(reason)
-	}
+	l.server.ReportHTTPLimit(reason)
 	return problemOf(wire.CodeBusy, reason+"; retry later or use another server")
 }
 

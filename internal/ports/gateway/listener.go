@@ -18,7 +18,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
-	"github.com/coxswain-io/coxswain/internal/service/inprocess"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -122,12 +121,8 @@ func (l *Listener) Addr() string { return l.addr.String() }
 // with status 503. See [New] for prober.
 func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
 	g := newGateway(s, prober, max(1, l.conns.limit-l.conns.limit/8))
-	if s, ok := s.(inprocess.OrphanLister); ok {
-		g.clients.work.Go(func() { g.adoptOrphans(s) })
-	}
-	if s, ok := s.(trackingServer); ok {
-		l.certs.Report(s.ClientCertificates())
-	}
+	g.clients.work.Go(func() { g.adoptOrphans(s) })
+	l.certs.Report(s.ClientCertificates())
 	l.gateway.Store(g)
 }
 

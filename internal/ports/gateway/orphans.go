@@ -31,7 +31,7 @@ const (
 )
 
 // adoptOrphans runs the health checks of the orphans that s lists, until the gateway closes.
-func (g *Gateway) adoptOrphans(s inprocess.OrphanLister) {
+func (g *Gateway) adoptOrphans(s Server) {
 	var adopted map[inprocess.Orphan]context.CancelFunc
 	for sleep.For(g.closing, adoptEvery) == nil {
 		previous := adopted

@@ -124,14 +124,6 @@ func postSession(r *request) error {
 	if !r.caller.session.IsZero() {
 		return badRequest("the request already has a session; omit the header %s", sessionHeader)
 	}
-	if _, err := r.client.WhoAmI(r.ctx); errors.Is(err, client.ErrUnimplemented) {
-		// The cluster's feature level is too low for HTTP sessions: a write sent through a
-		// session's previous server could still be applied after the next server has attached the
-		// session.
-		return problemOf(wire.CodeNoQuorum, "HTTP sessions need a higher feature level; retry if the cluster has just started, or see coxswain members level")
-	} else if err != nil {
-		return err
-	}
 	config := r.gateway.clients.configOf(r.caller)
 	config.SessionTimeout, config.Renew = ttl, false
 	if name := r.query.Get("name"); name != "" {

@@ -18,7 +18,7 @@ func TestWhatPeopleAsk(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1)
 		s := serve(t, cluster, 0)
-		s.run(t, []step{{"GET /v1/may/locks", "", "", 200, `"allowed":"cdrwa"`}}) // before the feature level of access control
+		s.run(t, []step{{"GET /v1/may/locks", "", "", 200, `"allowed":"cdrwa"`}})
 		holder := cluster.Client(t, func(c *client.Config) { c.Name = "nightly" })
 		held, err := recipes.NewLock(holder, "/locks/backup").Acquire(t.Context())
 		if err != nil {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"time"
 
@@ -201,7 +200,6 @@ func getItems(r *request) error {
 	var ready []recipes.ItemInfo
 	answer := itemsJSON{Queue: path, Items: []listedItemJSON{}, Next: map[string]string{}}
 	listed, after := map[recipes.ItemState][]recipes.ItemInfo{}, r.query.Get("after")
-	order := orderAfter(after)
 	for item, err := range recipes.NewQueue(r.client, path).Items(r.ctx) {
 		if errors.Is(err, client.ErrNoAuth) && answer.Counts != (itemCountsJSON{}) {
 			answer.Partial = true
@@ -218,8 +216,8 @@ func getItems(r *request) error {
 			if rank[item.Name] > rank[after] {
 				ready = append(ready, item)
 			}
-		} else if order.cursor(item) > after {
-			listed[item.State] = order.addToPage(listed[item.State], item)
+		} else if itemCursor(item) > after {
+			listed[item.State] = addToPage(listed[item.State], item)
 		}
 	}
 	slices.SortFunc(ready, func(a, b recipes.ItemInfo) int { return cmp.Compare(rank[a.Name], rank[b.Name]) })
@@ -228,7 +226,7 @@ func getItems(r *request) error {
 		page := listed[state]
 		if len(page) > itemsPerState {
 			page = page[:itemsPerState]
-			answer.Next[string(state)] = order.cursor(page[itemsPerState-1])
+			answer.Next[string(state)] = itemCursor(page[itemsPerState-1])
 		}
 		for _, item := range page {
 			answer.Items = append(answer.Items, newListedItem(item))
@@ -240,20 +238,10 @@ func getItems(r *request) error {
 	return r.reply(http.StatusOK, answer)
 }
 
-// itemOrder sorts items by name, and optionally the delayed ones by when they are due.
-type itemOrder struct{ byDue bool }
-
-var dueCursor = regexp.MustCompile(`^\d{15}-`)
-
-// orderAfter returns the sort order to use for the page after cursor. If the cursor comes from
-// release 0.7.0, which sorted all items by name, the listing continues in that order.
-func orderAfter(cursor string) itemOrder {
-	return itemOrder{byDue: cursor == "" || dueCursor.MatchString(cursor)}
-}
-
-// cursor returns the cursor for the items after item.
-func (o itemOrder) cursor(item recipes.ItemInfo) string {
-	if o.byDue && item.State == recipes.ItemDelayed {
+// itemCursor returns the cursor for the items after item. Delayed items are sorted by when they are
+// due, and the others by name.
+func itemCursor(item recipes.ItemInfo) string {
+	if item.State == recipes.ItemDelayed {
 		return fmt.Sprintf("%015d-%s", item.Due.UnixMilli(), item.Name)
 	}
 	return item.Name
@@ -261,9 +249,9 @@ func (o itemOrder) cursor(item recipes.ItemInfo) string {
 
 // addToPage inserts item in cursor order. It keeps one extra item, to detect that there is another
 // page.
-func (o itemOrder) addToPage(page []recipes.ItemInfo, item recipes.ItemInfo) []recipes.ItemInfo {
-	at, _ := slices.BinarySearchFunc(page, o.cursor(item), func(other recipes.ItemInfo, cursor string) int {
-		return cmp.Compare(o.cursor(other), cursor)
+func addToPage(page []recipes.ItemInfo, item recipes.ItemInfo) []recipes.ItemInfo {
+	at, _ := slices.BinarySearchFunc(page, itemCursor(item), func(other recipes.ItemInfo, cursor string) int {
+		return cmp.Compare(itemCursor(other), cursor)
 	})
 	page = slices.Insert(page, at, item)
 	return page[:min(len(page), itemsPerState+1)]

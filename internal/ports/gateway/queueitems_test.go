@@ -2,7 +2,6 @@ package gateway_test
 
 import (
 	"encoding/json"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -132,10 +131,6 @@ func TestQueueListsDelayedItemsSoonestFirst(t *testing.T) {
 			if len(items) != count || items[i].Text != strconv.Itoa(1+i) {
 				t.Fatalf("got %+v", items)
 			}
-		}
-		slices.SortFunc(items, func(a, b listedItem) int { return strings.Compare(a.Name, b.Name) })
-		if rest := s.items(t, "GET /v1/queues/q/items?after="+items[49].Name).Items; !slices.Equal(rest, items[50:]) {
-			t.Errorf("after a cursor of 0.7.0: got %+v, want %+v", rest, items[50:])
 		}
 	})
 }

@@ -12,8 +12,6 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// These are query parameters rather than routes of their own, so that a client can recognize an
-// older server by its "unknown parameter" error.
 var (
 	refundParam = param{"refund", "do not count this delivery as an attempt; the item goes behind the waiting ones", booleanSchema}
 	moveParam   = param{"to", "name of the queue to which the item moves, with its data, priority and ACL", stringSchema}

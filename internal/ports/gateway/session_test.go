@@ -13,7 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
-// upToDate starts a cluster at the newest feature level that sessions by HTTP need, with a port for HTTP of each server.
+// upToDate starts a cluster and waits until its servers agree. Each has an HTTP port.
 func upToDate(t *testing.T, n int) (cluster *servertest.Cluster, sites []*site) {
 	t.Helper()
 	cluster = servertest.StartVirtual(t, n)

@@ -11,7 +11,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -26,7 +25,6 @@ func TestAccess(t *testing.T) {
 	}
 	must(os.WriteFile(super, []byte("root:first"), 0o600))
 	s := start(t, 1, func(c *server.Config) { c.SuperUserFile = super })
-	must(s.Server(0).RaiseLevel(t.Context(), uint64(state.LevelNewest)))
 	s.client = s.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("first") })
 	s.put(t, "web", "web-1", instance(1))
 	s.await(t, "web.service.coxswain A", "10.0.0.1")

@@ -8,7 +8,6 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/coxswain-io/coxswain/recipes"
-	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

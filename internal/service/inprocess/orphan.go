@@ -14,6 +14,3 @@ type Orphan struct {
 	// Remote reports whether the session's server may be on another machine.
 	Remote bool
 }
-
-// An OrphanLister is a server that can list the orphans whose health checks its gateway must run.
-type OrphanLister interface{ OrphanedInstances() []Orphan }

@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -148,9 +147,6 @@ func TestFailingServicesComeFirst(t *testing.T) {
 func TestButtonsAreForThoseWhoMay(t *testing.T) {
 	t.Parallel()
 	c := connect(t, "owner")
-	for err := error(client.ErrUnimplemented); errors.Is(err, client.ErrUnimplemented); { // until the new cluster has its feature level
-		_, err = c.WhoAmI(t.Context())
-	}
 	create(t, c, "/guarded", "the data", client.WithACL(access.List{{Perms: access.Read, ID: access.Anyone}}))
 	p := open(t, "#/nodes/guarded")
 	p.shows("the data", "world:anyone:r")

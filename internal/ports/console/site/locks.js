@@ -36,10 +36,7 @@ function confirmed(found, read) {
 // suspected that a wait cycle may yet turn out to be a deadlock.
 export async function readLocks(signal) {
 	const read = (query) => get("explain", {path: "/", query: {recursive: true, ...query}, signal});
-	const found = await read({unconfirmed: true}).catch((error) => {
-		if (error.status !== 400) throw error;
-		return read(); // an older server behind the same load balancer
-	});
+	const found = await read({unconfirmed: true});
 	const deadlocks = confirmed(found, read), suspected = found.deadlocks.length > deadlocks.length;
 	const has = (purpose) => found.explanations.some((e) => e.purpose === purpose);
 	return {...found, deadlocks, suspected, partial: has("unreadable"), truncated: has("truncated")};

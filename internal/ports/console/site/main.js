@@ -1,5 +1,5 @@
 // The address of a page is in the fragment of the URL: #/nodes/app/db?as=hex. So links can be shared, and no server's log has them.
-import {get, ignoring, watchServer} from "./api.js";
+import {get, watchServer} from "./api.js";
 import {configs} from "./configs.js";
 import {h, patch} from "./dom.js";
 import {follow, refresh} from "./live.js";
@@ -56,9 +56,9 @@ function notFound(main) {
 }
 
 async function readUser() {
-	const query = {namespace: ""}, lowLevel = ignoring("Unimplemented");
-	const who = await get("whoami", {query}).catch(lowLevel) ?? {login_required: false};
-	const listed = (await get("namespaces", {query}).catch(lowLevel))?.namespaces ?? [];
+	const query = {namespace: ""};
+	const who = await get("whoami", {query});
+	const listed = (await get("namespaces", {query})).namespaces ?? [];
 	return {who, names: [...new Set([...listed.map((n) => n.name), ...who.namespaces ?? []])]};
 }
 

@@ -33,7 +33,7 @@ async function readNode(path, last, signal) {
 	const unused = stat.pzxid === last?.stat?.pzxid && !last.use?.claims.length && !last.use?.permits;
 	const [value, may, above, list, use] = await Promise.all([
 		stat.mzxid === last?.stat?.mzxid ? {data: last.data, stat} : readValue(path, signal),
-		allowed(path, signal), allowed(parentOf(path), signal), get("acl", {path, signal}).catch(ignoring("NoAuth", "Unimplemented")),
+		allowed(path, signal), allowed(parentOf(path), signal), get("acl", {path, signal}).catch(ignoring("NoAuth")),
 		unused ? last.use : explain(path, stat, signal)]);
 	return {path, ...value, may, above, list, use};
 }

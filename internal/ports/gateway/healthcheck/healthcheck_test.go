@@ -75,7 +75,7 @@ func TestProbe(t *testing.T) {
 		{Spec{TCP: address}, ""},
 		{Spec{TCP: nobody}, refused},
 	} {
-		if got := p.Probe(t.Context(), plan(t, test.spec)); got != test.want {
+		if got := p.Probe(t.Context(), "", plan(t, test.spec)); got != test.want {
 			t.Errorf("%+v: %q, want %q", test.spec, got, test.want)
 		}
 	}
@@ -116,7 +116,7 @@ func TestNoConnectionToOtherAddresses(t *testing.T) {
 		NewProber(networks(t, "127.0.0.0/8"), []uint16{port}), // a port of this server
 	} {
 		for _, spec := range []Spec{{TCP: "127.0.0.1:" + text}, {TCP: "localhost:" + text}, {HTTP: "http://localhost:" + text}} {
-			if got := p.Probe(t.Context(), plan(t, spec)); got != errForbidden.Error() {
+			if got := p.Probe(t.Context(), "", plan(t, spec)); got != errForbidden.Error() {
 				t.Errorf("%+v: %q", spec, got)
 			}
 		}
@@ -202,10 +202,10 @@ func TestProbeGroupsDoNotWaitForEachOther(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for range probesMax {
-		hanging.Go(func() { p.ProbeFor(ctx, "busy", &Plan{url: service.URL + "/hangs", timeout: time.Hour}) })
+		hanging.Go(func() { p.Probe(ctx, "busy", &Plan{url: service.URL + "/hangs", timeout: time.Hour}) })
 		<-arrived
 	}
-	if why := p.ProbeFor(ctx, "quiet", &Plan{url: service.URL, timeout: time.Hour}); why != "" {
+	if why := p.Probe(ctx, "quiet", &Plan{url: service.URL, timeout: time.Hour}); why != "" {
 		t.Error(why)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"syscall"
 )
 
-// probesMax is the maximum number of probes that run at once in each group; see [Prober.ProbeFor].
+// probesMax is the maximum number of probes that run at once in each group; see [Prober.Probe].
 const probesMax = 64
 
 // A Prober runs HTTP and TCP checks. A nil *Prober means that they are disabled.
@@ -56,12 +56,9 @@ func (p *Prober) control(_, address string, _ syscall.RawConn) error {
 }
 
 // Probe runs a check once. It returns "" if the service is healthy, and otherwise a reason such as
-// "refused", "timed out" or "status 503".
-func (p *Prober) Probe(ctx context.Context, plan *Plan) string { return p.ProbeFor(ctx, "", plan) }
-
-// ProbeFor is like Probe, but applies the limit on concurrent probes to each group separately.
-// Unresponsive services in one group then cannot delay the checks of another.
-func (p *Prober) ProbeFor(ctx context.Context, group string, plan *Plan) string {
+// "refused", "timed out" or "status 503". The limit on concurrent probes applies to each group
+// separately, so unresponsive services in one group cannot delay the checks of another.
+func (p *Prober) Probe(ctx context.Context, group string, plan *Plan) string {
 	stored, _ := p.turns.LoadOrStore(group, make(chan struct{}, probesMax))
 	turns := stored.(chan struct{})
 	select {
