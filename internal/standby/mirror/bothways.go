@@ -100,8 +100,8 @@ func (s *switchOver) reportSplit(ctx context.Context, split bool) error {
 		report.Problem = splitProblem
 	}
 	err := s.send(ctx, report)
-	if errors.Is(err, client.ErrMismatch) || errors.Is(err, client.ErrUnimplemented) {
-		return nil // the phase has changed, or the feature level is below 12
+	if errors.Is(err, client.ErrMismatch) {
+		return nil // the phase has changed
 	}
 	return err
 }

@@ -116,9 +116,6 @@ func (l *link) fetch(ctx context.Context, source wire.Cluster, from wire.Checkpo
 	b.MirrorBatch, err = l.source.MirrorBatch(ctx, l.Source.Path, source, from)
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == wire.CodeMismatch {
 		return b, fmt.Errorf("%w: it follows cluster %v, and %s", ErrOtherSource, source, e.Detail)
-	} else if errors.Is(err, client.ErrUnimplemented) {
-		// The client's error does not advise an upgrade, so return one that does.
-		return b, &SourceError{errors.New("it cannot be mirrored; upgrade the source's servers, which also need feature level 2 or higher")}
 	} else if err != nil {
 		return b, &SourceError{err}
 	}

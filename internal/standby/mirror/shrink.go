@@ -48,9 +48,7 @@ func (l *link) shrink(ctx context.Context, source wire.Cluster, crowded *crowded
 		}
 		from = b.To
 		b.From, b.Keys = crowded.from, nil
-		if err := l.apply(ctx, wire.MirrorShrink, b); errors.Is(err, client.ErrUnimplemented) {
-			return errors.New("the standby needs feature level 11 to delete outdated nodes first")
-		} else if err != nil {
+		if err := l.apply(ctx, wire.MirrorShrink, b); err != nil {
 			return err
 		}
 	}

@@ -14,10 +14,6 @@ import (
 )
 
 const (
-	// stampsLevel is the feature level since which a switch-over transfers the order of zxids and
-	// the ages of TTL nodes. It equals state.LevelProgress.
-	stampsLevel = 13
-
 	// stampsMax is how many nodes the target promotes in one step.
 	stampsMax = 10_000
 
@@ -41,14 +37,10 @@ type stamp struct {
 	ageMS               int64
 }
 
-// hasStamps reports whether both clusters are at a feature level that supports transferring a
-// [ranking].
-func (s *switchOver) hasStamps() bool { return min(s.from.level, s.to.level) >= stampsLevel }
-
 // addStamps adds the next page of the source's [ranking] to the promotion command c.
 func (s *switchOver) addStamps(ctx context.Context, c *wire.MirrorCommand) (err error) {
 	record, begun := &s.to.record, s.to.is(wire.MirrorPromoting)
-	if !s.hasStamps() || begun && !record.Drained {
+	if begun && !record.Drained {
 		return nil
 	}
 	if s.ranking != nil && (!begun || record.Order != s.ranking.id) {

@@ -15,9 +15,9 @@ const (
 	// timeouts and lease TTLs that programs usually choose.
 	WaitDefault = time.Minute
 
-	// switchLevel is the feature level that a switch-over needs. It repeats state.LevelSwitch,
-	// because that package is too large to link into cox.
-	switchLevel = 12
+	// switchLevel is the lowest feature level at which this release performs a switch-over. An older
+	// cluster could ignore parts of it. Package state is too large to link into cox for its constant.
+	switchLevel = 15
 )
 
 // ErrHolders means that a switch-over would have to wait too long for a session or lease.
@@ -104,7 +104,7 @@ func newSwitchOver(ctx context.Context, l *link, p Patience) (*switchOver, error
 		if err != nil {
 			return nil, err
 		}
-		direction.from.cluster, direction.from.level = b.Source, b.Level
+		direction.from.cluster = b.Source
 	}
 	return s, nil
 }

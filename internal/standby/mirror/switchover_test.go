@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
@@ -234,26 +233,6 @@ func TestSupersededSourceSurvivesRestart(t *testing.T) {
 		must(t, m.Supersede(ctx, true))
 		wantReadOnly(t, p.from, "its data has moved to west:7181")
 	})
-}
-
-func TestSwitchNeedsLevelInBothClusters(t *testing.T) {
-	for old := range 2 {
-		t.Run(fmt.Sprint("old=", old), func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
-				var clusters [2]*servertest.Cluster
-				for i, level := range map[int]state.Level{old: state.LevelSwitch - 1, 1 - old: switchLevel} {
-					clusters[i] = servertest.StartVirtual(t, 1)
-					must(t, clusters[i].Server(0).RaiseLevel(t.Context(), uint64(level)))
-				}
-				p := &pair{clusters[0], clusters[1], clusters[0].Client(t), clusters[1].Client(t)}
-				create(t, p.from, root)
-				if err := p.mirror(t).Switch(t.Context(), patient); err == nil || !strings.Contains(err.Error(), "feature level 12") {
-					t.Errorf("got %v", err)
-				}
-				create(t, p.from, root+"/writable")
-			})
-		})
-	}
 }
 
 func TestMirrorBothWaysFollowsSwitches(t *testing.T) {

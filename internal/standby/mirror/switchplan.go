@@ -12,7 +12,6 @@ import (
 type site struct {
 	Side
 	cluster wire.Cluster
-	level   uint64 // see [wire.MirrorBatch].Level
 	record  wire.MirrorState
 }
 

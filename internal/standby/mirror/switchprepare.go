@@ -50,7 +50,6 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.from.level, s.to.level = now.Level, target.Level
 	if err := s.checkReversible(ctx); err != nil {
 		return err
 	}
@@ -61,9 +60,6 @@ func (s *switchOver) prepare(ctx context.Context) error {
 // announceLeftovers warns about what the switch-over will not transfer.
 func (s *switchOver) announceLeftovers(ctx context.Context) {
 	announce := func(format string, args ...any) { s.announce(Event{"stays-behind", fmt.Sprintf(format, args...)}) }
-	if !s.hasStamps() {
-		announce("the order of zxids and the elapsed part of TTLs and job delays, which need feature level %d in both clusters", stampsLevel)
-	}
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	var inside, outside []string

@@ -120,8 +120,6 @@ func (s *switchOver) freeze(ctx context.Context) error {
 	switch e, _ := errors.AsType[*client.Error](err); {
 	case errors.Is(err, client.ErrNotEmpty):
 		return fmt.Errorf("%w: %s", ErrHolders, e.Detail)
-	case errors.Is(err, client.ErrNoNode), errors.Is(err, client.ErrUnimplemented):
-		return fmt.Errorf("%s needs feature level %d to become read-only; see coxswain members level", s.Source.Address, switchLevel)
 	case err == nil:
 		s.announce(Event{string(standby.Switching), s.Source.Address + " is read-only"})
 	}
