@@ -134,7 +134,7 @@ func (c *etcdConn) Authenticate(user, password string) (token string, revision z
 		v := st.Keyspace(etcdHomeOf(st.Access(), who.Identity).root, nil)
 		revision = v.Header()
 	})
-	return b.logins.auth.door.Ticket(user, attempt.Secret, *b.replica.users()), revision, nil
+	return b.logins.auth.door.Seal(user, attempt.Secret, *b.replica.users()), revision, nil
 }
 
 func (c *etcdConn) Client(token string, priority budget.Priority) (etcd.Client, error) {
@@ -159,7 +159,7 @@ func (c *etcdConn) Client(token string, priority budget.Priority) (etcd.Client, 
 		// If a regular user has the same name as the super user, that user's credential may have
 		// been replicated during the login. Decode the token again, and retry if the result
 		// differs.
-		if newer, _ := c.backend.logins.auth.door.OpenTicket(token, *c.backend.replica.users()); newer != attempt {
+		if newer, _ := c.backend.logins.auth.door.Unseal(token, *c.backend.replica.users()); newer != attempt {
 			client, err = c.startClient(newer, priority)
 		}
 	}
@@ -190,7 +190,7 @@ func (c *etcdConn) open(token string) (login.Attempt, error) {
 	if token == "" {
 		return login.Attempt{}, nil
 	}
-	attempt, ok := b.logins.auth.door.OpenTicket(token, *b.replica.users())
+	attempt, ok := b.logins.auth.door.Unseal(token, *b.replica.users())
 	if ok {
 		return attempt, nil
 	}
@@ -198,7 +198,7 @@ func (c *etcdConn) open(token string) (login.Attempt, error) {
 		return attempt, b.notCurrent()
 	}
 	// If the token is still invalid, the login with this attempt fails.
-	attempt, _ = b.logins.auth.door.OpenTicket(token, *b.replica.users())
+	attempt, _ = b.logins.auth.door.Unseal(token, *b.replica.users())
 	return attempt, nil
 }
 

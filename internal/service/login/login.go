@@ -74,9 +74,9 @@ type Attempt struct {
 	Principal   string            // already verified by SASL; empty if there is none
 	Addr        netip.Addr        // the client's address; invalid if it has none
 
-	// staleTicket is set if Secret comes from an invalid ticket. The login then fails, but does not
-	// count as a password guess.
-	staleTicket bool
+	// staleSeal is set if Secret comes from an invalid sealed login. The login then fails, but does
+	// not count as a password guess.
+	staleSeal bool
 }
 
 // Cluster provides the cluster's replicated login settings and users.
@@ -150,7 +150,7 @@ func (d *Door) checkSecret(a Attempt, cluster Cluster, proof *Proof) error {
 	if access.CheckName(a.User) != nil { // validate the name before it is stored or logged
 		return refused("a password or token requires a user name")
 	}
-	if a.staleTicket {
+	if a.staleSeal {
 		return refused("the password of user %s was changed, or the token was revoked", a.User)
 	}
 	// Valid tokens bypass the backoff, because tokens cannot be guessed. They do not reset it
