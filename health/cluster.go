@@ -15,8 +15,8 @@ const (
 
 // Cluster is a whole cluster, as one of its servers sees it.
 type Cluster struct {
-	Asked uint64 `json:"asked"`      // ID of the server that queried the others
-	ID    string `json:"cluster_id"` // empty at the first feature level
+	Asked uint64 `json:"asked"` // ID of the server that queried the others
+	ID    string `json:"cluster_id"`
 	Level uint64 `json:"level"`
 	// Leader is the ID of the leader that a majority of the voters follows, or otherwise of the
 	// leader known to the server in Asked. It is 0 if there is none.
@@ -45,7 +45,7 @@ type Server struct {
 	Release string `json:"release,omitempty"`
 	// Behind is the number of log entries by which the server trails the most up-to-date one.
 	Behind uint64 `json:"behind"`
-	// Report is nil if the server sent none. Older releases never do.
+	// Report is nil if the server sent none.
 	Report *Report `json:"report,omitempty"`
 }
 
@@ -58,24 +58,23 @@ type Report struct {
 	Sessions    int       `json:"sessions"` // sessions attached to this server
 	Connections int       `json:"connections"`
 	Problems    []Problem `json:"problems,omitempty"`
-	Timing      *Timing   `json:"timing,omitempty"` // nil if the server's release predates it
+	Timing      *Timing   `json:"timing,omitempty"`
 	// EtcdURL is the URL of the server's etcd port. Its host is empty if the port listens on all
 	// addresses.
 	EtcdURL string `json:"etcd_url,omitempty"`
 
 	// ClientBytes is the memory used by the server's connections, watches and streams. SpareBytes
 	// is the additional memory available to sessions that fail over to the server. It is nil if
-	// there is no memory limit or the server's release does not report it.
+	// there is no memory limit.
 	ClientBytes int64  `json:"client_bytes,omitempty"`
 	SpareBytes  *int64 `json:"spare_bytes,omitempty"`
 
-	// DataBytes estimates the memory used by nodes. MemoryLimit is 0 if there is no limit. Both are
-	// 0 if the server's release does not report them.
+	// DataBytes estimates the memory used by nodes. MemoryLimit is 0 if there is no limit.
 	DataBytes   int64  `json:"data_memory_bytes,omitempty"`
 	MemoryLimit uint64 `json:"memory_limit_bytes,omitempty"`
 
 	// Notices are problems that affect only some users, such as a full quota, and not the cluster
-	// as a whole. They are separate from Problems, because scripts and older clients treat any
+	// as a whole. They are separate from Problems, because scripts treat any
 	// problem as a failure.
 	Notices []Problem `json:"notices,omitempty"`
 

@@ -17,7 +17,7 @@ func TestTheProblemsOfAllServersAreOneList(t *testing.T) {
 		{ID: 1, Answers: true, Report: &health.Report{Ready: true, Applied: 100, Problems: []health.Problem{silent(at.Add(time.Minute))}}},
 		{ID: 2, Answers: true, Report: &health.Report{Applied: 90, Problems: []health.Problem{silent(at), {Code: health.NoQuorum, Server: 2}}}},
 		{ID: 3},
-		{ID: 4, Answers: true}, // of an older release
+		{ID: 4, Answers: true}, // without a report
 	}}
 	c.Complete()
 	if len(c.Problems) != 2 || c.Problems[0].Code != health.NoQuorum || !c.Problems[1].Since.Equal(at) {

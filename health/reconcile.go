@@ -96,7 +96,7 @@ func (c *Cluster) reconcile(from uint64, p Problem) (Problem, bool) {
 		return c.reconcileSilence(from, p)
 	case NoQuorum:
 		// If p's advice blames a server that has in fact responded to some server, replace it with
-		// advice to check the reporting server's own network. Every release names an unreachable
+		// advice to check the reporting server's own network. The advice names an unreachable
 		// server as "server N at ADDRESS", and uses that phrase for nothing else.
 		misjudged := func(s Server) bool {
 			return strings.Contains(p.Do, fmt.Sprintf("server %d at ", s.ID)) && c.responded(s.ID)

@@ -8,8 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 )
 
-// In each case, server 1 runs release 0.7.0, which blames its peers for its own fault.
-func TestCompleteCorrectsOlderServers(t *testing.T) {
+// In each case, server 1 blames its peers for its own fault.
+func TestCompleteCorrectsMisplacedBlame(t *testing.T) {
 	silent := func(id uint64) health.Problem {
 		return health.Problem{Code: health.MemberSilent, Server: id, Do: "start it or check its network"}
 	}

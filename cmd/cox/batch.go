@@ -15,8 +15,7 @@ func (c *call) batchOps() int {
 	ctx, cancel := c.requestContext()
 	defer cancel()
 	ops := importOpsMax
-	// Errors are ignored because the rate is only a hint: a user with a restricted role cannot read
-	// it, and an older server has no rate limits.
+	// Errors are ignored because the rate is only a hint, which a restricted role cannot read.
 	who, _ := c.shell.cluster.WhoAmI(ctx)
 	if len(who.Namespaces) == 0 {
 		return ops

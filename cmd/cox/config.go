@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -44,32 +45,16 @@ but keeps nested configurations: deleting pay does not affect pay/limits.
 	}
 }
 
-type configRecord struct {
-	Path    string          `json:"path"`
-	Version int64           `json:"version"`
-	Value   json.RawMessage `json:"value,omitempty"` // absent if the stored value is not JSON
-	Zxid    string          `json:"zxid"`
-	TimeMS  int64           `json:"time_ms"`
-	By      string          `json:"by,omitempty"`
-	User    string          `json:"user,omitempty"`
-	Comment string          `json:"comment,omitempty"`
-	Error   string          `json:"error,omitempty"`
+// configVersion renames the embedded type, whose own name would hide its Version field.
+type configVersion = nodejson.Version
 
+type configRecord struct {
+	configVersion
 	action string
 }
 
 func newConfigRecord(path, action string, v recipes.Versioned[json.RawMessage]) *configRecord {
-	r := &configRecord{
-		Path: path, Version: v.Version, Value: v.Value, Zxid: v.Zxid.String(), TimeMS: v.Time.UnixMilli(), Comment: v.Comment,
-		User: v.User, action: action,
-	}
-	if v.By != 0 {
-		r.By = v.By.String()
-	}
-	if v.Err != nil {
-		r.Error = v.Err.Error()
-	}
-	return r
+	return &configRecord{nodejson.NewVersion(path, &v), action}
 }
 
 func (r *configRecord) PrintText(o *render.Output) {

@@ -86,9 +86,6 @@ func TestExportImportExportIsTheSame(t *testing.T) {
 func TestExportKeepsNullData(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
-	if err := cluster.Server(0).RaiseLevel(t.Context(), 4); err != nil {
-		t.Fatal(err)
-	}
 	c := cluster.Client(t)
 	if _, err := c.Multi(t.Context(), client.CreateOp("/from", nil), client.NullData(client.CreateOp("/from/null", nil)), client.CreateOp("/from/set", nil)); err != nil {
 		t.Fatal(err)

@@ -145,7 +145,6 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 		return f
 	case errors.Is(e, client.ErrUnimplemented):
 		f.Message = e.Error()
-		f.Hint = "the cluster's release or feature level is too old; run coxswain members level on a server's machine"
 		return f
 	case e.Path == "" && errors.Is(e, client.ErrNoSpace):
 		f.Message = kind + "the cluster rejects writes that add data"

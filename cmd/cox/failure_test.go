@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // Errors that are hard to cause with a real server are built as the client documents them.
@@ -47,13 +46,5 @@ func TestDescribe(t *testing.T) {
 		if f.Name != tt.name || f.Message != tt.want || !strings.Contains(f.Hint, tt.hint) || f.Exit != exitFailed {
 			t.Errorf("%v:\ngot  %+v\nwant %s: %s", tt.err, f, tt.name, tt.want)
 		}
-	}
-}
-
-func TestUnimplementedOperationSuggestsRaisingTheLevel(t *testing.T) {
-	t.Parallel()
-	status, _, stderr := cox(servertest.Start(t, 1), "", "txn", "then", "incr /x")
-	if status != exitFailed || !strings.Contains(stderr, "the cluster's release or feature level is too old; run coxswain members level ") {
-		t.Errorf("exit status %d, %s", status, stderr)
 	}
 }

@@ -134,9 +134,6 @@ func (p *importPlan) raiseCounters() error {
 		} else if err != nil && !errors.Is(err, client.ErrNoNode) {
 			return err
 		}
-		if p.lostCounters {
-			break
-		}
 	}
 	return nil
 }
@@ -150,10 +147,10 @@ func (p *importPlan) raise(step importStep) error {
 	}
 	set := data(&export.Node{Null: node.Null}, client.SetOp(step.path, node.Data, client.IfMzxid(node.Stat.Mzxid)))
 	results, err := p.call.commitBatch([]client.Op{step.withCounters(set)})
-	if err == nil {
-		p.checkCounters([]importStep{step}, results)
+	if err != nil {
+		return err
 	}
-	return err
+	return checkCounters([]importStep{step}, results)
 }
 
 // withCounters adds the counters of s, if any, to the operation that writes its data.
@@ -164,15 +161,14 @@ func (s *importStep) withCounters(op client.Op) client.Op {
 	return client.WithCounters(op, s.counters.Sequence, s.counters.Version)
 }
 
-// checkCounters prints a note, once, if results show that the cluster ignored the counters in
-// steps.
-func (p *importPlan) checkCounters(steps []importStep, results []client.Result) {
+// checkCounters fails if results show that the cluster ignored the counters in steps, as an
+// unsupported cluster does without an error.
+func checkCounters(steps []importStep, results []client.Result) error {
 	for _, s := range steps {
-		c := countersOf(results[0].Stat)
-		results = results[s.ops():]
-		if !p.lostCounters && (c.Sequence < s.counters.Sequence || c.Version < s.counters.Version) {
-			p.lostCounters = true
-			p.call.out.Note("counters were not imported, so queues and sequential creates may fail; raise the feature level to 12, delete the nodes and import again")
+		if c := countersOf(results[0].Stat); c.Sequence < s.counters.Sequence || c.Version < s.counters.Version {
+			return errors.New("the cluster is too old to import counters; upgrade it, run coxswain members level, delete the nodes and import again")
 		}
+		results = results[s.ops():]
 	}
+	return nil
 }

@@ -52,10 +52,7 @@ func (p *importPlan) carryOutForEtcd(space keyspace.Space) error {
 	ctx, cancel := p.call.requestContext()
 	defer cancel()
 	err = cl.ImportPart(ctx, &wire.ImportPart{Zxid: p.file.Revision + etcdRevisionGap})
-	if errors.Is(err, client.ErrBadArguments) || errors.Is(err, client.ErrUnimplemented) {
-		// Use %v, not %w: cox would print only the wrapped server error and drop this advice.
-		return fmt.Errorf("--etcd needs feature level 10; see coxswain members level (%v)", err)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	// Write empty data to the node that records etcd compaction. All revisions before that write

@@ -32,15 +32,14 @@ type importPlan struct {
 
 	// kept holds the paths that are never deleted: ephemeral and unreadable nodes, and their
 	// ancestors.
-	kept         map[string]bool
-	unreadable   map[string]bool // existing nodes that the user may not read
-	unknown      string          // most recent path that the file marks as unreadable
-	conflicts    []string        // messages for the first importConflictsShown conflicts
-	conflict     int             // total number of conflicts
-	parents      []importParent  // stack of the current node and its ancestors
-	raises       []importStep    // sequence counters to raise after the steps
-	lostCounters bool            // the cluster is too old to raise counters
-	otherKind    int64           // count of nodes whose kind or TTL differs from the file's
+	kept       map[string]bool
+	unreadable map[string]bool // existing nodes that the user may not read
+	unknown    string          // most recent path that the file marks as unreadable
+	conflicts  []string        // messages for the first importConflictsShown conflicts
+	conflict   int             // total number of conflicts
+	parents    []importParent  // stack of the current node and its ancestors
+	raises     []importStep    // sequence counters to raise after the steps
+	otherKind  int64           // count of nodes whose kind or TTL differs from the file's
 }
 
 // An importStep is the change to one node.

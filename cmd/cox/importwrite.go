@@ -67,7 +67,7 @@ func (p *importPlan) write(steps []importStep) error {
 	}
 	results, err := p.call.commitBatch(ops)
 	if err == nil {
-		p.checkCounters(steps, results)
+		return checkCounters(steps, results)
 	}
 	rejected, ok := errors.AsType[*client.Error](err)
 	for _, changed := range []error{

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -132,7 +131,7 @@ func (c *call) actAsMirror(from *accessState, target *client.Client, source stri
 	ctx, cancel := c.requestContext()
 	defer cancel()
 	mirrors, err := target.Mirrors(ctx, "/")
-	if err != nil && !errors.Is(err, client.ErrUnimplemented) {
+	if err != nil {
 		return nil, err
 	}
 	i := slices.IndexFunc(mirrors, func(m wire.MirrorState) bool {
@@ -173,13 +172,13 @@ func (a accessMirror) read(source, target *client.Client) (from, to *accessState
 
 // warnOfMirroredAccess warns, once per command, if the command changes users or quotas that a
 // mirror copies from another cluster, where the change should be made instead. The server does not
-// reject all such changes: it accepts revocations and, below feature level 13, any change.
+// reject all such changes: it accepts revocations.
 func (c *call) warnOfMirroredAccess(ctx context.Context) {
 	if !c.verb.changesAccess || c.verb.readOnly != nil && c.verb.readOnly(c) || c.mirrorsChecked {
 		return
 	}
 	c.mirrorsChecked = true
-	// Ignore errors, because older servers do not support mirrors.
+	// Ignore errors, because a failed check must not stop the command.
 	mirrors, _ := c.shell.cluster.Mirrors(ctx, "/", client.AtLevel(client.Session))
 	for _, m := range mirrors {
 		if m.Access && m.Phase != wire.MirrorPromoted {

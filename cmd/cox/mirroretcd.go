@@ -46,14 +46,13 @@ func (c *call) warnOfOmittedKeyspaces(m *mirror.Mirror) {
 
 // namespacesWithKeys returns the names of the namespaces in which cl can see etcd keys.
 func namespacesWithKeys(ctx context.Context, cl *client.Client) (names []string) {
-	// Ignore errors, because older servers do not support namespaces.
-	all, _ := cl.Namespaces(ctx)
+	all, _ := cl.Namespaces(ctx) // a failed check must not stop the mirror
 	for batch := range slices.Chunk(all, keyspacesPerRead) {
 		var reads []client.ReadOp
 		for _, n := range batch {
 			reads = append(reads, client.ExistsOf(keyspace.At(keyspace.Root(n.Name)).Keys))
 		}
-		results, _, _ := cl.MultiRead(ctx, reads) // a failed check must not stop the mirror
+		results, _, _ := cl.MultiRead(ctx, reads)
 		for i, r := range results {
 			if r.Err == nil && r.Stat.NumChildren > 0 {
 				names = append(names, batch[i].Name)

@@ -131,7 +131,7 @@ func (c *call) promoteMirror(path string) (err error) {
 	if err := c.print(newMirrorsRecord(m)); err != nil {
 		return err
 	}
-	// PromotedMS is 0 below feature level 12, where a promotion skips no versions.
+	// PromotedMS is 0 in the stored record of an early promotion, which skipped no versions.
 	skippedVersions := m.PromotedMS != 0 && !m.KeepVersions
 	c.out.Note("%s", mirror.Skipped(m.SequenceGap, skippedVersions))
 	if before.Outgoing() {

@@ -60,7 +60,7 @@ that attempt was interrupted, the next take moves the item and continues with an
 
 When its delay ends, an item goes behind those that are waiting. --retry-after changes its path;
 COXSWAIN_ITEM is its ID, the path that put printed. cancel removes the unclaimed item with an ID.
-IDs are not reused. Below feature level 14, an empty queue keeps its counter in NAME/items for that.
+IDs are not reused.
 
 items lists a queue's items by priority and age. move transfers each unclaimed item in one transaction.
 It keeps its data, priority, ACL and remaining delay, gets a new ID, and starts over at attempt 1.

@@ -15,7 +15,7 @@ const extensionAdvice = "outside namespaces a rotation keeps the token's expiry;
 
 type rotatedRecord struct {
 	Token string `json:"token"`
-	EndMS int64  `json:"end_ms,omitempty"` // absent if the server does not report it
+	EndMS int64  `json:"end_ms"`
 }
 
 func (r *rotatedRecord) PrintText(o *render.Output) { o.Printf("%s\n", r.Token) }
@@ -51,13 +51,10 @@ func (c *call) rotateToken() error {
 		err = fmt.Errorf("the printed secret may have replaced the previous one; keep both: %w", err)
 	}
 	record := &rotatedRecord{Token: token.Reveal(), EndMS: expiry.UnixMilli()}
-	switch date := expiry.UTC().Format(time.RFC3339); granted {
-	case 0:
-		record.EndMS = 0
-		c.out.Note("this server does not report the expiry; %s", extensionAdvice)
-	case lifetime:
+	date := expiry.UTC().Format(time.RFC3339)
+	if granted == lifetime {
 		c.out.Note("the new secret expires at %s", date)
-	default:
+	} else {
 		c.out.Note("the new secret expires at %s, earlier than requested: %s", date, extensionAdvice)
 	}
 	return cmp.Or(c.print(record), err)

@@ -46,7 +46,7 @@ func (s *shell) view(ctx context.Context, c *client.Client) (*client.Client, err
 		switch selected := s.scope == s.namespace; {
 		case selected && unknown:
 			return nil, &parse.UsageError{Text: err.Error() + "; cox namespace list shows yours"}
-		case !selected && (unknown || errors.Is(err, client.ErrUnimplemented)):
+		case !selected && unknown:
 			s.scope = ""
 		case err == nil && s.root != s.scope.Root():
 		case selected || !errors.Is(err, client.ErrNoAuth):

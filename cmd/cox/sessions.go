@@ -31,7 +31,7 @@ detached session expires after the time shown. Names are chosen by clients and a
 of your namespaces; administrators see all.
 
 --watches also lists the etcd clients that have watches. HTTP streams of the same data share the
-watches of a session named "HTTP event streams". Watches on a server that is unreachable or too old
+watches of a session named "HTTP event streams". Watches on a server that is unreachable
 are "unknown", or null in JSON.
 
   sessions

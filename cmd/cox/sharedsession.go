@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -147,15 +146,6 @@ func (s *shell) recoverToken(ctx context.Context, h client.Handover) (client.Han
 		return h, err
 	}
 	defer cl.Detach()
-	switch _, err := cl.WhoAmI(ctx); {
-	case errors.Is(err, client.ErrUnimplemented):
-		// The cluster is below feature level 3 and cannot resume the session safely: a delayed
-		// write from the interrupted command could be mistaken for one of this command's. Close the
-		// session.
-		return h, cmp.Or(cl.Close(ctx), client.ErrSessionExpired)
-	case err != nil:
-		return h, err
-	}
 	return cl.Export(ctx)
 }
 

@@ -138,7 +138,7 @@ func serverState(s *health.Server) string {
 	case s.Starting:
 		return "not ready"
 	case s.Report == nil:
-		return "answers" // an older release, which responds but sends no report
+		return "answers" // but sent no report
 	case !s.Report.Ready:
 		return "not ready"
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/frontend/exportline"
 	"github.com/coxswain-io/coxswain/internal/service/backup"
 	"github.com/coxswain-io/coxswain/znode"
@@ -43,12 +42,7 @@ Since feature level 12, the export includes versions and sequence counters.`,
 					return err
 				}
 				st.SkipCounters(path, gap)
-				// By default, omit the counters, because older releases of cox import reject them.
-				counters := func(*znode.Node) znode.Counters { return znode.Counters{} }
-				if c.IsSet("sequence-gap") || st.Level() >= state.LevelSkips {
-					counters = func(n *znode.Node) znode.Counters { return usedCounters(n, gap) }
-				}
-				ephemerals, err := writeExport(os.Stdout, st.Tree(), path, counters)
+				ephemerals, err := writeExport(os.Stdout, st.Tree(), path, gap)
 				if gap > 0 {
 					fmt.Fprintf(os.Stderr, "coxswain: versions and sequence counters above 0 skip %d values\n", gap)
 				}
@@ -77,8 +71,8 @@ func usedCounters(n *znode.Node, gap int64) (c znode.Counters) {
 }
 
 // writeExport writes a subtree in the format of cox export. It skips ephemeral nodes and returns
-// their number.
-func writeExport(w io.Writer, tree *znode.Tree, root string, counters func(*znode.Node) znode.Counters) (ephemerals int, err error) {
+// their number. gap is passed to usedCounters.
+func writeExport(w io.Writer, tree *znode.Tree, root string, gap int64) (ephemerals int, err error) {
 	out := bufio.NewWriter(w)
 	lines := json.NewEncoder(out)
 	lines.SetEscapeHTML(false)
@@ -93,7 +87,7 @@ func writeExport(w io.Writer, tree *znode.Tree, root string, counters func(*znod
 			return true
 		}
 		n := exportline.Node{Path: nodepath.Relative(path, root), Data: node.Data(), Null: node.Null(), Kind: stat.Kind, TTLMS: stat.TTLMS, ACL: node.ACL()}
-		n.Counters = counters(node)
+		n.Counters = usedCounters(node, gap)
 		if err = lines.Encode(exportline.NewLine(&n)); err != nil {
 			return false
 		}

@@ -29,7 +29,7 @@ func TestExtractWritesASubtreeLikeCoxExport(t *testing.T) {
 	if version := tree.Get("/apple").Stat().Version; version != 0 {
 		t.Errorf("a node beside the subtree has version %d", version)
 	}
-	ephemerals, err := writeExport(&out, tree, "/app", func(n *znode.Node) znode.Counters { return usedCounters(n, gap) })
+	ephemerals, err := writeExport(&out, tree, "/app", gap)
 	if err != nil || ephemerals != 1 {
 		t.Errorf("%d ephemeral nodes were left out, want 1: %v", ephemerals, err)
 	}

@@ -1,7 +1,7 @@
 // Package queueitem names the items of a recipes.Queue, counts their deliveries, and builds the
 // transactions that add, return and move them. The recipe, the HTTP gateway and cox share it.
 //
-// A delayed item has a TTL node as its child. Consumers, including those of older releases, skip an
+// A delayed item has a TTL node as its child. Consumers skip an
 // item that has a child and wake when the child is deleted. The item is therefore due when the TTL
 // node expires, which depends only on the service's clock.
 //

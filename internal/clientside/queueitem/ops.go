@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -65,9 +64,6 @@ func Read(ctx context.Context, c *client.Client, path string) (Item, error) {
 	}
 	item := Item{path: path, data: node.Data, stat: node.Stat}
 	acl, _, err := c.ACL(ctx, path, client.AtLevel(client.Session))
-	if errors.Is(err, client.ErrUnimplemented) { // the cluster has no ACLs
-		return item, nil
-	}
 	// Make the ACL non-nil even if it is empty. If it were nil, a client that has a default ACL
 	// would apply that default to the copy of the item.
 	item.acl = append(access.List{}, acl...)

@@ -80,7 +80,7 @@ func (r *StatusReporter) Changed() <-chan struct{} {
 func (r *StatusReporter) reportMoves() (moved bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	// Ignore errors, because older servers do not support mirrors.
+	// Ignore errors, because the note is only a hint.
 	mirrors, _ := r.session.Client.Mirrors(ctx, "/", client.AtLevel(client.Session))
 	for _, m := range mirrors {
 		if m.Successor != (wire.Successor{}) {
