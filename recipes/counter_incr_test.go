@@ -1,12 +1,16 @@
 package recipes_test
 
 import (
+	"context"
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -54,6 +58,30 @@ func TestCounterAddsAndSubtractsAtTheLimit(t *testing.T) {
 		all.Wait()
 		if _, err := n.Add(within(t), math.MaxInt64); !errors.Is(err, recipes.ErrOverflow) {
 			t.Errorf("far beyond the limit: %v", err)
+		}
+	})
+}
+
+// Every swap stores the same number, so a process that loses a race must retry its write.
+func TestCounterQueuesCompetingSwaps(t *testing.T) {
+	onDistantServers(t, func(t *testing.T, d *distant) {
+		c := d.dial()
+		must(t, recipes.NewCounter(c, "/n").Set(within(t), 7))
+		counts := d.compete(8, func(c *client.Client) workStep {
+			n := recipes.NewCounter(c, "/n")
+			return func(ctx context.Context) error {
+				now, swapped, err := n.CompareAndSet(ctx, 7, 7)
+				if err == nil && (now != 7 || !swapped) {
+					t.Errorf("got %d, %t", now, swapped)
+				}
+				return err
+			}
+		}, sleeping(10*time.Second)) // on virtual time
+		if slices.Min(counts) < max(1, slices.Max(counts)/3) {
+			t.Errorf("swaps per process: %v", counts)
+		}
+		if stat, _, err := c.Exists(within(t), "/n"); err != nil || stat.Cversion == 0 {
+			t.Errorf("no process joined the wait queue: %v", err)
 		}
 	})
 }
