@@ -141,7 +141,7 @@ func configSnapshots(watch *recipes.ConfigWatch[json.RawMessage], path string, o
 }
 
 type historyJSON struct {
-	Path     string                   `json:"path"`
+	Path     string             `json:"path"`
 	Versions []nodejson.Version `json:"versions"`
 }
 
