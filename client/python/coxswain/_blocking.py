@@ -18,7 +18,7 @@ from . import aio
 from ._blocks import Block, adopt_block, block_exit
 from ._entries import Caller, Entry
 from ._errors import Closed, Error, WaitTimeout
-from ._owners import submittable
+from ._owners import bind_caller
 from ._policy import WorkerOptions
 from ._registration import Registering
 from ._runner import Runner
@@ -283,7 +283,7 @@ class Lock(_Decorator, Generic[H]):
         def __getattribute__(self, name):  # unlike a descriptor, it does not confuse mock's autospec
             value = super().__getattribute__(name)
             if name in ("acquire", "release") and isinstance(value, MethodType):
-                return submittable(value, acquires=name == "acquire")
+                return bind_caller(value, acquires=name == "acquire")
             return value
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> H | None:
@@ -299,7 +299,10 @@ class Lock(_Decorator, Generic[H]):
             return None
 
     def release(self) -> None:
-        """Give up the caller's hold from acquire, or else the only one. Raise HoldLost if it is lost."""
+        """End the caller's hold from acquire, or else the only one. Raise HoldLost if it is lost.
+
+        Raise RuntimeError if that leaves a choice of holds, or if the caller's own acquire failed.
+        """
         entries = self._inner._entries
         hold = entries.remove_first(entries.releasable()).value
         _exit(self._client._runner, hold, self._inner._is_unused(hold), None)
@@ -325,24 +328,24 @@ class Lock(_Decorator, Generic[H]):
     __exit__ = block_exit(_end_block)
 
     def _enter(self, timeout: float | None, in_block: bool, block: Block | None = None) -> H:
-        caller = Caller(in_block)
+        caller = Caller()
         with self._inner._entries.attempt(caller):
-            hold = self._inner._reenter(caller, blocks_thread=True) or self._wait(timeout)
+            hold = self._inner._reenter(caller, blocks_thread=True) or self._wait(caller, timeout)
         self._inner._add(Entry(caller, hold, in_block, block))
         return self._wrap(self._client, hold)
 
-    def _wait(self, timeout: float | None) -> Any:
+    def _wait(self, caller: Caller, timeout: float | None) -> Any:
         runner, contender = self._client._runner, self._inner._contender()
         if self._inner._reentrant and timeout in (None, math.inf):
-            for hold in self._inner._entries.held_by_blocked_tasks():
+            for hold in self._inner._entries.blocked_by(caller):
                 if hold.valid and contender.query["shared"]:
                     with suppress(WaitTimeout):
-                        return self._wait(0)
+                        return self._wait(caller, 0)
                     return hold  # the writer ahead waits for it
                 if hold.valid:
                     raise RuntimeError(
-                        f"deadlock: a task of this thread holds {hold.node}, and cannot run while the thread "
-                        "waits; pass that task's hold, or use coxswain.aio.Client for independent tasks"
+                        f"deadlock: {hold.node} was acquired on this thread, which cannot release it while "
+                        "it waits; pass the hold, or use coxswain.aio.Client for independent tasks"
                     )
         try:
             grant = runner.run(contender.acquire(timeout))

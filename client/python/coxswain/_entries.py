@@ -1,22 +1,24 @@
-"""Which acquisition of a shared object a release ends, and who may reenter it."""
+"""Which acquisition of a shared object a release ends, and who may reenter it.
+
+A with block, an ExitStack and hold.release() end exactly their own hold. lock.release() and a bare
+__exit__ name no hold, so they end the caller's own, or else the only one. They raise RuntimeError if
+that leaves a choice, or if the caller has no hold and its last acquisition failed.
+"""
 
 import asyncio
-import itertools
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Generic, TypeVar
-from weakref import WeakKeyDictionary
+from weakref import WeakSet
 
 from ._blocks import Block
-from ._callsites import Call, CallSite, Stack, call_site, fork_of
 from ._owners import (
     Owner,
     bind_owner,
     current_owner,
-    owner_stack,
     pending_failures,
     running_owner,
     submitted_failures,
@@ -26,7 +28,6 @@ from ._owners import (
 T = TypeVar("T")
 
 _made_here: ContextVar[tuple["Caller", ...]] = ContextVar("made_here", default=())
-_order = itertools.count()  # of requests and failures
 
 
 class Caller:
@@ -36,42 +37,13 @@ class Caller:
     Tasks and asyncio.to_thread inherit a copy.
     """
 
-    def __init__(self, in_block: bool = True) -> None:
+    def __init__(self) -> None:
         bind_owner()
-        self.order = next(_order)
         self.owner = current_owner()
-        self.stack = None if in_block else owner_stack()  # no release follows a failed with statement
-        self.submitted = not self.owner.is_running
+        self.submitter = None if self.owner.is_running else self.owner
+        self.thread = threading.current_thread()
         self.runner: object = task_or_thread()  # None once the acquisition has failed or ended
-        self.site = call_site()
-        self.pinned_to = threading.current_thread() if self.site and not self.site.is_movable() else None
-        # A job such as pool.submit(lock.acquire) only borrows its thread. A method that another thread
-        # has stored, as threading.Condition does, also acts for the code that calls it.
-        is_job = self.submitted and (self.site is None or self.site.in_pool)
-        self.local_owner = None if is_job else running_owner()
         _made_here.set((*[each for each in _made_here.get() if each.runner], self))
-
-    def shares_owner(self, other: "Caller") -> bool:
-        """Report whether two acquisitions of one thread and context belong to the same work."""
-        if self.submitted and other.submitted:
-            return self.owner is other.owner
-        return bool(self.local_owner and other.local_owner)
-
-    def competes_with(self, attempt: Call) -> bool:
-        """Report whether this acquisition serves its own caller, not the one whose attempt has failed.
-
-        A function that acquires for another thread or task returns, and is not called from there.
-        """
-        site, runner = self.site, self.runner
-        if any(call.repeats(attempt) for call in self.stack or ()):
-            return True
-        if isinstance(runner, asyncio.Task):
-            return not runner.done()
-        return site is not None and not site.in_pool and site.is_running()
-
-    def end(self) -> None:
-        self.runner = None
-        self.site = None  # contexts outlive the acquisition, and must not keep the frame's variables
 
 
 @dataclass(eq=False)
@@ -91,8 +63,7 @@ class Entries(Generic[T]):
 
     def __init__(self) -> None:
         self._all: list[Entry[T]] = []
-        # The order and stack of the last acquire, for owners that it has left with nothing to release.
-        self._failed: WeakKeyDictionary[Owner, tuple[int, Stack]] = WeakKeyDictionary()
+        self._failed: WeakSet[Owner] = WeakSet()  # owners that have not called acquire since a failure
 
     def values(self) -> list[T]:
         return [entry.value for entry in self._all[:]]
@@ -100,7 +71,7 @@ class Entries(Generic[T]):
     def add(self, entry: Entry[T]) -> Entry[T]:
         self._all.append(entry)
         if not entry.in_block:
-            self._failed.pop(entry.caller.owner, None)
+            self._failed.discard(entry.caller.owner)
         return entry
 
     @contextmanager
@@ -109,20 +80,15 @@ class Entries(Generic[T]):
         try:
             yield
         except BaseException as e:
-            caller.end()
-            order = next(_order)
-            e.__dict__["_failed_to_acquire"] = {id(self): order}
-            if caller.stack and not self._has_acquired(caller.owner):
-                self._failed[caller.owner] = order, caller.stack
+            caller.runner = None
+            self._failed.add(caller.owner)
+            e.__dict__["_failed_to_acquire"] = id(self)  # another task or thread may handle e
             raise
-
-    def _has_acquired(self, owner: Owner) -> bool:
-        return any(entry.caller.owner is owner and not entry.in_block for entry in self._all[:])
 
     def reentered_by(self, caller: Caller) -> T | None:
         """Return what the same task or thread has acquired in this context."""
         for entry in _of_this_context(self._all[::-1]):
-            if entry.caller.runner is caller.runner and entry.caller.shares_owner(caller):
+            if entry.caller.runner is caller.runner and entry.caller.submitter is caller.submitter:
                 return entry.value
         return None
 
@@ -132,94 +98,61 @@ class Entries(Generic[T]):
         The thread cannot continue until its event loop returns, so one task at a time may act for it.
         """
         for entry in _of_this_context(self._all[::-1]):
-            if entry.caller.runner is threading.current_thread() and entry.caller.local_owner:
+            if entry.caller.runner is threading.current_thread() and not entry.caller.submitter:
                 users = [each.caller.runner for each in self._all[:] if each.value is entry.value]
                 return None if any(isinstance(user, asyncio.Task) for user in users) else entry.value
         return None
 
-    def held_by_blocked_tasks(self) -> Iterator[T]:
-        """Yield the holds of the with blocks that cannot end while this thread waits."""
-        for entry in self._all[:]:
+    def blocked_by(self, caller: Caller) -> Iterator[T]:
+        """Yield the holds that might never end while the caller blocks this thread."""
+        entries = [entry for entry in self._all[:] if entry.caller.thread is caller.thread]
+        for entry in entries:
             task = entry.caller.runner
-            is_unfinished = isinstance(task, asyncio.Task) and not task.done()
-            if entry.block and is_unfinished and entry.caller.pinned_to is threading.current_thread():
+            if entry.block and isinstance(task, asyncio.Task) and not task.done():
+                yield entry.value
+        # A pool's job must not reenter such a hold, but a stored method would wait for its own thread.
+        for entry in _of_this_context(entries):
+            if bool(entry.caller.submitter) != bool(caller.submitter):
                 yield entry.value
 
     def end_block(self, block: Block) -> Entry[T]:
         """Remove the entry of block, or else the one that a bare __exit__ stands for."""
         blocks = [entry for entry in self._all[:] if entry.in_block]
-        if paired := [entry for entry in blocks if entry.block is block]:
-            return self.remove_first(paired)
-        candidates = [entry for entry in blocks if entry.block is None] or blocks
-        site = call_site() if _has_several_values(candidates) else None
-        if site is None:
-            return self.remove_first(self._by_preference(candidates))
-        if started := _started_at(site, candidates):
-            return self.remove_first(started[::-1])
-        raise RuntimeError(
-            "cannot tell which with block is ending, so nothing was released; call __enter__ and __exit__ "
-            "from one function or ExitStack, or give each block its own object"
-        )
+        paired = [entry for entry in blocks if entry.block is block]
+        unpaired = [entry for entry in blocks if entry.block is None]
+        return self.remove_first(paired or self._choose(unpaired or blocks))
 
     def releasable(self) -> list[Entry[T]]:
         """List the entries that a release may end, the best first."""
-        acquired, owner = [entry for entry in self._all[:] if not entry.in_block], current_owner()
-        own = [entry for entry in acquired if entry.caller.owner is owner]
-        site = call_site()
-        started = _started_at(site, acquired) if site else []
-        is_local = any(entry.caller.local_owner is running_owner() for entry in acquired)
-        is_job = site is not None and site.in_pool and not owner.is_running  # its thread proves nothing
-        if acquired and (is_job or not (is_local or started)) and self._is_stray(owner, acquired):
+        return self._choose([entry for entry in self._all[:] if not entry.in_block])
+
+    def _choose(self, entries: list[Entry[T]]) -> list[Entry[T]]:
+        """Return the caller's entries, or else all, latest first. They must be of a single hold."""
+        if entries and self._follows_failure({entry.caller.owner for entry in entries}):
             raise RuntimeError(
                 "cannot release a lock that this thread or task has failed to acquire; "
                 "to release for another, call the hold's release()"
             )
-        return started[::-1] + own[::-1] if started else self._by_preference(acquired)
+        owners = current_owner(), running_owner()
+        chosen = [entry for entry in entries if entry.caller.owner in owners] or entries
+        if any(entry.value is not chosen[0].value for entry in chosen):
+            raise RuntimeError(
+                "cannot release one of several holds without knowing which; "
+                "use a with statement, or call the hold's release()"
+            )
+        return chosen[::-1]
 
-    def _is_stray(self, owner: Owner, acquired: list[Entry[T]]) -> bool:
-        """Report whether a release follows a failed acquire, or is handling its exception.
-
-        A hold that was requested after that may be the owner's, through a function that it gave to
-        a pool or task, so it is protected only if its caller is a competitor.
-        """
-        failure = pending_failures().get(id(self))
-        if not owner.is_running:
-            if _all_precede(acquired, failure):
-                return True  # threads that share a stored method also share its owner
-            failure = submitted_failures().get(id(self))
-        if self._has_acquired(owner):
-            return False
-        if _all_precede(acquired, failure):
-            return True
-        order, stack = self._failed.get(owner, (0, []))
-        attempt = fork_of(stack, owner_stack()) if stack else None
-        return attempt is not None and all(
-            entry.caller.order < order or entry.caller.competes_with(attempt) for entry in acquired
-        )
+    def _follows_failure(self, holders: set[Owner]) -> bool:
+        """Report whether the caller failed to acquire, and is not among holders."""
+        if id(self) in pending_failures():  # threads that share a stored method also share its owner
+            return running_owner() not in holders
+        owner = current_owner()
+        return owner not in holders and (owner in self._failed or id(self) in submitted_failures())
 
     def release_value(self, value: T) -> None:
         """Remove the latest entry that acquire has made for value."""
         own = [entry for entry in self._all[::-1] if entry.value is value and not entry.in_block]
         self.remove_first(own)
-
-    def _by_preference(self, entries: list[Entry[T]]) -> list[Entry[T]]:
-        """List the caller's entries from the latest, and then the others if there is only one hold."""
-        owner, inherited = current_owner(), _of_this_context(entries)
-        # Threads may share a bound method, so a submitted call prefers the running thread's entries.
-        own = [entry for entry in inherited if entry.caller.owner is owner or entry.caller.owner.is_running]
-        own = own or [entry for entry in entries if entry.caller.owner is owner]
-        # As in try: lock.acquire(), finally: lock.release()
-        failed = _all_precede(entries, pending_failures().get(id(self)))
-        if not _has_several_values(entries):
-            return (own or inherited)[::-1] + ([] if failed else entries)
-        if not (own or failed):
-            own = [entry for entry in entries if entry.caller.runner is task_or_thread()]
-        if not own:
-            raise RuntimeError(
-                "cannot release one of several holds that other callers have acquired; "
-                "call the hold's release()"
-            )
-        return own[::-1]
 
     def remove_first(self, entries: list[Entry[T]]) -> Entry[T]:
         for entry in entries:
@@ -227,25 +160,11 @@ class Entries(Generic[T]):
                 self._all.remove(entry)
             except ValueError:  # another thread has just removed it
                 continue
-            entry.caller.end()
+            entry.caller.runner = None
             return entry
         raise RuntimeError(
             "cannot release what was not acquired, was already released, or belongs to a with block"
         )
-
-
-def _all_precede(entries: list[Entry[T]], order: int | None) -> bool:
-    return order is not None and all(entry.caller.order < order for entry in entries)
-
-
-def _has_several_values(entries: list[Entry[T]]) -> bool:
-    return any(entry.value is not entries[0].value for entry in entries)
-
-
-def _started_at(site: CallSite, entries: list[Entry[T]]) -> list[Entry[T]]:
-    sites = [(entry, start) for entry in entries if (start := entry.caller.site)]
-    direct = [entry for entry, start in sites if start.frame is site.frame]
-    return direct or [entry for entry, start in sites if start.origin is site.origin]
 
 
 def _of_this_context(entries: list[Entry[T]]) -> list[Entry[T]]:

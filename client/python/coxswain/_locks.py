@@ -44,11 +44,14 @@ class Lock(AsyncContextDecorator, Generic[H]):
         If blocking is false, return None instead of waiting. Unlike in an async with block, a loss
         does not cancel the task.
         """
-        caller = Caller(in_block=False)  # another task may await the result, as in wait_for
+        caller = Caller()  # another task may await the result, as in wait_for
         return self._acquire(caller, blocking, timeout)
 
     def release(self) -> Coroutine[Any, Any, None]:
-        """Give up the caller's hold from acquire, or else the only one. Raise HoldLost if it is lost."""
+        """End the caller's hold from acquire, or else the only one. Raise HoldLost if it is lost.
+
+        Raise RuntimeError if that leaves a choice of holds, or if the caller's own acquire failed.
+        """
         return self._release(self._entries.releasable())  # another task may await it, as in shield
 
     def locked(self) -> bool:

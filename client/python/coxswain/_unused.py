@@ -1,10 +1,18 @@
 """Warnings about calls that do nothing until a with block enters their result."""
 
+import inspect
 import opcode
 import sys
 import warnings
+from types import FrameType
 
-from ._callsites import call_site
+
+def _calling_frame() -> FrameType | None:
+    """Return the innermost frame outside this package."""
+    frame = inspect.currentframe()
+    while frame and frame.f_globals.get("__package__") == __package__:
+        frame = frame.f_back
+    return frame
 
 
 class Unused:
@@ -15,9 +23,9 @@ class Unused:
 
     def __init__(self, message: str) -> None:
         self.message: str | None = None
-        if site := call_site():
-            self._line = site.frame.f_code.co_filename, site.frame.f_lineno
-            self._globals = site.frame.f_globals
+        if frame := _calling_frame():
+            self._line = frame.f_code.co_filename, frame.f_lineno
+            self._globals = frame.f_globals
             self.message = message
 
     def __del__(self) -> None:
@@ -26,9 +34,9 @@ class Unused:
             warnings.warn_explicit(self.message, RuntimeWarning, *self._line, registry=registry)
 
     def _is_discarded(self) -> bool:
-        site = None if sys.is_finalizing() else call_site()
-        if site is None:
+        frame = None if sys.is_finalizing() else _calling_frame()
+        if frame is None:
             return False
-        code = site.frame.f_code
-        drops_result = opcode.opname[code.co_code[site.frame.f_lasti]] == "POP_TOP"
-        return drops_result and (code.co_filename, site.frame.f_lineno) == self._line
+        code = frame.f_code
+        drops_result = opcode.opname[code.co_code[frame.f_lasti]] == "POP_TOP"
+        return drops_result and (code.co_filename, frame.f_lineno) == self._line

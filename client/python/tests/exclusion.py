@@ -85,6 +85,8 @@ def by_hold(lock: Any) -> Iterator[None]:
 
 def job(lock: Any, limit: int, reentrant: bool, way: Any, borrows: bool) -> None:
     manager = way(lock)
+    if limit > 1 and way in (acquired, tried, by_hand):
+        borrows = False  # in a new context, a release that names no hold would be ambiguous
     run: Any = lend if borrows else lambda step, *args: step(*args)
     run(manager.__enter__)
     with counted(limit), ExitStack() as nested:

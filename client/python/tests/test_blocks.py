@@ -52,7 +52,7 @@ def acquired(lock: Lock[Hold]) -> Block:
     lock.release()
 
 
-@pytest.mark.parametrize("block", [statement, stacked, wrapped, acquired])
+@pytest.mark.parametrize("block", [statement, stacked])
 def test_block_releases_its_own_hold(client: Client, block: Callable[[Lock[Hold]], Block]) -> None:
     for queued in "a", "b", "c":
         client.enqueue("own", queued)
@@ -85,52 +85,57 @@ async def test_async_block_releases_its_own_hold(cluster: Cluster) -> None:
         await second.aclose()
 
 
-def test_ambiguous_exit_releases_nothing(client: Client) -> None:
-    def enter() -> Hold:
-        return permits.__enter__()
+@pytest.mark.parametrize("block", [wrapped, acquired])
+@pytest.mark.parametrize("new_contexts", [False, True])
+def test_ambiguous_release_ends_nothing(
+    client: Client, block: Callable[[Lock[Hold]], Block], new_contexts: bool
+) -> None:
+    def step(block: Block) -> Hold | None:
+        return contextvars.Context().run(next, block, None) if new_contexts else next(block, None)
 
     permits = client.semaphore("ambiguous", 2)
-    only = enter()
-    permits.__exit__(None, None, None)
-    holds = [enter(), enter()]
-    with pytest.raises(RuntimeError, match="which with block"):
-        permits.__exit__(None, None, None)
-    assert not only.valid and all(hold.valid for hold in holds)
+    single, first, second = (block(permits) for _ in range(3))
+    only = step(single)
+    step(single)
+    assert only and not only.valid
+    holds = [step(first), step(second)]
+    for each in first, second:
+        with pytest.raises(RuntimeError, match="several holds"):
+            step(each)
+    assert all(hold and hold.valid for hold in holds)
 
 
 @pytest.mark.parametrize("block", [wrapped, acquired])
-def test_dependency_releases_its_own_hold_in_a_new_context(
-    client: Client, block: Callable[[Lock[Hold]], Block]
-) -> None:
-    permits = client.semaphore("dependency", 3)
-    blocks = [block(permits) for _ in range(3)]
-    holds = [contextvars.Context().run(next, each) for each in blocks]
-    contextvars.Context().run(list, blocks[1])
-    assert [hold and hold.valid for hold in holds] == [True, False, True]
+def test_thread_releases_its_own_permit(client: Client, block: Callable[[Lock[Hold]], Block]) -> None:
+    permits = client.semaphore("own-thread", 2)
+    first, second = block(permits), block(permits)
+    with ThreadPoolExecutor(1) as pool:
+        holds = [pool.submit(next, first).result(), next(second)]
+        pool.submit(list, first).result()
+    assert [hold and hold.valid for hold in holds] == [False, True]
+    list(second)
     assert holds[1]
     with pytest.raises(RuntimeError, match="already released"):
         holds[1].release()
-    assert len(permits.contenders()) == 2
 
 
 @in_loop
 async def test_async_release_ends_its_own_hold_or_none(cluster: Cluster) -> None:
-    async def block() -> AsyncGenerator[aio.Hold | None, None]:
-        yield await permits.acquire()
-        await permits.release()
-
     async def stray() -> None:
         await permits.release()
 
     async with aio.Client(cluster.addresses) as client:
         permits = client.semaphore("own-async-release", 2)
-        first, second = block(), block()
-        holds = [await anext(first), await anext(second)]
+        first, second = await permits.acquire(), await permits.acquire()
+        assert first and second
         with pytest.raises(RuntimeError, match="several holds"):
             await asyncio.create_task(stray())
-        await anext(first, None)
-        assert [hold and hold.valid for hold in holds] == [False, True]
-        await anext(second, None)
+        with pytest.raises(RuntimeError, match="several holds"):
+            await permits.release()
+        await first.release()
+        assert second.valid
+        await permits.release()
+        assert not second.valid
 
 
 def test_release_from_elsewhere_does_not_choose_among_holds(client: Client) -> None:
@@ -143,21 +148,23 @@ def test_release_from_elsewhere_does_not_choose_among_holds(client: Client) -> N
         assert all(hold and hold.valid for hold in holds)
 
 
-def test_submitted_release_prefers_the_permit_of_its_thread(client: Client) -> None:
+def test_submitted_release_does_not_choose_between_thread_and_submitter(client: Client) -> None:
     permits = client.semaphore("submitted", 2)
     with ThreadPoolExecutor(1) as pool:
         workers = pool.submit(lambda: permits.acquire()).result()
         submitters = permits.acquire()
         assert workers and submitters
-        pool.submit(permits.release).result()
+        with pytest.raises(RuntimeError, match="several holds"):
+            pool.submit(permits.release).result()
+        pool.submit(lambda: permits.release()).result()
         assert submitters.valid and not workers.valid
         pool.submit(permits.release).result()
     assert not permits.contenders()
 
 
 @pytest.mark.parametrize("failing", [True, False])
-def test_release_of_a_new_hold_is_never_refused(client: Client, failing: bool) -> None:
-    """Whatever went before, and through whichever thread each call is made."""
+def test_release_of_own_hold_is_never_refused(client: Client, failing: bool) -> None:
+    """After a failure the same caller releases. Without one, any caller may."""
     with ThreadPoolExecutor(1) as a, ThreadPoolExecutor(1) as b:
         ways: list[Callable[[Lock[Hold], str], object]] = [
             lambda lock, method: getattr(lock, method)(),
@@ -174,7 +181,7 @@ def test_release_of_a_new_hold_is_never_refused(client: Client, failing: bool) -
                     first(lock, "release")
                 finally:  # while the failure is being handled
                     acquire(lock, "acquire")
-                    release(lock, "release")
+                    (acquire if failing else release)(lock, "release")
             assert lock.contenders() == []
 
 
@@ -213,30 +220,25 @@ def test_one_task_at_a_time_reenters_a_lock_held_around_its_loop(client: Client)
     assert first == outer.fence and isinstance(second, WaitTimeout)
 
 
-def test_stored_acquire_reenters_the_hold_of_its_thread(client: Client) -> None:
-    def release() -> None:
-        lock.release()
+def test_stored_acquire_reenters_only_its_own_hold(client: Client) -> None:
+    """A direct call raises instead of waiting, because it may or may not be another job of a pool."""
 
-    async def in_task() -> None:
-        with lock:
-            pass
-
-    def nest(acquire: Callable[[], object]) -> None:
-        with lock:
-            assert acquire()
-            release()
-        acquire()
-        with lock:
+    def nest(stored: Callable[[], object], release: Callable[[], None]) -> None:
+        with lock, pytest.raises(RuntimeError, match="deadlock"):
+            stored()
+        assert stored() and stored()
+        with pytest.raises(RuntimeError, match="deadlock"):
             lock.acquire()
-            release()
-        asyncio.run(in_task())
+        with pytest.raises(RuntimeError, match="deadlock"):
+            asyncio.run(fence_of(lock))
+        release()
         release()
 
-    lock = client.lock("stored", reentrant=True, timeout=0)
+    lock = client.lock("stored", reentrant=True)
     condition = threading.Condition(lock)  # type: ignore[arg-type]
     with ThreadPoolExecutor(1) as pool:
-        for acquire in lock.acquire, functools.partial(lock.acquire, timeout=0), condition.acquire:
-            pool.submit(nest, acquire).result()
+        for methods in (lock.acquire, lock.release), (condition.acquire, condition.release):
+            pool.submit(nest, *methods).result()
             assert not lock.contenders()
 
 
@@ -327,7 +329,7 @@ async def test_reader_shares_the_hold_of_a_task_that_it_would_freeze(client: Cli
         assert hold.valid
 
 
-@pytest.mark.parametrize("block", [statement, stacked, wrapped, acquired])
+@pytest.mark.parametrize("block", [wrapped, acquired])
 @in_loop
 async def test_task_waits_for_a_hold_that_another_thread_ends(
     client: Client, block: Callable[[Lock[Hold]], Block]
@@ -357,11 +359,11 @@ lock = client.lock("exiting")
 atexit.register(lock.release)
 lock.acquire()
 permits = client.semaphore("exiting", 4)
-for _ in range(2):
-    permits.acquire()
-    atexit.register(permits.release)
-    permits.__enter__()
-    atexit.register(permits.__exit__, None, None, None)
+permits.acquire()
+atexit.register(permits.release)
+atexit.register(permits.acquire().release)
+permits.__enter__()
+atexit.register(permits.__exit__, None, None, None)
 """
     subprocess.run([sys.executable, "-c", program, cluster.addresses[0]], check=True)
     assert not (client.instances("exiting") or client.leader("exiting") or client.contenders("exiting"))

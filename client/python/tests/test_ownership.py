@@ -1,7 +1,8 @@
-"""The frozen table of what Lock.release and reentry infer about their caller.
+"""Which hold Lock.release ends, and who reenters a lock.
 
-Every row is a program that some release has handled wrongly, or a variant of one. A change to the
-inference must keep all outcomes. test_blocks.py covers objects with several holds.
+release() ends the caller's own hold, or the only one. It raises if the choice is ambiguous, or if the
+caller's own acquire has failed. A seeded model checks that rule, and a table applies it to threads,
+pools, tasks and generators. test_blocks.py covers with blocks.
 """
 
 import _thread
@@ -9,14 +10,16 @@ import asyncio
 import contextvars
 import gc
 import queue
+import random
 import re
 import threading
 import weakref
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AsyncExitStack, ExitStack, contextmanager, suppress
 from functools import partial
 from multiprocessing.pool import ThreadPool
+from operator import methodcaller
 from typing import Any, Literal, NamedTuple
 
 import pytest
@@ -187,26 +190,22 @@ def try_fails_on_same_line(lock: AnyLock) -> None:
 
 
 def own_pool_dispatches(lock: AnyLock) -> None:
-    """Correct, but its stacks are those of try_fails."""
     for acquires in True, False:
         dispatch(lock, acquires)
 
 
 def submitter_releases_for_holder(lock: AnyLock) -> None:
-    """Correct if the hold is that of an earlier job, but its stacks are those of submitted_try_fails."""
     with ThreadPool(1) as pool:
         pool.apply(lock.acquire, (False,))
         pool.apply(lock.release)
 
 
 def try_fails_in_hook(lock: AnyLock) -> None:
-    """Wrong, but its stacks are those of earlier_job_failed_in_own_pool."""
     for hook in take, give:
         hook(lock)
 
 
 def with_fails(lock: AnyLock) -> None:
-    """A with statement needs no release, so this one counts as meant for the holder."""
     with suppress(WaitTimeout), lock:
         pass
     lock.release()
@@ -273,7 +272,6 @@ def later_holder_runs_other_code(lock: AnyLock) -> None:
 
 
 def later_holder_has_returned(lock: AnyLock) -> None:
-    """Wrong if the later hold is a competitor's, but it looks like pool_waits_after_failed_try."""
     with lock:
         take(lock)
     in_thread(take, lock)
@@ -283,11 +281,11 @@ def later_holder_has_returned(lock: AnyLock) -> None:
 def stored_release_in_holder(lock: AnyLock) -> None:
     acquire, release = lock.acquire, lock.release
     with ThreadPoolExecutor(1) as holder:
-        for job in (lambda: acquire()), (lambda: lock.acquire()):
-            holder.submit(job).result()
+        for take_it, give_it in (acquire, release), (partial(take, lock), partial(give, lock)):
+            holder.submit(take_it).result()
             with pytest.raises(RuntimeError, match="failed to acquire"):
                 stored_failure_propagates(lock)
-            holder.submit(lambda: release()).result()
+            holder.submit(give_it).result()
 
 
 def release_without_caller(lock: AnyLock) -> None:
@@ -313,7 +311,6 @@ def turn_requested_in_advance(lock: AnyLock) -> None:
 def permit_acquired_by_pool(permits: AnyLock) -> None:
     permits.acquire()
     in_thread(take, permits)
-    assert permits.acquire(blocking=False) is None
     permits.release()
     permits.release()
 
@@ -347,7 +344,7 @@ async def handler_acquires_after_failure(lock: AnyLock) -> None:
     except WaitTimeout:
         assert blocker
         blocker.release()
-        await asyncio.to_thread(lambda: lock.acquire())
+        await asyncio.to_thread(lock.acquire)
         await asyncio.to_thread(lock.release)
 
 
@@ -393,13 +390,18 @@ CASES = [
     Case(wrapped_failure_propagates, "held", REFUSED),
     Case(try_fails_in_thread_pool, "held", REFUSED),
     Case(try_fails_on_same_line, "held", REFUSED),
+    Case(earlier_job_failed, "held", REFUSED),
+    Case(earlier_job_failed_in_same_function, "held", REFUSED),
+    Case(earlier_job_failed_in_thread_pool, "held", REFUSED),
+    Case(earlier_job_failed_in_own_pool, "held", REFUSED),
+    Case(try_fails_in_hook, "held", REFUSED),
+    Case(with_fails, "held", REFUSED),
+    Case(own_pool_dispatches, "held", REFUSED),
+    Case(submitter_releases_for_holder, "held", REFUSED),
+    Case(later_holder_has_returned, "free", REFUSED),
     Case(later_holder_runs_same_code, "free", None),
     Case(later_holder_runs_other_code, "free", None),
     Case(give, "held", None),
-    Case(earlier_job_failed, "held", None),
-    Case(earlier_job_failed_in_same_function, "held", None),
-    Case(earlier_job_failed_in_thread_pool, "held", None),
-    Case(earlier_job_failed_in_own_pool, "held", None),
     Case(threads_take_turns, "free", None),
     Case(stored_release_in_holder, "free", None),
     Case(release_without_caller, "free", None),
@@ -410,12 +412,6 @@ CASES = [
     Case(handler_acquires_after_failure, "free", None),
     Case(requests_share_a_thread, "reentrant", "WaitTimeout"),
     Case(child_task_would_freeze_holder, "reentrant", "RuntimeError.*deadlock"),
-    # Known limits: each looks like a program above that needs the opposite outcome.
-    Case(own_pool_dispatches, "held", REFUSED),
-    Case(submitter_releases_for_holder, "held", REFUSED),
-    Case(try_fails_in_hook, "held", None),
-    Case(with_fails, "held", None),
-    Case(later_holder_has_returned, "free", None),
 ]
 
 
@@ -437,6 +433,66 @@ def test_ownership(client: Client, case: Case) -> None:
         else:
             in_thread(case.program, lock)
         assert len(lock.contenders()) == (case.error == REFUSED)
+
+
+@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("kind", ["threads", "submitters", "tasks"])
+@in_loop
+async def test_release_follows_the_model(cluster: Cluster, client: Client, kind: str, seed: int) -> None:
+    """Three callers acquire and release permits at random. Submitters share one pool thread."""
+
+    async def serve(requests: asyncio.Queue[tuple[str, asyncio.Future[Any]]]) -> None:
+        with ThreadPoolExecutor(1) as thread:
+            while True:
+                method, result = await requests.get()
+                try:
+                    if kind == "tasks":
+                        value = await getattr(permits, method)()
+                    elif kind == "submitters":
+                        value = await loop.run_in_executor(shared, getattr(permits, method))
+                    else:
+                        value = await loop.run_in_executor(thread, methodcaller(method), permits)
+                except (RuntimeError, WaitTimeout) as e:
+                    value = e
+                result.set_result(value)
+
+    async def call(caller: int, method: str) -> Any:
+        result = loop.create_future()
+        queues[caller].put_nowait((method, result))
+        return await result
+
+    loop, chance = asyncio.get_running_loop(), random.Random(seed)
+    queues: list[asyncio.Queue[tuple[str, asyncio.Future[Any]]]] = [asyncio.Queue() for _ in range(3)]
+    holders: dict[Any, int] = {}  # by hold
+    failed: set[int] = set()
+    async with aio.Client(cluster.addresses) as own, AsyncExitStack() as stack:
+        shared = stack.enter_context(ThreadPoolExecutor(1))
+        permits: Any = (own if kind == "tasks" else client).semaphore(f"model-{kind}-{seed}", 2, timeout=0)
+        for requests in queues:
+            stack.callback(asyncio.create_task(serve(requests)).cancel)
+        for step in range(80):
+            caller, action = chance.randrange(3), chance.choice(["acquire", "release", "acquire", "hold"])
+            if action == "acquire" and len(holders) == 2:
+                assert isinstance(await call(caller, action), WaitTimeout), step
+                failed.add(caller)
+            elif action == "acquire":
+                holders[await call(caller, action)] = caller
+                failed.discard(caller)
+            elif action == "release":
+                choices = [hold for hold, holder in holders.items() if holder == caller]
+                if not choices and caller not in failed:
+                    choices = list(holders)
+                outcome = await call(caller, action)
+                if len(choices) == 1:
+                    assert outcome is None and not choices[0].valid, step
+                    del holders[choices[0]]
+                else:
+                    assert isinstance(outcome, RuntimeError), step
+            elif holders:
+                hold = chance.choice(list(holders))
+                await (hold.release() if kind == "tasks" else asyncio.to_thread(hold.release))
+                del holders[hold]
+            assert all(hold.valid for hold in holders), step
 
 
 @pytest.mark.parametrize("failure", ["propagates", "caught", "try", "wait_for"])
