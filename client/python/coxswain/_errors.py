@@ -102,19 +102,10 @@ _HINTS = {
 }
 
 
-def needs_upgrade(error: Error, parameter: str) -> bool:
-    """Report whether a server has rejected a request because it predates a query parameter."""
-    return isinstance(error, BadRequest) and str(error).startswith(f'unknown parameter "{parameter}"')
-
-
 def from_problem(status: int, problem: Mapping[str, Any]) -> Error:
     code, detail = problem["code"], problem.get("detail", "")
     for hint, replacement in _HINTS.items():
         detail = re.sub(hint, replacement, detail)
-    if status == 501 or detail.startswith('unknown parameter "sequence"'):
-        detail += "; this client needs upgraded servers at feature level 9 (coxswain members level)"
-    if code == "BadArguments" and re.search(r"/(locks|elections|semaphores|queues|config)//", detail):
-        detail += "; a name that starts with / needs upgraded servers"
     error = (_BY_CODE.get(code) or _BY_STATUS.get(status, Error))(detail)
     error.code, error.path, error.operation = code, problem.get("path"), problem.get("operation")
     return error

@@ -42,7 +42,7 @@ HTTP2_RETRY = 30.0  # after an address has rejected HTTP/2
 SHED_COUNT = 32
 SHED_INTERVAL = 0.5
 SHED_DURATION = 30.0
-CROWDED = Failure("local", "too many watches and waits without HTTP/2; upgrade the server or raise ulimit -n")
+CROWDED = Failure("local", "too many watches and waits without HTTP/2; bypass the proxy or raise ulimit -n")
 
 # Silence is counted in ticks, and a late tick counts for at most TICK_MAX. The time for which this
 # process did not run therefore does not count against the server.

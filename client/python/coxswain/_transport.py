@@ -123,7 +123,7 @@ def resource(kind: str, name: str, *, nested: bool = True) -> str:
 
 def recipe_resource(kind: str, name: str, *, nested: bool = True) -> str:
     """Like resource, but a name that starts with a slash is a path."""
-    name = name.removeprefix(f"/{kind}/")  # which older servers understand too
+    name = name.removeprefix(f"/{kind}/")  # one lock has one URL
     if name.startswith("/"):
         return resource(kind, name[1:], nested=False).replace(f"/{kind}/", f"/{kind}/%2F", 1)
     return resource(kind, name, nested=nested)

@@ -18,7 +18,7 @@ def to_bytes(data: Data) -> bytes:
 
 
 def delay_text(seconds: float) -> str | None:
-    """Format a queue item's delay, rounding up. None stands for no delay, which older servers accept."""
+    """Format a queue item's delay, rounding up. None stands for no delay."""
     if not 0 <= seconds < math.inf:
         raise ValueError(f"delay must be a finite number of seconds and not negative, not {seconds}")
     return f"{math.ceil(seconds * 1000)}ms" if seconds else None

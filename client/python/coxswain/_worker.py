@@ -6,21 +6,18 @@ and tasks that call the handler.
 
 import asyncio
 import os
-import re
 import threading
 from collections.abc import Callable
 from contextlib import suppress
 from typing import cast
 
-from . import op
 from ._contender import GONE, Contender
-from ._errors import Error, WaitTimeout, needs_upgrade
+from ._errors import Error, WaitTimeout
 from ._holds import Item
 from ._policy import WorkerOptions, policy_of, queue_resource
 from ._session import Grant, Session, Sessions
 from ._state import log
 from ._transport import Request
-from ._values import data_of
 
 PAUSE = 1.0  # before a job that cannot be delayed is released, so that it does not spin
 RECHECK = 1.0  # how soon the slot that is next in turn notices a closed client
@@ -207,17 +204,8 @@ class Worker:
 
 async def _move(item: Item, queue: str) -> str:
     """Move item to another queue, and return its new ID, or the queue's name if a response was lost."""
-    try:
-        moved = await item._release_with({"to": queue})
-        return str(moved["path"]) if moved else queue
-    except Error as e:
-        if not needs_upgrade(e, "to"):
-            raise
-    # Servers up to 0.9.0 cannot move an item. This copy lacks its ACL.
-    data = data_of(item._contender.state or {})  # the handler may have replaced item.data
-    priority = re.search(r"/([0-9]{3})-[^/]*$", item.path)
-    (copy,) = await item.ack(op.enqueue(queue, data, priority=int(priority[1]) if priority else None))
-    return copy.path
+    moved = await item._release_with({"to": queue})
+    return str(moved["path"]) if moved else queue
 
 
 class Taker(Contender):
@@ -282,6 +270,6 @@ class Taker(Contender):
                 self.state = None
                 return
             except Error as e:
-                if e.code not in GONE and not needs_upgrade(e, "refund"):
+                if e.code not in GONE:
                     log.warning("cannot return job %s without using an attempt: %s", self.state.get("id"), e)
         await super()._delete_node(session)

@@ -323,10 +323,6 @@ CLAIMED: Reply = (
 )
 
 
-def unknown_parameter(name: str) -> Reply:
-    return 400, {"code": "BadArguments", "detail": f'unknown parameter "{name}": there are delay'}
-
-
 def test_throttled_take_is_not_replayed_at_a_stop() -> None:
     def respond(request: str, _: bytes) -> Reply:
         if "/take" not in request:
@@ -343,30 +339,6 @@ def test_throttled_take_is_not_replayed_at_a_stop() -> None:
         with mock.patch("coxswain._transport.Transport._pause", pause):
             client.consume("q", jobs.append, stop=stop)
         assert not jobs
-
-
-@pytest.mark.parametrize("parameter", ["to", "refund"])
-def test_worker_falls_back_on_an_older_server(parameter: str) -> None:
-    def respond(request: str, body: bytes) -> Reply:
-        if "/release" in request:
-            return unknown_parameter(parameter)
-        if "/ack" in request or "/transactions" in request:
-            writes.extend(json.loads(body)["then"])
-            return 200, {"held": True, "results": [{"path": "/moved"}]}
-        return CLAIMED if "/take" in request else SESSION
-
-    def handle(job: coxswain.Item) -> None:
-        stop.set()
-        if parameter == "refund":
-            job.sleep()
-        raise LookupError
-
-    stop, timeout = threading.Event(), 0 if parameter == "refund" else 60
-    writes: list[object] = []
-    with scripted(respond) as address, Client(address) as client:
-        client.consume("q", handle, max_attempts=1, failed_queue="f", stop=stop, stop_timeout=timeout)
-    want = op.enqueue("f", b"job", priority=7) if parameter == "to" else op.delete("/c", czxid=1)
-    assert writes == [want.body]
 
 
 @pytest.mark.parametrize("frozen", [False, True])

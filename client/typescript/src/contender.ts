@@ -2,7 +2,7 @@
 
 import { AuthFailedError, SessionExpiredError, UnavailableError, WaitTimeoutError } from "./errors.js";
 import * as op from "./op.js";
-import { hasCode, needsUpgrade } from "./problem.js";
+import { hasCode } from "./problem.js";
 import { type Grant, type Session, type Sessions, poll, releaseWait, validShare } from "./session.js";
 import { Scope, atMost, onAbort, sleep, until } from "./signals.js";
 import type { Query, Request } from "./transport.js";
@@ -179,7 +179,7 @@ export class Contender {
       this.state = undefined;
       return true;
     } catch (error) {
-      const expected = session.ended.aborted || hasCode(error, "HoldLost") || needsUpgrade(error, "refund");
+      const expected = session.ended.aborted || hasCode(error, "HoldLost");
       if (!expected) session.transport.settings.warn(`cannot return job ${id} without using an attempt: ${error}`);
       return false;
     }

@@ -1,9 +1,8 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Contender } from "./contender.js";
 import { HoldLostError, OutcomeUnknownError } from "./errors.js";
-import { type Op, enqueue } from "./op.js";
+import type { Op } from "./op.js";
 import { afterBlock } from "./outcomes.js";
-import { needsUpgrade } from "./problem.js";
 import { type Grant, type Sessions, isExpiry, validShare } from "./session.js";
 import { Scope, sleep } from "./signals.js";
 import type { Query } from "./transport.js";
@@ -336,16 +335,7 @@ export class Item extends Hold implements Payload {
    * @internal
    */
   async move(queue: string): Promise<string> {
-    try {
-      return (await this.#releaseWith(() => ({ to: queue })))?.path ?? queue;
-    } catch (error) {
-      if (!needsUpgrade(error, "to")) throw error;
-    }
-    // Servers up to 0.9.0 cannot move an item. This copy lacks its ACL.
-    const { data } = payloadOf(this.#contender.state); // a handler may have modified this.data
-    const priority = /\/(\d{3})-[^/]*$/.exec(this.path)?.[1];
-    const [copy] = await this.ack(enqueue(queue, data, priority ? { priority: Number(priority) } : {}));
-    return copy?.path ?? queue;
+    return (await this.#releaseWith(() => ({ to: queue })))?.path ?? queue;
   }
 
   /** It calls query during the write, so that an invalid argument counts as a failed write. */

@@ -37,7 +37,7 @@ const deadAfter = 4000;
 const shedCount = 32;
 const shedInterval = 500;
 const shedDuration = 30_000;
-const crowded: Failure = { cause: "local", message: "too many watches and waits without HTTP/2; upgrade the server or raise ulimit -n" };
+const crowded: Failure = { cause: "local", message: "too many watches and waits without HTTP/2; bypass the proxy or raise ulimit -n" };
 
 // Silence is counted in ticks, and a late tick counts for at most tickMax. The time for which this
 // process did not run therefore does not count against the server.

@@ -43,18 +43,7 @@ export function errorOf(status: number, { code, detail, path, operation }: Probl
     .replace(": ?parents=true ", ": { parents: true } ")
     .replace(/; \?namespace=(\S+) /, '; new Client({ namespace: "$1" }) ')
     .replace(/, or use \?replace=true$/, ", or use another id");
-  if (status === 501 || detail.startsWith('unknown parameter "sequence"')) {
-    detail += "; this client needs upgraded servers at feature level 9 (coxswain members level)";
-  }
-  if (code === "BadArguments" && /\/(locks|elections|semaphores|queues|config)\/\//.test(detail)) {
-    detail += "; a name that starts with / needs upgraded servers";
-  }
   return Object.assign(new (kinds[code] ?? kinds[status] ?? errors.CoxswainError)(detail), { code, path, operation });
-}
-
-/** Reports whether a server has rejected a request because it predates a query parameter. */
-export function needsUpgrade(error: unknown, parameter: string): boolean {
-  return error instanceof errors.BadRequestError && error.message.startsWith(`unknown parameter "${parameter}"`);
 }
 
 /** Reports whether error is the server's response with one of codes. */

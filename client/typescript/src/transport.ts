@@ -103,7 +103,7 @@ export function resource(kind: string, name: string, nested = true): string {
 /** Like resource, but a name that starts with a slash is a path. */
 export function recipeResource(kind: string, name: string, nested = true): string {
   const root = `/${kind}/`;
-  if (name.startsWith(root)) return resource(kind, name.slice(root.length), nested); // which older servers understand too
+  if (name.startsWith(root)) return resource(kind, name.slice(root.length), nested); // one lock has one URL
   if (name.startsWith("/")) return resource(kind, name.slice(1), false).replace(root, root + "%2F");
   return resource(kind, name, nested);
 }

@@ -166,7 +166,7 @@ export function parseClaims(text: string): Claim[] {
   });
 }
 
-/** Formats a queue item's delay, rounding up. Undefined stands for no delay, which older servers accept. */
+/** Formats a queue item's delay, rounding up. Undefined stands for no delay. */
 export function delayText(ms: number): string | undefined {
   if (!Number.isFinite(ms) || ms < 0) throw new RangeError(`the delay must be a finite number of milliseconds and not negative, not ${ms}`);
   return ms > 0 ? `${Math.ceil(ms)}ms` : undefined;

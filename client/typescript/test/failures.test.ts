@@ -245,27 +245,6 @@ test("a throttled take is not replayed at a stop", async (t) => {
   assert.equal(handle.mock.callCount(), 0);
 });
 
-for (const parameter of ["to", "refund"]) {
-  test(`a worker falls back on a server without the parameter ${parameter}`, async (t) => {
-    const writes: unknown[] = [];
-    const respond = (request: string, body: string): Reply => {
-      if (request.includes("/release")) return [400, { code: "BadArguments", detail: `unknown parameter "${parameter}": there are delay` }];
-      if (!/\/(ack|transactions)/.test(request)) return request.includes("/take") ? claimed : session;
-      writes.push(...JSON.parse(body).then);
-      return [200, { held: true, results: [{ path: "/moved" }] }];
-    };
-    const client = await scripted(t, respond, { warn: () => {} });
-    const stopping = new AbortController();
-    const handle = (job: Item) => {
-      stopping.abort();
-      return parameter === "refund" ? job.sleep() : Promise.reject(new Error("the job has failed"));
-    };
-    await client.consume("q", handle, { maxAttempts: 1, failedQueue: "f", stop: stopping.signal, stopTimeoutMs: parameter === "refund" ? 0 : 60_000 });
-    const want = parameter === "to" ? op.enqueue("f", Buffer.from("job"), { priority: 7 }) : op.delete("/c", { czxid: 1n });
-    assert.deepEqual(writes, [JSON.parse(JSON.stringify(want.body))]);
-  });
-}
-
 for (const cause of ["an abort", "a take error"]) {
   test(`the deadline after ${cause} refunds no running job`, async (t) => {
     const requests: string[] = [];
