@@ -7,19 +7,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/coxswain-io/coxswain/internal/network/addr"
 	"github.com/coxswain-io/coxswain/internal/network/reach"
 )
 
-const (
-	// bytesMax bounds an address.
-	bytesMax = 512
-	// resolveTimeout limits resolving the host names of two addresses.
-	resolveTimeout = 3 * time.Second
-)
+// bytesMax bounds an address.
+const bytesMax = 512
 
 // Valid reports whether peers can dial addr: its host is not a wildcard and its port is not 0.
 func Valid(addr string) bool { return CanListen(addr) && !EveryInterface(addr) }
@@ -80,7 +75,7 @@ func Same(ctx context.Context, a, b string) bool {
 	if errA != nil || errB != nil || portA != portB {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	ctx, cancel := context.WithTimeout(ctx, reach.LookupTimeout)
 	defer cancel()
 	ipsA := make(chan []string, 1)
 	go func() { ipsA <- lookup(ctx, hostA) }()

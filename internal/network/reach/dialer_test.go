@@ -134,7 +134,7 @@ func TestLastGoodLookupIsKept(t *testing.T) {
 			if !slices.Equal(got, step.want) || time.Since(began) != step.took || (err == nil) != (step.err == nil) {
 				t.Errorf("%s: %q after %v, error %v", step.name, got, time.Since(began), err)
 			}
-			time.Sleep(2 * lookupTimeout)
+			time.Sleep(2 * LookupTimeout)
 		}
 	})
 }

@@ -3,7 +3,7 @@
 //
 //	servers ──▶ resolve ──▶ addresses, least recently failed first ──▶ race ──▶ one connection
 //	              │
-//	              └─ race the name servers; fall back on the last good result
+//	              └─ ask the system resolver; fall back on the last good result
 //
 // # Invariants
 //
@@ -18,8 +18,8 @@
 // To have a previous result to fall back on, a client looks up all servers when it connects, and a
 // server looks up its peers every 5 s.
 //
-// A silent address or name server is skipped after 250 ms, which is also when the previous result is
-// used if all name servers in resolv.conf are silent or failing. Results are kept in memory only.
+// A silent address is skipped after 250 ms, which is also when the previous result replaces a slow
+// lookup. Results are kept in memory only, so a new process waits for the system resolver.
 //
 // # Concurrency
 //

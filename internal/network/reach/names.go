@@ -11,9 +11,18 @@ import (
 	"github.com/coxswain-io/coxswain/internal/network/addr"
 )
 
-// lookupTimeout limits the time for a lookup. It lets the system resolver wait its default 5 s for
+// LookupTimeout limits the time for a lookup. It lets the system resolver wait its default 5 s for
 // each of two name servers, and still reach a third.
-const lookupTimeout = 12 * time.Second
+const LookupTimeout = 12 * time.Second
+
+// LookupHost is like [net.LookupHost], but returns as soon as ctx is canceled.
+func LookupHost(ctx context.Context, host string) (ips []string, err error) {
+	found, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	for _, ip := range found {
+		ips = append(ips, ip.String())
+	}
+	return ips, err
+}
 
 // name is what a dialer knows about a host name. It is guarded by Dialer.mu.
 type name struct {
@@ -82,7 +91,7 @@ func (d *Dialer) refresh(host string) *name {
 	if n.lookup != nil {
 		return n
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), LookupTimeout)
 	if d.closed {
 		cancel()
 	}
