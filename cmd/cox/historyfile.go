@@ -1,8 +1,6 @@
 package main
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 )
 
 // history holds the commands typed in this shell and in earlier ones.
@@ -74,20 +73,13 @@ func (h *history) save() error {
 	}
 	lines := append(readHistory(h.path), kept...)
 	lines = slices.Compact(lines[max(0, len(lines)-historyLines):])
-	// Write a temporary file and rename it, so that the history file is always complete and has the
-	// mode 0600 that CreateTemp sets.
-	f, err := os.CreateTemp(filepath.Dir(h.path), ".history-*") // 0600
+	f, err := wholefile.Create(h.path)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteString(strings.Join(lines, "\n") + "\n")
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), h.path)
+	defer f.Discard()
+	if _, err := f.WriteString(strings.Join(lines, "\n") + "\n"); err != nil {
+		return err
 	}
-	if err != nil {
-		if e := os.Remove(f.Name()); e != nil && !errors.Is(e, fs.ErrNotExist) {
-			err = errors.Join(err, e)
-		}
-	}
-	return err
+	return f.Finish()
 }
