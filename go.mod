@@ -10,6 +10,7 @@ require (
 	github.com/clipperhouse/uax29/v2 v2.7.0 // grapheme clusters
 	github.com/coreos/go-systemd/v22 v22.7.0 // readiness and watchdog notifications
 	github.com/dgryski/go-rendezvous v0.0.0-20200823014737-9f7001d12a5f // rendezvous hashing, so that membership changes move few partitions
+	github.com/go-json-experiment/json v1.27.2 // parsing JSON input; encoding/json/v2 replaces it once Go 1.27 is required
 	github.com/go-logr/logr v1.4.4 // routing OpenTelemetry's messages to the server log
 	github.com/go-zookeeper/zk v1.0.4 // tests: lock interoperability
 	github.com/golang/snappy v1.0.0 // reading and writing compressed snapshots
@@ -46,6 +47,7 @@ require (
 	golang.org/x/net v0.65.0 // listener limits
 	golang.org/x/sync v0.25.0 // weighted semaphores, error groups
 	golang.org/x/sys v0.51.0 // system calls
+	golang.org/x/text v0.45.0 // byte order marks and UTF-16
 	golang.org/x/time v0.15.0 // tests: the reference for the rate limiter
 	google.golang.org/genproto/googleapis/api v0.0.0-20261208174415-ec42e8b014cb // the etcd port's JSON routes
 	google.golang.org/grpc v1.84.0 // the etcd port and the gRPC resolver
@@ -101,7 +103,6 @@ require (
 	go.opentelemetry.io/otel/log v1.47.0 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
 	golang.org/x/exp v0.0.0-20200513190911-00229845015e // indirect
-	golang.org/x/text v0.45.0 // indirect
 	golang.org/x/tools v0.53.0 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261208174415-ec42e8b014cb // indirect
 )

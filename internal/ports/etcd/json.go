@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	json "github.com/go-json-experiment/json/v1"
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -26,7 +26,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"github.com/coxswain-io/coxswain/internal/base/jsonerr"
 	"github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 )
@@ -255,7 +254,7 @@ func (s *jsonStream) RecvMsg(m any) error {
 		s.read = 0
 		defer s.release()
 	}
-	err := jsonerr.Syntax(s.decoder.Decode(&text), s.decoder)
+	err := s.decoder.Decode(&text)
 	if err == nil {
 		err = unmarshalJSON(text, messageOf(m))
 	}

@@ -2,18 +2,19 @@ package gateway
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"reflect"
-	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/coxswain-io/coxswain/internal/base/jsonerr"
+	jsonv2 "github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	json "github.com/go-json-experiment/json/v1"
+
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -37,29 +38,30 @@ func decodeJSON(body []byte, v any) error {
 	if !utf8.Valid(body) {
 		return badRequest("the JSON body is not UTF-8; use base64 for binary values")
 	}
-	if halfCharacter(body) {
-		return badRequest("the body contains an unpaired UTF-16 surrogate; use base64 for binary values")
+	// Check the syntax first: the decoder's depth limit bounds the recursion in checkValue. That
+	// function finds repeated names, because it knows which of them match the same field.
+	repeats := jsontext.AllowDuplicateNames(true)
+	d := jsontext.NewDecoder(bytes.NewBuffer(body), repeats) // it reads a Buffer in place
+	if _, err := d.ReadValue(); err != nil {
+		if jsontext.Value(body).IsValid(repeats, jsontext.AllowInvalidUTF8(true)) {
+			return badRequest("the body contains an unpaired UTF-16 surrogate; use base64 for binary values")
+		}
+		return invalidJSON(err)
 	}
-	d := json.NewDecoder(bytes.NewReader(body))
-	// Decode into a RawMessage first, so that encoding/json rejects a body that is nested too
-	// deeply. That bounds the recursion in checkValue.
-	var first json.RawMessage
-	if err := d.Decode(&first); err != nil {
-		return invalidJSON(jsonerr.Syntax(err, d))
-	}
-	if len(bytes.TrimLeft(body[d.InputOffset():], jsonerr.Space)) > 0 {
+	if _, err := d.ReadToken(); err != io.EOF {
 		return badRequest("the body has more than one JSON value")
 	}
-	d = json.NewDecoder(bytes.NewReader(body))
-	d.UseNumber()
-	if err := checkValue(d, jsonField{name: "the body", typ: reflect.TypeOf(v)}); err != nil {
+	d.Reset(bytes.NewBuffer(body), repeats)
+	root := jsonField{name: "the body", typ: reflect.TypeOf(v)}
+	if err := checkValue(d, root); err != nil {
 		return err
 	}
-	d = json.NewDecoder(bytes.NewReader(body))
-	d.DisallowUnknownFields()
-	err := jsonerr.Mismatch(d.Decode(v), v)
+	err := jsonv2.Unmarshal(body, v, json.DefaultOptionsV1(), jsonv2.RejectUnknownMembers(true))
+	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok {
+		return invalidJSON(corrupt)
+	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return badRequest("%s: want %s, not %s", wrong.Field, kindOf(wrong.Type), wrong.Value)
+		return badRequest("%s: want %s, not %s", innermost(root, wrong.Field), kindOf(wrong.Type), wrong.Value)
 	}
 	if err != nil {
 		return invalidJSON(err)
@@ -68,7 +70,24 @@ func decodeJSON(body []byte, v any) error {
 }
 
 func invalidJSON(err error) error {
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		err = syntax.Err
+	}
 	return badRequest("invalid JSON body: %s", strings.TrimPrefix(err.Error(), "json: "))
+}
+
+// innermost returns the name of the last struct field on a dotted path below field. The path may
+// also contain array indexes and map keys.
+func innermost(field jsonField, path string) string {
+	for part := range strings.SplitSeq(path, ".") {
+		switch t := indirect(field.typ); {
+		case t.Kind() == reflect.Slice:
+			field.typ = t.Elem()
+		case t.Kind() == reflect.Struct && part != "":
+			field = memberOf(t, part)
+		}
+	}
+	return field.name
 }
 
 // kindOf describes the JSON type that decodes into t, for error messages.
@@ -86,16 +105,17 @@ func kindOf(t reflect.Type) string {
 	return "a whole number"
 }
 
-// checkValue consumes the value of a field and rejects what encoding/json would accept silently:
+// checkValue consumes the value of a field and rejects what Unmarshal would accept silently:
 // repeated names, null or empty preconditions, and oversized collections.
-func checkValue(d *json.Decoder, field jsonField) error {
-	token, err := d.Token()
+func checkValue(d *jsontext.Decoder, field jsonField) error {
+	token, err := d.ReadToken()
+	kind := token.Kind()
 	switch {
 	case err != nil:
 		return invalidJSON(err)
-	case field.rule == "guard" && (token == nil || token == ""), field.rule == "nonnull" && token == nil:
+	case field.rule == "guard" && (kind == 'n' || kind == '"' && token.String() == ""), field.rule == "nonnull" && kind == 'n':
 		return badRequest("the guard %s is empty; give it a value or omit it", field.name)
-	case token != json.Delim('{') && token != json.Delim('['):
+	case kind != '{' && kind != '[':
 		return nil
 	}
 	t, limit := indirect(field.typ), elementsMax
@@ -106,17 +126,17 @@ func checkValue(d *json.Decoder, field jsonField) error {
 		limit = wire.OpsMax
 	}
 	seen := map[string]bool{}
-	for n := 0; d.More(); n++ {
+	for n := 0; d.PeekKind() != '}' && d.PeekKind() != ']'; n++ {
 		if n == limit {
 			return problemOf(wire.CodeTooMany, fmt.Sprintf("%s has too many elements: the limit is %d", field.name, limit))
 		}
 		element := jsonField{name: field.name, typ: rawJSONType}
-		if token == json.Delim('{') {
-			name, err := d.Token()
+		if kind == '{' {
+			name, err := d.ReadToken()
 			if err != nil {
 				return invalidJSON(err)
 			}
-			element = memberOf(t, name.(string))
+			element = memberOf(t, name.String())
 			if seen[element.name] {
 				return badRequest("the body has %q twice in one object", element.name)
 			}
@@ -128,11 +148,13 @@ func checkValue(d *json.Decoder, field jsonField) error {
 			return err
 		}
 	}
-	_, err = d.Token()
-	return err
+	if _, err := d.ReadToken(); err != nil {
+		return invalidJSON(err)
+	}
+	return nil
 }
 
-// memberOf returns the field of t that an object member decodes into. Like encoding/json, it matches
+// memberOf returns the field of t that an object member decodes into. Like Unmarshal, it matches
 // struct fields case-insensitively.
 func memberOf(t reflect.Type, name string) jsonField {
 	if t.Kind() == reflect.Struct {
@@ -143,29 +165,4 @@ func memberOf(t reflect.Type, name string) jsonField {
 		}
 	}
 	return jsonField{name: name, typ: rawJSONType}
-}
-
-// halfCharacter reports whether body contains an unpaired surrogate escape such as \ud800, which
-// encoding/json would silently replace.
-func halfCharacter(body []byte) bool {
-	unit := func(at int) rune { // the code unit of the \u escape at that offset, or 0
-		if at+6 > len(body) || body[at] != '\\' || body[at+1] != 'u' {
-			return 0
-		}
-		n, _ := strconv.ParseUint(string(body[at+2:at+6]), 16, 32)
-		return rune(n)
-	}
-	for i := 0; i < len(body); i++ {
-		if body[i] != '\\' {
-			continue
-		}
-		if first := unit(i); utf16.IsSurrogate(first) {
-			if utf16.DecodeRune(first, unit(i+6)) == unicode.ReplacementChar {
-				return true
-			}
-			i += 6
-		}
-		i++ // skip the escaped character
-	}
-	return false
 }

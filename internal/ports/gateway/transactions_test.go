@@ -28,7 +28,7 @@ func TestTransactions(t *testing.T) {
 			{url, `{"than":[]}`, "", 400, `unknown field \"than\"`},
 			{url, `{"then":[{"set":{"path":7}}]}`, "", 400, "path: want a string, not number"},
 			{url, `{"THEN":[7]}`, "", 400, "then: want an object, not number"},
-			{url, `{"then":[],}`, "", 400, "invalid character '}' looking for beginning of object key string"},
+			{url, `{"then":[],}`, "", 400, "invalid character '}' at start of string"},
 			{url, `{"then":[{"set":{"path":"/a","text":"x","base64":"eA=="}}]}`, "", 400, "only one of"},
 			{url, `{"then":[{"set":{"path":"/a","base64":"e"}}]}`, "", 400, "base64"},
 			{url, `{"then":[{"set":{"path":"/a","text":"\ud800"}}]}`, "", 400, "UTF-16"},

@@ -2,21 +2,21 @@ package export
 
 import (
 	"bytes"
-	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/base/jsonerr"
+	"github.com/go-json-experiment/json/jsontext"
+	json "github.com/go-json-experiment/json/v1"
 )
 
-// documents reads a sequence of etcd responses or Consul exports, up to the end of the input. It
-// does not use json.Decoder, whose errors and offsets differ between Go versions.
+// documents reads a sequence of etcd responses or Consul exports, up to the end of the input.
 type documents struct {
 	source      *source
-	at          int64 // offset of the next unread byte
+	in          *jsontext.Decoder // decodes the current document, through Read
+	start       int64             // offset of the current document
+	next        int64             // offset of the next byte for Read
+	limit       int64             // offset at which Read fails, so that no value exceeds valueMax
 	visit       func(value []byte, at int64) error
 	sawRevision func(json.RawMessage)
 
@@ -38,24 +38,30 @@ func (f *File) eachKey(form form, visit func(value []byte, at int64) error) erro
 	switch err := d.read(form); {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New(s.position(s.Size()) + ": the file is truncated")
+	case errors.Is(err, errValueTooLong):
+		return fmt.Errorf("after %s: %w", s.position(d.offset()), errValueTooLong)
 	case err != nil:
-		return fmt.Errorf("after %s: %w", s.position(d.at), err)
+		if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+			err = syntax.Err
+		}
+		return fmt.Errorf("after %s: %w", s.position(d.offset()), err)
 	}
 	return nil
 }
 
 func (d *documents) read(f form) error {
-	for {
-		d.at = d.source.skipMarks(d.at) // each of several concatenated files may have one
-		token, err := d.token()
+	for end := int64(0); ; end = d.offset() {
+		d.start = d.source.skipMarks(end) // each of several concatenated files may have one
+		d.next, d.in = d.start, jsontext.NewDecoder(d, lenient...)
+		token, err := d.decoder().ReadToken()
 		switch {
 		case err == io.EOF && d.previous.more:
 			return errors.New(`incomplete etcd export ("more":true); export without --limit, or append the remaining pages`)
 		case err == io.EOF:
 			return nil
-		case f == formEtcd && token == '{':
+		case f == formEtcd && token.Kind() == '{':
 			err = d.readEtcd()
-		case f == formConsul && token == '[':
+		case f == formConsul && token.Kind() == '[':
 			err = d.readKeys(&etcdPage{})
 		default:
 			err = errors.New("trailing data that is not an export in the same format")
@@ -66,143 +72,68 @@ func (d *documents) read(f form) error {
 	}
 }
 
-// peek skips white space and returns the next byte without consuming it.
-func (d *documents) peek() (byte, error) {
-	for ; ; d.at++ {
-		next, err := d.source.peek(d.at, 1)
-		if err != nil {
-			return 0, err
-		}
-		if strings.IndexByte(jsonerr.Space, next[0]) < 0 {
-			return next[0], nil
-		}
+var errValueTooLong = fmt.Errorf("a value is longer than %d MiB", valueMax>>20)
+
+// Read supplies the decoder, which buffers each value whole.
+func (d *documents) Read(p []byte) (int, error) {
+	if d.next >= d.limit {
+		return 0, errValueTooLong
 	}
+	n, err := d.source.ReadAt(p[:min(int64(len(p)), d.limit-d.next)], d.next)
+	d.next += int64(n)
+	return n, err
 }
 
-// token consumes an opening bracket or a scalar value, and returns its first byte.
-func (d *documents) token() (byte, error) {
-	c, err := d.peek()
-	switch {
-	case err != nil:
-	case c == '{' || c == '[':
-		d.at++
-	default:
-		_, err = d.value()
-	}
-	return c, err
+// offset returns the end of the last token or value that was decoded.
+func (d *documents) offset() int64 { return d.start + d.in.InputOffset() }
+
+// decoder returns the decoder, and lets it read one more token or value.
+func (d *documents) decoder() *jsontext.Decoder {
+	d.limit = d.offset() + valueMax
+	return d.in
 }
 
-// value consumes and returns the next JSON value.
-func (d *documents) value() (json.RawMessage, error) {
-	left := d.source.Size() - d.at
-	for n := int64(4 << 10); ; n = min(4*n, valueMax) {
-		text, err := d.source.peek(d.at, int(min(n, left)))
-		if err != nil {
-			return nil, err
-		}
-		end, err := jsonerr.Scan(text)
-		switch complete := end < len(text) || n >= left; {
-		case !complete && n == valueMax:
-			return nil, fmt.Errorf("a value is longer than %d MiB", valueMax>>20)
-		case !complete:
-			continue
-		case err != nil:
-			return nil, err
-		}
-		d.at += int64(end)
-		return bytes.Clone(bytes.TrimLeft(text[:end], jsonerr.Space)), nil
+// decodeField consumes the value of the named field.
+func (d *documents) decodeField(name string, v any) error {
+	value, err := d.decoder().ReadValue()
+	if err == nil && json.Unmarshal(value, v) != nil {
+		return fmt.Errorf("%q cannot be %.100s", name, value)
 	}
-}
-
-// decodeField consumes the colon and the value that follow a field name.
-func (d *documents) decodeField(v any) error {
-	c, err := d.peek()
-	if err != nil {
-		return err
-	}
-	if c != ':' {
-		return errors.New("expected colon after object key")
-	}
-	d.at++
-	value, err := d.value()
-	if err != nil {
-		return err
-	}
-	return jsonerr.Mismatch(json.Unmarshal(value, v), v)
+	return err
 }
 
 // readKeys reads the rest of an array of keys and adds them to page.
 func (d *documents) readKeys(page *etcdPage) error {
-	for first := true; ; first = false {
-		switch c, err := d.peek(); {
-		case err != nil:
-			return err
-		case c == ']':
-			d.at++
-			return nil
-		case first:
-		case c == ',':
-			d.at++
-		case c == '}':
-			return jsonerr.Invalid(c, jsonerr.AfterElement)
-		default:
-			return errors.New("expected comma after array element")
-		}
-		value, err := d.value()
+	for d.decoder().PeekKind() != ']' {
+		value, err := d.decoder().ReadValue()
 		if err != nil {
 			return err
 		}
 		page.keys++
 		if page.keys == 1 {
-			page.first = value
+			page.first = value.Clone()
 		}
-		page.last = value
-		if err := d.visit(value, d.at-int64(len(value))); err != nil {
+		page.last = append(page.last[:0], value...)
+		if err := d.visit(value, d.offset()-int64(len(value))); err != nil {
 			return err
 		}
 	}
-}
-
-// nextField consumes the next field name, or the end of the object.
-func (d *documents) nextField(first bool) (name string, found bool, err error) {
-	where := ""
-	c, err := d.peek()
-	switch {
-	case err != nil:
-		return "", false, err
-	case c == '}':
-		d.at++
-		return "", false, nil
-	case first:
-	case c == ',':
-		d.at++
-		where = jsonerr.BeforeName
-		c, err = d.peek()
-	default:
-		return "", false, jsonerr.Invalid(c, jsonerr.AfterField)
-	}
-	if err != nil || c != '"' {
-		return "", false, cmp.Or(err, jsonerr.Invalid(c, where))
-	}
-	quoted, err := d.value()
-	if err == nil {
-		err = json.Unmarshal(quoted, &name)
-	}
-	return name, true, err
+	_, err := d.decoder().ReadToken()
+	return err
 }
 
 // readEtcd reads the rest of a range response.
 func (d *documents) readEtcd() error {
 	var page etcdPage
-	for first := true; ; first = false {
-		name, found, err := d.nextField(first)
+	for {
+		name, err := d.decoder().ReadToken()
 		if err != nil {
 			return err
 		}
-		if !found {
+		if name.Kind() == '}' {
 			break
 		}
-		if err := d.readEtcdField(name, &page); err != nil {
+		if err := d.readEtcdField(name.String(), &page); err != nil {
 			return err
 		}
 	}
@@ -221,29 +152,25 @@ func (d *documents) readEtcdField(name string, page *etcdPage) error {
 	case "header":
 		var text json.RawMessage
 		var header struct{ Revision json.RawMessage }
-		err := d.decodeField(&text)
+		err := d.decodeField(name, &text)
 		if err == nil && json.Unmarshal(text, &header) == nil {
 			d.sawRevision(header.Revision)
 		}
 		return err
 	case "more":
-		return d.decodeField(&page.more)
+		return d.decodeField(name, &page.more)
 	case "count":
 		var number json.Number // etcd's HTTP gateway quotes numbers
-		if err := d.decodeField(&number); err != nil {
+		if err := d.decodeField(name, &number); err != nil {
 			return err
 		}
 		count, err := number.Int64()
 		page.count = &count
 		return err
 	case "kvs":
-		if c, err := d.peek(); err != nil || c != ':' {
-			return cmp.Or(err, jsonerr.Invalid(c, jsonerr.AfterName))
-		}
-		d.at++
-		if token, err := d.token(); err != nil {
+		if token, err := d.decoder().ReadToken(); err != nil {
 			return err
-		} else if token != '[' {
+		} else if token.Kind() != '[' {
 			return errors.New(`"kvs" is not an array`)
 		}
 		return d.readKeys(page)

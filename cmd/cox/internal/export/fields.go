@@ -2,56 +2,45 @@ package export
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // fieldsMax limits the fields per object, and thus the cost of checking for duplicates. No
 // supported format has more than ten fields per node.
 const fieldsMax = 64
 
+// lenient leaves duplicate names and invalid text to the checks of each node, so that they count as
+// one node's mistake and not as a syntax error of the whole file.
+var lenient = []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)}
+
 // fieldNames returns the lower-case field names of a valid JSON object. It rejects duplicates, of
-// which encoding/json would silently keep the last. It scans the bytes itself because
-// json.Decoder.Token is several times slower.
+// which Unmarshal would silently keep the last.
 func fieldNames(object []byte) ([]string, error) {
 	var names []string
-	var lastString []byte
-	for i, depth := 0, 0; i < len(object); i++ {
-		switch c := object[i]; {
-		case c == '{':
-			depth++
-		case c == '}':
-			depth--
-		case c == '"':
-			start := i
-			for i++; object[i] != '"'; i++ {
-				if object[i] == '\\' {
-					i++
-				}
-			}
-			lastString = object[start : i+1]
-		case c == ':' && depth == 1:
-			name := strings.ToLower(unquote(lastString))
-			if slices.Contains(names, name) {
-				return nil, fmt.Errorf("duplicate field %q", name)
-			}
-			names = append(names, name)
-			if len(names) > fieldsMax {
-				return nil, fmt.Errorf("more than %d fields", fieldsMax)
-			}
+	d := jsontext.NewDecoder(bytes.NewBuffer(object), lenient...) // it reads a Buffer in place
+	if _, err := d.ReadToken(); err != nil {
+		return nil, err
+	}
+	for d.PeekKind() == '"' {
+		token, err := d.ReadToken()
+		if err != nil {
+			return nil, err
+		}
+		name := strings.ToLower(token.String())
+		if slices.Contains(names, name) {
+			return nil, fmt.Errorf("duplicate field %q", name)
+		}
+		names = append(names, name)
+		if len(names) > fieldsMax {
+			return nil, fmt.Errorf("more than %d fields", fieldsMax)
+		}
+		if err := d.SkipValue(); err != nil {
+			return nil, err
 		}
 	}
 	return names, nil
-}
-
-// unquote decodes a valid JSON string.
-func unquote(quoted []byte) string {
-	if bytes.IndexByte(quoted, '\\') < 0 {
-		return string(quoted[1 : len(quoted)-1])
-	}
-	var text string
-	_ = json.Unmarshal(quoted, &text)
-	return text
 }

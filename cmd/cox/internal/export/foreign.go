@@ -1,7 +1,6 @@
 package export
 
 import (
-	"encoding/json"
 	"errors"
 	"io"
 	"maps"
@@ -9,6 +8,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
+
+	json "github.com/go-json-experiment/json/v1"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
@@ -60,9 +62,9 @@ func (f *File) decodeEtcd(value []byte) (Node, error) {
 	}
 	if err := json.Unmarshal(value, &kv); err != nil {
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Type == reflect.TypeOf(kv.Lease) {
-			wrong.Field = "Lease" // Go 1.27 does not name the field of a json.Number
+			wrong.Field = "lease" // Unmarshal does not name the field of a json.Number
 		}
-		return Node{}, explainType(err, &kv)
+		return Node{}, explainType(err)
 	}
 	f.sawRevision(kv.Revision)
 	switch {
@@ -89,14 +91,16 @@ func decodeConsul(value []byte) (Node, error) {
 		Revision json.RawMessage `json:"mod_revision"`
 	}
 	if err := json.Unmarshal(value, &kv); err != nil {
-		return Node{}, explainType(err, &kv)
+		return Node{}, explainType(err)
 	}
 	// Reject an entry with a revision, which only etcd entries have. They must not be read as
 	// Consul entries, because their keys are in base64 and they may have leases.
 	if kv.Revision != nil {
 		return Node{}, errors.New(`this is a list of etcd keys; import the whole output of "etcdctl get --prefix -w json"`)
 	}
-	if halves(value, kv.Key) {
+	// Unmarshal has replaced invalid text with U+FFFD, but a key may also contain that character.
+	var raw struct{ Key json.RawMessage }
+	if strings.ContainsRune(kv.Key, utf8.RuneError) && json.Unmarshal(value, &raw) == nil && !raw.Key.IsValid() {
 		return Node{}, errors.New("the key is not UTF-8 text: save the file as UTF-8")
 	}
 	return foreignNode(kv.Key, kv.Value)

@@ -3,15 +3,18 @@ package export
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
-	"unicode/utf8"
+	"unicode"
+
+	jsonv2 "github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	json "github.com/go-json-experiment/json/v1"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/internal/base/jsonerr"
 )
 
 // A placedError is an error at a byte offset in a value.
@@ -59,46 +62,35 @@ func decodeLine(line []byte) (Node, error) {
 		}
 		return Node{}, err
 	}
-	if halves(line, l.Path, l.Data) {
-		return Node{}, errors.New(`half of a surrogate pair, such as \ud800, is not valid text; use "base64" for binary data`)
-	}
 	return l.Node()
 }
 
-// decodeStrictly decodes one JSON object. It rejects unknown fields, which are typos or come from a
-// newer release.
+// strictly rejects unknown fields, which are typos or come from a newer release. It also rejects
+// invalid UTF-8 and unpaired surrogates, because replacing them would change the data.
+var strictly = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsonv2.RejectUnknownMembers(true), jsontext.AllowInvalidUTF8(false))
+
+// decodeStrictly decodes one JSON object.
 func decodeStrictly(line []byte, v any) error {
-	if !utf8.Valid(line) {
-		at := firstInvalid(line)
-		return &placedError{at, fmt.Sprintf("0x%02X is not UTF-8 text: save the file as UTF-8", line[at])}
-	}
-	d := json.NewDecoder(bytes.NewReader(line))
-	d.DisallowUnknownFields()
-	err := d.Decode(v)
-	if err == nil && len(bytes.TrimSpace(line[d.InputOffset():])) == 0 {
+	line = bytes.TrimRightFunc(line, unicode.IsSpace)
+	err := jsonv2.Unmarshal(line, v, strictly)
+	if err == nil {
 		return nil
 	}
-	var whole json.RawMessage
-	if at, mistake, ok := parse.JSONMistake(string(line), json.Unmarshal(line, &whole)); ok {
-		return &placedError{at, mistake}
+	at, mistake, ok := parse.JSONMistake(string(line))
+	if !ok {
+		return explainType(err)
 	}
-	return explainType(err, v)
+	if _, _, otherwise := parse.JSONMistake(string(line), jsontext.AllowInvalidUTF8(true)); !otherwise && line[at] == '\\' {
+		mistake = `half of a surrogate pair, such as \ud800, is not valid text; use "base64" for binary data`
+	}
+	return &placedError{at, mistake}
 }
 
-// firstInvalid returns the index of the first invalid UTF-8 byte in line, which must contain one.
-func firstInvalid(line []byte) int {
-	for i := 0; ; {
-		r, size := utf8.DecodeRune(line[i:])
-		if r == utf8.RuneError && size == 1 {
-			return i
-		}
-		i += size
+// explainType rewords the error for valid JSON with a type or field that does not fit a node.
+func explainType(err error) error {
+	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok {
+		return corrupt
 	}
-}
-
-// explainType rewords the error for valid JSON with a type or field that does not fit v.
-func explainType(err error, v any) error {
-	err = jsonerr.Mismatch(err, v)
 	mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err)
 	switch {
 	case !ok:
@@ -106,16 +98,6 @@ func explainType(err error, v any) error {
 	case mismatch.Field == "":
 		return fmt.Errorf("a node is an object {…}, not %s", mismatch.Value)
 	}
-	return fmt.Errorf("%q cannot be a %s", mismatch.Field, mismatch.Value)
-}
-
-// halves reports whether a string in line contains an unpaired surrogate. Package json replaces
-// those with U+FFFD, which would change the data.
-func halves(line []byte, decoded ...string) bool {
-	const replacement = "\ufffd"
-	n := 0
-	for _, text := range decoded {
-		n += strings.Count(text, replacement)
-	}
-	return n > 0 && n > bytes.Count(line, []byte(replacement))+bytes.Count(bytes.ToLower(line), []byte(`\ufffd`))
+	field, _, _ := strings.Cut(mismatch.Field, ".") // an array index may follow
+	return fmt.Errorf("%q cannot be a %s", field, mismatch.Value)
 }

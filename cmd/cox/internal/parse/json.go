@@ -9,7 +9,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/coxswain-io/coxswain/internal/base/jsonerr"
+	jsonv2 "github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
@@ -23,25 +25,25 @@ func JSONValue(data []byte) (json.RawMessage, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New("the value is empty")
 	}
-	var value json.RawMessage
-	err = json.Unmarshal([]byte(text), &value)
-	if at, mistake, ok := JSONMistake(text, err); ok {
+	if at, mistake, ok := JSONMistake(text, jsontext.AllowInvalidUTF8(true)); ok {
 		return nil, errors.New(position(text, at) + ": " + mistake)
 	}
-	return value, err
+	return json.RawMessage(strings.TrimSpace(text)), nil
 }
 
-// JSONMistake explains err, a syntax error in text, and returns its byte offset. ok is false if err
-// is not a syntax error.
-func JSONMistake(text string, err error) (at int, mistake string, ok bool) {
-	if _, ok := errors.AsType[*json.SyntaxError](err); !ok {
+// JSONMistake explains the first syntax error in text, and returns its byte offset. ok is false if
+// text is one valid JSON value. Duplicate names are allowed.
+func JSONMistake(text string, options ...jsontext.Options) (at int, mistake string, ok bool) {
+	err := jsonv2.Unmarshal([]byte(text), new(jsontext.Value), append(options, jsontext.AllowDuplicateNames(true))...)
+	syntax, ok := errors.AsType[*jsontext.SyntacticError](err)
+	switch {
+	case !ok:
 		return 0, "", false
-	}
-	at, err = jsonerr.Check(text)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
+	case errors.Is(err, io.ErrUnexpectedEOF):
 		return len(strings.TrimRight(text, " \t\r\n")), "unexpected end of input: a quote or a bracket is not closed", true
 	}
-	return at, jsonMistake(text, at, err), true
+	at = int(syntax.ByteOffset)
+	return at, jsonMistake(text, at, syntax.Err), true
 }
 
 // position returns the line and column of the byte at offset at, both counted from 1.
@@ -53,9 +55,11 @@ func position(text string, at int) string {
 
 // jsonMistake explains the syntax error at a byte offset, with specific advice for common mistakes.
 func jsonMistake(text string, at int, syntax error) string {
-	r, _ := utf8.DecodeRuneInString(text[at:])
+	r, size := utf8.DecodeRuneInString(text[at:])
 	before := strings.TrimSpace(text[:at])
 	switch {
+	case r == utf8.RuneError && size == 1:
+		return fmt.Sprintf("0x%02X is not UTF-8 text: save the file as UTF-8", text[at])
 	case strings.ContainsRune(typographicQuotes, r):
 		return fmt.Sprintf("%c is a typographic quote, JSON has \"", r)
 	case r == '\'':
