@@ -2,29 +2,25 @@ package usertext
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// Decode returns the text of a file, with line endings converted to \n. The file may be UTF-8
-// or UTF-16, with or without a byte order mark, and may use LF, CRLF or CR. For other encodings
-// Decode returns an error with the position of the first invalid byte, rather than guess which
-// character it stands for.
+// Decode returns the text of a file, with line endings converted to \n. The file may be UTF-8, with
+// or without a byte order mark, or UTF-16 with one, and may use LF, CRLF or CR. For other encodings
+// Decode returns an error, rather than guess which characters they stand for.
 func Decode(b []byte) (string, error) {
 	if bytes.HasPrefix(b, []byte("\xff\xfe\x00\x00")) || bytes.HasPrefix(b, []byte("\x00\x00\xfe\xff")) {
 		return "", errors.New("the text is UTF-32: save the file as UTF-8")
 	}
-	text, err := strings.TrimPrefix(string(b), "\ufeff"), error(nil)
-	if order := utf16Order(b); order != nil {
-		text, err = decodeUTF16(b, order)
-	}
-	if err != nil {
-		return "", err
+	text, _, err := transform.String(unicode.BOMOverride(transform.Nop), string(b))
+	if err != nil || hasUTF16Mark(b) && !encodesTo(text, b) {
+		return "", errors.New("the text contains invalid UTF-16: save the file as UTF-8")
 	}
 	if at := firstInvalid(text); at >= 0 {
 		line, column := position(text[:at])
@@ -33,32 +29,25 @@ func Decode(b []byte) (string, error) {
 	return strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n"), nil
 }
 
-// utf16Order returns the byte order if b is UTF-16, and otherwise nil. Without a byte order mark it
-// relies on the first character, which is ASCII in configuration files, scripts and JSON.
-func utf16Order(b []byte) binary.ByteOrder {
-	switch {
-	case len(b) < 2:
-		return nil
-	case b[0] == 0xff && b[1] == 0xfe, b[0] != 0 && b[0] < utf8.RuneSelf && b[1] == 0:
-		return binary.LittleEndian
-	case b[0] == 0xfe && b[1] == 0xff, b[0] == 0 && b[1] != 0 && b[1] < utf8.RuneSelf:
-		return binary.BigEndian
-	}
-	return nil
+// IsWide reports whether a file that begins with start cannot be read as UTF-8, because it has a
+// UTF-16 byte order mark or begins with zeros. [Decode] converts such a file or explains its fault.
+func IsWide(start []byte) bool {
+	return hasUTF16Mark(start) || len(start) >= 2 && (start[0] == 0 || start[1] == 0)
 }
 
-func decodeUTF16(b []byte, order binary.ByteOrder) (string, error) {
-	units := make([]uint16, len(b)/2)
-	for i := range units {
-		units[i] = order.Uint16(b[2*i:])
+func hasUTF16Mark(b []byte) bool {
+	return bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff"))
+}
+
+// encodesTo reports whether file is text in UTF-16. The decoder replaces invalid input with U+FFFD,
+// and only encoding the text again distinguishes that from a literal U+FFFD.
+func encodesTo(text string, file []byte) bool {
+	order := unicode.BigEndian
+	if file[0] == 0xff {
+		order = unicode.LittleEndian
 	}
-	characters := utf16.Decode(units)
-	// Detect unpaired surrogates by encoding the text again. utf16.Decode replaces them with
-	// U+FFFD, so the result then differs from the input.
-	if len(b)%2 != 0 || !slices.Equal(utf16.Encode(characters), units) {
-		return "", errors.New("the text contains invalid UTF-16: save the file as UTF-8")
-	}
-	return strings.TrimPrefix(string(characters), "\ufeff"), nil
+	encoded, err := unicode.UTF16(order, unicode.IgnoreBOM).NewEncoder().String(text)
+	return err == nil && encoded == string(file[2:])
 }
 
 // firstInvalid returns the index of the first byte that is invalid UTF-8 or is NUL, or -1 if there

@@ -19,14 +19,12 @@ func asUTF16(s string, order binary.AppendByteOrder) string {
 }
 
 func TestDecode(t *testing.T) {
-	const text = "id: 2\n# ä 碍 👨\ndata-dir: /d\n"
+	const text = "id: 2\n# ä 碍 👨 \ufffd\ndata-dir: /d\n"
 	for name, file := range map[string]string{
 		"UTF-8":                        text,
 		"UTF-8 with a mark":            "\ufeff" + text,
 		"UTF-16, little-endian":        asUTF16("\ufeff"+text, binary.LittleEndian),
 		"UTF-16, big-endian":           asUTF16("\ufeff"+text, binary.BigEndian),
-		"UTF-16 without a mark":        asUTF16(text, binary.LittleEndian),
-		"big-endian without a mark":    asUTF16(text, binary.BigEndian),
 		"line ends of Windows":         strings.ReplaceAll(text, "\n", "\r\n"),
 		"line ends of an old Mac":      strings.ReplaceAll(text, "\n", "\r"),
 		"line ends of two systems":     strings.Replace(text, "\n", "\r\n", 1),
@@ -51,6 +49,9 @@ func TestDecodeRefuses(t *testing.T) {
 		{"zeros only", "\x00\x00\x00\x00", "line 1, byte 1: 0x00"},
 		{"half a pair in UTF-16", "\xff\xfe\x3d\xd8a\x00", "UTF-16"},
 		{"UTF-16 with an odd byte", "\xff\xfea\x00\n", "UTF-16"},
+		{"UTF-16 without a mark", asUTF16("id: 1", binary.LittleEndian), "line 1, byte 2: 0x00"},
+		{"big-endian without a mark", asUTF16("id: 1", binary.BigEndian), "line 1, byte 1: 0x00"},
+		{"Windows-1252 after a mark", "\ufeff\xfcber", "line 1, byte 1: 0xFC"},
 		{"UTF-32", "\xff\xfe\x00\x00a\x00\x00\x00", "UTF-32"},
 	} {
 		if got, err := usertext.Decode([]byte(c.file)); err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "save the file as UTF-8") {

@@ -111,11 +111,10 @@ func (s *source) decode() error {
 		return err
 	}
 	start = start[:n]
-	wide := n >= 2 && (start[0] >= 0xfe || start[0] == 0 || start[1] == 0)
 	switch {
 	case bytes.Index(start, []byte(boltMagic)) == boltMagicAt:
 		return errors.New(`this is an etcd snapshot; restore it in etcd, and import the output of "etcdctl get --prefix -w json"`)
-	case wide, bytes.IndexByte(start, '\r') >= 0 && bytes.IndexByte(start, '\n') < 0:
+	case usertext.IsWide(start), bytes.IndexByte(start, '\r') >= 0 && bytes.IndexByte(start, '\n') < 0:
 		return s.convert()
 	case bytes.HasPrefix(start, []byte(byteOrderMark)):
 		s.SectionReader = io.NewSectionReader(s.SectionReader, int64(len(byteOrderMark)), s.Size()-int64(len(byteOrderMark)))

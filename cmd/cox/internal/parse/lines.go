@@ -10,9 +10,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
-// Lines reads lines of UTF-8 or UTF-16 text, with or without a byte order mark, and with LF, CRLF
-// or CR line endings. The last line need not be terminated. Each line is returned as soon as it
-// arrives, because the writer may wait for the result before sending the next.
+// Lines reads lines of text in the encodings of [usertext.Decode]. The last line need not be
+// terminated. Each line is returned as soon as it arrives, because the writer may wait for the
+// result before sending the next.
 type Lines struct {
 	input   *bufio.Reader
 	decoded bool     // the encoding has been checked, and input now yields UTF-8
@@ -47,7 +47,7 @@ func (l *Lines) Next() (string, error) {
 // is safe because UTF-16 comes only from files, never from a writer that waits for results.
 func (l *Lines) decodeUTF16() error {
 	start, _ := l.input.Peek(2) // the next read returns any error again
-	if len(start) < 2 || start[0] < 0xfe && start[0] != 0 && start[1] != 0 {
+	if !usertext.IsWide(start) {
 		return nil
 	}
 	file, err := ReadData(l.input, "standard input")
