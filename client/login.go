@@ -46,9 +46,11 @@ func ReadSecret(file string) (Secret, error) {
 		text = []byte(decoded)
 	}
 	line, _, _ := strings.Cut(strings.TrimPrefix(string(text), "\ufeff"), "\n")
-	line = strings.TrimSuffix(line, "\r")
+	line, _, _ = strings.Cut(line, "\r")
 	trimmed := strings.TrimSpace(line) // only for a token, since spaces may belong to a password
 	switch {
+	case strings.Contains(line, "\x00"): // such as UTF-16 without a byte order mark
+		return Secret{}, fmt.Errorf("%s is not UTF-8 text; save it as UTF-8", file)
 	case isToken(trimmed):
 		line = trimmed
 	case isToken(strings.Trim(trimmed, `"'`)):

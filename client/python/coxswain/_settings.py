@@ -6,7 +6,8 @@ import functools
 import os
 import re
 import ssl
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TypedDict
 from urllib.parse import urlsplit
@@ -224,7 +225,11 @@ class Settings:
                 if ca:  # it may be an intermediate
                     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
                 if cert:
-                    context.load_cert_chain(cert, key, password="")  # never prompt
+                    with (
+                        _openssl_path(cert, contents[1]) as cert_path,
+                        _openssl_path(key or cert, contents[2] or contents[1]) as key_path,
+                    ):
+                        context.load_cert_chain(cert_path, key_path, password="")  # never prompt
         except ssl.SSLError as e:
             raise ValueError(f"cannot load {', '.join(str(f) for f in self._tls_files if f)}: {e}") from e
         http2_tls.set_alpn_protocols(["h2"])
@@ -248,7 +253,7 @@ class Settings:
 def _read_text(file: File, errors: str = "strict") -> str:
     content = Path(file).read_bytes()
     utf16 = content[:2] in (b"\xff\xfe", b"\xfe\xff")
-    return content.decode("utf-16" if utf16 else "utf-8-sig", errors)
+    return re.sub(r"\r\n?", "\n", content.decode("utf-16" if utf16 else "utf-8-sig", errors))
 
 
 def _read_pem(file: File) -> str:
@@ -258,11 +263,34 @@ def _read_pem(file: File) -> str:
     return text.replace("----------BEGIN ", "-----\n-----BEGIN ")  # concatenated without a final newline
 
 
+@contextmanager
+def _openssl_path(file: File, text: str | None) -> Iterator[File]:
+    """Yield a path from which OpenSSL can read text, the decoded content of file, once.
+
+    The ssl module takes a certificate and key only as paths, and does not decode them. A pipe keeps
+    the converted key off the disk. Without /dev/fd, as on Windows, OpenSSL gets the file as it is.
+    """
+    content = (text or "").encode()
+    if os.name != "posix" or (os.path.isfile(file) and Path(file).read_bytes() == content):
+        yield file
+        return
+    reader, writer = os.pipe()
+    with open(reader, "rb", 0):
+        with open(writer, "wb", 0) as pipe:
+            os.set_blocking(writer, False)  # nothing reads it yet
+            fits = pipe.write(content) == len(content)
+        path = f"/dev/fd/{reader}"
+        yield path if fits and os.path.exists(path) else file
+
+
 def _read_secret(file: File) -> str:
     try:
         text = _read_text(file)
     except UnicodeDecodeError:
         raise ValueError(f"{file} is not UTF-8 text; save it as UTF-8") from None  # it holds the secret
-    if not (secret := text.partition("\n")[0].removesuffix("\r")):
+    secret = text.partition("\n")[0]
+    if "\0" in secret:  # such as UTF-16 without a byte order mark
+        raise ValueError(f"{file} is not UTF-8 text; save it as UTF-8")
+    if not secret:
         raise ValueError(f"{file}: the first line is empty; it must be the password or token")
     return secret

@@ -1,7 +1,12 @@
+import json
 import os
+import ssl
+import subprocess
 from pathlib import Path
+from typing import Any
 
 import pytest
+from conftest import SHARED
 
 from coxswain._settings import Options, Settings
 
@@ -43,10 +48,46 @@ def test_ambiguous_settings_are_rejected(servers: str, options: Options) -> None
         Settings(servers, options)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_token_file_as_editors_save_it(tmp_path: Path, encoding: str) -> None:
-    (tmp_path / "token").write_bytes("ci:secret\r\n".encode(encoding))
-    assert Settings("a", {"token_file": tmp_path / "token"}).authorization == "Bearer ci:secret"
+ENCODINGS = json.loads((SHARED / "encodings.json").read_bytes())
+
+
+@pytest.fixture(scope="module")
+def pem(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
+    directory = tmp_path_factory.mktemp("pem")
+    flags = "-x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=app -keyout key -out cert"
+    subprocess.run(["openssl", "req", *flags.split()], cwd=directory, check=True, capture_output=True)
+    return {name: (directory / name).read_text() for name in ("cert", "key")}
+
+
+@pytest.mark.parametrize("case", ENCODINGS["files"], ids=repr)
+def test_file_encodings(tmp_path: Path, pem: dict[str, str], case: dict[str, Any]) -> None:
+    def save(name: str, text: str) -> Path:
+        text = "\ufeff" * case["mark"] + text.replace("\n", case["newline"])
+        (tmp_path / name).write_bytes(text.encode(case["encoding"]))
+        return tmp_path / name
+
+    password, token = ENCODINGS["password"], ENCODINGS["token"]
+    cert = save("cert", pem["cert"])
+    variants: list[tuple[Options, Options]] = [
+        (
+            {"user": "bob", "password_file": save("password", password + "\nignored\n")},
+            {"user": "bob", "password": password},
+        ),
+        ({"token_file": save("token", token + "\nignored\n")}, {"token": token}),
+        ({"ca": cert}, {}),
+        ({"cert": cert, "key": save("key", pem["key"])}, {}),
+        ({"cert": save("both", pem["key"] + pem["cert"])}, {}),
+    ]
+    for options, login in variants:
+        if not case["valid"]:
+            with pytest.raises(ValueError, match="is not (UTF-8 text|a PEM file)"):
+                Settings("a", options)
+            continue
+        settings = Settings("a", options)
+        assert settings.authorization == Settings("a", login).authorization
+        if "ca" in options:
+            assert settings.tls
+            assert settings.tls.get_ca_certs(binary_form=True) == [ssl.PEM_cert_to_DER_cert(pem["cert"])]
 
 
 @pytest.mark.parametrize(

@@ -227,20 +227,28 @@ function namesOf(files: Record<string, string | undefined>): string[] {
   return Object.values(files).filter((file): file is string => Boolean(file));
 }
 
-function decode(content: Buffer): string {
+function decode(content: Buffer, fatal: boolean): string {
   const encoding = { fffe: "utf-16le", feff: "utf-16be" }[content.toString("hex", 0, 2)] ?? "utf-8";
-  return new TextDecoder(encoding).decode(content); // also drops a byte order mark
+  return new TextDecoder(encoding, { fatal }).decode(content).replace(/\r\n?/g, "\n"); // also drops a byte order mark
 }
 
 function readPEM(file: string, read: Read): string {
-  const text = decode(read(file));
+  // Comments may be in any encoding, and each of several concatenated files may have a byte order mark.
+  const text = decode(read(file), false).replaceAll("\uFEFF", "");
   if (!text.includes("-----BEGIN ")) throw new RangeError(`${file} is not a PEM file`);
   return text.replaceAll("----------BEGIN ", "-----\n-----BEGIN "); // concatenated without a final newline
 }
 
 function readSecret(file: string, read: Read): string {
-  const [secret] = decode(read(file)).split(/\r?\n|\r$/);
+  const content = read(file);
+  let secret: string | undefined;
+  try {
+    [secret] = decode(content, true).split("\n");
+  } catch {
+    // reported below
+  }
+  // UTF-16 without a byte order mark contains zeros.
+  if (secret === undefined || secret.includes("\0")) throw new RangeError(`${file} is not UTF-8 text; save it as UTF-8`);
   if (!secret) throw new RangeError(`${file}: the first line is empty; it must be the password or token`);
-  if (secret.includes("\uFFFD")) throw new RangeError(`${file} is not UTF-8 text; save it as UTF-8`);
   return secret;
 }
