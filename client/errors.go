@@ -17,6 +17,17 @@ import (
 // A Code identifies why the service rejected a request. See [Error].
 type Code = wire.Code
 
+// Reason distinguishes failures that share a [Code].
+type Reason = znode.Reason
+
+// The reasons of an [Error].
+const (
+	ReasonNone        = znode.ReasonNone
+	ReasonReadOnly    = znode.ReasonReadOnly    // the subtree is a standby, or has moved to another cluster
+	ReasonDataDiffers = znode.ReasonDataDiffers // [ErrMismatch]: the data is not as expected
+	ReasonNoUser      = znode.ReasonNoUser      // [ErrNoNode]: the user does not exist
+)
+
 // Errors for use with errors.Is. Service errors are codes; [Error] carries the path and other
 // details.
 var (
@@ -66,6 +77,7 @@ var (
 // ended.
 type Error struct {
 	Code     Code
+	Reason   Reason // distinguishes failures that share a code
 	Op       string // operation, such as "create" or "get"
 	Path     string // offending node; for a create with NoNode, the missing parent
 	Index    int    // zero-based operation index within a multi or Branch
@@ -268,13 +280,11 @@ const upgradeHint = "upgrade the servers, and raise the feature level with coxsw
 // of converts e to an [Error] for the given operation, requested path and expected version.
 func (e *serviceError) of(op, path string, guard znode.Guard) *Error {
 	f := e.failure
-	err := &Error{Code: e.code, Op: op, Path: f.Path, Index: f.Index, Actual: f.Actual, Detail: f.Detail, asked: path}
+	err := &Error{Code: e.code, Reason: f.Reason, Op: op, Path: f.Path, Index: f.Index, Actual: f.Actual, Detail: f.Detail, asked: path}
 	err.Path = nodepath.Printable(cmp.Or(err.Path, path))
 	err.Expected, err.expects = guard.Version()
 	err.unknown = e.code == wire.CodeForgotten
-	// Matching on the text is safe, because the message is part of the replicated state and
-	// therefore never changes.
-	if e.code == wire.CodeMismatch && strings.HasPrefix(f.Detail, "its data, ") {
+	if f.Reason == ReasonDataDiffers {
 		err.Detail = "its data differs from the expected data; read it again"
 	}
 	if e.code == wire.CodeUnimplemented {

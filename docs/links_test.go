@@ -169,7 +169,7 @@ func helpTexts(t *testing.T) string {
 	}
 	all.WriteString(readFile(t, "client/python/coxswain/pytest_plugin.py")) // its fixtures and variable
 	all.WriteString(readFile(t, "client/limits.go"))                        // the Go client's variables
-	all.WriteString(readFile(t, "internal/ports/gateway/queuemetrics.go"))                 // the HTTP port's metrics
+	all.WriteString(readFile(t, "internal/ports/gateway/queuemetrics.go"))  // the HTTP port's metrics
 	all.WriteString(readFile(t, "bench/peers/main.go"))                     // its flags; it is in another module
 	for line := range strings.Lines(readFile(t, "Makefile") + readFile(t, "suites.mk")) {
 		if target, _, ok := strings.Cut(line, ":"); ok {

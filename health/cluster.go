@@ -26,6 +26,8 @@ type Cluster struct {
 
 	Notices []Problem `json:"notices,omitempty"` // all servers' notices; see [Report]
 
+	Raise *Raise `json:"raise,omitempty"` // nil unless a server supports a higher feature level
+
 	Migration *Migration `json:"migration,omitempty"` // nil unless the cluster was created to take over from ZooKeeper
 }
 
@@ -77,6 +79,10 @@ type Report struct {
 	// as a whole. They are separate from Problems, because scripts treat any
 	// problem as a failure.
 	Notices []Problem `json:"notices,omitempty"`
+
+	// Raise is this server's view of the automatic raise. It is nil at the newest feature level that
+	// the server supports.
+	Raise *Raise `json:"raise,omitempty"`
 
 	// Credentials holds the notices about individual users, keyed by user name. It is sent only
 	// between servers. A client gets the ones that it may see in Notices.
@@ -158,6 +164,7 @@ func (c *Cluster) Complete() {
 	c.addNotReady(time.Now())
 	c.addFailoverRisk(time.Now())
 	c.suggestStopping()
+	c.combineRaises()
 	Sort(c.Problems)
 	for i := range c.Servers {
 		s := &c.Servers[i]

@@ -61,7 +61,7 @@ func retryFrozen[T any](ctx context.Context, op, path string, wait bool, step fu
 // isFrozen reports whether a write failed because the cluster is read-only for a switch-over.
 func isFrozen(err error) bool {
 	e, ok := errors.AsType[*client.Error](err)
-	return ok && e.Code == wire.CodeThrottled && wire.IsReadOnly(e.Detail)
+	return ok && e.Code == wire.CodeThrottled && e.Reason == client.ReasonReadOnly
 }
 
 func retryWhile(ctx context.Context, op, path string, step func() error, temporary func(error) bool) error {

@@ -48,7 +48,7 @@ func runTests(m *testing.M) (status int) {
 		panic(err)
 	}
 	log := zerolog.Nop()
-	s, err := server.Start(server.Config{DataDir: filepath.Join(dir, "data"), ClientAddr: "127.0.0.1:0", RaftAddr: addrs[0], Log: &log, NewestLevel: true})
+	s, err := server.Start(server.Config{DataDir: filepath.Join(dir, "data"), ClientAddr: "127.0.0.1:0", RaftAddr: addrs[0], Log: &log})
 	if err != nil {
 		panic(err)
 	}

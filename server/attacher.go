@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/native"
 	"github.com/coxswain-io/coxswain/server/internal/lease"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
@@ -41,7 +40,7 @@ func (a *attacher) propose(c *conn) bool {
 			b.Commands.Open(a.opens.Add(1), secret, h.TimeoutMS, h.Name, c.principal.Identity())
 		} else {
 			name := ""
-			if hasDerivedPassword(h) && c.replica.level() >= state.LevelAccounts {
+			if hasDerivedPassword(h) {
 				name = h.Name
 			}
 			b.Commands.AttachNamed(h.SessionID, native.SecretOf(h.Password), h.Attempt, c.principal.Identity(), name)

@@ -2,11 +2,9 @@ package server
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/lease"
@@ -68,9 +66,9 @@ func (b *backend) leaseGrace() time.Duration {
 
 // checkEtcd returns why the server cannot serve etcd clients at all, or nil.
 func (b *backend) checkEtcd() error {
-	switch level := b.replica.level(); {
-	case level < state.LevelEtcd:
-		return etcdError(wire.CodeVersionMismatch, fmt.Sprintf("the etcd port requires a newer feature level; run coxswain members level %d", state.LevelEtcd))
+	switch {
+	case !b.replica.serves():
+		return etcdError(wire.CodeBusy, belowFloorDetail)
 	case b.replica.standby():
 		return etcdError(wire.CodeBusy, standbyDetail)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/metric"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/core/visible"
 	"github.com/coxswain-io/coxswain/internal/service/audit"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
@@ -43,8 +42,7 @@ type caller struct {
 	sessionEnded    atomic.Bool // if set, no memory stays reserved for restoring its watches
 
 	// Owned by the goroutine that logs in.
-	admitted          bool
-	credentialOmitted bool // the token's Credential was left out of the identity; see logIn
+	admitted bool
 
 	mu sync.Mutex
 	id session.ID // zero without a session
@@ -61,25 +59,20 @@ func (c *caller) addr() net.Addr { return c.endpoint.netConn().RemoteAddr() }
 
 func (c *caller) namespace() string { return c.principal.Membership().Namespace.Name }
 
-// logIn authenticates the client and tracks its credentials. The identity is nil below
-// [state.LevelAccess].
+// logIn authenticates the client and tracks its credentials.
 func (c *caller) logIn(id session.ID, attempt login.Attempt, purpose loginPurpose) (*access.Identity, error) {
 	attempt.Certificate = certificateOf(c.endpoint.netConn())
 	l, err := c.logins.logIn(id, c.addr(), attempt, purpose)
 	if err == nil && !anonymous(attempt) {
 		l, err = c.logins.track(c, l)
 	}
-	if err != nil || l.unverified != nil {
+	if err != nil {
 		return nil, err
 	}
 	who := l.Identity
-	who.IDs, who.Super = principal.UsableIDs(who.IDs, c.replica.level()), who.Super || c.policy.isSuper(who.IDs)
+	who.IDs, who.Super = principal.UsableIDs(who.IDs), who.Super || c.policy.isSuper(who.IDs)
 	if who.User != "" || attempt.Principal != "" {
 		c.counters.Inc(metric.Logins.With("ok"))
-	}
-	if c.replica.level() < state.LevelStrict {
-		// Older members cannot decode the Credential field.
-		c.credentialOmitted, who.Credential = who.Credential != "", ""
 	}
 	return &who, nil
 }

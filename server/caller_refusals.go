@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/service/problem"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // Every rejection at a limit is reported through this file or [env.refused], so that each is
@@ -52,17 +53,17 @@ func (c *caller) reportWriteRefusal(e *state.Effect) {
 	if e.Replayed {
 		return
 	}
-	code, detail := e.Rejection()
-	if wire.IsReadOnly(detail) {
+	code, failure := e.Rejection()
+	if failure.Reason == znode.ReasonReadOnly {
 		return
 	}
 	switch code {
 	case wire.CodeNoSpace: // the server that is full already reports this problem
 		c.counters.Inc(metric.Refused.With("space"))
 	case wire.CodeQuotaExceeded:
-		c.refusedAtQuota("quota", detail)
+		c.refusedAtQuota("quota", failure.Detail)
 	case wire.CodeThrottled: // for idempotency keys or write outcomes
-		c.refusedAtQuota("allowance", detail)
+		c.refusedAtQuota("allowance", failure.Detail)
 	}
 }
 

@@ -47,7 +47,6 @@ type Config struct {
 	// EtcdAddr, with RaftAddr's host in place of a wildcard).
 	AdvertiseEtcdAddr string
 	// EtcdTxnOpsMax limits the conditions and each branch of an etcd transaction (default 128).
-	// More than the default requires feature level 11.
 	EtcdTxnOpsMax int
 	// ZooKeeperWords lists the enabled four-letter words, or "*" for all (default srvr, ruok, isro
 	// and mntr).
@@ -68,9 +67,12 @@ type Config struct {
 	OutdatedMembers map[uint64]string
 	// Join makes the first start wait for [Server.AddMember] instead of creating a cluster.
 	Join bool
-	// NewestLevel gives a newly created cluster the newest feature level before the server becomes
-	// ready. By default it starts at level 1, whose data older releases can open.
-	NewestLevel bool
+	// HoldLevel has the effect of [Server.HoldLevel] from the start. A new cluster then gets the
+	// newest feature level of the previous release.
+	HoldLevel bool
+	// RaiseDelay is how long after the last member's upgrade the feature level rises by itself
+	// (default 24 hours).
+	RaiseDelay time.Duration
 	// TLS secures the Raft port. It is required unless RaftAddr is loopback or InsecureRaft is set.
 	TLS consensus.TLSFiles
 	// RaftPlaintext also accepts peers without TLS, for a rolling migration to TLS. While
@@ -303,7 +305,7 @@ func (c *Config) Check() (lowered string, err error) {
 
 // ofLog returns the log's part of the configuration.
 func (c *Config) ofLog() consensus.Config {
-	offerLevel := uint64(state.LevelOffers)
+	offerLevel := uint64(state.LevelFloor)
 	if c.NoOffers {
 		offerLevel = 0
 	}
@@ -311,7 +313,8 @@ func (c *Config) ofLog() consensus.Config {
 		DataDir: c.DataDir, ReplicaID: c.ID, RaftAddr: c.AdvertiseRaftAddr, ListenAddr: c.RaftAddr, Members: c.Members, Join: c.Join, Unlisted: c.unlisted,
 		TLS: c.TLS, Plaintext: c.RaftPlaintext, InsecureRaft: c.InsecureRaft,
 		Tick: c.Tick, ElectionTimeout: c.ElectionTimeout, OffersMinRTT: c.OffersMinRTT, SnapshotEntries: c.SnapshotEntries, QueueBytes: c.raftQueueBytes(),
-		NewestLevel: uint64(state.LevelNewest), PackLevel: uint64(state.LevelPacked), OfferLevel: offerLevel, Release: c.release(),
+		NewestLevel: uint64(state.LevelNewest), FloorLevel: uint64(state.LevelFloor),
+		PackLevel: uint64(state.LevelFloor), OfferLevel: offerLevel, Release: c.release(),
 		Interrupt: c.Interrupt, Dial: c.DialRaft, Listen: c.ListenRaft, Log: *c.Log,
 	}
 }

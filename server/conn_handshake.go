@@ -194,7 +194,7 @@ func (c *conn) finishHandshake(e *state.Effect) {
 		c.goodbyeLocked(e.Code, cmp.Or(e.Detail, attachFailure(e)))
 		return
 	}
-	if e.Previous == e.Attempt && st.Level() >= state.LevelPipelined && !st.ActsAs(e.Session, c.principal.Who()) {
+	if e.Previous == e.Attempt && !st.ActsAs(e.Session, c.principal.Who()) {
 		// Apply treated the attach as a duplicate, and kept the previous connection's login.
 		c.goodbyeLocked(wire.CodeLateAttempt, "another login has used this attempt number; use a higher one")
 		return
@@ -208,8 +208,8 @@ func (c *conn) finishHandshake(e *state.Effect) {
 		return
 	}
 	c.id, c.attempt, c.replacedAttempt, c.established = e.Session, e.Attempt, e.Previous, true
-	c.sawAllWrites = c.replica.hasAccess() // below LevelAccess, writes carry no attempt number
-	var password wire.Password             // sent only for a new session
+	c.sawAllWrites = true
+	var password wire.Password // sent only for a new session
 	if c.hello.SessionID == 0 {
 		password = c.hello.Password
 		if c.policy.derivesPasswords {

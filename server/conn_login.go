@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
@@ -12,6 +13,10 @@ import (
 
 // identify authenticates the Hello. On failure it closes the connection and returns false.
 func (c *conn) identify(purpose loginPurpose) bool {
+	if purpose != forHealth && !c.awaitFloor() {
+		c.disconnect(wire.CodeNoQuorum, belowFloorDetail)
+		return false
+	}
 	switch {
 	case c.principal.Fixed != nil && purpose != forSession:
 		return true
@@ -24,14 +29,28 @@ func (c *conn) identify(purpose loginPurpose) bool {
 		c.disconnect(state.RefusalOf(err))
 		return false
 	}
-	if who != nil && c.principal.Fixed != nil {
+	if c.principal.Fixed != nil {
 		who.Super = c.principal.Fixed.Super
 	}
-	if who != nil && who.User != "" {
-		who.Pooled = c.pooled && c.replica.level() >= state.LevelProgress
+	if who.User != "" {
+		who.Pooled = c.pooled
 	}
 	c.principal.SetIdentity(who)
 	return true
+}
+
+const belowFloorDetail = "this server is starting, and needs a majority of the servers before it serves clients"
+
+// awaitFloor reports whether the state has a feature level at which clients are served. It waits for
+// that as long as a handshake waits for the log.
+func (c *conn) awaitFloor() bool {
+	if !c.replica.serves() {
+		select {
+		case <-c.replica.raised:
+		case <-time.After(attachTimeout):
+		}
+	}
+	return c.replica.serves()
 }
 
 // optionalLogin returns the purpose of a login that need not name a user.

@@ -40,21 +40,6 @@ func TestOutcomesAreForTheUserOfTheSession(t *testing.T) {
 	})
 }
 
-// Before the feature level of access control a numbered request of its kinds uses up its number, as any that the first release does not know.
-func TestBeforeAccessControlItsRequestsAreUnknown(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		p := open(t, startOne(t, atFirstLevel))
-		for i, kind := range []wire.Kind{wire.GetACL, wire.Access} {
-			p.xid++
-			p.seq++
-			p.send(wire.AppendRequest(nil, &wire.Request{Kind: kind, Xid: p.xid, Seq: p.seq, Path: "/"}))
-			p.want(fmt.Sprintf("%d Unimplemented", 2*i+1))
-			p.ask(create(fmt.Sprint("/", i)))
-			p.want(fmt.Sprintf("%d OK", 2*i+2))
-		}
-	})
-}
-
 // Whoever may read the root and hardly anything else does not have the server look at all nodes for one list.
 func TestAListDoesNotSearchHiddenNodesForLong(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

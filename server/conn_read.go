@@ -97,7 +97,7 @@ func (c *conn) supersededRead(req *wire.Request) (err *znode.Error) {
 	}
 	check := func(path string, below bool) {
 		if m := st.Superseded(path, below); m != nil && c.access().MayAsk(path) && (nodepath.Within(path, m.Path) || c.access().MayAsk(m.Path)) {
-			err = &znode.Error{Code: znode.Code(wire.CodeNotReached), Path: path, Detail: m.ReadOnlyDetail()}
+			err = &znode.Error{Code: znode.Code(wire.CodeNotReached), Reason: znode.ReasonReadOnly, Path: path, Detail: m.ReadOnlyDetail()}
 		}
 	}
 	switch req.Kind {

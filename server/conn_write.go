@@ -53,9 +53,7 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 		c.mu.Unlock()
 		return false
 	}
-	if c.replica.hasAccess() {
-		w.attempt = c.attempt
-	}
+	w.attempt = c.attempt
 	p.subject, p.scheduled = c.subjectOf(c.request), c.scheduler.Applies(&c.scheduled, len(w.body))
 	c.queue.push(p)
 	c.queue.promised = c.queue.replies

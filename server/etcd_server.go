@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/core/kv"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	etcd "github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
 )
 
@@ -55,10 +53,4 @@ func (e *etcdServer) Status() etcd.Status {
 	}
 }
 
-func (e *etcdServer) TxnOpsMax() int {
-	limit := e.server.config.EtcdTxnOpsMax
-	if e.server.replica.level() < state.LevelBreaks {
-		return min(limit, kv.OpsMax)
-	}
-	return limit
-}
+func (e *etcdServer) TxnOpsMax() int { return e.server.config.EtcdTxnOpsMax }

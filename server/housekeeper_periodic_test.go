@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/consensus"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
@@ -78,7 +77,7 @@ func startSlowLog(t *testing.T, delay time.Duration, change ...func(*Config)) (*
 			return slow, err
 		}
 	})...)
-	if err := s.RaiseLevel(t.Context(), uint64(state.LevelNewest)); err != nil { // NewestLevel needs the real log
+	if err := s.Ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return s, slow

@@ -17,24 +17,8 @@ type authenticator struct {
 	door *login.Door
 
 	mu     sync.Mutex
-	logins map[*caller]*trackedLogin
+	logins map[*caller]*login.Proof
 	sasl   map[*caller]*sasl.Password // passwords used in DIGEST-MD5 logins
-}
-
-// trackedLogin is the immutable outcome of a login.
-type trackedLogin struct {
-	login.Proof
-
-	// unverified is set if the client logged in below [state.LevelAccess], where credentials are
-	// not checked. It records what the client presented. Once the cluster verifies logins and has a
-	// user that those credentials could match, the client is asked to reconnect.
-	unverified *unverifiedLogin
-}
-
-type unverifiedLogin struct {
-	user      string
-	super     bool // user is named in the super user file
-	hasSecret bool
 }
 
 // revocation is a connection that must be closed, and the reason.
@@ -45,46 +29,23 @@ type revocation struct {
 
 var errSASLChanged = &wire.Refusal{Code: wire.CodeAuthFailed, Detail: "the SASL password was changed or removed"}
 
-var errLoginsEnabled = &wire.Refusal{Code: wire.CodeBusy, Detail: "the cluster now verifies logins; reconnect"}
-
 func newAuthenticator(config login.Config) *authenticator {
-	return &authenticator{door: login.NewDoor(config), logins: map[*caller]*trackedLogin{}, sasl: map[*caller]*sasl.Password{}}
+	return &authenticator{door: login.NewDoor(config), logins: map[*caller]*login.Proof{}, sasl: map[*caller]*sasl.Password{}}
 }
 
-// authenticate checks an attempt against users, which is nil below [state.LevelAccess]. It may
-// block while a password is hashed.
-func (a *authenticator) authenticate(attempt login.Attempt, users *login.Cluster) (*trackedLogin, error) {
-	if users != nil {
-		proof, err := a.door.Authenticate(attempt, *users)
-		return &trackedLogin{Proof: proof}, err
-	}
-	u := &unverifiedLogin{user: attempt.User, hasSecret: attempt.Secret != ""}
-	if u.hasSecret {
-		u.super = a.door.Knows(u.user, new(access.Table).User)
-	} else if attempt.Certificate != nil {
-		u.user = attempt.Certificate.Subject.CommonName
-	}
-	return &trackedLogin{unverified: u}, nil
+// authenticate checks an attempt against users. It may block while a password is hashed.
+func (a *authenticator) authenticate(attempt login.Attempt, users *login.Cluster) (*login.Proof, error) {
+	proof, err := a.door.Authenticate(attempt, *users)
+	return &proof, err
 }
 
 // verify returns why l is no longer valid, or nil.
-func (a *authenticator) verify(l *trackedLogin, users *login.Cluster) error {
-	switch u := l.unverified; {
-	case users == nil:
-	case u == nil:
-		return a.door.Verify(&l.Proof, *users)
-	case u.super:
-		return errLoginsEnabled
-	default:
-		if record, known := users.User(u.user); known && (record.Password != "" || !u.hasSecret) {
-			return errLoginsEnabled
-		}
-	}
-	return nil
+func (a *authenticator) verify(l *login.Proof, users *login.Cluster) error {
+	return a.door.Verify(l, *users)
 }
 
 // track records l as the login of c. It fails if l was revoked since it was authenticated.
-func (a *authenticator) track(c *caller, l *trackedLogin, users *login.Cluster) error {
+func (a *authenticator) track(c *caller, l *login.Proof, users *login.Cluster) error {
 	a.mu.Lock()
 	a.logins[c] = l
 	a.mu.Unlock()
@@ -95,15 +56,15 @@ func (a *authenticator) track(c *caller, l *trackedLogin, users *login.Cluster) 
 // unless l used an older token of the same user than c's current, still valid login. ZooKeeper
 // clients resend all their credentials in any order, and an old token must not displace its
 // successor.
-func (a *authenticator) preferred(c *caller, l *trackedLogin, users *login.Cluster) *trackedLogin {
+func (a *authenticator) preferred(c *caller, l *login.Proof, users *login.Cluster) *login.Proof {
 	a.mu.Lock()
 	current := a.logins[c]
 	a.mu.Unlock()
-	if current == nil || users == nil || current.User != l.User || a.verify(current, users) != nil {
+	if current == nil || current.User != l.User || a.verify(current, users) != nil {
 		return l
 	}
 	record, _ := users.User(l.User)
-	position := func(l *trackedLogin) int {
+	position := func(l *login.Proof) int {
 		return slices.IndexFunc(record.Tokens, func(t access.Token) bool { return t.Credential() == l.Credential })
 	}
 	if i := position(l); i >= 0 && i < position(current) {
@@ -133,13 +94,13 @@ func (a *authenticator) forget(c *caller) {
 
 // revoked returns the connections whose login is no longer valid. It does no I/O.
 func (a *authenticator) revoked(users *login.Cluster) []revocation {
-	return a.failing(func(l *trackedLogin) error { return a.verify(l, users) })
+	return a.failing(func(l *login.Proof) error { return a.verify(l, users) })
 }
 
 // changedSuperUser returns the connections whose login no longer matches the super user file.
 func (a *authenticator) changedSuperUser() []revocation {
 	verifySuper := a.door.SuperUserVerifier()
-	return a.failing(func(l *trackedLogin) error { return verifySuper(&l.Proof) })
+	return a.failing(func(l *login.Proof) error { return verifySuper(l) })
 }
 
 // changedSASL returns the connections whose password is no longer in the JAAS file.
@@ -156,7 +117,7 @@ func (a *authenticator) changedSASL(server *sasl.Server) (changed []revocation) 
 	return changed
 }
 
-func (a *authenticator) failing(check func(*trackedLogin) error) (failed []revocation) {
+func (a *authenticator) failing(check func(*login.Proof) error) (failed []revocation) {
 	a.mu.Lock()
 	logins := maps.Clone(a.logins)
 	a.mu.Unlock()

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/wire"
@@ -64,19 +63,6 @@ func TestSuperUserFileChangeClosesConnections(t *testing.T) {
 			t.Fatal(err)
 		}
 		root.want("goodbye AuthFailed", "closed")
-	})
-}
-
-func TestIgnoredLoginReconnectsWhenLevelRises(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := startWithUsers(t, atFirstLevel)
-		root, _ := loginAs(t, s, "root", "first")
-		early, _ := loginAs(t, s, "not-created-yet", "secret")
-		if err := s.RaiseLevel(t.Context(), uint64(state.LevelNewest)); err != nil {
-			t.Fatal(err)
-		}
-		root.want("goodbye Busy", "closed")
-		early.done(create("/still-connected"))
 	})
 }
 

@@ -41,7 +41,7 @@ type loginPolicy struct {
 
 // logIn authenticates a login attempt, and counts and audits a failure. It may block; the caller
 // holds no lock.
-func (p *loginPolicy) logIn(id session.ID, from net.Addr, attempt login.Attempt, purpose loginPurpose) (*trackedLogin, error) {
+func (p *loginPolicy) logIn(id session.ID, from net.Addr, attempt login.Attempt, purpose loginPurpose) (*login.Proof, error) {
 	attempt.Addr = remoteAddr(from)
 	l, err := p.decideLogin(attempt, purpose)
 	if err != nil {
@@ -54,10 +54,10 @@ func (p *loginPolicy) logIn(id session.ID, from net.Addr, attempt login.Attempt,
 // decideLogin accepts or rejects a login. It rejects credentials only after a read barrier has
 // confirmed that the state is current. It accepts them without a barrier only if mayAcceptLocally
 // allows it.
-func (p *loginPolicy) decideLogin(attempt login.Attempt, purpose loginPurpose) (*trackedLogin, error) {
-	decide := func() (*trackedLogin, error) {
+func (p *loginPolicy) decideLogin(attempt login.Attempt, purpose loginPurpose) (*login.Proof, error) {
+	decide := func() (*login.Proof, error) {
 		users := p.replica.users()
-		if users != nil && (purpose == forOptionalLogin || purpose == forOptionalStaleLogin) {
+		if purpose == forOptionalLogin || purpose == forOptionalStaleLogin {
 			users.Required = false
 		}
 		return p.auth.authenticate(attempt, users)
@@ -105,15 +105,14 @@ func anonymous(a login.Attempt) bool {
 }
 
 // mayBeUser reports whether credentials with this name must be treated as a login, because the name
-// belongs to a user or the cluster requires logins. It must not be called below
-// [state.LevelAccess].
+// belongs to a user or the cluster requires logins.
 func (p *loginPolicy) mayBeUser(name string) bool {
 	users := p.replica.users()
 	return users.Required || p.auth.door.Knows(name, users.User)
 }
 
 // track adds l to the logins of c, and returns the login that is now in force.
-func (p *loginPolicy) track(c *caller, l *trackedLogin) (*trackedLogin, error) {
+func (p *loginPolicy) track(c *caller, l *login.Proof) (*login.Proof, error) {
 	users := p.replica.users()
 	l = p.auth.preferred(c, l, users)
 	return l, p.auth.track(c, l, users)

@@ -206,13 +206,3 @@ func TestAnOpenClusterSaysSo(t *testing.T) {
 		says("")
 	})
 }
-
-// Before the feature level of access control nothing changes: whoever connects is served.
-func TestLoginsBeforeAccessControl(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := startOne(t, atFirstLevel, func(c *Config) { c.SuperUserFile = filepath.Join(t.TempDir(), "absent") })
-		if _, w := loginAs(t, s, "nobody", "wrong"); w.Code != wire.CodeOK {
-			t.Errorf("%v %s", w.Code, w.Detail)
-		}
-	})
-}

@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/service/backup/archive"
+	"github.com/coxswain-io/coxswain/server/internal/autoraise"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 )
 
@@ -39,6 +40,7 @@ type monitor struct {
 
 	stalls   stallDetector
 	links    atomic.Pointer[linkFindings]
+	raise    atomic.Pointer[autoraise.Timer] // nil if the server started at the newest level
 	overview pollCache[health.Cluster]
 	watchers pollCache[clusterWatchers]
 
@@ -70,8 +72,9 @@ func (m *monitor) run(ctx context.Context) {
 		m.checkStalls(now)
 		m.checkMigration(now)
 		m.checkMirrors()
-		if now.Sub(polled) >= behindMax {
+		if now.Sub(polled) >= behindMax && m.replica.hasServed() {
 			polled = now
+			m.checkAllowances(now)
 			m.checkMembers(ctx, now, &members)
 		}
 	})
@@ -204,6 +207,32 @@ func (m *monitor) leaderRank() (rank uint, fit bool) {
 	// Check hasServed first, because ready uses the Raft log, which may still be opening if the
 	// server has never been ready.
 	return limits.leaderRank, limits.mayLead && m.replica.hasServed() && m.ready() && m.freshness.recentlyCurrent()
+}
+
+// checkAllowances reports the quotas whose paths, ACLs or sessions take more than their allowance.
+// That happens when a quota is lowered, or when a raise starts to enforce an allowance.
+func (m *monitor) checkAllowances(now time.Time) {
+	var over []string
+	if m.raft.IsLeader() {
+		m.replica.read(func(st *store) {
+			quotas := st.Tree().AllQuotas()
+			st.AddOverhead(quotas)
+			for _, q := range quotas {
+				if q.Metadata.Limit > 0 && q.Metadata.Used > q.Metadata.Limit || q.Sessions.Limit > 0 && q.Sessions.Used > q.Sessions.Limit {
+					over = append(over, q.Path)
+				}
+			}
+		})
+	}
+	// Every user can read problems, so the paths appear only in the log.
+	if _, reported := m.problems.Has(health.AllowanceExceeded, uint64(m.me)); len(over) > 0 && !reported {
+		m.log.Warn().Strs("paths", over).Msg("quotas are over their allowance")
+	}
+	m.problems.Set(now, len(over) > 0, health.Problem{
+		Code: health.AllowanceExceeded, Server: uint64(m.me),
+		What: "a quota is over its allowance, so requests that add long paths, ACLs or sessions to it fail",
+		Do:   "find it with cox listquota or in the server log, then raise its byte limit",
+	}, "")
 }
 
 func (m *monitor) checkLockMixes(now time.Time) {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -91,7 +93,7 @@ func (m *monitor) pollMembers(ctx context.Context) []consensus.MemberLevel {
 	members := m.raft.process.MemberLevels(ctx)
 	after := raft.Probed(time.Now().Add(-overviewAge))
 	for i, member := range members {
-		if member.Err == nil || member.Err.Error() == syscall.ECONNREFUSED.Error() {
+		if member.Err == nil || errors.Is(member.Err, syscall.ECONNREFUSED) {
 			continue
 		}
 		if before[member.ID].Report != nil && after[member.ID].Report != nil {
@@ -126,10 +128,13 @@ func (m *monitor) report() *health.Report {
 	if links := m.links.Load(); links != nil {
 		r.BrokenLinks, r.Relayed = links.broken, links.relayed
 	}
+	if timer := m.raise.Load(); timer != nil && m.replica.level() < state.LevelNewest {
+		r.Raise = timer.Report(uint64(m.me), time.Now())
+	}
 	m.checkMirrors() // a new leader serves clients before its next periodic check
 	for _, p := range m.problems.Current() {
 		switch p.Code {
-		case health.QuotaReached, health.ShareLow, health.TokenExpires, health.ClientCertificateExpires:
+		case health.QuotaReached, health.AllowanceExceeded, health.ShareLow, health.TokenExpires, health.ClientCertificateExpires:
 			r.Notices = append(r.Notices, p)
 		default:
 			r.Problems = append(r.Problems, p)

@@ -64,7 +64,6 @@ func (c *nativeConn) readHello(body []byte, err error) bool {
 
 func (c *nativeConn) serve(body []byte) bool {
 	req := c.request
-	req.NoAccess = !c.replica.hasAccess()
 	req.ShareData = true // no copy is needed, because a write is proposed in its encoded form
 	c.readingInput = true
 	err := req.Decode(body, &c.decoder)
@@ -77,11 +76,6 @@ func (c *nativeConn) serve(body []byte) bool {
 		return false
 	case c.stale && (req.Seq != 0 || err == nil && (!req.Kind.Stale() || req.Watch || req.Kind.Read() && req.Level != wire.Session)):
 		return c.handleRejected(pending{xid: req.Xid}, wire.CodeBadArguments, "without a session, only reads at consistency level 1 (local state) are allowed, and no watches")
-	case req.Kind == wire.RotateToken && c.credentialOmitted && c.replica.level() >= state.LevelStrict:
-		// The session's replicated identity does not say which token logged in. Apply would
-		// therefore treat it as a password login, which may rotate any of the user's tokens.
-		c.disconnect(wire.CodeBusy, "the feature level was raised since the login; reconnect")
-		return false
 	case req.Seq != 0 && (req.Kind.Write() || !req.Known()):
 		if full := c.shed(req, len(body)); full != "" {
 			return c.rejectWrite(req, wire.CodeThrottled, full+"; retry the write later")

@@ -7,7 +7,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/consensus"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/session"
@@ -45,7 +44,8 @@ type processLog interface {
 	MemberLevels(ctx context.Context) []consensus.MemberLevel
 	PeerWatchers(context.Context) map[uint64][]byte
 	PrepareLevel(ctx context.Context, level uint64) error
-	Founded() bool
+	PrepareLevelByMajority(ctx context.Context, level uint64) error
+	Starts() uint64
 	Credentials() *tlsfiles.Credentials
 }
 
@@ -94,14 +94,15 @@ func (l *raftLog) open(open func(consensus.Config, consensus.Machine) (Log, erro
 	return err
 }
 
-// forProposer returns the proposer's view of the log. level returns the applied feature level.
-func (l *raftLog) forProposer(level func() state.Level) proposer.Log {
+// forProposer returns the proposer's view of the log. Entries are pipelined only while serves
+// returns true, because the oldest feature levels cannot order them.
+func (l *raftLog) forProposer(serves func() bool) proposer.Log {
 	pipelined, ok := l.Log.(pipelinedLog)
 	if !ok {
 		return proposer.Log{Submit: l.Submit}
 	}
 	return proposer.Log{Submit: l.Submit, Pipeline: pipelined.Pipeline, Window: func() consensus.Window {
-		if level() < state.LevelPipelined {
+		if !serves() {
 			return consensus.Window{}
 		}
 		return pipelined.Window()

@@ -59,7 +59,7 @@ type replica struct {
 	migrations sync.Map // command ID to chan string: see [Server.Migrate]
 
 	registered chan struct{} // closed when the state has recorded this boot
-	raised     chan struct{} // closed when a new cluster has its initial feature level
+	raised     chan struct{} // closed when the cluster has a feature level that is served
 	tookOver   chan struct{} // closed when the cluster has taken over from ZooKeeper
 
 	// Copies of the state that can be read without mu.
@@ -161,9 +161,12 @@ func (r *replica) update(f func()) {
 func (r *replica) zxid() znode.Zxid { return znode.Zxid(r.published.zxid.Load()) }
 
 func (r *replica) level() state.Level      { return state.Level(r.published.level.Load()) }
-func (r *replica) hasAccess() bool         { return r.level() >= state.LevelAccess }
 func (r *replica) isObserver() bool        { return r.published.observer.Load() }
 func (r *replica) clusterID() wire.Cluster { return *r.published.cluster.Load() }
+
+// serves reports whether the state has a feature level at which clients are served. Below it, the
+// server only replays the log, renews its lease and proposes the raise.
+func (r *replica) serves() bool { return r.level() >= state.LevelFloor }
 
 // hasServed reports whether the server has ever been ready.
 func (r *replica) hasServed() bool { return isClosed(r.registered) && isClosed(r.raised) }
@@ -196,12 +199,9 @@ func (r *replica) observes(server uint64) (observes bool, changes uint64) {
 	return r.st.Observes(session.Server(server))
 }
 
-// users returns the user database for callers that hold no lock, or nil below [state.LevelAccess].
+// users returns the user database for callers that hold no lock.
 // Only looking up a user takes the state lock, so anonymous logins never wait for Apply.
 func (r *replica) users() *login.Cluster {
-	if !r.hasAccess() {
-		return nil
-	}
 	return &login.Cluster{Required: r.published.loginRequired.Load(), User: func(name string) (access.UserRecord, bool) {
 		r.mu.RLock()
 		defer r.mu.RUnlock()

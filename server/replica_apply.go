@@ -198,8 +198,8 @@ func (r *replica) deliver(e *state.Effect, w waiter) {
 		r.fatal(fmt.Errorf("this replica's state differs from another's: %s. Stop, keep a copy of both data directories, "+
 			"and report this bug; replace the diverged replica with a server that has a new id", e.Detail))
 	case state.Raised:
-		if r.hasServed() { // stay quiet during replay and bootstrap
-			r.log.Info().Uint64("feature_level", uint64(r.st.Level())).Stringer("cluster", r.st.Cluster()).Msg("feature level raised: " + r.st.Level().Changes())
+		if isClosed(r.registered) && r.st.Zxid() > 0 || r.hasServed() { // stay quiet during replay and bootstrap
+			r.log.Info().Uint64("feature_level", uint64(r.st.Level())).Stringer("cluster", r.st.Cluster()).Msg("feature level raised")
 		}
 	case state.QuotaExceeded:
 		if r.hasServed() {
@@ -253,9 +253,6 @@ func (r *replica) closeConn(c *conn, code wire.Code, detail string) {
 
 // closeRevoked closes the connections whose credentials the state no longer contains.
 func (r *replica) closeRevoked() {
-	if r.st.Level() < state.LevelAccess {
-		return
-	}
 	for _, revoked := range r.auth.revoked(r.st.users()) {
 		revoked.caller.endpoint.disconnect(state.RefusalOf(revoked.reason))
 	}

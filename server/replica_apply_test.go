@@ -5,6 +5,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 )
 
@@ -20,7 +21,7 @@ func TestReplayTimeCoversOnlyCommands(t *testing.T) {
 	r.spareDisk = func() uint64 { return 1 << 40 }
 	var commands state.Batch
 	commands.Beat(1, false)
-	commands.Raise(state.LevelFirst, state.LevelNewest, state.ClusterID{1})
+	commands.Raise(feature.First, state.LevelNewest, state.ClusterID{1})
 	commands.Open(1, session.Secret{1}, 60_000, "", nil)
 	r.Apply([]consensus.Entry{{Index: 1, Cmd: commands.Entry(nil, state.Header{Server: 9, Boot: 1, Number: 1})}})
 	if replayTime() <= 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 )
 
-// Since [state.LevelHeads], the state in a Raft snapshot is followed by the change history, so that
+// The state in a Raft snapshot is followed by the change history, so that
 // a server that loads the snapshot can still resume watches. The history is a sequence of blocks,
 // each prefixed with its length as a big-endian uint32. The Raft log checksums the blocks. Backups
 // contain no history.
@@ -52,7 +52,7 @@ func (r *replica) savedHistoryBytes() int64 {
 // caller holds the state lock.
 func (r *replica) savesHistory() bool {
 	needed := 2*(r.treeBytes()+r.savedHistoryBytes()) + logGrowthBytes
-	return r.st.Level() >= state.LevelHeads && r.spareDisk() >= uint64(needed)
+	return r.st.SavesHistory() && r.spareDisk() >= uint64(needed)
 }
 
 // fitHistory trims the history to its size limit. The history may exceed that limit temporarily, so
@@ -68,7 +68,7 @@ func (r *replica) fitHistory() {
 
 // saveHistory returns the history for a snapshot, or nil. The caller holds the state lock.
 func (r *replica) saveHistory() *watch.Saver {
-	if r.st.Level() < state.LevelProgress && !r.savesHistory() {
+	if !r.st.SavesHeads() && !r.savesHistory() {
 		return nil
 	}
 	saver := r.st.history.Save(r.st.Zxid(), int64(r.now()))
@@ -76,7 +76,7 @@ func (r *replica) saveHistory() *watch.Saver {
 	if !r.savesHistory() {
 		saver.Limit(0)
 	}
-	if r.st.Level() >= state.LevelProgress {
+	if r.st.SavesHeads() {
 		saver.IncludeHeads()
 	}
 	saver.IncludeKeys()
@@ -121,7 +121,7 @@ func (r *replica) readHistory(from io.Reader, st *state.State) (*watch.Loader, e
 		}
 	})
 	var block []byte
-	for more := st.Level() >= state.LevelHeads; more; {
+	for more := st.SavesHistory(); more; {
 		var size uint32
 		err := binary.Read(from, binary.BigEndian, &size)
 		if err == io.EOF && block == nil {

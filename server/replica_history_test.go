@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
@@ -98,20 +97,6 @@ func TestSnapshotIncludesHistoryOnlyWithDiskToSpare(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestReplayIsNeededUntilSnapshotsIncludeHistory(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := startOne(t, atFirstLevel, withLargeDisk)
-		for _, level := range []state.Level{state.LevelHeads - 1, state.LevelHeads} {
-			if err := s.RaiseLevel(t.Context(), uint64(level)); err != nil {
-				t.Fatal(err)
-			}
-			if counts, want := countsReplayTime(s), level >= state.LevelHeads; counts != want {
-				t.Errorf("level %d: replay time counts: %t, want %t", level, counts, want)
-			}
-		}
-	})
 }
 
 func TestIdleServerEndsHistoryExtension(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 // NotReached, which in the etcd API means that a future revision was requested.
 func (st *store) supersededKeys(v *kv.View) *znode.Error {
 	if m := st.Superseded(v.Keys, false); m != nil {
-		return &znode.Error{Code: znode.CodeNoAuth, Detail: m.ReadOnlyDetail()}
+		return &znode.Error{Code: znode.CodeNoAuth, Reason: znode.ReasonReadOnly, Detail: m.ReadOnlyDetail()}
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"math"
 	"sync/atomic"
 
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/service/overload"
 	"github.com/coxswain-io/coxswain/server/internal/memlimit"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
@@ -66,7 +65,7 @@ func (r *resources) blocksWrites() bool { return !r.replica.isObserver() && r.lo
 // capacity returns the [state.Batch.SetCapacity] for writes proposed by this server.
 func (r *resources) capacity() int64 {
 	switch {
-	case r.replica.level() < state.LevelStrict:
+	case !r.replica.serves():
 		return 0
 	case r.isFullObserver():
 		return 1

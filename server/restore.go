@@ -6,9 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/core/state"
-	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/service/backup"
-	"github.com/coxswain-io/coxswain/znode"
 )
 
 // Restore creates a data directory for a new cluster from a backup, and returns the backup's
@@ -51,7 +49,7 @@ func RestoreState(config Config, st *state.State) error {
 // depends on the state's digest, so that servers restored from different states detect the
 // mismatch.
 func refound(st *state.State) (consensus.Beginning, error) {
-	skipItemIDs(st)
+	st.SkipItemIDs()
 	if err := st.Refound(); err != nil {
 		return consensus.Beginning{}, err
 	}
@@ -68,26 +66,4 @@ func refound(st *state.State) (consensus.Beginning, error) {
 			return snapshot.WriteTo(w, new(sync.Mutex), nil)
 		},
 	}, nil
-}
-
-// itemIDGap is how many item IDs a restore skips in each queue. Promoting a standby skips the same
-// number.
-const itemIDGap = 1_000_000
-
-// skipItemIDs advances the sequence counters of queues by itemIDGap. Items that were added after
-// the backup are lost, and new items must not reuse their IDs.
-func skipItemIDs(st *state.State) {
-	if st.Level() >= state.LevelRecipes { // IDs do not come from a counter
-		return
-	}
-	tree := st.Tree()
-	tree.SkipCounters("/", itemIDGap, func(path string) bool {
-		if !layout.MayHoldItems(path) {
-			return false
-		}
-		// Exclude a standby's containers, which do not expire. Their counters must match the
-		// source's until the standby is promoted.
-		n := tree.Get(path)
-		return n.Kind() == znode.Container && n.ExpiredIfChildless(0)
-	})
 }

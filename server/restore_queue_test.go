@@ -9,7 +9,7 @@ import (
 
 func TestRestoreSkipsOnlyQueueIDs(t *testing.T) {
 	st := state.New()
-	want := map[string]int64{"/queue/items": 1 + itemIDGap, "/queue": 1, "/data/items": 1, "/unused/items": 0}
+	want := map[string]int64{"/queue/items": 1 + 1_000_000, "/queue": 1, "/data/items": 1, "/unused/items": 0}
 	_, _, err := st.Tree().Apply(znode.Txn{Zxid: 1}, []znode.Op{
 		{Kind: znode.OpCreate, Path: "/queue/items/500-0000000000", Flags: znode.CreateContainers},
 		{Kind: znode.OpCreate, Path: "/data/items/a", Flags: znode.CreateParents},

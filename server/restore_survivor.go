@@ -62,14 +62,6 @@ func (s *Survivor) Census(ctx context.Context, files consensus.TLSFiles) consens
 	return s.directory.Census(ctx, files)
 }
 
-// Answering returns the other voters that may be running, and whether they form a majority together
-// with this server.
-//
-// Deprecated: It counts every open port that requires TLS. Use [Survivor.Census].
-func (s *Survivor) Answering(ctx context.Context) (ids []uint64, majority bool) {
-	return s.directory.Answering(ctx)
-}
-
 // SkipCounters advances versions and sequence counters by gap, so that the recovered cluster does
 // not reuse values that lost writes may have issued.
 func (s *Survivor) SkipCounters(gap int64) { s.state.SkipCounters("/", gap) }

@@ -154,11 +154,11 @@ func (s *Server) startTasks(ctx context.Context) {
 		}
 	}
 	s.tasks.Go(func() {
-		stopped(s.proposer.Run(ctx, s.replica.header(), keeper.finishBatch, s.raft.forProposer(s.replica.level)))
+		stopped(s.proposer.Run(ctx, s.replica.header(), keeper.finishBatch, s.raft.forProposer(s.replica.serves)))
 	})
 	s.tasks.Go(func() { stopped(s.gate.Run(ctx, s.announce)) })
 	for _, task := range []func(context.Context){
-		s.raiseNewCluster, keeper.run, s.monitor.run, s.logins.closeExpired, s.resources.collectWhileLow, s.keepBackups,
+		s.keepLevel, keeper.run, s.monitor.run, s.logins.closeExpired, s.resources.collectWhileLow, s.keepBackups,
 		s.scheduler.Run, s.tenants.run, s.monitor.watchLinks,
 	} {
 		s.tasks.Go(func() { task(ctx) })

@@ -30,12 +30,6 @@ func (s *Server) SetLimits(config Config) error {
 	return nil
 }
 
-// GuestLoad always returns 1, which means that the server admits no clients as guests from other
-// servers.
-//
-// Deprecated: A client that moves from another server is treated like any other client.
-func (s *Server) GuestLoad() float64 { return 1 }
-
 // WritesRefused returns why the cluster rejects writes that add data, or "" if it accepts them.
 func (s *Server) WritesRefused() string { return s.resources.shortage() }
 

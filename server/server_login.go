@@ -23,7 +23,3 @@ func (s *Server) CheckStaleLogin(from net.Addr, certificate *x509.Certificate, u
 	_, err := s.logins.logIn(0, from, login.Attempt{User: user, Secret: wire.Secret(secret), Certificate: certificate}, forStaleReads)
 	return err
 }
-
-// ChecksLogins reports whether the cluster's feature level supports logins. If not,
-// [Server.CheckLogin] accepts any credentials without verifying them.
-func (s *Server) ChecksLogins() bool { return s.replica.hasAccess() }

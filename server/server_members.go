@@ -29,11 +29,10 @@ func (s *Server) Candidate(ctx context.Context, raftAddr string) (uint64, error)
 }
 
 // AddObserver is like AddMember for a non-voting server, which replicates all data and serves
-// clients but is part of no quorum. It requires [state.LevelObservers].
+// clients but is part of no quorum.
 func (s *Server) AddObserver(ctx context.Context, id uint64, raftAddr string) error {
-	if level := s.replica.level(); level < state.LevelObservers {
-		return &consensus.Refusal{Reason: consensus.ReasonLevel, Detail: fmt.Sprintf("observers need feature level %d, and the cluster has %d: "+
-			"upgrade all servers, and run coxswain members level %[1]d", state.LevelObservers, level)}
+	if err := s.Ready(ctx); err != nil {
+		return err
 	}
 	if raft := s.raft.process; raft != nil {
 		return raft.AddObserver(ctx, id, raftAddr)

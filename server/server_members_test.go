@@ -1,25 +1,13 @@
 package server
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 )
-
-func TestObserversNeedTheirFeatureLevel(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := startOne(t, atFirstLevel)
-		err := s.AddObserver(t.Context(), 2, "127.0.0.1:1")
-		if !errors.Is(err, consensus.ReasonLevel) || !strings.Contains(err.Error(), "coxswain members level 6") {
-			t.Errorf("at the first level: %v", err)
-		}
-	})
-}
 
 func TestAServerThatIsBehindGetsNoVote(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -28,8 +28,8 @@ func (s *Server) CurrentMigration(ctx context.Context) (migration.State, error) 
 // Migrate commits a step of the migration and returns its result. It waits for a quorum until ctx
 // is done. If it gives up, the step may still be applied later.
 func (s *Server) Migrate(ctx context.Context, c *migration.Command) error {
-	if s.replica.level() < state.LevelMigration {
-		return fmt.Errorf("a migration requires feature level %d", state.LevelMigration)
+	if err := s.Ready(ctx); err != nil {
+		return err
 	}
 	refusal := make(chan string, 1)
 	s.replica.migrations.Store(c.ID, refusal)

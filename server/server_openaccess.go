@@ -5,19 +5,14 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-
-	"github.com/coxswain-io/coxswain/internal/core/state"
 )
 
 // openToAll returns a warning if other machines can use the cluster without a login or a client
 // certificate, and "" otherwise.
 func (s *Server) openToAll(st *store) string {
 	addrs := strings.Join(s.unprotectedAddrs(), " or ")
-	switch {
-	case addrs == "", st.Access().Required():
+	if addrs == "" || st.Access().Required() {
 		return ""
-	case st.Level() < state.LevelAccess:
-		return fmt.Sprintf("anyone who can reach %v can use the cluster without a login; to prevent this, run coxswain members level %d, then cox access required", addrs, state.LevelAccess)
 	}
 	return fmt.Sprintf("anyone who can reach %v can use the cluster without a login; to prevent this, run cox access required", addrs)
 }

@@ -40,9 +40,6 @@ func startOne(t testing.TB, change ...func(*Config)) *Server {
 	return startIn(t, t.TempDir(), change...)
 }
 
-// atFirstLevel starts the cluster as if it had been upgraded from the first release.
-func atFirstLevel(c *Config) { c.NewestLevel = false }
-
 // overTCP replaces the in-memory network by real sockets, which do not work in a bubble. Such a test
 // should not be parallel: the tests on virtual time would starve it until its lease expires.
 func overTCP(t testing.TB) func(*Config) {
@@ -52,15 +49,15 @@ func overTCP(t testing.TB) func(*Config) {
 	}
 }
 
-// startIn starts a server on an in-memory network of its own. Connect to it with dial.
-func startIn(t testing.TB, dir string, change ...func(*Config)) *Server {
+// launchIn starts a server on an in-memory network of its own. Connect to it with dial.
+func launchIn(t testing.TB, dir string, change ...func(*Config)) *Server {
 	t.Helper()
 	log := zerolog.New(zerolog.NewTestWriter(t)).Level(zerolog.WarnLevel)
 	network := memnet.New(memnet.Config{})
 	network.SetDelay(500 * time.Microsecond) // so that a loop of requests lets virtual time pass
 	host := network.Host("127.0.0.1")
 	c := Config{
-		DataDir: filepath.Join(dir, "data"), ClientAddr: "127.0.0.1:0", Log: &log, NewestLevel: true,
+		DataDir: filepath.Join(dir, "data"), ClientAddr: "127.0.0.1:0", Log: &log,
 		Listen: host.Listen, ListenRaft: host.Listen, DialRaft: host.Dial, Pipe: host.Pipe, Clock: bubble.Clock{Start: time.Now()},
 		OpenLog: func(cfg consensus.Config, m consensus.Machine) (Log, error) {
 			return openLog(cfg.WithFileSystem(nosync.New()), m)
@@ -78,6 +75,13 @@ func startIn(t testing.TB, dir string, change ...func(*Config)) *Server {
 			t.Error(err)
 		}
 	})
+	return s
+}
+
+// startIn is like launchIn, and waits until the server is ready.
+func startIn(t testing.TB, dir string, change ...func(*Config)) *Server {
+	t.Helper()
+	s := launchIn(t, dir, change...)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if err := s.Ready(ctx); err != nil {

@@ -95,12 +95,8 @@ func (c *zookeeperConn) mismatch(err error) string {
 		return "the client uses plaintext, but this port requires TLS"
 	case err != nil && wrongport.FromHeader(c.frames.Buffered()) == &wrongport.TLS:
 		return "the client uses TLS, but this port has none; set --zookeeper-tls-cert or --tls-cert"
-	case c.replica.level() >= state.LevelZooKeeper:
-		return ""
-	case !c.cluster.IsReady(): // the level is not known yet
-		return "the server is not ready"
 	}
-	return fmt.Sprintf("the ZooKeeper protocol requires a newer feature level; run coxswain members level %d", state.LevelZooKeeper)
+	return ""
 }
 
 // appendWelcome appends the connect response. It closes the connection instead if a client resumes

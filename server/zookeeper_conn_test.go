@@ -90,12 +90,3 @@ func TestAnEndedSessionIsToldAndItsConnectionClosed(t *testing.T) {
 		}
 	})
 }
-
-func TestBeforeItsLevelTheZooKeeperPortAnswersNobody(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s := startOne(t, atFirstLevel, withZooKeeper)
-		if _, err := new(juteclient.Client).ConnectOn(dial(t, s, s.ZooKeeperAddr())); err == nil {
-			t.Error("a client is served")
-		}
-	})
-}

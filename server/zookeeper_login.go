@@ -73,8 +73,6 @@ func (c *zookeeperConn) continueSASL(a zookeeper.Action) bool {
 	switch {
 	case server == nil:
 		return c.rejectLogin(a, "SASL is not configured; set --zookeeper-jaas-file")
-	case c.replica.level() < state.LevelStrict:
-		return c.rejectLogin(a, fmt.Sprintf("SASL requires a newer feature level; run coxswain members level %d", state.LevelStrict))
 	case c.exchange == nil:
 		c.exchange = server.Begin()
 	}
@@ -106,7 +104,7 @@ func (c *zookeeperConn) continueSASL(a zookeeper.Action) bool {
 // extendIdentity adds ids to the client's identity, along with the user that logIn returns, if any.
 func (c *zookeeperConn) extendIdentity(a zookeeper.Action, ids []access.ID, logIn func() (*access.Identity, error)) bool {
 	who := c.proven
-	for _, id := range principal.UsableIDs(ids, c.replica.level()) {
+	for _, id := range principal.UsableIDs(ids) {
 		if !slices.Contains(who.IDs, id) {
 			who.IDs = append(slices.Clip(who.IDs), id)
 		}

@@ -327,13 +327,14 @@
 //
 // For any other code, the result is:
 //
-//	failure      [s path, i index, i actual, s detail]
+//	failure      [s path, i index, i actual, s detail, u reason]
 //
 // path is the node that caused the failure: the missing parent if a create fails with NoNode, and
 // empty if the request is rejected as a whole. index identifies the failed operation of a multi; in
 // a Txn it counts through the conditions, the then branch and the else branch, in that order.
 // actual is the node's version for BadVersion, and the last consumed sequence number for Gap.
-// detail names the rule or limit that was violated and what to do. Exists on a missing node fails
+// detail names the rule or limit that was violated and what to do. reason is a [znode.Reason], and is
+// omitted if it is 0 or the reply was recorded below feature level 16. Exists on a missing node fails
 // with NoNode but still sets its watch.
 //
 // # Numbered writes

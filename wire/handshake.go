@@ -50,12 +50,7 @@ const CanReportHidden Capabilities = 1
 // in place of the health report. Older servers ignore the bit and send the health report.
 const CanListWatchers Capabilities = 2
 
-// AsGuest formerly asked a server to accept the client only if it had spare capacity. The bit must
-// not be reused for another feature, because some released clients move to any nearer server that
-// sets the bit in its Welcome.
-//
-// Deprecated: Servers ignore it.
-const AsGuest Capabilities = 4
+// Bit 4 is reserved: some released clients move to any nearer server that sets it in its Welcome.
 
 // CanReplayOneShots means that when [SetWatches] restores one-shot watches, the server finds the
 // events they missed in its change history, rather than inferring them from the current tree. A

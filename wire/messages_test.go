@@ -11,6 +11,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -327,7 +328,7 @@ func TestAccessControlIsUnknownToEarlierLevels(t *testing.T) {
 	set := Request{Kind: SetACL, Seq: 1, Ops: []znode.Op{{Kind: znode.OpSetACL, Path: "/a"}}}
 	multi := Request{Kind: Multi, Seq: 1, Ops: []znode.Op{{Kind: znode.OpRead, Path: "/a"}, set.Ops[0]}}
 	for want, r := range map[string]*Request{"unknown kind of request: 13": &set, "unknown kind of operation: 13, at index 1": &multi} {
-		got := Request{NoAccess: true}
+		got := Request{Rules: feature.Identity.Rules()}
 		for range 2 { // Reset keeps it
 			if err := DecodeRequest(AppendRequest(nil, r)[frameHeadBytes:], &got); err == nil || err.Error() != want {
 				t.Errorf("%v, want %s", err, want)
@@ -341,7 +342,7 @@ func TestACLIsNoticed(t *testing.T) {
 		r := Request{Kind: Create, Seq: 1, Ops: []znode.Op{{Kind: znode.OpCreate, Path: "/a"}}}
 		body := AppendRequest(nil, &r)[frameHeadBytes:]
 		body = append(body[:len(body)-1], acl...)
-		got := Request{NoAccess: true}
+		got := Request{Rules: feature.Identity.Rules()}
 		if err := DecodeRequest(body, &got); err != nil || got.HasACL != want {
 			t.Errorf("acl % x: HasACL %v, %v", acl, got.HasACL, err)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -48,9 +49,6 @@ const (
 	// MirroredAccessDetail is the error detail for mirrored users, roles, quotas and namespaces.
 	MirroredAccessDetail = readOnlyPrefix + "copy, except for revocations; change users, roles, quotas and namespaces in the writable cluster"
 )
-
-// IsReadOnly reports whether detail is the error detail for a write to a read-only subtree.
-func IsReadOnly(detail string) bool { return strings.HasPrefix(detail, readOnlyPrefix) }
 
 // ReadOnlyDetail returns an error detail that explains why the subtree rejects writes and where to
 // send them.
@@ -476,17 +474,17 @@ func decodeMirrorCommand(d *Decoder, r *Request) error {
 		Action: MirrorAction(d.Choice()), Path: d.String(), RequestedMS: d.Int(), Problem: cut(d.String(), DetailBytesMax),
 		Force: d.Bool(), SequenceGap: d.Int(),
 	}
-	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch, !r.NoBreaks, !r.NoProgress); refusal != nil {
+	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch, r.Rules.Has(feature.Breaks), r.Rules.Has(feature.Progress)); refusal != nil {
 		return refusal
 	}
-	if !r.NoSwitch && fields >= mirrorCommandFields+3 {
+	if r.Rules.Has(feature.Switch) && fields >= mirrorCommandFields+3 {
 		r.Mirror.Settled, r.Mirror.Successor, r.Mirror.WaitMS = znode.Zxid(d.Uint()), decodeSuccessor(d), d.Int()
 		fields -= 3
-		if !r.NoProgress && fields > mirrorCommandFields {
+		if r.Rules.Has(feature.Progress) && fields > mirrorCommandFields {
 			r.Mirror.KeepVersions = d.Bool()
 			fields--
 		}
-		if !r.NoProgress && fields > mirrorCommandFields {
+		if r.Rules.Has(feature.Progress) && fields > mirrorCommandFields {
 			r.Mirror.Order = d.Uint()
 			fields--
 		}
@@ -509,7 +507,7 @@ func decodeChanges(d *Decoder, r *Request) {
 	r.Path, r.Source = d.String(), decodeCluster(d)
 	from := decodeCheckpoint(d)
 	r.Since, r.After = from.Zxid, from.Next
-	if !r.NoProgress && fields > 3 {
+	if r.Rules.Has(feature.Progress) && fields > 3 {
 		r.Stamps = d.Bool()
 		fields--
 	}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -178,13 +179,13 @@ func decodeOpCount(d *Decoder, r *Request, before int, bytesMin uint64) (int, er
 func knownOp(k znode.OpKind, r *Request) bool {
 	switch k {
 	case znode.OpSetACL:
-		return !r.NoAccess
+		return r.Rules.Has(feature.Access)
 	case znode.OpIncr:
-		return !r.NoIncr
+		return r.Rules.Has(feature.Incr)
 	case znode.OpDraw:
-		return !r.NoProgress
+		return r.Rules.Has(feature.Progress)
 	case znode.OpReserve:
-		return !r.NoReserve
+		return r.Rules.Has(feature.Refills)
 	case znode.OpCreate, znode.OpDelete, znode.OpSet, znode.OpCheck, znode.OpDeleteTree, znode.OpCopyTree, znode.OpMoveTree, znode.OpRead:
 		return true
 	}
@@ -232,14 +233,14 @@ func decodeConditions(d *Decoder, r *Request) error {
 }
 
 // decodeOp decodes the body of op, whose Kind must be set, and reports whether it creates a node
-// with an ACL. If r.NoAccess is set, the ACL is skipped rather than decoded.
+// with an ACL. Below [feature.Access], the ACL is skipped rather than decoded.
 func decodeOp(d *Decoder, r *Request, op *znode.Op) (hasACL bool) {
 	f := d.Fields(1)
 	if f.Next() {
 		op.Path = d.String()
 	}
 	if (op.Kind == znode.OpCreate || op.Kind == znode.OpSet) && f.Next() {
-		op.Null = !r.NoZooKeeper && d.Nil()
+		op.Null = r.Rules.Has(feature.ZooKeeper) && d.Nil()
 		switch {
 		case op.Null:
 		case r.ShareData:
@@ -277,7 +278,7 @@ func decodeOp(d *Decoder, r *Request, op *znode.Op) (hasACL bool) {
 			op.TTLMS = d.Int()
 		}
 		if f.Next() {
-			if r.NoAccess {
+			if !r.Rules.Has(feature.Access) {
 				hasACL = skipACL(d)
 			} else {
 				op.ACL = d.ACL()
@@ -296,7 +297,7 @@ func decodeOp(d *Decoder, r *Request, op *znode.Op) (hasACL bool) {
 			op.ACL = d.ACL()
 		}
 	}
-	if (op.Kind == znode.OpCreate || op.Kind == znode.OpSet) && !r.NoCounters && f.Next() {
+	if (op.Kind == znode.OpCreate || op.Kind == znode.OpSet) && r.Rules.Has(feature.Skips) && f.Next() {
 		op.Counters = &znode.Counters{Sequence: d.Int()}
 		if f.Next() {
 			op.Counters.Version = d.Int()

@@ -105,7 +105,7 @@ func appendOpResult(dst []byte, r *znode.Result) []byte {
 }
 
 // AppendFailure appends the outcome of a request that failed with code. The path, index, actual
-// version and detail come from e, which may be nil. e.Code is ignored.
+// version, detail and reason come from e, which may be nil. e.Code is ignored.
 func AppendFailure(dst []byte, code Code, zxid znode.Zxid, e *znode.Error) []byte {
 	dst = AppendInt(dst, int64(code))
 	dst = AppendUint(dst, uint64(zxid))
@@ -128,9 +128,17 @@ func appendFailureResult(dst []byte, e *znode.Error) []byte {
 	if e == nil {
 		e = &znode.Error{}
 	}
-	dst = AppendArray(dst, 4)
+	fields := 4
+	if e.Reason != znode.ReasonNone {
+		fields++
+	}
+	dst = AppendArray(dst, fields)
 	dst = AppendString(dst, e.Path)
 	dst = AppendInt(dst, int64(e.Index))
 	dst = AppendInt(dst, e.Actual)
-	return AppendString(dst, cut(e.Detail, DetailBytesMax))
+	dst = AppendString(dst, cut(e.Detail, DetailBytesMax))
+	if e.Reason != znode.ReasonNone {
+		dst = AppendUint(dst, uint64(e.Reason))
+	}
+	return dst
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -31,48 +32,9 @@ type Request struct {
 	// ShareData makes the operations' Data alias the input of Decode. Reset preserves it.
 	ShareData bool
 
-	// NoAccess makes Decode behave like releases without access control: the related kinds are
-	// unknown and ACLs are skipped. Reset preserves it.
-	NoAccess bool
-
-	// NoZooKeeper makes Decode behave like releases without ZooKeeper support: Import is unknown
-	// and null data decodes as empty. Reset preserves it.
-	NoZooKeeper bool
-
-	// NoIncr makes Decode treat Incr and OwnedBy as unknown, like releases before them. Reset
-	// preserves it.
-	NoIncr bool
-
-	// NoKeys makes Decode treat Keyed as unknown, like releases before it. Reset keeps it.
-	NoKeys bool
-
-	// NoSequences makes Decode treat Sequenced as unknown. Reset keeps it.
-	NoSequences bool
-
-	// NoNamespaces makes Decode treat RotateToken, Namespaces and Usage as unknown. Reset keeps it.
-	NoNamespaces bool
-
-	// NoMirror makes Decode treat Mirror, Changes and Mirrors as unknown. Reset keeps it.
-	NoMirror bool
-
-	// NoBreaks makes Decode skip the Level and Keys of a [MirrorBatch]. Reset keeps it.
-	NoBreaks bool
-
-	// NoCounters makes Decode skip the [znode.Counters] of a create or set. Reset keeps it.
-	NoCounters bool
-
-	// NoSwitch makes Decode skip the Settled, Successor and WaitMS of a [MirrorCommand]. Reset
-	// keeps it.
-	NoSwitch bool
-
-	// NoProgress makes Decode treat Find and [znode.OpDraw] as unknown, as below feature level 13.
-	// It also skips the KeepVersions, Order and stamps of a [MirrorCommand], and the Stamps of
-	// Changes. Reset keeps it.
-	NoProgress bool
-
-	// NoReserve makes Decode treat [znode.OpReserve] as unknown, as below feature level 14. Reset
-	// keeps it.
-	NoReserve bool
+	// Rules makes Decode treat the kinds and fields of later feature levels as unknown, so that an
+	// old log replays as it ran. Reset preserves it.
+	Rules feature.Rules
 
 	Rotation Rotation       // RotateToken
 	Mirror   *MirrorCommand // Mirror
@@ -81,7 +43,8 @@ type Request struct {
 
 	Idempotency Idempotency // writes; see [Kind.TakesKey]
 
-	// ZooKeeper makes Decode accept up to znode.MaxOpsZooKeeper operations. Reset keeps it.
+	// ZooKeeper makes Decode accept up to znode.MaxOpsZooKeeper operations, and treat the kinds
+	// for keys, namespaces and mirrors as unknown. Reset keeps it.
 	ZooKeeper bool
 
 	Level    Level  // all reads except Sync and Outcomes
@@ -132,23 +95,27 @@ type WatchSpec struct {
 	Since   znode.Zxid // start with the changes after this zxid
 }
 
-// Known reports whether r.Kind is known, taking NoAccess, NoZooKeeper, NoIncr, NoNamespaces,
-// NoMirror and NoProgress into account.
+// Known reports whether r.Kind is known under r.Rules.
 func (r *Request) Known() bool {
-	if r.NoNamespaces && (r.Kind == RotateToken || r.Kind == Namespaces || r.Kind == Usage) {
-		return false
+	switch r.Kind {
+	case SetACL, GetACL, Access, Quotas:
+		return r.Rules.Has(feature.Access)
+	case Import:
+		return r.Rules.Has(feature.ZooKeeper)
+	case Incr, OwnedBy:
+		return r.Rules.Has(feature.Incr)
+	case RotateToken, Namespaces, Usage:
+		return r.hasNative(feature.Namespaces)
+	case Mirror, Changes, Mirrors:
+		return r.hasNative(feature.Mirror)
+	case Find:
+		return r.Rules.Has(feature.Progress)
 	}
-	if r.NoMirror && (r.Kind == Mirror || r.Kind == Changes || r.Kind == Mirrors) {
-		return false
-	}
-	if r.NoProgress && r.Kind == Find {
-		return false
-	}
-	if r.NoAccess && (r.Kind == SetACL || r.Kind == GetACL || r.Kind == Access || r.Kind == Quotas) {
-		return false
-	}
-	return r.Kind.Known() && !(r.NoZooKeeper && r.Kind == Import) && !(r.NoIncr && (r.Kind == Incr || r.Kind == OwnedBy))
+	return r.Kind.Known()
 }
+
+// hasNative reports whether a change that only the native protocol has applies to r.
+func (r *Request) hasNative(change feature.Level) bool { return !r.ZooKeeper && r.Rules.Has(change) }
 
 // Newest returns the highest Since in an AddWatches request, or 0 if all its watches start now.
 func (r *Request) Newest() (z znode.Zxid) {
@@ -180,28 +147,17 @@ const requestKeepMax = 64
 // Reset clears r for reuse. It retains the capacity of short slices but no references to data.
 func (r *Request) Reset() {
 	*r = Request{
-		ShareData:    r.ShareData,
-		NoAccess:     r.NoAccess,
-		NoZooKeeper:  r.NoZooKeeper,
-		NoIncr:       r.NoIncr,
-		NoKeys:       r.NoKeys,
-		NoSequences:  r.NoSequences,
-		NoNamespaces: r.NoNamespaces,
-		NoMirror:     r.NoMirror,
-		NoBreaks:     r.NoBreaks,
-		NoCounters:   r.NoCounters,
-		NoSwitch:     r.NoSwitch,
-		NoProgress:   r.NoProgress,
-		NoReserve:    r.NoReserve,
-		ZooKeeper:    r.ZooKeeper,
-		Ops:          emptied(r.Ops),
-		Reads:        emptied(r.Reads),
-		DataPaths:    emptied(r.DataPaths),
-		ExistPaths:   emptied(r.ExistPaths),
-		ChildPaths:   emptied(r.ChildPaths),
-		If:           emptied(r.If),
-		Else:         emptied(r.Else),
-		WatchList:    emptied(r.WatchList),
+		ShareData:  r.ShareData,
+		Rules:      r.Rules,
+		ZooKeeper:  r.ZooKeeper,
+		Ops:        emptied(r.Ops),
+		Reads:      emptied(r.Reads),
+		DataPaths:  emptied(r.DataPaths),
+		ExistPaths: emptied(r.ExistPaths),
+		ChildPaths: emptied(r.ChildPaths),
+		If:         emptied(r.If),
+		Else:       emptied(r.Else),
+		WatchList:  emptied(r.WatchList),
 	}
 }
 

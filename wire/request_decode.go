@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -63,7 +64,7 @@ func (r *Request) Decode(body []byte, d *Decoder) error {
 	if err := d.Err(); err != nil {
 		return err
 	}
-	if keyed := r.Kind == Keyed && !r.NoKeys || r.Kind == Sequenced && !r.NoSequences; !keyed && !r.Known() {
+	if keyed := r.Kind == Keyed && r.hasNative(feature.Idempotency) || r.Kind == Sequenced && r.hasNative(feature.Accounts); !keyed && !r.Known() {
 		return &UnknownKind{Kind: r.Kind, Part: -1}
 	}
 	var refusal error
@@ -217,7 +218,7 @@ func decodeRead(d *Decoder, r *Request) error {
 	if r.Kind == Find && f.Next() {
 		r.Select = Selection(d.Choice())
 	}
-	if r.Kind == List && !r.NoAccess && f.Next() {
+	if r.Kind == List && r.Rules.Has(feature.Access) && f.Next() {
 		r.WithACL = d.Bool()
 	}
 	f.End()

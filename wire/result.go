@@ -1,6 +1,10 @@
 package wire
 
-import "github.com/coxswain-io/coxswain/znode"
+import (
+	"github.com/coxswain-io/coxswain/znode"
+
+	"strings"
+)
 
 // The functions in this file decode reply results and failures, skipping unknown fields from newer
 // servers. Lists are passed to a visit function, so only copied strings and data are allocated. All
@@ -192,6 +196,19 @@ type Failure struct {
 	Index  int    // index of the failed operation in a multi
 	Actual int64  // BadVersion: the node's version; Gap: the last consumed sequence number
 	Detail string // the violated rule or limit, and what to do
+	Reason znode.Reason
+}
+
+// unrecordedReason returns the reason of a failure that states none. Replies that were recorded
+// below [feature.Reasons] have only their text, which can no longer change.
+func unrecordedReason(detail string) znode.Reason {
+	switch {
+	case strings.HasPrefix(detail, readOnlyPrefix):
+		return znode.ReasonReadOnly
+	case strings.HasPrefix(detail, "its data, ") && strings.HasSuffix(detail, "read it again"):
+		return znode.ReasonDataDiffers
+	}
+	return znode.ReasonNone
 }
 
 // DecodeFailure decodes the result of a reply whose code is not 0.
@@ -210,6 +227,11 @@ func DecodeFailure(result []byte) (Failure, error) {
 	}
 	if f.Next() {
 		e.Detail = d.String()
+	}
+	if f.Next() {
+		e.Reason = znode.Reason(d.Choice())
+	} else {
+		e.Reason = unrecordedReason(e.Detail)
 	}
 	f.End()
 	if err := d.End(); err != nil {

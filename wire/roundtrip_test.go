@@ -4,9 +4,10 @@ import (
 	"reflect"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
-	"pgregory.net/rapid"
 )
 
 func TestRequestsRoundTrip(t *testing.T) {
@@ -94,7 +95,7 @@ func TestOutcomesRoundTrip(t *testing.T) {
 		}
 		e := znode.Error{Path: anyText.Draw(t, "path"), Index: rapid.IntRange(0, OpsMax).Draw(t, "index"), Actual: rapid.Int64().Draw(t, "actual"), Detail: anyText.Draw(t, "detail")}
 		f, err := DecodeFailure(reply(AppendFailure(nil, CodeNoNode, zxid, &e)))
-		if err != nil || f != (Failure{e.Path, e.Index, e.Actual, e.Detail}) {
+		if err != nil || f != (Failure{e.Path, e.Index, e.Actual, e.Detail, e.Reason}) {
 			t.Fatalf("failure: %+v, %v", f, err)
 		}
 	})

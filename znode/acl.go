@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // acl is an access control list. Nodes with equal lists share one.
@@ -88,9 +89,9 @@ func permit(c *access.Caller, want access.Perms, n *Node) *Error {
 
 // grantCreates reports whether one of the caller's roles lets it create the node at path, on the
 // way to target, without permission on the parent; see [access.Caller.GrantCreates]. It always
-// reports false unless txn.Strict is set.
+// reports false unless feature.Strict is set.
 func (txn *Txn) grantCreates(path, target string) bool {
-	return txn.Strict && txn.Caller.GrantCreates(path, target)
+	return txn.Rules.Has(feature.Strict) && txn.Caller.GrantCreates(path, target)
 }
 
 func noAuth(want access.Perms, path string) *Error {

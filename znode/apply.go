@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // Apply runs ops in order as one atomic transaction (rules T-1 to T-6). Each operation sees the
@@ -51,12 +52,12 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 				strconv.Itoa(limit) + "; split it"}
 	}
 	done, what, aclBytes := results, changes, t.aclBytes
-	// With txn.Strict, quotas apply to the net effect of the transaction. overQuota is the error of
+	// With feature.Strict, quotas apply to the net effect of the transaction. overQuota is the error of
 	// the operation that exceeded a quota, and is cleared if a later operation frees enough space.
 	var overQuota *Error
 	for i := range ops {
 		result, more, err := t.apply(txn, &ops[i], what)
-		if err == nil && !txn.Strict {
+		if err == nil && !txn.Rules.Has(feature.Strict) {
 			err = t.quotas.settle(result.Path)
 		}
 		if err != nil {
@@ -65,7 +66,7 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 			return results, changes, err
 		}
 		done, what = append(done, result), more
-		if over := t.quotas.check(result.Path, txn.Metadata); over == nil {
+		if over := t.quotas.check(result.Path, txn.Rules.Has(feature.Accounts)); over == nil {
 			overQuota = nil
 		} else if overQuota == nil {
 			overQuota, over.Index = over, i
@@ -89,7 +90,7 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 func (t *Tree) veto(txn *Txn, results []Result, changes []Change) *Error {
 	check := txn.Veto.Veto
 	for i := range changes {
-		if c := &changes[i]; txn.SparesReleases && c.Type == Deleted && (c.Old.Kind() == Ephemeral || t.HasLeased(c.Path)) {
+		if c := &changes[i]; txn.Rules.Has(feature.Switch) && c.Type == Deleted && (c.Old.Kind() == Ephemeral || t.HasLeased(c.Path)) {
 			continue
 		}
 		if err := check(changes[i].Path); err != nil {

@@ -151,7 +151,7 @@ func checkUndo(t *testing.T, at string, before map[string]*Node, changes []Chang
 			t.Fatalf("%s: %+v", at, c)
 		}
 		shared := c.Type == Deleted && c.OldParent == c.NewParent && undone[c.NewParent.Path()] == c.NewParent
-		if c.Type != DataChanged && !shared { // see Txn.SharesParents
+		if c.Type != DataChanged && !shared { // see feature.BulkDeletes
 			swap(c.OldParent.Path(), c.NewParent, c.OldParent)
 		}
 		swap(c.Path, c.New, c.Old)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
@@ -39,7 +40,7 @@ func (n *Node) raiseCounters(txn *Txn, op *Op) *Error {
 		return nil
 	case min(c.Sequence, c.Version) < 0 || max(c.Sequence, c.Version) > raisedCounterMax:
 		return &Error{Code: CodeBadArguments, Path: op.Path, Detail: "a counter is out of range"}
-	case n.Kind() == Ephemeral && !(txn.MarksWaiters && isWaiter(n) && *c == Counters{Version: 1}):
+	case n.Kind() == Ephemeral && !(txn.Rules.Has(feature.Refills) && isWaiter(n) && *c == Counters{Version: 1}):
 		return &Error{Code: CodeBadArguments, Path: op.Path, Detail: "the counters of an ephemeral node cannot be raised"}
 	}
 	n.version = max(n.version, c.Version)

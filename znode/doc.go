@@ -117,7 +117,7 @@
 //
 // A subtree is copied node by node, with a new version of the parent for each child. This keeps the
 // list of changes reversible and uses the same code as other writes, at the cost of one parent
-// version per node. Deletes, which can be far larger, avoid that cost with [Txn].SharesParents.
+// version per node. Deletes, which can be far larger, avoid that cost with [feature.BulkDeletes].
 //
 // The digest is a sum of hashes that each write updates, so replicas can be compared by a single
 // number. The drawback is that each write must hash the nodes that it changes.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // Editor changes the tree within one [Tree.Edit].
@@ -21,7 +22,7 @@ func (t *Tree) Edit(txn Txn, changes []Change, run func(*Editor) *Error) ([]Chan
 	e, aclBytes := &Editor{tree: t, txn: txn, changes: changes}, t.aclBytes
 	err := run(e)
 	if err == nil {
-		err = t.checkLimits(&txn, nil, t.aclBytes-aclBytes, t.quotas.check(e.last, txn.Metadata))
+		err = t.checkLimits(&txn, nil, t.aclBytes-aclBytes, t.quotas.check(e.last, txn.Rules.Has(feature.Accounts)))
 	}
 	if err == nil && txn.Veto != nil {
 		err = t.veto(&txn, nil, e.changes[len(changes):])

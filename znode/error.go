@@ -85,6 +85,17 @@ func (c Code) Error() string {
 	return "code " + strconv.Itoa(int(c))
 }
 
+// Reason distinguishes failures that share a [Code], so that no program has to match on a message.
+// The values are part of the protocol and of recorded replies, so they never change.
+type Reason uint8
+
+const (
+	ReasonNone        Reason = iota // the code says everything
+	ReasonReadOnly                  // the subtree is a standby, or has moved to another cluster
+	ReasonDataDiffers               // CodeMismatch: the data, rather than a zxid, is not as expected
+	ReasonNoUser                    // the user that the request names does not exist
+)
+
 // Error describes why a transaction or snapshot was rejected. Replies are part of the replicated
 // state, so every field, including Detail, depends only on the state and the transaction, and
 // messages change only with a new feature level.
@@ -93,6 +104,7 @@ func (c Code) Error() string {
 // convert it to the interface.
 type Error struct {
 	Code   Code
+	Reason Reason
 	Path   string // the offending node or parent; a long invalid path is truncated
 	Index  int    // zero-based index of the failed operation
 	Actual int64  // CodeBadVersion: the node's current version

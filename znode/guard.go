@@ -123,8 +123,10 @@ func (g Guard) holds(txn *Txn, path string, n *Node) *Error {
 		return mismatch("its mzxid is " + n.mzxid.String() + ", expected " + want.String() + "; read it again")
 	}
 	if want, ok := g.Data(); ok && want != string(n.Data()) {
-		return mismatch("its data, " + strconv.Itoa(len(n.Data())) + " bytes, are not the " +
+		err := mismatch("its data, " + strconv.Itoa(len(n.Data())) + " bytes, are not the " +
 			strconv.Itoa(len(want)) + " bytes expected; read it again")
+		err.Reason = ReasonDataDiffers
+		return err
 	}
 	return nil
 }

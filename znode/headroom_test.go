@@ -17,7 +17,7 @@ type fullTree struct {
 }
 
 func newFullTree(t *testing.T, ops ...Op) *fullTree {
-	f := &fullTree{NewTree(), Txn{Owner: 1, Strict: true, Metadata: true, Headroom: true, LongPaths: true}}
+	f := &fullTree{NewTree(), Txn{Owner: 1, Headroom: true}}
 	if err := f.try(ops...); err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package znode
 
 import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // Import creates nodes exported from another service, in one transaction. It preserves their times,
@@ -68,7 +69,7 @@ func (t *Tree) foreignNode(txn Txn, r Record) (*Node, *Error) {
 		return fail("an ephemeral node belongs to a session of the other service; leave it out")
 	case broken != "":
 		return fail("it cannot be imported: " + broken)
-	case txn.Metadata && !r.hasHeadroom():
+	case txn.Rules.Has(feature.Accounts) && !r.hasHeadroom():
 		return fail("it cannot be imported: a counter is out of range")
 	case r.Version == 0 && r.Mzxid != r.Czxid, r.Version > 0 && r.Mzxid == r.Czxid && r.MtimeMS != r.CtimeMS:
 		return fail("it cannot be imported: its version, zxids and times contradict each other")

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // A leased node is an ephemeral node whose owner is a lease rather than a session. The lease is an
@@ -67,7 +68,7 @@ func (t *Tree) EndLeases(zxid Zxid, changes []Change) []Change {
 	if len(t.leased) == 0 {
 		return changes
 	}
-	txn, changes := Txn{Zxid: zxid}, slices.Clip(changes)
+	txn, changes := Txn{Zxid: zxid, Rules: feature.First.Rules()}, slices.Clip(changes)
 	for i := 0; i < len(changes); i++ {
 		if changes[i].Type == Deleted {
 			changes = t.unlinkOwned(&txn, t.leased[changes[i].Path], changes)

@@ -13,7 +13,7 @@ const (
 	// Apache Dubbo's node names are URLs that list every method of an interface.
 	MaxLongPathBytes = 32 << 10
 
-	// MaxPathBytes replaces MaxLongPathBytes in a transaction without [Txn].LongPaths.
+	// MaxPathBytes replaces MaxLongPathBytes in a transaction without [feature.LongPaths].
 	MaxPathBytes = 4096
 
 	// MaxDepth is the maximum number of components in a path. Creating or deleting a node updates

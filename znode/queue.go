@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/sorted"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
@@ -35,7 +36,7 @@ func (n *Node) availableSince() Zxid {
 // overwrites the pzxid, so keepPlace first saves it in dueZxid. The item then keeps its position if
 // the claim is released.
 func (t *Tree) keepPlace(txn *Txn, n *Node) *Node {
-	if !txn.KeepsPlaces || !n.hasBecomeDue() {
+	if !txn.Rules.Has(feature.QueuePlaces) || !n.hasBecomeDue() {
 		return n
 	}
 	next, x := *n, *n.extra

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
@@ -19,7 +20,7 @@ func TestReadyItemsModel(t *testing.T) {
 	}
 	for seed := range uint64(30) {
 		random, tree := rand.New(rand.NewPCG(seed, 0)), NewTree()
-		txn := Txn{Owner: 1, KeepsPlaces: true}
+		txn := Txn{Owner: 1}
 		apply := func(ops ...Op) {
 			txn.Zxid++
 			if _, _, err := tree.Apply(txn, append(ops, Op{Kind: OpCheck, Path: "/absent"}), nil, nil); err == nil {
@@ -96,7 +97,7 @@ func TestClaimRecordsNoPlaceBelowItsLevel(t *testing.T) {
 	const item = "/items/500-0000000001-retry-0000000001"
 	tree := NewTree()
 	mustApply(t, tree, Txn{Zxid: 1}, Op{Kind: OpCreate, Path: item + "/not-due", Flags: CreateParents})
-	mustApply(t, tree, Txn{Zxid: 2}, Op{Kind: OpDelete, Path: item + "/not-due"}, Op{Kind: OpCreate, Path: item + "/claim"})
+	mustApply(t, tree, Txn{Zxid: 2, Rules: (feature.QueuePlaces - 1).Rules()}, Op{Kind: OpDelete, Path: item + "/not-due"}, Op{Kind: OpCreate, Path: item + "/claim"})
 	if due := tree.Get(item).Record().DueZxid; due != 0 {
 		t.Errorf("recorded %v", due)
 	}

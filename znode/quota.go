@@ -118,7 +118,7 @@ func (t *quotas) settle(path string) *Error {
 }
 
 // check returns the error that settle would return now. If metadata is set, it also enforces each
-// quota's allowance for long paths and ACLs; see [Txn].Metadata.
+// quota's allowance for long paths and ACLs; see [feature.Accounts].
 func (t *quotas) check(path string, metadata bool) *Error {
 	for _, q := range t.charged {
 		if exceeded := q.exceeded(path, metadata); exceeded != nil {

@@ -1,6 +1,9 @@
 package znode
 
-import "github.com/coxswain-io/coxswain/internal/schema/layout"
+import (
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
+)
 
 // These values are part of feature level 9.
 const (
@@ -11,7 +14,7 @@ const (
 
 // Release is the tree's part of promoting a standby. It turns the nodes that [Tree.Replicate] wrote
 // in the subtree at root into ordinary nodes, starting at the path from. Their lifetimes restart,
-// and their counters advance by gap. With txn.Breaks their zxids are also set to txn.Zxid, because
+// and their counters advance by gap. With feature.Breaks their zxids are also set to txn.Zxid, because
 // the source cluster may have used their old zxids for other transactions.
 func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
 	return t.ReleaseStamped(txn, root, from, gap, Stamps{})
@@ -49,7 +52,7 @@ func (t *Tree) ReleaseStamped(txn Txn, root, from string, gap int64, stamps Stam
 			n.renumber(d.Czxid)
 			n.mzxid = d.Mzxid
 			n.setChildren(d.Pzxid, n.Created(), n.children())
-		} else if txn.Breaks {
+		} else if txn.Rules.Has(feature.Breaks) {
 			n.renumber(txn.Zxid)
 		} else if !n.Kind().Expires() && n.Created() == old.Created() {
 			continue
@@ -74,8 +77,8 @@ func (s Stamps) ageMS(n *Node) int64 {
 // SkipCounters adds gap to the versions and sequence counters of the selected nodes in the subtree
 // at root. It reports no changes, so the tree must have no watchers.
 func (t *Tree) SkipCounters(root string, gap int64, selected func(path string) bool) {
-	rules := Txn{Breaks: true, SkipsVersions: true}
-	t.rewrite(root, func(n *Node) bool { return selected(n.at.path) }, func(n *Node) { rules.skipCounters(n, gap) })
+	var newest Txn
+	t.rewrite(root, func(n *Node) bool { return selected(n.at.path) }, func(n *Node) { newest.skipCounters(n, gap) })
 }
 
 // skipCounters advances n's counters by gap, past any values that were issued by writes lost in a
@@ -85,7 +88,7 @@ func (txn *Txn) skipCounters(n *Node, gap int64) {
 	if txn.skipsSequence(n) {
 		x.created = min(x.created+gap, maxCounter)
 	}
-	if txn.SkipsVersions && !txn.KeepsVersions && n.Kind() != Ephemeral {
+	if txn.Rules.Has(feature.Skips) && !txn.KeepsVersions && n.Kind() != Ephemeral {
 		n.version = min(n.version+gap, maxCounter)
 		if x.acl != nil || x.aversion > 0 {
 			x.aversion = min(x.aversion+gap, maxCounter)
@@ -107,10 +110,10 @@ func (txn *Txn) skipsSequence(n *Node) bool {
 	case Container:
 		return n.Created() > 0
 	}
-	if txn.SkipsVersions {
+	if txn.Rules.Has(feature.Skips) {
 		return !layout.IsPlainItem(layout.WithoutDelay(n.at.path))
 	}
-	return !txn.Breaks || !layout.IsPlainItem(n.at.path)
+	return !txn.Rules.Has(feature.Breaks) || !layout.IsPlainItem(n.at.path)
 }
 
 // RenumberTTLNodes gives every TTL node the zxid z, so that guards on its earlier zxids fail. It

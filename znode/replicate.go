@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // These values are part of feature level 9.
@@ -111,7 +112,7 @@ func (t *Tree) Replicate(txn Txn, r *Replication) (Replicated, *Error) {
 		p.count(&r.Deltas[i])
 	}
 	if err == nil {
-		overQuota := t.quotas.check(r.Root, txn.Metadata)
+		overQuota := t.quotas.check(r.Root, txn.Rules.Has(feature.Accounts))
 		// The source may have used its quota headroom, so the mirror may too.
 		if overQuota != nil && txn.Headroom && t.overdrawQuotas(rankHold) {
 			overQuota = nil
@@ -249,7 +250,7 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 	n.at, n.czxid = old.at, old.czxid
 	n.setChildren(old.pzxid(), old.Created(), old.children())
 	set := n.version != old.version || n.mtimeMS != old.mtimeMS || n.Null() != old.Null() || !bytes.Equal(n.Data(), old.Data())
-	if p.txn.Breaks && n.ctimeMS != old.ctimeMS { // the source has recreated the node
+	if p.txn.Rules.Has(feature.Breaks) && n.ctimeMS != old.ctimeMS { // the source has recreated the node
 		n.renumber(p.txn.Zxid)
 		set = true
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 )
@@ -12,7 +13,8 @@ import (
 func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Change, *Error) {
 	slackMS := int64(txn.SlackMS)
 	now := tokenbucket.Time{Cluster: int64(txn.Cluster) + 1, ClockMS: txn.ClockMS - slackMS, SlackMS: slackMS, WallMS: txn.TimeMS}
-	stored := tokenbucket.Node{Data: n.Data(), MtimeMS: n.mtimeMS, OlderWaiter: t.hasOlderWaiter(n)}
+	stored := tokenbucket.Node{Data: n.Data(), MtimeMS: n.mtimeMS, NeverYields: txn.Rules.Has(feature.OnlyRefills)}
+	stored.OlderWaiter = !stored.NeverYields && t.hasOlderWaiter(n)
 	refilled, count, err := tokenbucket.Apply(stored, op.Data, now)
 	if err != nil {
 		code := CodeBadArguments

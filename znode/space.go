@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // These values are part of feature level 7: changing them changes which writes are applied.
@@ -82,7 +83,7 @@ func (t *Tree) checkSpace(txn *Txn, aclBytes int64) *Error {
 		return nil
 	}
 	grown, rewritten := t.growth(txn)
-	if txn.Metadata {
+	if txn.Rules.Has(feature.Accounts) {
 		grown += aclBytes
 	}
 	if grown > 0 || grown == 0 && rewritten > fullRewriteBytesMax {
@@ -108,7 +109,7 @@ func (t *Tree) growth(txn *Txn) (grown, rewritten int64) {
 
 // exceedsCapacity reports whether the tree's footprint plus extra bytes exceeds txn.Capacity.
 func (t *Tree) exceedsCapacity(txn *Txn, extra int64) bool {
-	if txn.Metadata {
+	if txn.Rules.Has(feature.Accounts) {
 		extra += t.aclBytes
 	}
 	return txn.Capacity > 0 && t.Footprint()+extra > txn.Capacity
@@ -123,7 +124,7 @@ func (txn *Txn) weight(n *Node) int64 {
 		return 0
 	}
 	weight := nodeOverheadBytes + n.data.len()
-	if txn.Metadata {
+	if txn.Rules.Has(feature.Accounts) {
 		weight += int64(len(n.at.path)/pathStepBytes*pathStepBytes) + n.aclSize()
 	}
 	return weight

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // step is the smallest change to a tree: one node is created (old is nil), deleted (new is nil) or
@@ -186,7 +187,7 @@ func (t *Tree) unlink(txn *Txn, changes []Change, all ...*place) []Change {
 		parent, last := first, first.withoutChildren(txn.Zxid, siblings)
 		for i, p := range all[:siblings] {
 			after := last
-			if !txn.SharesParents && i < siblings-1 {
+			if !txn.Rules.Has(feature.BulkDeletes) && i < siblings-1 {
 				after = parent.withoutChildren(txn.Zxid, 1)
 			}
 			t.do(step{in: first.at, old: p.node})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
@@ -109,7 +110,7 @@ func (t *Tree) planCopy(txn Txn, op *Op, top *Node) ([]*place, *Error) {
 	if err := t.mayChangeAll(txn.Caller, op.Kind, from); err != nil {
 		return nil, err
 	}
-	if txn.Strict {
+	if txn.Rules.Has(feature.Strict) {
 		if err := cmp.Or(checkHashesStayHidden(txn.Caller, op, from), checkFencesStayDistinct(op, from)); err != nil {
 			return nil, err
 		}

@@ -129,7 +129,7 @@ func TestCopiedPathLimits(t *testing.T) {
 	tree := NewTree()
 	deep, long := strings.Repeat("/d", 100), "/"+strings.Repeat("n", 1000)
 	to := strings.Repeat("/t", 157)
-	longTo := "/" + strings.Repeat("t", MaxPathBytes-len(long)-1)
+	longTo := "/" + strings.Repeat("t", MaxLongPathBytes-len(long)-1)
 	mustApply(t, tree, Txn{Zxid: 1},
 		Op{Kind: OpCreate, Path: "/a" + deep, Flags: CreateParents}, // 101 components
 		Op{Kind: OpCreate, Path: "/b" + long, Flags: CreateParents},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // Txn holds the parameters of a transaction, other than its operations. They come from the proposer
@@ -21,15 +22,11 @@ type Txn struct {
 
 	Caller *access.Caller // the writer's identity; nil may write any path that is not reserved
 
+	Rules feature.Rules // the rules of the cluster's feature level
+
 	// ZooKeeper marks a transaction from a ZooKeeper client. Its guards compare only the low 31
 	// bits of a version, and it may contain up to MaxOpsZooKeeper operations.
 	ZooKeeper bool
-
-	// Strict enables four rules of feature level 7. A role that grants create permission on a path
-	// lets the caller create the node at that path itself. A copy cannot reveal the password hashes
-	// in digest ACL entries. A move cannot give several contenders for a lock the same fencing
-	// token. Quotas limit the net growth of the transaction rather than each operation.
-	Strict bool
 
 	// Full rejects the transaction with CodeNoSpace if it adds nodes or data overall.
 	Full bool
@@ -48,39 +45,15 @@ type Txn struct {
 	// ranked for Headroom, this counts as an OpCheck of the czxid.
 	Fenced bool
 
-	// Metadata enables the rules of feature level 9: paths and ACLs count as growth for Full and
-	// Capacity, and against the [access.Quota.Allowance] of quotas with a hard byte limit. Imported
-	// counters must be low enough that later writes cannot make them too large.
-	Metadata bool
 	// ResultBytesMax, if not zero, rejects the transaction with CodeThrottled if its encoded results
 	// may be larger.
 	ResultBytesMax int64
 
-	// Breaks enables the rules of feature level 11. [Tree.Replicate] and [Tree.Release] give
-	// recreated and promoted nodes new zxids (rule H-3), and Release leaves the sequence counters
-	// of queue items unchanged (rule H-4). Also, etcd keys can exceed [MaxDataBytes].
-	Breaks bool
-
 	// LimitReserved applies Full and Capacity to reserved nodes too, which are otherwise exempt.
 	LimitReserved bool
 
-	// LongPaths raises the path limit to [MaxLongPathBytes], as feature level 12 does.
-	LongPaths bool
-
-	// SkipsVersions makes [Tree.Release] also advance versions, and leave the child counters of
-	// delayed queue items unchanged (feature level 12).
-	SkipsVersions bool
-
-	// KeepsVersions leaves versions unchanged despite SkipsVersions.
+	// KeepsVersions keeps [Tree.Release] from advancing versions.
 	KeepsVersions bool
-
-	// KeepsPlaces records [Record].DueZxid, so that a delayed queue item keeps its position when
-	// its claim is released (feature level 13).
-	KeepsPlaces bool
-
-	// MarksWaiters lets a client that waits for a rate limiter create its ephemeral queue node with
-	// version 1, which signals that the client supports OpReserve (feature level 14).
-	MarksWaiters bool
 
 	// Items, if not zero, makes queue items take their sequence numbers from a tree-wide counter
 	// rather than from their parent's counter (feature level 14).
@@ -89,15 +62,6 @@ type Txn struct {
 	// Reaped, if not nil, contains the paths of absent nodes that an unguarded delete treats as
 	// already deleted, instead of failing with CodeNoNode (only at feature level 14).
 	Reaped interface{ Contains(path string) bool }
-
-	// SparesReleases exempts the deletion of an ephemeral node, or of a lease that owns nodes, from
-	// Veto (feature level 12).
-	SparesReleases bool
-
-	// SharesParents avoids allocating a parent version per node when one operation deletes
-	// consecutive siblings. The first [Change] has the parent's final version as NewParent, and the
-	// rest have it as both OldParent and NewParent. The resulting tree is the same.
-	SharesParents bool
 
 	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with
 	// the path of each node that is created, deleted, set or given an ACL. Veto is an interface
@@ -116,14 +80,14 @@ func (txn *Txn) version(v int64) int64 {
 // storedBytesMax returns the most data that any node can hold. Only etcd keys can be written with
 // more than [MaxDataBytes], but they can be mirrored to any path.
 func (txn *Txn) storedBytesMax() int {
-	if txn.Breaks {
+	if txn.Rules.Has(feature.Breaks) {
 		return nodepath.EtcdValueBytesMax
 	}
 	return MaxDataBytes
 }
 
 func (txn *Txn) pathBytesMax() int {
-	if txn.LongPaths {
+	if txn.Rules.Has(feature.LongPaths) {
 		return MaxLongPathBytes
 	}
 	return MaxPathBytes
@@ -278,7 +242,7 @@ func (c ChangeType) String() string {
 // Change is one change of one node. Creating or deleting a node also changes its
 // parent's list of children. The versions are those right before and right after this
 // change, even if later operations of the transaction change the nodes again; but see
-// [Txn].SharesParents.
+// [feature.BulkDeletes].
 type Change struct {
 	Type ChangeType
 	Path string

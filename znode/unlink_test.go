@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // bushyTree returns the same tree for the same seed. It has quotas, ACLs, sessions, leases, containers
@@ -42,7 +43,7 @@ func bushyTree(t *testing.T, seed uint64) *Tree {
 			}
 		}
 		txn := g.next()
-		txn.Owner, txn.LongPaths = 1+txn.Owner/3, true
+		txn.Owner, txn.Rules = 1+txn.Owner/3, feature.Newest.Rules()
 		tree.Apply(txn, []Op{op}, nil, nil)
 	}
 	return tree
@@ -106,8 +107,8 @@ func TestBulkDeletesEqualSingleOnes(t *testing.T) {
 		for step := range 4 {
 			at := fmt.Sprintf("seed %d step %d", seed, step)
 			txn, before := g.next(), nodes(bulk)
-			txn.Zxid, txn.LongPaths, txn.Strict, txn.Full = txn.Zxid+10_000, true, true, g.IntN(2) == 0
-			txn.SharesParents = g.IntN(2) == 0
+			txn.Zxid, txn.Full = txn.Zxid+10_000, g.IntN(2) == 0
+			txn.Rules = feature.Newest.Rules()
 			dir := []string{"/e/keys", "/e/keys", "/e/other", "/e/other/050"}[g.IntN(4)]
 			var got, want []Change
 			var gotErr, wantErr, last *Error
@@ -151,7 +152,8 @@ func TestBulkDeletesEqualSingleOnes(t *testing.T) {
 						return g.IntN(200) > 0
 					})
 				}
-				txn.Caller, txn.LongPaths = new(access.Table).StrictCaller(access.Identity{}), g.IntN(2) == 0
+				txn.Caller = new(access.Table).StrictCaller(access.Identity{})
+				txn.Rules = (feature.BulkDeletes - feature.Level(g.IntN(2))).Rules() // also with short paths
 				var gotN, wantN int
 				want, wantN, wantErr = deleteSingly(single, txn, pathsOf(doomed), last)
 				got, gotErr = bulk.Edit(txn, nil, func(e *Editor) (err *Error) {
@@ -165,7 +167,8 @@ func TestBulkDeletesEqualSingleOnes(t *testing.T) {
 				}
 			}
 			codes[codeOf(gotErr)]++
-			if !reflect.DeepEqual(gotErr, wantErr) || !reflect.DeepEqual(versionsOf(got, txn.SharesParents), versionsOf(want, txn.SharesParents)) {
+			shared := txn.Rules.Has(feature.BulkDeletes)
+			if !reflect.DeepEqual(gotErr, wantErr) || !reflect.DeepEqual(versionsOf(got, shared), versionsOf(want, shared)) {
 				t.Fatalf("%s: got %v, %v; want %v, %v", at, got, gotErr, want, wantErr)
 			}
 			if a, b := derivedOf(bulk), derivedOf(single); !reflect.DeepEqual(a, b) {

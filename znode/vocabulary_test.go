@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // world is what a script acts upon.
@@ -37,7 +39,7 @@ func newWorld(t *testing.T) *world { return &world{t: t, tree: NewTree()} }
 
 func (w *world) txn() Txn {
 	w.zxid++
-	return Txn{Zxid: w.zxid, TimeMS: int64(w.zxid) * 1000, ClockMS: w.clockMS, Owner: w.owner}
+	return Txn{Zxid: w.zxid, TimeMS: int64(w.zxid) * 1000, ClockMS: w.clockMS, Owner: w.owner, Rules: feature.First.Rules()}
 }
 
 func (w *world) run(input []string) string {

@@ -199,5 +199,5 @@ func standalone(e *client.Error, op string) error {
 	if client.Unknown(e) {
 		return e
 	}
-	return &client.Error{Code: e.Code, Op: op, Path: e.Path, Detail: e.Detail}
+	return &client.Error{Code: e.Code, Reason: e.Reason, Op: op, Path: e.Path, Detail: e.Detail}
 }

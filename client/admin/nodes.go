@@ -66,8 +66,7 @@ func change(ctx context.Context, c *client.Client, root, name string, create boo
 	}
 	return write(ctx, c, nodepath.Join(root, name), func(data string, exists bool) (string, error) {
 		if !exists && !create {
-			return "", &client.Error{Code: wire.CodeNoNode, Op: "set", Path: nodepath.Join(root, name),
-				Detail: "there is no " + kind(root) + " " + name}
+			return "", missing(&client.Error{Code: wire.CodeNoNode, Op: "set", Path: nodepath.Join(root, name)}, root, name)
 		}
 		return f(data)
 	}, also...)
@@ -132,6 +131,9 @@ func isConflict(e *client.Error) bool {
 func missing(err error, root, name string) error {
 	if absent, ok := errors.AsType[*client.Error](err); ok && errors.Is(absent, client.ErrNoNode) {
 		absent.Detail = "there is no " + kind(root) + " " + name
+		if root == access.UserRoot {
+			absent.Reason = client.ReasonNoUser
+		}
 	}
 	return err
 }

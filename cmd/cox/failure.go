@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
@@ -13,7 +12,6 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/recipes"
-	"github.com/coxswain-io/coxswain/wire"
 )
 
 // Exit statuses. A command that runs a program exits with the program's status instead; see package
@@ -106,7 +104,7 @@ func (s *shell) describe(err error) render.Failure {
 // first internal node that the recipe tried, which means little to the user.
 func withRecipePath(rejected *client.Error, err error) *client.Error {
 	recipe, ok := errors.AsType[*recipes.Error](err)
-	if !ok || !wire.IsReadOnly(rejected.Detail) || !nodepath.Within(rejected.Path, recipe.Path) {
+	if !ok || rejected.Reason != client.ReasonReadOnly || !nodepath.Within(rejected.Path, recipe.Path) {
 		return rejected
 	}
 	renamed := *rejected
@@ -157,15 +155,15 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 		f.Message = kind + e.Path
 	}
 	switch {
-	case wire.IsReadOnly(e.Detail) && errors.Is(e, client.ErrNotReached):
+	case e.Reason == client.ReasonReadOnly && errors.Is(e, client.ErrNotReached):
 		f.Hint = "cox --stale reads this cluster's outdated copy"
-	case wire.IsReadOnly(e.Detail):
+	case e.Reason == client.ReasonReadOnly:
 		// No hint is needed, because e.Detail already says what to do.
 	case errors.Is(e, client.ErrBadArguments):
 		f.Exit = exitUsage
 	case errors.Is(e, client.ErrNoNode) && e.Path == "/":
 		f.Hint = "/ is " + s.root + ", the chroot in the server address; create it with create -p /"
-	case errors.Is(e, client.ErrNoNode) && strings.HasPrefix(e.Detail, "there is no user "):
+	case e.Reason == client.ReasonNoUser:
 		f.Hint = "user list shows the users. The super user is not among them: to change it, edit each server's --super-user-file"
 	case errors.Is(e, client.ErrNoNode) && e.Op == "set" && !access.Reserved(e.Path):
 		f.Hint = "use create or put for a new node"

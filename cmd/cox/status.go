@@ -74,7 +74,9 @@ func (a *clusterAnswer) PrintText(o *render.Output) {
 	case len(a.Problems) > 0:
 	case a.Migration != nil && !a.Migration.Serving:
 		o.Printf("The cluster does not serve clients in this migration phase.\n")
-	case slices.ContainsFunc(a.Notices, func(p health.Problem) bool { return p.Code == health.QuotaReached }):
+	case slices.ContainsFunc(a.Notices, func(p health.Problem) bool {
+		return p.Code == health.QuotaReached || p.Code == health.AllowanceExceeded
+	}):
 		o.Printf("The servers are healthy, but some clients have reached a limit.\n")
 	case slices.ContainsFunc(a.Notices, needsRenewal):
 		o.Printf("The servers are healthy, but some clients need new credentials.\n")
@@ -84,6 +86,9 @@ func (a *clusterAnswer) PrintText(o *render.Output) {
 	for _, p := range slices.Concat(a.Problems, a.Notices) {
 		o.PrintSentence("%s, for %s", p.Attributed(), health.Lasted(now.Sub(p.Since)))
 		o.PrintSentence("    %s", p.Do)
+	}
+	if a.Raise != nil {
+		o.PrintSentence("%s", a.Raise)
 	}
 	if m := a.Migration; m != nil {
 		o.PrintSentence("ZooKeeper migration: %s", m.String())

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -25,9 +24,6 @@ func runImportOf(t *testing.T, args ...string) (text string, ok bool) {
 
 func TestImportOfFiles(t *testing.T) {
 	cluster := servertest.Start(t, 1)
-	if err := cluster.Server(0).RaiseLevel(t.Context(), uint64(state.LevelZooKeeper)); err != nil {
-		t.Fatal(err)
-	}
 	to := "--servers=" + strings.Join(cluster.Addrs(), ",")
 	for _, test := range []struct {
 		name string

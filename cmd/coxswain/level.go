@@ -9,7 +9,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -18,14 +17,21 @@ func (o *operator) levels() (levels server.Levels, err error) {
 	return levels, err
 }
 
-// featureLevel shows or raises the feature level.
+// featureLevel shows, raises or holds the feature level.
 func featureLevel(c *cli.Context, o *operator) error {
 	if c.NArg() == 0 {
 		return o.showLevel()
 	}
+	if c.Args().First() == "hold" {
+		status, err := o.call(http.MethodPost, "/members/level/hold", nil)
+		if err != nil {
+			return err
+		}
+		return o.done(status, "the cluster keeps feature level %d until you raise it", status.Level)
+	}
 	level, err := strconv.ParseUint(c.Args().First(), 10, 64)
 	if err != nil || level == 0 {
-		return usageError{fmt.Errorf("invalid feature level: want a positive integer, not %q", c.Args().First())}
+		return usageError{fmt.Errorf("invalid feature level: want a positive integer or hold, not %q", c.Args().First())}
 	}
 	status, err := o.call(http.MethodPost, "/members/level", url.Values{"to": {strconv.FormatUint(level, 10)}})
 	if err != nil {
@@ -48,9 +54,8 @@ func (o *operator) showLevel() error {
 		return err
 	}
 	fmt.Fprintf(o.out, "Level %d: %s.\n", levels.Next, levels.Changes)
-	for _, b := range levels.Bounds {
-		fmt.Fprintf(o.out, "Level %d limits the %s of %s to %d KiB, and they take %d KiB. Raise that quota's byte limit first, or requests that add more may fail.\n",
-			b.Level, b.What, nodepath.Printable(b.Path), b.Limit>>10, b.Used>>10)
+	if levels.Raise != nil {
+		fmt.Fprintf(o.out, "Automatic raise: %s.\n", levels.Raise)
 	}
 	ready := true
 	for _, m := range levels.Members {
@@ -65,7 +70,7 @@ func (o *operator) showLevel() error {
 		ready = false
 	}
 	if ready {
-		fmt.Fprintf(o.out, "All servers know it: coxswain members level %d raises the level. Older releases cannot be used any more then.\n", levels.Next)
+		fmt.Fprintf(o.out, "All servers know it: coxswain members level %d raises the level now. The cluster can then no longer be rolled back.\n", levels.Next)
 	}
 	return nil
 }

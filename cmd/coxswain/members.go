@@ -81,7 +81,7 @@ Change the address of server 2 while it is stopped:
    coxswain members update 2 HOST:PORT --data-dir d1`,
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
-			return usageError{errors.New("usage: coxswain members list | add [--observer] ID=HOST:PORT | promote ID | update ID HOST:PORT | remove ID | transfer ID | level [LEVEL] | recover, " +
+			return usageError{errors.New("usage: coxswain members list | add [--observer] ID=HOST:PORT | promote ID | update ID HOST:PORT | remove ID | transfer ID | level [LEVEL|hold] | recover, " +
 				"with --data-dir DIR [--json]")}
 		},
 		Subcommands: []*cli.Command{
@@ -92,7 +92,7 @@ Change the address of server 2 while it is stopped:
 			verb("remove", "ID", "permanently remove a running or stopped server", removeMember),
 			verb("transfer", "ID", "transfer leadership to a server", transferLeader),
 			recoverCommand(stderr),
-			verb("level", "[LEVEL]", "show or raise the feature level", featureLevel),
+			verb("level", "[LEVEL|hold]", "show the feature level, raise it now, or keep it from rising by itself", featureLevel),
 		},
 	}
 }
@@ -121,7 +121,7 @@ func listMembers(_ *cli.Context, o *operator) error {
 	if status.Leader == 0 {
 		fmt.Fprintln(os.Stderr, "coxswain: this server has no leader; the list may be out of date")
 	}
-	// Older releases do not report levels. The list is still useful without them.
+	// The list is still useful without the levels, so ignore errors.
 	levels, _ := o.levels()
 	all := rows(status, levels.Members)
 	var cluster health.Cluster

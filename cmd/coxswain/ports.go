@@ -17,7 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/takeover"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/network/addr"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 	"github.com/coxswain-io/coxswain/internal/ports/admin"
@@ -259,9 +258,6 @@ func (g *gateways) serveConsole(o *options, port *admin.Listener, s *server.Serv
 	}
 	g.consoleURL = scheme + "://" + port.Addr() + "/console/"
 	port.StartedWith(s, console.New(console.Config{Gateway: g.console, Remote: !local, CertificateRequired: certified, CheckLogin: func(r *http.Request, user, password string) error {
-		if s.Status().Level < uint64(state.LevelAccess) {
-			return errors.New("this cluster has no users yet: raise its feature level")
-		}
 		from, err := netip.ParseAddrPort(r.RemoteAddr)
 		if err != nil {
 			return err

@@ -22,7 +22,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-const skippedIDsNote = "New jobs do not get the IDs of lost ones. Below feature level 14, each queue skips a million IDs.\n"
+const skippedIDsNote = "New jobs do not get the IDs of lost ones.\n"
 
 func restoreCommand(stderr *logQueue) *cli.Command {
 	return &cli.Command{

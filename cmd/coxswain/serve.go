@@ -158,7 +158,7 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	config.Waiting = ports.waiting
 	limitHeap(config.MemoryLimit)
 	config.TuneGC = os.Getenv("GOGC") == ""
-	config.Log, config.Interrupt, config.NewestLevel = &log, starting.Done(), true
+	config.Log, config.Interrupt = &log, starting.Done()
 	config.Version, config.Commit, config.CommitDate = build.Version, build.Commit, build.Date
 	pod, err := preparePod(starting, o.statefulSet, &config, log)
 	if err != nil {

@@ -7,10 +7,8 @@ import (
 	"maps"
 	"net"
 	"os"
-	"slices"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/consensus/addressbook"
 	"github.com/coxswain-io/coxswain/internal/consensus/disk"
 	"github.com/coxswain-io/coxswain/internal/consensus/peerquery"
@@ -83,7 +81,7 @@ func (c Config) otherAddressRefusal(stored map[uint64]string, given string) erro
 func (l *locator) askAddresses() error {
 	var err error
 	askRunning(l.ctx, l.transport, l.cfg.question(), addrsOf(l.book.Entries()), func(id uint64, answer peerquery.Answer) {
-		if answer.Info != nil && err == nil {
+		if err == nil {
 			err = l.book.Learn(id, answer.Info.Servers, func(uint64, addressbook.Entry) bool { return true })
 		}
 	})
@@ -131,24 +129,12 @@ func (l *locator) move(ctx context.Context, id uint64, raftAddr string) error {
 	return nil
 }
 
-// followers returns the addresses of the running peers, except the server being moved. It fails if
-// any of them does not support address changes.
+// followers returns the addresses of the running peers, except the server being moved.
 func (l *locator) followers(ctx context.Context, moving uint64) (map[uint64]string, error) {
 	others := addrsOf(l.book.Entries())
 	delete(others, moving)
 	running := map[uint64]string{}
-	var old []uint64
-	askRunning(ctx, l.transport, l.cfg.question(), others, func(id uint64, answer peerquery.Answer) {
-		running[id] = others[id]
-		if answer.Info == nil || len(answer.Info.Servers) == 0 {
-			old = append(old, id)
-		}
-	})
-	if len(old) > 0 {
-		slices.Sort(old)
-		return nil, &Refusal{Reason: ReasonRelease, Detail: fmt.Sprintf("server %d cannot move yet: an earlier release, which would not find it at a new address, "+
-			"runs on %s: upgrade all servers first", moving, usertext.Servers(old))}
-	}
+	askRunning(ctx, l.transport, l.cfg.question(), others, func(id uint64, _ peerquery.Answer) { running[id] = others[id] })
 	return running, ctx.Err()
 }
 

@@ -23,7 +23,7 @@ func checkMemberAnswer(ctx context.Context, q peerquery.Question, own string, id
 		return "", &Refusal{Reason: ReasonReplica, Detail: fmt.Sprintf("the member list expects server %d at %s, but found server %d; give every server the same list", id, addr, a.Replica)}
 	case a.Role == peerquery.RoleRemoved:
 		return "", &Refusal{Reason: ReasonRemoved, Detail: removedRefusal(q.Replica).Error() + ". " + otherCluster}
-	case a.HasRun && a.Info != nil && a.Info.KnownAt != "" && !raftaddr.Same(ctx, a.Info.KnownAt, own):
+	case a.HasRun && a.Info.KnownAt != "" && !raftaddr.Same(ctx, a.Info.KnownAt, own):
 		return "", &Refusal{Reason: ReasonCluster, Detail: fmt.Sprintf("server %d at %s belongs to a cluster whose server %d is at %s, and this one is at %s. %s. "+
 			"If server %d was moved here, bring it back to its old address with its data directory, or remove it from the cluster and add a new server "+
 			"with an id that was never used", id, addr, q.Replica, a.Info.KnownAt, own, otherCluster, q.Replica)}
@@ -43,7 +43,7 @@ func checkMemberAnswer(ctx context.Context, q peerquery.Question, own string, id
 // different cluster with the same name.
 func lostDataRefusal(a peerquery.Answer, replica uint64, otherwise string) error {
 	var start uint64
-	if a.Info != nil && a.Info.Past != nil {
+	if a.Info.Past != nil {
 		start = a.Info.Past.Start
 	}
 	return &Refusal{Reason: ReasonAmnesia, Detail: fmt.Sprintf("server %d knows that server %d has run before, but the data directory of server %d is empty. "+

@@ -30,6 +30,7 @@ func TestWhenAnAnswerIsFinal(t *testing.T) {
 		if got != want {
 			t.Errorf("%s: %+v, want %+v", when, got, want)
 		}
+		got.Info = new(peerquery.Info)
 		state, err := checkMemberAnswer(t.Context(), q, "q:1", 1, "a:1", got)
 		if (state != "") != again || (err != nil) != (got.HasRun || got.Role != peerquery.RoleUnknown) {
 			t.Errorf("%s: judged %q, %v", when, state, err)
@@ -90,7 +91,7 @@ func FuzzMemberAnswer(f *testing.F) {
 
 func TestWhoMayAddAReplica(t *testing.T) {
 	q := peerquery.Question{Replica: 4, Cluster: "c"}
-	good := peerquery.Answer{Replica: 1, Cluster: "c", Final: true, Role: peerquery.RoleLearner}
+	good := peerquery.Answer{Info: new(peerquery.Info), Replica: 1, Cluster: "c", Final: true, Role: peerquery.RoleLearner}
 	for name, c := range map[string]struct {
 		change func(*peerquery.Answer)
 		again  bool

@@ -72,10 +72,3 @@ func (s *Survivor) Census(ctx context.Context, files TLSFiles) Census {
 	}
 	return c
 }
-
-// Answering takes a [Survivor.Census] without TLS credentials. It returns the IDs of the voters
-// that are or may be running, and whether they form a majority together with this replica.
-func (s *Survivor) Answering(ctx context.Context) (ids []uint64, majority bool) {
-	c := s.Census(ctx, TLSFiles{})
-	return slices.Sorted(slices.Values(append(c.Running, c.Silent...))), c.PossibleMajority()
-}

@@ -90,6 +90,8 @@ type Config struct {
 	// the machine.
 	NewestLevel uint64
 	Level       func() uint64
+	// FloorLevel is the lowest feature level that every running peer must support.
+	FloorLevel uint64
 	// Observes reports whether the machine marks a replica as a non-voting observer (default:
 	// none). SetObserves changes the mark and waits until that is applied. The mark can precede and
 	// outlast membership.

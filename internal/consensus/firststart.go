@@ -138,6 +138,9 @@ func (s *firstStart) foundCluster(id *identity, recorded bool) error {
 			return reachError(err), nil
 		}
 		reached.Store(id, nil)
+		if err := s.cfg.checkPeerRelease(s.dir, a); err != nil {
+			return "", err
+		}
 		wait, giveUp := checkMemberAnswer(ctx, s.cfg.question(), s.cfg.RaftAddr, id, addr, a)
 		if s.beginning > 0 && errors.Is(giveUp, ReasonAmnesia) {
 			return "", restoredAloneRefusal(f.Replica, id, addr)
@@ -145,7 +148,7 @@ func (s *firstStart) foundCluster(id *identity, recorded bool) error {
 		if giveUp != nil {
 			return "", giveUp
 		}
-		if a.Info != nil && a.Info.Beginning != s.beginning {
+		if a.Info.Beginning != s.beginning {
 			return "", otherBackupRefusal(id, addr)
 		}
 		again, other := f.Compare(id, a.Info)
@@ -226,7 +229,7 @@ func (s *firstStart) warnOthers(ctx context.Context, f *peerquery.Founding, reac
 		switch {
 		case err == nil:
 			reached.Store(id, nil)
-			knows = a.Info == nil || a.Info.Dispute != nil || a.Info.Stage == peerquery.StageRunning || !f.Same(a.Info.Founders[f.Replica], s.cfg.RaftAddr)
+			knows = a.Info.Dispute != nil || a.Info.Stage == peerquery.StageRunning || !f.Same(a.Info.Founders[f.Replica], s.cfg.RaftAddr)
 		case was:
 			knows = errors.Is(err, syscall.ECONNREFUSED) // the peer has exited
 		default:

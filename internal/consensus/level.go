@@ -30,8 +30,8 @@ func (l *Log) admit(from, level uint64) error {
 		from, levels.State, l.cfg.Release)
 }
 
-// Founded reports whether this start took part in bootstrapping the cluster.
-func (l *Log) Founded() bool { return l.founded }
+// Starts returns how often a server has been started in the data directory, including this time.
+func (l *Log) Starts() uint64 { return l.dir.starts.Count }
 
 // levelRefusal returns the error for a server that supports feature levels only up to newest, after
 // member has reported that the cluster uses a higher one.
@@ -40,12 +40,22 @@ func levelRefusal(newest, member uint64, of *peerquery.Info) *Refusal {
 		"run release %s, as server %d does, or a later one", of.Level, newest, of.Release, member)}
 }
 
-func newestLevelOf(a peerquery.Answer) uint64 {
-	if a.Info == nil {
-		return 1
+// checkPeerRelease returns a refusal if a running peer cannot be raised to [Config].FloorLevel. Once
+// the data directory has that level, such a peer is merely rejected.
+func (c *Config) checkPeerRelease(dir *dataDir, a peerquery.Answer) error {
+	if a.Cluster != c.Cluster || a.Info.NewestLevel >= c.FloorLevel || dir.level.Load() >= c.FloorLevel {
+		return nil
 	}
-	return max(a.Info.NewestLevel, 1)
+	return &Refusal{Reason: ReasonRelease, Detail: fmt.Sprintf("server %d runs %s, which cannot run beside this release: "+
+		"start this server with its previous release, and upgrade every server to 0.10.0 first; "+
+		"or stop all servers, and start them all with this release", a.Replica, cmp.Or(a.Info.Release, "an older release"))}
 }
+
+// queryError is a query's error, in words for an operator.
+type queryError struct{ error }
+
+func (e queryError) Error() string { return reachError(e.error) }
+func (e queryError) Unwrap() error { return e.error }
 
 // MemberLevel describes a member's release and health.
 type MemberLevel struct {
@@ -53,13 +63,11 @@ type MemberLevel struct {
 	Release string // empty if not reported
 	Newest  uint64 // the highest supported feature level; 0 if unreachable
 	Err     error  // why the member is unreachable
-	Report  []byte // see Config.Report; nil if the release has none
+	Report  []byte // see Config.Report
 }
 
 // Starting reports whether the member responded before its log was open, and so has no report yet.
-// The release that supports only feature level 1 never sends a report, and does not count as
-// starting.
-func (m MemberLevel) Starting() bool { return m.Err == nil && m.Report == nil && m.Newest > 1 }
+func (m MemberLevel) Starting() bool { return m.Err == nil && m.Report == nil }
 
 // MemberLevels queries all known members, including non-voters, for their highest supported feature
 // level. It takes at most two seconds. The result is sorted by ID.
@@ -82,14 +90,11 @@ func (l *Log) askLevels(ctx context.Context, members map[uint64]string) []Member
 		m := MemberLevel{ID: id}
 		switch {
 		case err != nil:
-			m.Err = fmt.Errorf("%s", reachError(err))
+			m.Err = queryError{err}
 		case answer.Replica != id || answer.Cluster != l.cfg.Cluster:
 			m.Err = fmt.Errorf("server %d of cluster %q is at its address", answer.Replica, answer.Cluster)
 		default:
-			m.Newest = newestLevelOf(answer)
-			if answer.Info != nil {
-				m.Release, m.Report = answer.Info.Release, answer.Info.Report
-			}
+			m.Newest, m.Release, m.Report = answer.Info.NewestLevel, answer.Info.Release, answer.Info.Report
 		}
 		all = append(all, m)
 	})
@@ -102,23 +107,40 @@ func (l *Log) askLevels(ctx context.Context, members map[uint64]string) []Member
 // level in the data directory, and peers do so on the next message. Releases without that level can
 // no longer open those directories.
 func (l *Log) PrepareLevel(ctx context.Context, level uint64) error {
-	m, err := l.roster.read(ctx)
+	return l.prepareLevel(ctx, level, true)
+}
+
+// PrepareLevelByMajority is like [Log.PrepareLevel], but ignores unreachable members if a majority of
+// the voters responds. A member that returns without support for the level is rejected.
+func (l *Log) PrepareLevelByMajority(ctx context.Context, level uint64) error {
+	return l.prepareLevel(ctx, level, false)
+}
+
+func (l *Log) prepareLevel(ctx context.Context, level uint64, needsAll bool) error {
+	roster, err := l.roster.read(ctx)
 	if err != nil {
 		return err
 	}
-	members := maps.Clone(m.voters)
-	maps.Copy(members, m.learners)
+	members := maps.Clone(roster.voters)
+	maps.Copy(members, roster.learners)
 	var lacking []string
+	var supporters int
 	for _, m := range l.askLevels(ctx, members) {
 		switch {
-		case m.Err != nil:
+		case m.Err != nil && needsAll:
 			lacking = append(lacking, fmt.Sprintf("server %d is unreachable (%v): start it, or remove it from the cluster", m.ID, m.Err))
+		case m.Err != nil:
 		case m.Newest < level:
 			lacking = append(lacking, fmt.Sprintf("server %d supports levels up to %d: upgrade it", m.ID, m.Newest))
+		case roster.voters[m.ID] != "":
+			supporters++
 		}
 	}
 	if len(lacking) > 0 {
 		return &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("the feature level cannot be raised to %d yet: %s", level, strings.Join(lacking, "; "))}
+	}
+	if supporters <= len(roster.voters)/2 {
+		return &Refusal{Reason: ReasonQuorum, Detail: fmt.Sprintf("only %d of %d voters respond", supporters, len(roster.voters))}
 	}
 	return l.dir.mark(level)
 }

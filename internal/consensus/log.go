@@ -21,7 +21,6 @@ type Log struct {
 	machine     Machine
 	dir         *dataDir
 	boot        uint64
-	founded     bool // this start created the cluster
 	transport   *transport.Transport
 	credentials *tlsfiles.Credentials // TLS credentials of the Raft port; nil for plaintext
 	book        *addressbook.Book

@@ -262,7 +262,7 @@ func (l *Log) askCandidate(ctx context.Context, id uint64, addr string) (string,
 	case !answer.WaitsToJoin:
 		return refuse(nil, "server %d at %s is not waiting to be added to a cluster", id, addr)
 	}
-	if newest := newestLevelOf(answer); !l.levels().MaySend(newest) {
+	if newest := answer.Info.NewestLevel; !l.levels().MaySend(newest) {
 		return "", &Refusal{Reason: ReasonLevel, Detail: fmt.Sprintf("server %d was not added: this cluster has feature level %d, and its release supports "+
 			"levels up to %d: start it with release %s or a later one", id, l.levels().Marked, newest, l.cfg.Release)}
 	}

@@ -276,7 +276,6 @@ func (l *Log) start(id *identity, hostname string) (err error) {
 			err = l.dir.writeIdentity(*id)
 		}
 	} else {
-		l.founded = true
 		if err = l.checkUnclaimed(); err == nil {
 			err = l.firstStart.foundCluster(id, recorded)
 		}

@@ -10,7 +10,7 @@ func (l *Log) Probed(since time.Time) map[uint64]MemberLevel {
 	all := map[uint64]MemberLevel{}
 	for id, peer := range l.peers.byID {
 		if a := peer.last.Answer; peer.last.Sent.After(since) {
-			all[id] = MemberLevel{ID: id, Release: a.Info.Release, Newest: newestLevelOf(a), Report: a.Info.Report}
+			all[id] = MemberLevel{ID: id, Release: a.Info.Release, Newest: a.Info.NewestLevel, Report: a.Info.Report}
 		}
 	}
 	return all

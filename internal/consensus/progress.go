@@ -49,23 +49,9 @@ func (a *adapter) work(now time.Time, term uint64, voters map[uint64]string) tim
 			ApplyLag:    info.ApplyLag,
 			Electable:   r.Electable,
 		}
-		if !r.Annotated {
-			f.Electable = len(heard) > len(voters)/2
-			f.Transfer = a.transferTime(now, id, r.InFlight)
-		}
 		w.Followers = append(w.Followers, f)
 	}
 	return w
-}
-
-// transferTime returns the time to allow for sending bytes to a follower whose release does not
-// report partial progress. The allowance is generous while the follower answers probes, which also
-// use large packets, and 0 otherwise.
-func (a *adapter) transferTime(now time.Time, id uint64, bytes int) time.Duration {
-	if !slices.ContainsFunc(a.peers.responding(now), func(p timing.Peer) bool { return p.ID == id }) {
-		return 0
-	}
-	return 4 * time.Duration(bytes) * time.Second / bandwidthMin
 }
 
 // impairment describes a fault that lets this replica commit but would keep it from bringing a

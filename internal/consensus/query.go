@@ -47,7 +47,7 @@ func askRunning(ctx context.Context, t *transport.Transport, self peerquery.Ques
 func (l *Log) PeerWatchers(ctx context.Context) map[uint64][]byte {
 	all := map[uint64][]byte{}
 	askPeers(ctx, l.transport.AskWatchers, l.cfg.ReplicaID, l.knownMembers(), func(id uint64, answer peerquery.Answer, err error) {
-		if err == nil && answer.Runs(id, l.cfg.Cluster) && answer.Info != nil && answer.Info.Watchers != nil {
+		if err == nil && answer.Runs(id, l.cfg.Cluster) && answer.Info.Watchers != nil {
 			all[id] = answer.Info.Watchers
 		}
 	})

@@ -46,7 +46,7 @@ const ReasonMembers = ReasonQuorum + 1
 // Reasons why a server cannot move to another address.
 const (
 	ReasonRunning Reason = iota + 1 + ReasonMembers // still running at its old address
-	ReasonRelease                                   // a peer's release does not support moves
+	ReasonRelease                                   // a running peer's release is too old
 )
 
 // Reasons about restored clusters.

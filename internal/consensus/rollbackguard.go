@@ -41,19 +41,24 @@ func (g *rollbackGuard) checkAtStart() error {
 	g.held = peerquery.Held{Term: state.Term, Vote: state.Vote, LastTerm: last.Term, LastIndex: last.Index}
 	ctx, cancel := context.WithTimeout(g.ctx, askPastTicks*g.cfg.Tick)
 	defer cancel()
-	var superseded, outdated error
+	var superseded, outdated, tooOld error
 	askRunning(ctx, g.transport, g.cfg.question(), addrsOf(g.book.Entries()), func(_ uint64, a peerquery.Answer) {
 		if g.supersedes(a) {
 			superseded = g.removedBy(a)
 		}
 		outdated = g.compare(a)
+		tooOld = cmp.Or(tooOld, g.cfg.checkPeerRelease(g.dir, a))
 	})
-	return cmp.Or(superseded, outdated)
+	return cmp.Or(superseded, outdated, tooOld)
 }
 
 // meet implements [transport.Config].Meet. It checks a peer's response before messages are sent to
 // it.
 func (g *rollbackGuard) meet(a peerquery.Answer) error {
+	if err := g.cfg.checkPeerRelease(g.dir, a); err != nil {
+		g.stop(err)
+		return err
+	}
 	err := g.compare(a)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -68,7 +73,7 @@ func (g *rollbackGuard) meet(a peerquery.Answer) error {
 // startup. That is valid only before the first message to the peer, because later messages carry
 // newer ones.
 func (g *rollbackGuard) compare(a peerquery.Answer) error {
-	if a.Info == nil || a.Info.Past == nil || !g.sameCluster(a) {
+	if a.Info.Past == nil || !g.sameCluster(a) {
 		return nil
 	}
 	g.mu.Lock()

@@ -224,7 +224,7 @@ func (r *roster) checkStillMember() error {
 		switch {
 		case answer.Role == peerquery.RoleRemoved:
 			why = r.removedBy(answer)
-		case why != nil || answer.Info == nil:
+		case why != nil:
 		case answer.Info.Level > r.cfg.newestLevel():
 			why = levelRefusal(r.cfg.newestLevel(), id, answer.Info)
 		case answer.Info.Servers[r.cfg.ReplicaID].Moves > self.Moves:

@@ -65,7 +65,6 @@ func (l *Log) checkNotSplit(id *identity) (err error) {
 	}
 	askRunning(l.ctx, l.transport, l.cfg.question(), l.cfg.Members, func(other uint64, a peerquery.Answer) {
 		switch {
-		case a.Info == nil:
 		case mismatch != nil && l.expectsOtherData(id, a.Info):
 			err = &Refusal{Reason: ReasonMembers, Detail: fmt.Sprintf("%v Server %d is running in another cluster, which expects its own server %d "+
 				"at this address. Start with that server's data directory, or give this one another address and remove --members", mismatch, other, id.Replica)}

@@ -13,9 +13,6 @@ import (
 // supersedes reports whether the response a shows that the cluster was recovered from a [Survivor]
 // without this replica.
 func (e *env) supersedes(a peerquery.Answer) bool {
-	if a.Info == nil {
-		return false
-	}
 	// The recovered server may never have heard of this replica, so its member list proves nothing.
 	// Compare log indexes instead. Every member of the new cluster has its last membership change
 	// at or after that cluster's first entry, so a lower index means that this replica belongs to

@@ -116,7 +116,7 @@ func startAt(t testing.TB, addrs []string, between *serverNet, clients *clientNe
 		members[id] = addrs[2*i+1]
 		c.configs = append(c.configs, server.Config{
 			DataDir: filepath.Join(dir, strconv.Itoa(i+1)), ID: id, ClientAddr: addrs[2*i], RaftAddr: members[id], Log: &log, Members: members,
-			Interrupt: interrupt, NewestLevel: true,
+			Interrupt: interrupt,
 		})
 	}
 	for i := range c.configs {

@@ -1,19 +1,20 @@
 package servertest_test
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
@@ -21,17 +22,20 @@ import (
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
-// A cluster for tests has the first feature level, or the newest one, as the clusters of coxswain serve have. The first refuses what came
-// later, and says what to do.
-func TestTheNewestLevelIsAnOption(t *testing.T) {
+func held(c *server.Config) { c.HoldLevel = true }
+
+const floor, newest = uint64(state.LevelFloor), uint64(state.LevelNewest)
+
+func TestNewClusterHasNewestLevel(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		_, _, err := servertest.StartVirtual(t, 1).Client(t).Incr(t.Context(), "/n", 1, client.OrCreate())
-		if !errors.Is(err, client.ErrUnimplemented) || !strings.Contains(err.Error(), "feature level") {
-			t.Error(err)
+		cluster := servertest.StartVirtual(t, 3)
+		for i := range 3 {
+			if c := cluster.Server(i).Cluster(t.Context()); c.Level != newest || c.Raise != nil {
+				t.Errorf("server %d: level %d, raise %+v", i+1, c.Level, c.Raise)
+			}
 		}
-		newest := servertest.StartVirtual(t, 1, servertest.WithNewestLevel(), servertest.WithManualClock())
-		if n, _, err := newest.Client(t).Incr(t.Context(), "/n", 1, client.OrCreate()); n != 1 || err != nil {
-			t.Error(n, err)
+		if err := cluster.Server(0).HoldLevel(t.Context()); !errors.Is(err, consensus.ReasonLevel) {
+			t.Errorf("holding the newest level: %v", err)
 		}
 	})
 }
@@ -39,28 +43,28 @@ func TestTheNewestLevelIsAnOption(t *testing.T) {
 // The feature level rises through any server. All have it then, also one that gets it with a snapshot, and after a restart.
 func TestTheFeatureLevelRises(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cluster := servertest.StartVirtual(t, 3, func(c *server.Config) { c.SnapshotEntries = 20 })
+		cluster := servertest.StartVirtual(t, 3, func(c *server.Config) { c.SnapshotEntries = 20 }, held)
 		c := cluster.Client(t)
 		if _, _, err := c.Create(t.Context(), "/n", nil); err != nil {
 			t.Fatal(err)
 		}
 		for i := range 3 {
-			if status := cluster.Server(i).Status(); status.Level != 1 || status.ClusterID != "" {
+			if status := cluster.Server(i).Status(); status.Level != floor {
 				t.Errorf("server %d begins with level %d, cluster %q", i+1, status.Level, status.ClusterID)
 			}
 		}
 		through := cluster.Server((cluster.Leader() + 1) % 3)
 		levels := through.Levels(t.Context())
-		if levels.Level != 1 || levels.Next != 2 || levels.Changes == "" || len(levels.Members) != 3 {
+		if levels.Level != floor || levels.Next != newest || levels.Changes == "" || len(levels.Members) != 3 {
 			t.Errorf("before: %+v", levels)
 		}
 		for _, m := range levels.Members {
-			if m.Newest < 2 || m.Error != "" {
+			if m.Newest != newest || m.Error != "" {
 				t.Errorf("server %d: %+v", m.ID, m)
 			}
 		}
 		for range 2 { // the second time it has risen already
-			if err := through.RaiseLevel(t.Context(), 2); err != nil {
+			if err := through.RaiseLevel(t.Context(), newest); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -68,7 +72,7 @@ func TestTheFeatureLevelRises(t *testing.T) {
 		if len(id) != 32 {
 			t.Errorf("the cluster's identity is %q", id)
 		}
-		for _, wrong := range []uint64{1, 99} {
+		for _, wrong := range []uint64{floor, 99} {
 			if err := through.RaiseLevel(t.Context(), wrong); !errors.Is(err, consensus.ReasonLevel) {
 				t.Errorf("level %d: %v", wrong, err)
 			}
@@ -95,8 +99,8 @@ func TestTheFeatureLevelRises(t *testing.T) {
 		write(1)
 		cluster.Agree()
 		for i := range 3 {
-			if status := cluster.Server(i).Status(); status.Level != 2 || status.ClusterID != id {
-				t.Errorf("server %d has level %d of cluster %s, want level 2 of %s", i+1, status.Level, status.ClusterID, id)
+			if status := cluster.Server(i).Status(); status.Level != newest || status.ClusterID != id {
+				t.Errorf("server %d has level %d of cluster %s, want the newest level of %s", i+1, status.Level, status.ClusterID, id)
 			}
 		}
 	})
@@ -109,8 +113,8 @@ func TestARaisedFeatureLevelIsLoggedOnce(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1, func(c *server.Config) {
 			lines := zerolog.New(&log)
 			c.Log = &lines
-		})
-		if err := cluster.Server(0).RaiseLevel(t.Context(), 2); err != nil {
+		}, held)
+		if err := cluster.Server(0).RaiseLevel(t.Context(), newest); err != nil {
 			t.Fatal(err)
 		}
 		cluster.Stop(0)
@@ -126,7 +130,7 @@ func TestARaisedFeatureLevelIsLoggedOnce(t *testing.T) {
 				Level   string // of the line
 				Feature int    `json:"feature_level"`
 			}
-			if err := json.Unmarshal([]byte(line), &entry); err != nil || entry.Level != "info" || entry.Feature != 2 {
+			if err := json.Unmarshal([]byte(line), &entry); err != nil || entry.Level != "info" || entry.Feature != int(newest) {
 				t.Errorf("%s: %+v, %v", line, entry, err)
 			}
 		}
@@ -136,31 +140,22 @@ func TestARaisedFeatureLevelIsLoggedOnce(t *testing.T) {
 	})
 }
 
-func TestLevelsListUsageOverAComingBound(t *testing.T) {
+func TestStatusShowsQuotaOverItsAllowance(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster, ctx := servertest.StartVirtual(t, 1), t.Context()
-		s := cluster.Server(0)
-		wantError(t, s.RaiseLevel(ctx, uint64(state.LevelAccounts-1)), nil)
-		socket, err := s.ConnectAdministrator()
-		wantError(t, err, nil)
-		c := cluster.Client(t, func(c *client.Config) {
-			c.DialContext = func(context.Context, string, string) (net.Conn, error) { return socket, nil }
-		})
-		for _, path := range []string{"/registry", "/small"} {
-			wantError(t, admin.ChangeQuota(ctx, c, path, func(q *access.Quota) { q.Bytes.Hard = 10 << 20 }), nil)
-		}
-		for i := range 1200 {
-			_, _, err := c.Create(ctx, fmt.Sprintf("/registry/%04000d", i), nil, client.Parents())
+		c := cluster.Client(t)
+		for i := range 150 {
+			_, _, err := c.Create(ctx, fmt.Sprintf("/registry/%030000d", i), nil, client.Parents())
 			wantError(t, err, nil)
 		}
-		bounds := s.Levels(ctx).Bounds
-		if len(bounds) != 1 || bounds[0].Path != "/registry" || bounds[0].Limit != 4<<20 || bounds[0].Used <= bounds[0].Limit {
-			t.Fatalf("got %+v", bounds)
-		}
-		wantError(t, s.RaiseLevel(ctx, uint64(state.LevelAccounts)), nil)
-		quotas, err := c.Quotas(ctx, "/registry")
-		if err != nil || quotas[0].Metadata.Used != bounds[0].Used || len(s.Levels(ctx).Bounds) > 0 {
-			t.Errorf("got %+v, %v", quotas, err)
+		for _, limit := range []int64{10 << 20, 40 << 20} {
+			wantError(t, admin.ChangeQuota(ctx, c, "/registry", func(q *access.Quota) { q.Bytes.Hard = limit }), nil)
+			time.Sleep(12 * time.Second) // in virtual time, past the next check
+			status := cluster.Server(0).Cluster(ctx)
+			shown := slices.ContainsFunc(status.Notices, func(p health.Problem) bool { return p.Code == health.AllowanceExceeded })
+			if shown != (limit == 10<<20) || len(status.Problems) > 0 {
+				t.Errorf("limit %d: notices %+v, problems %+v", limit, status.Notices, status.Problems)
+			}
 		}
 	})
 }

@@ -22,7 +22,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
@@ -500,31 +499,17 @@ func TestRotateTokenReturnsSecretOfUnacknowledgedWrite(t *testing.T) {
 	})
 }
 
-func TestNamespacesRequireFeatureLevel(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		super := filepath.Join(t.TempDir(), "super")
-		wantError(t, os.WriteFile(super, []byte("root:first"), 0o600), nil)
-		cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
-		wantError(t, cluster.Server(0).RaiseLevel(t.Context(), uint64(state.LevelNamespaces-1)), nil)
-		root := cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("first") })
-		wantError(t, admin.NamespacesOf(root).Create(t.Context(), namespaceSpec("pay")), client.ErrUnimplemented, "level 8")
-		wantError(t, errorOf(root.RotateToken(t.Context(), "t", time.Hour, 0)), client.ErrUnimplemented)
-	})
-}
-
-func TestTokenLoginFromBeforeUpgradeRotatesOnlyItself(t *testing.T) {
+func TestTokenLoginRotatesOnlyItself(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx, super := t.Context(), filepath.Join(t.TempDir(), "super")
 		wantError(t, os.WriteFile(super, []byte("root:first"), 0o600), nil)
 		cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
-		wantError(t, cluster.Server(0).RaiseLevel(ctx, uint64(state.LevelStrict-1)), nil)
 		users := admin.UsersOf(cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("first") }))
 		wantError(t, cmp.Or(users.Put(ctx, "app"), errorOf(users.NewToken(ctx, "app", "other", time.Hour))), nil)
 		token, err := users.NewToken(ctx, "app", "own", time.Hour)
 		wantError(t, err, nil)
 		app := cluster.Client(t, func(c *client.Config) { c.Token = token })
 
-		wantError(t, cluster.Server(0).RaiseLevel(ctx, uint64(state.LevelNamespaces)), nil)
 		wantError(t, errorOf(app.RotateToken(ctx, "other", time.Hour, 0)), client.ErrNoAuth, "can only rotate itself")
 
 		// A replaced secret that outlived its successor could rotate again.

@@ -22,12 +22,9 @@ type Founding struct {
 }
 
 // Compare compares the member list with a peer's. It returns a reason to query the peer again, a
-// conflicting list, or neither. info is nil if the peer's release does not send it; its list is
-// then not compared.
+// conflicting list, or neither.
 func (f *Founding) Compare(id uint64, info *Info) (again string, other *Dispute) {
 	switch {
-	case info == nil:
-		return "", nil
 	case len(info.Founders) == 0 && info.Stage < StageRunning:
 		return "it was started with --join, but is in this server's initial member list", nil
 	case len(info.Founders) == 0:
@@ -54,5 +51,5 @@ func (f *Founding) Compare(id uint64, info *Info) (again string, other *Dispute)
 // because info shows that another initial member is already running. [Founding.Compare] must have
 // found no conflict.
 func (f *Founding) MayFollow(info *Info) bool {
-	return f.Stage == StageRecorded && info != nil && info.Stage == StageRunning && len(info.Founders) > 0
+	return f.Stage == StageRecorded && info.Stage == StageRunning && len(info.Founders) > 0
 }

@@ -15,7 +15,6 @@ type modelServer struct {
 	up       bool
 	recorded map[uint64]string // nil until its list is on disk
 	ran      bool
-	old      bool // of a release that says nothing of itself and compares nothing
 	founding Founding
 	seen     map[uint64]bool // members that have got as far as this one
 }
@@ -26,7 +25,6 @@ type foundingModel struct {
 	servers map[string]*modelServer
 	// runAt is the stage in which a server runs as soon as it has seen all others there.
 	runAt Stage
-	old   map[string]bool
 }
 
 func (m *foundingModel) start(addr string, lists []map[uint64]string) {
@@ -38,7 +36,7 @@ func (m *foundingModel) start(addr string, lists []map[uint64]string) {
 			list = nil
 		}
 	}
-	*s = modelServer{up: true, recorded: s.recorded, ran: s.ran, old: s.old, seen: map[uint64]bool{}}
+	*s = modelServer{up: true, recorded: s.recorded, ran: s.ran, seen: map[uint64]bool{}}
 	s.founding = Founding{Members: list, Same: func(a, b string) bool { return a == b }}
 	for id, at := range list {
 		if at == addr {
@@ -66,9 +64,6 @@ func (m *foundingModel) ask(s *modelServer) {
 			return
 		}
 		said := &Info{Founders: peer.founding.Members, Stage: peer.founding.Stage}
-		if peer.old || s.old {
-			said = nil
-		}
 		again, dispute := f.Compare(id, said)
 		if dispute != nil || peer.founding.Replica != id {
 			s.up = false // refused
@@ -86,7 +81,7 @@ func (m *foundingModel) ask(s *modelServer) {
 		return
 	}
 	clear(s.seen)
-	if f.Stage == m.runAt || s.old {
+	if f.Stage == m.runAt {
 		f.Stage = StageRunning
 	} else {
 		f.Stage++
@@ -124,7 +119,7 @@ func (m *foundingModel) run(seed uint64, lists []map[uint64]string) bool {
 	m.servers = map[string]*modelServer{}
 	for _, list := range lists {
 		for _, addr := range list {
-			m.servers[addr] = &modelServer{old: m.old[addr]}
+			m.servers[addr] = &modelServer{}
 		}
 	}
 	addrs := slices.Sorted(maps.Keys(m.servers))
@@ -174,18 +169,6 @@ func TestTheRuleOfTheFirstStart(t *testing.T) {
 			}
 		})
 	}
-	t.Run("older releases among them", func(t *testing.T) {
-		list := map[uint64]string{1: "a", 2: "b", 3: "c"}
-		for seed := range uint64(50) {
-			m := foundingModel{runAt: StageRecorded, old: map[string]bool{"a": true, "b": seed%2 == 0}}
-			m.run(seed, []map[uint64]string{list})
-			for addr, s := range m.servers {
-				if !s.ran {
-					t.Fatalf("seed %d: server %s never ran although all have the same list", seed, addr)
-				}
-			}
-		}
-	})
 	t.Run("one stage fewer is not enough", func(t *testing.T) {
 		lists := []map[uint64]string{{1: "a", 2: "b", 3: "c", 4: "d", 5: "e"}, {2: "b", 3: "c", 4: "d"}}
 		for seed := range uint64(20000) {
@@ -207,7 +190,6 @@ func TestComparingListsOfMembers(t *testing.T) {
 		again   bool
 		dispute *Dispute
 	}{
-		"an older release":       {nil, false, nil},
 		"the same list":          {&Info{Founders: mine, Stage: StageFound}, false, nil},
 		"it runs":                {&Info{Founders: mine, Stage: StageRunning}, false, nil},
 		"not all found yet":      {&Info{Founders: moved, Stage: StageAsking}, true, nil},

@@ -27,11 +27,10 @@ type Info struct {
 	// KnownAt is the address at which this server expects the queried replica, or empty if it knows
 	// none.
 	KnownAt string `json:"known_at,omitempty"`
-	// Servers holds the server's addresses for all members. It is empty if the release does not
-	// support moves.
+	// Servers holds the server's addresses for all members.
 	Servers map[uint64]addressbook.Entry `json:"servers,omitempty"`
 	// Past is what this server remembers of the queried replica's boots, votes and
-	// acknowledgements. It is nil if the release keeps no such record.
+	// acknowledgements. It is nil if the cluster names differ.
 	Past *Past `json:"past,omitempty"`
 	// Beginning is the index of the restored state that the log starts from, or 0 if it began
 	// empty.
@@ -43,7 +42,7 @@ type Info struct {
 	Release     string `json:"release,omitempty"`
 	NewestLevel uint64 `json:"newest_level,omitempty"`
 	Level       uint64 `json:"level,omitempty"`
-	// ReadIndex is set if the server supports read index queries.
+	// ReadIndex is always set. Servers of 0.10.0 send no read index queries without it.
 	ReadIndex bool `json:"read_index,omitempty"`
 	// Sync is how long the server currently takes to sync its log. Zero: unknown.
 	Sync time.Duration `json:"sync_ns,omitempty"`

@@ -43,7 +43,7 @@ type Answer struct {
 	WaitsToJoin bool // the server waits to be added to a cluster
 	Role        Role // role of the queried replica
 
-	// Info is sent in a separate frame. It is nil if the server's release does not send it.
+	// Info is sent in a separate frame.
 	Info *Info
 }
 

@@ -3,7 +3,6 @@ package transport
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -60,15 +59,6 @@ func AskOnce(ctx context.Context, addr, cluster string, credentials *tlsfiles.Cr
 	return askOver(ctx, peerquery.Question{Cluster: cluster}, func(ctx context.Context) (net.Conn, error) { return cfg.connect(ctx, addr) })
 }
 
-// MayRun reports whether a replica may be running at addr.
-//
-// Deprecated: It also reports true for a port that accepts the connection but does not respond. Use
-// [AskOnce].
-func MayRun(ctx context.Context, addr string, replica uint64, cluster string) bool {
-	answer, err := AskOnce(ctx, addr, cluster, nil)
-	return errors.As(err, new(ResponseError)) || answer.Runs(replica, cluster)
-}
-
 // exchange sends q and returns the response. It also sends a second, dummy query, so that another
 // frame always follows the response: the [peerquery.Info], or the second response if the peer's
 // release has no Info. Without the dummy, waiting for the Info of such a peer would be
@@ -96,6 +86,7 @@ func readAnswer(frames *frameReader) (peerquery.Answer, error) {
 	if kind, payload, err = frames.next(); err != nil {
 		return peerquery.Answer{}, err
 	}
+	answer.Info = &peerquery.Info{NewestLevel: 1} // the first release sends none
 	if kind == frameInfo {
 		answer.Info, err = decodeInfo(payload)
 	}
@@ -105,7 +96,7 @@ func readAnswer(frames *frameReader) (peerquery.Answer, error) {
 // OwnAddr returns the Raft address advertised by the server that responded at addr. All servers
 // must use that address. It fails if the server is unreachable there.
 func (t *Transport) OwnAddr(ctx context.Context, addr string, a peerquery.Answer) (string, error) {
-	if a.Info == nil || a.Info.RaftAddr == addr {
+	if a.Info.RaftAddr == addr {
 		return addr, nil
 	}
 	own := a.Info.RaftAddr

@@ -81,12 +81,6 @@ func (d *dataLane) congested() bool {
 	return down || d.window.draining && len(d.window.inFlight) > 0
 }
 
-func (d *dataLane) bytesInFlight() int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.window.bytes
-}
-
 func (d *dataLane) setConn(conn net.Conn, _ error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

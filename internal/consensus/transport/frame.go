@@ -22,7 +22,7 @@ const (
 	frameLevel    frameKind = 6 // the feature level recorded in the sender's data directory
 	frameServers  frameKind = 7 // server addresses
 
-	frameReadQuestion frameKind = 8 // a read index query; requires Info.ReadIndex
+	frameReadQuestion frameKind = 8 // a read index query
 	frameReadAnswer   frameKind = 9 // the response, on the same connection
 
 	frameEntry     frameKind = 10 // a log entry; requires a feature level that supports it

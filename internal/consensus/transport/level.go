@@ -29,31 +29,25 @@ func (t *Transport) meet(c net.Conn, level uint64) (peerquery.Answer, error) {
 	if err != nil {
 		return answer, err
 	}
-	newest := uint64(1)
-	if answer.Info != nil {
-		newest = answer.Info.NewestLevel
-	}
+	newest := answer.Info.NewestLevel
 	t.mu.Lock()
 	t.newestLevels[answer.Replica] = newest
 	t.mu.Unlock()
+	if t.cfg.Meet != nil {
+		if err := t.cfg.Meet(answer); err != nil {
+			return answer, err
+		}
+	}
 	if level > 1 && newest < level {
 		return answer, fmt.Errorf("it runs a release that does not support feature level %d of this cluster: upgrade it", level)
 	}
 	// exchange sent two queries. Discard the response to the second one and its Info frame.
 	for range 2 {
-		if answer.Info == nil {
-			break // the peer's release sends no Info, so exchange has read both responses
-		}
 		if _, _, err := frames.next(); err != nil {
 			return answer, err
 		}
 	}
-	if t.cfg.Meet != nil {
-		if err := t.cfg.Meet(answer); err != nil {
-			return answer, err
-		}
-		t.contacts.of(answer.Replica).met.Store(true)
-	}
+	t.contacts.of(answer.Replica).met.Store(true)
 	if level > 1 {
 		if _, err := c.Write(levelFrame(level)); err != nil {
 			return answer, err

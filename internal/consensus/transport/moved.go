@@ -43,10 +43,8 @@ func (t *Transport) sender(b *raftpb.MessageBatch) (addr string, known bool, err
 // nameIn returns the original address, by which Raft identifies it, of the server that sent the
 // response a from addr.
 func nameIn(a peerquery.Answer, addr string) string {
-	if a.Info != nil {
-		if entry, ok := a.Info.Servers[a.Replica]; ok {
-			return entry.Name
-		}
+	if entry, ok := a.Info.Servers[a.Replica]; ok {
+		return entry.Name
 	}
 	return addr
 }
@@ -55,7 +53,7 @@ func nameIn(a peerquery.Answer, addr string) string {
 // heard at its old address, because two servers may then be running on copies of one data
 // directory, and the one that was running first keeps its place.
 func (t *Transport) learn(a peerquery.Answer) error {
-	if a.Info == nil || a.Cluster != t.cfg.Cluster {
+	if a.Cluster != t.cfg.Cluster {
 		return nil
 	}
 	return t.cfg.Book.Learn(a.Replica, a.Info.Servers, func(id uint64, e addressbook.Entry) bool {

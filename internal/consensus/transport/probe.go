@@ -60,9 +60,6 @@ func (l *sideLink) probe(q peerquery.Question) (Sample, error) {
 		return Sample{}, err
 	}
 	answer, err := readAnswer(&l.frames)
-	if err == nil && answer.Info == nil {
-		err = frameError("response without server information")
-	}
 	return Sample{Answer: answer, Sent: sent, RTT: time.Since(sent), Connected: l.used}, err
 }
 

@@ -14,10 +14,6 @@ type Replication struct {
 	// Position changes whenever the follower acknowledges more entries, receives more of a large
 	// frame, or narrows the search for the end of its log.
 	Position uint64
-	// Annotated reports whether the follower's heartbeat responses carry its Electable state and
-	// its progress through large frames. Releases up to 0.7.0 send neither.
-	Annotated bool
-	InFlight  int // bytes of entries that it has not acknowledged
 }
 
 // followerReport accumulates a follower's responses within one term.
@@ -72,14 +68,10 @@ func (t *Transport) Replication(follower, term uint64) Replication {
 	if report.term != term {
 		return Replication{}
 	}
-	r := Replication{
-		Heard: report.heard, Electable: report.electable, Annotated: report.bulkSteps > 0,
+	return Replication{
+		Heard: report.heard, Electable: report.electable,
 		Position: t.Acknowledged(follower, term) + report.bulkSteps + report.rejections,
 	}
-	if p := t.peerOf(follower); p != nil {
-		r.InFlight = p.data.bytesInFlight()
-	}
-	return r
 }
 
 // Reconnect replaces the connection that carries entries to a follower.

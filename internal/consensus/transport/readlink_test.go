@@ -80,21 +80,6 @@ func TestReadsAreConfirmedOnlyForMembers(t *testing.T) {
 	})
 }
 
-func TestOlderReleasesGetNoQuestionAboutReads(t *testing.T) {
-	for name, info := range map[string]*peerquery.Info{"without a description": nil, "without the question": {RaftAddr: twoMembers(t)[1]}} {
-		t.Run(name, func(t *testing.T) {
-			to, addr := confirming(t, 1, func(c *Config) {
-				c.Answer = func(peerquery.Question) peerquery.Answer { return peerquery.Answer{Replica: 1, Info: info} }
-			})
-			asker := readAsker(t)
-			waitFor(t, "an attempt", func() bool { return asker.Ready(1, addr) || !asker.peers[1].failed.IsZero() })
-			if asker.peers[1].link != nil || to.framesRefused.Get() > 0 {
-				t.Error("it was asked")
-			}
-		})
-	}
-}
-
 func TestAServerThatDoesNotAnswerAboutReadsIsLeftAloneForAWhile(t *testing.T) {
 	var calls atomic.Uint64
 	stuck := make(chan struct{})

@@ -122,8 +122,6 @@ func (t *Transport) sideLink(ctx context.Context, id uint64, addr string) (*side
 	case err != nil:
 	case !answer.Runs(id, t.cfg.Cluster):
 		err = fmt.Errorf("server %d of cluster %q at %s is not the expected peer, or is still starting", answer.Replica, answer.Cluster, addr)
-	case answer.Info == nil || !answer.Info.ReadIndex:
-		err = fmt.Errorf("the release at %s does not support this request", addr)
 	default:
 		return &sideLink{&link{conn: conn, unhook: unhook, level: level, stall: frameTimeout}, addr, frameReader{r: bufio.NewReaderSize(conn, queryBytesMax)}, time.Now()}, nil
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -22,7 +23,7 @@ func (s *State) Begin(entry []byte) (Header, int) {
 	if err != nil {
 		return Header{}, 0
 	}
-	if s.level >= LevelPipelined && !s.positions.admit(s.header) {
+	if s.has(feature.Pipelined) && !s.positions.admit(s.header) {
 		s.left = 0
 	}
 	return s.header, s.left
@@ -54,9 +55,9 @@ func (s *State) Step() []Effect {
 	d := &s.decoder
 	fields := d.Array(1, wire.FieldsMax)
 	kind, want := commandKind(d.Uint8()), 0
-	if kind > commandRaise && s.level < LevelZooKeeper || kind > commandIdentify && s.level < LevelObservers ||
-		kind > commandObserve && s.level < LevelMigration || kind > commandMigrate && s.level < LevelEtcd ||
-		kind > commandEtcd && s.level < LevelHeads {
+	if kind > commandRaise && !s.has(feature.ZooKeeper) || kind > commandIdentify && !s.has(feature.Observers) ||
+		kind > commandObserve && !s.has(feature.Migration) || kind > commandMigrate && !s.has(feature.Etcd) ||
+		kind > commandEtcd && !s.has(feature.Heads) {
 		kind = 0 // at this level, treat the command as unknown, as earlier releases do
 	}
 	switch kind {
@@ -95,7 +96,7 @@ func (s *State) Step() []Effect {
 			who = d.Identity()
 		}
 		var name string
-		if fields > want && s.level >= LevelAccounts {
+		if fields > want && s.has(feature.Accounts) {
 			want++
 			name = decodeName(d)
 		}
@@ -126,7 +127,7 @@ func (s *State) Step() []Effect {
 			want, revision = 6, d.Uint()
 		}
 		slack := session.Clock(session.MaxStepMS)
-		if fields > want && s.level >= levelSlack {
+		if fields > want && s.has(feature.Slack) {
 			want, slack = 7, session.Clock(d.Int())
 		}
 		if revision != Revision {
@@ -141,7 +142,7 @@ func (s *State) Step() []Effect {
 		want = 5
 		e := znode.Expiry{Path: d.String(), Czxid: znode.Zxid(d.Uint()), Mzxid: znode.Zxid(d.Uint()), Created: d.Int()}
 		timed := false
-		if s.level >= LevelPromptReap {
+		if s.has(feature.PromptReap) {
 			if fields > want {
 				want, timed = 6, d.Bool()
 			}
@@ -229,10 +230,7 @@ func (s *State) txn(owner session.ID) znode.Txn {
 	return znode.Txn{
 		Zxid: s.zxid + 1, TimeMS: s.header.TimeMS, ClockMS: int64(s.paddedClock()), Owner: uint64(owner),
 		SlackMS: int32(s.sessions.Slack()), Cluster: s.cluster.short(),
-		Caller: s.caller(owner), Strict: s.level >= LevelStrict, Metadata: s.level >= LevelAccounts,
-		Breaks: s.level >= LevelBreaks, LongPaths: s.level >= LevelLongPaths, SkipsVersions: s.level >= LevelSkips,
-		SparesReleases: s.level >= LevelSwitch, SharesParents: s.level >= LevelBulkDeletes,
-		KeepsPlaces: s.level >= levelQueuePlaces, Items: s.itemNumbering(), MarksWaiters: s.level >= levelRefills,
+		Caller: s.caller(owner), Rules: s.level.Rules(), Items: s.itemNumbering(),
 	}
 }
 
@@ -323,7 +321,7 @@ func (s *State) attach(id session.ID, secret session.Secret, a session.Attempt, 
 		}
 		// Update the identity unless this Attach is a duplicate, which must not undo a login that
 		// the client has made since.
-		if before.Attempt != a || s.level < LevelPipelined {
+		if before.Attempt != a || !s.has(feature.Pipelined) {
 			s.identify(id, who)
 		}
 		if name != "" {
@@ -344,11 +342,11 @@ func (s *State) beat(number uint64, lowDisk bool) {
 func (s *State) advance(from, to, slack session.Clock, mark Mark) {
 	mine := s.mark
 	var count session.NodeCount
-	if s.level >= LevelBoundedExpiry {
+	if s.has(feature.BoundedExpiry) {
 		count = s.EphemeralCount
 	}
 	var advanced session.Advanced
-	if s.level >= levelSlack {
+	if s.has(feature.Slack) {
 		advanced = s.sessions.AdvanceWithSlack(from, to, slack, count)
 	} else {
 		advanced = s.sessions.AdvanceWithin(from, to, count)

@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -21,7 +22,7 @@ const (
 	shortZxidsPerMS   = 100
 	shortZxidOriginMS = 1_546_300_800_000
 
-	// Long zxids count microseconds from 1970. Below [LevelBreaks], a cluster always continues at a
+	// Long zxids count microseconds from 1970. Below [feature.Breaks], a cluster always continues at a
 	// long zxid after a break.
 	zxidsPerMS = 1000
 
@@ -54,7 +55,7 @@ func clockZxid(last znode.Zxid, nowMS int64) znode.Zxid {
 // zxidAfterBreak returns the zxid at which the cluster continues after it replaces a copy of the
 // data whose highest known zxid is last (rule H-1). The result is normally a short zxid. It is a
 // long one if the short one would not exceed last, or if this cluster or the source of one of its
-// standbys is below [LevelBreaks] and so may have issued long zxids.
+// standbys is below [feature.Breaks] and so may have issued long zxids.
 func (s *State) zxidAfterBreak(last znode.Zxid, nowMS int64) znode.Zxid {
 	level := s.level
 	for i := range s.mirrors {
@@ -62,7 +63,7 @@ func (s *State) zxidAfterBreak(last znode.Zxid, nowMS int64) znode.Zxid {
 			level = min(level, Level(m.SourceLevel))
 		}
 	}
-	if short := shortZxid(nowMS); level >= LevelBreaks && short > last {
+	if short := shortZxid(nowMS); level >= feature.Breaks && short > last {
 		return short
 	}
 	return clockZxid(last, nowMS)
@@ -76,7 +77,7 @@ func (s *State) breakHistory(cause EffectKind, root string, first znode.Zxid) {
 	// Also advance the etcd revisions of the whole namespace, or of the whole cluster outside
 	// namespaces. The revisions in etcd response headers must stay above [State.ResumeFloor], even
 	// after the mirror's record is removed.
-	if cause == Promoted && s.level >= LevelSkips {
+	if cause == Promoted && s.has(feature.Skips) {
 		around := "/"
 		if namespace := s.Access().NamespaceAt(root); namespace != "" {
 			around = access.NamespacePath(namespace)

@@ -23,7 +23,7 @@ import (
 // Its [Replied] effect carries values instead of an encoded reply, and is omitted if the session
 // has been reattached. The code is [wire.CodeForgotten] if the write was already applied, and a
 // code for which [wire.Code.UsesNumber] is false if the write is out of sequence. The connection
-// must then be closed. WriteBrief has no effect below [LevelZooKeeper].
+// must then be closed. WriteBrief has no effect below [feature.ZooKeeper].
 func (b *Batch) WriteBrief(id session.ID, a session.Attempt, refusal wire.Code, request []byte) {
 	b.begin(commandWriteBrief, 4)
 	b.commands = wire.AppendUint(b.commands, uint64(id))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -23,7 +24,7 @@ type visiting struct {
 
 func newVisiting(t testing.TB) *visiting {
 	r := newReplica(t)
-	r.do(func(b *Batch) { b.Raise(LevelFirst, LevelZooKeeper, goldenCluster) })
+	r.do(func(b *Batch) { b.Raise(feature.First, feature.ZooKeeper, goldenCluster) })
 	return &visiting{replica: r, id: r.open(session.MaxTimeoutMS), attempt: 1}
 }
 
@@ -279,7 +280,7 @@ func TestIdentifyDoesNotGiveASessionAway(t *testing.T) {
 // Servers of the releases before do not know the commands, so they have no effect on any server until all know them.
 func TestBeforeTheLevelOfZooKeeperNothingIsBrief(t *testing.T) {
 	r := newReplica(t)
-	r.do(func(b *Batch) { b.Raise(LevelFirst, LevelZooKeeper-1, goldenCluster) })
+	r.do(func(b *Batch) { b.Raise(feature.First, feature.ZooKeeper-1, goldenCluster) })
 	id := r.open(session.MaxTimeoutMS)
 	before := r.s.Digest()
 	r.want(r.do(func(b *Batch) {

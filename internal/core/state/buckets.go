@@ -1,11 +1,52 @@
 package state
 
 import (
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
+
+// ObsoleteUse is a request that [LevelFloor] accepts and [LevelNewest] rejects.
+type ObsoleteUse struct {
+	TimeMS int64  // the proposer's wall clock; 0 if there has been no such request
+	What   string // what the client did, without any path or name
+	Path   string
+}
+
+// LatestObsoleteUse returns the latest obsolete use that this replica has applied. It is not part
+// of the replicated state, and snapshots omit it.
+func (s *State) LatestObsoleteUse() ObsoleteUse { return s.obsolete }
+
+// refillByClient is called when a client refills the token bucket at path itself. It rejects the
+// write, or records it as obsolete use.
+func (s *State) refillByClient(id session.ID, path string, index int) *znode.Error {
+	if s.has(feature.OnlyRefills) {
+		return &znode.Error{Code: znode.CodeUnimplemented, Path: path, Index: index,
+			Detail: "clients can no longer refill a rate limiter themselves; rebuild this program with a current client"}
+	}
+	// A client that cannot write to the bucket must not be able to delay the raise.
+	if n := s.tree.Get(path); n != nil && s.caller(id).Allowed(access.Write, path, n.ACL()) {
+		s.obsolete = ObsoleteUse{s.header.TimeMS, "a rate limiter was used by a client of 0.8.0 or earlier", path}
+	}
+	return nil
+}
+
+// checkDraws applies refillByClient to the first draw in req.
+func (s *State) checkDraws(id session.ID, req *wire.Request) *znode.Error {
+	index := len(req.If)
+	for _, ops := range [...][]znode.Op{req.Ops, req.Else} {
+		for i := range ops {
+			if ops[i].Kind == znode.OpDraw {
+				return s.refillByClient(id, ops[i].Path, index+i)
+			}
+		}
+		index += len(ops)
+	}
+	return nil
+}
 
 // yieldToOlderClient handles req if it is an older client's write to a token bucket that the
 // cluster refills. Such a client does not know that the bucket may have a debt (tokens reserved in
@@ -16,7 +57,7 @@ import (
 // After three such failures, the client's SetLimit stores an empty bucket unconditionally, which is
 // rewritten here to change only the limit.
 func (s *State) yieldToOlderClient(id session.ID, req *wire.Request, limit resultLimit) *znode.Error {
-	if s.level < levelRefills || req.Kind.Single() || len(req.Ops) == 0 || req.Idempotency.Key != "" {
+	if !s.has(feature.Refills) || req.Kind.Single() || len(req.Ops) == 0 || req.Idempotency.Key != "" {
 		return nil
 	}
 	last := len(req.Ops) - 1
@@ -34,6 +75,9 @@ func (s *State) yieldToOlderClient(id session.ID, req *wire.Request, limit resul
 			set.Data = stored.Encode()
 		}
 		return nil
+	}
+	if failed := s.refillByClient(id, set.Path, len(req.If)+last); failed != nil {
+		return failed
 	}
 	failed := s.operate(id, []znode.Op{{Kind: znode.OpReserve, Path: set.Path, Data: tokenbucket.Yield()}}, limit)
 	if failed != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -36,9 +37,9 @@ type caller struct {
 	version uint64
 }
 
-// identify sets a session's identity. It does nothing below [LevelAccess].
+// identify sets a session's identity. It does nothing below [feature.Access].
 func (s *State) identify(id session.ID, i access.Identity) {
-	if s.level >= LevelAccess {
+	if s.has(feature.Access) {
 		s.setIdentity(id, i, i.User)
 	}
 }
@@ -97,10 +98,10 @@ func (c *callers) forget(id session.ID) {
 	}
 }
 
-// caller returns a session's permissions, or nil below [LevelAccess], where everything is allowed.
+// caller returns a session's permissions, or nil below [feature.Access], where everything is allowed.
 // It updates a cache, so readers must use [State.CallerOf].
 func (s *State) caller(id session.ID) *access.Caller {
-	if s.level < LevelAccess {
+	if !s.has(feature.Access) {
 		return nil
 	}
 	k := s.callers.known[id]
@@ -109,7 +110,7 @@ func (s *State) caller(id session.ID) *access.Caller {
 	}
 	if k.access == nil || k.version != s.AccessVersion() {
 		resolve := s.callers.table.StrictCaller
-		if s.level < LevelStrict {
+		if !s.has(feature.Strict) {
 			resolve = s.callers.table.Caller
 		}
 		k.access, k.version = resolve(k.identity), s.AccessVersion()
@@ -117,10 +118,10 @@ func (s *State) caller(id session.ID) *access.Caller {
 	return k.access
 }
 
-// CallerOf returns an identity's permissions, or nil below [LevelAccess], where everything is
+// CallerOf returns an identity's permissions, or nil below [feature.Access], where everything is
 // allowed. The result is valid until [State.AccessVersion] changes.
 func (s *State) CallerOf(i access.Identity) *access.Caller {
-	if s.level < LevelAccess {
+	if !s.has(feature.Access) {
 		return nil
 	}
 	// Reads use the strict rules at every feature level. They do not go through the log, so servers
@@ -174,7 +175,7 @@ func (s *State) Access() *access.Table { return &s.callers.table }
 // MayUse reports whether an identity may attach a session or query its outcomes. A session belongs
 // to the user that opened it.
 func (s *State) MayUse(id session.ID, by access.Identity) bool {
-	return s.level < LevelAccess || access.Identity{User: s.callers.owner(id)}.Owns(by)
+	return !s.has(feature.Access) || access.Identity{User: s.callers.owner(id)}.Owns(by)
 }
 
 // overtaken reports whether a session was reattached after a write was sent under attempt a. The
@@ -182,16 +183,16 @@ func (s *State) MayUse(id session.ID, by access.Identity) bool {
 // with that client's permissions.
 func (s *State) overtaken(id session.ID, a session.Attempt) bool {
 	current, ok := s.sessions.AttemptOf(id)
-	return s.level >= LevelAccess && ok && a != current
+	return s.has(feature.Access) && ok && a != current
 }
 
 // checkAccess returns an error if one of ops would store an invalid record of a user, role, quota
 // or namespace; see [access.Concerns].
 func (s *State) checkAccess(ops []znode.Op) *znode.Error {
 	check := access.CheckStrict
-	if s.level < LevelStrict {
+	if !s.has(feature.Strict) {
 		check = access.Check
-	} else if s.level >= LevelNamespaces {
+	} else if s.has(feature.Namespaces) {
 		check = access.CheckWithNamespaces
 	}
 	for i := range ops {
@@ -200,7 +201,7 @@ func (s *State) checkAccess(ops []znode.Op) *znode.Error {
 			continue
 		}
 		check, detail := check, ""
-		if s.level >= LevelAccounts && nodepath.Parent(op.Path) == access.RoleRoot {
+		if s.has(feature.Accounts) && nodepath.Parent(op.Path) == access.RoleRoot {
 			// Check roles by the older, more lenient rules, because exports from before level 7 may
 			// contain any literal path pattern.
 			check = access.Check

@@ -2,12 +2,13 @@ package state
 
 import (
 	"github.com/coxswain-io/coxswain/internal/core/deletions"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// Deletions returns the record of deletions, or nil below [LevelBreaks]. It must not be modified.
+// Deletions returns the record of deletions, or nil below [feature.Breaks]. It must not be modified.
 func (s *State) Deletions() *deletions.Record {
-	if s.level < LevelBreaks {
+	if !s.has(feature.Breaks) {
 		return nil
 	}
 	return &s.deletions
@@ -15,16 +16,16 @@ func (s *State) Deletions() *deletions.Record {
 
 // recordDeletions records the nodes that the newest transaction has deleted.
 func (s *State) recordDeletions(changes []znode.Change) {
-	if s.level < LevelBreaks {
+	if !s.has(feature.Breaks) {
 		return
 	}
-	if s.level >= LevelBulkDeletes && s.deletions.AddMany(changes, s.zxid) {
+	if s.has(feature.BulkDeletes) && s.deletions.AddMany(changes, s.zxid) {
 		return
 	}
 	for i := range changes {
 		switch c := &changes[i]; {
 		case c.New != nil:
-		case s.level >= LevelHeads && rootAround(c.Path) != "":
+		case s.has(feature.Heads) && rootAround(c.Path) != "":
 			// The node may be an etcd key. Record its whole path, because an etcd watch may need to
 			// replay the deletion.
 			s.deletions.AddWhole(c.Path, s.zxid)
@@ -35,11 +36,11 @@ func (s *State) recordDeletions(changes []znode.Change) {
 }
 
 // recordMetadata records that the newest transaction changed the ACLs or counters of some nodes.
-// before holds their previous versions. Since [LevelBreaks], their paths are also added to
+// before holds their previous versions. Since [feature.Breaks], their paths are also added to
 // s.deletions.
 func (s *State) recordMetadata(before []*znode.Node) {
 	s.replacedACLs, s.replacedAt = before, s.zxid
-	if s.level < LevelBreaks {
+	if !s.has(feature.Breaks) {
 		return
 	}
 	for _, n := range before {
@@ -50,7 +51,7 @@ func (s *State) recordMetadata(before []*znode.Node) {
 // forgetDeletions marks the deletion history of the subtree at root as unknown up to the current
 // zxid.
 func (s *State) forgetDeletions(root string) {
-	if s.level >= LevelBreaks && s.zxid > 0 {
+	if s.has(feature.Breaks) && s.zxid > 0 {
 		s.deletions.Forget(root, s.zxid)
 	}
 }

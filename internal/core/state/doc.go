@@ -38,7 +38,7 @@
 //
 // # Allowances
 //
-// Since [LevelAccounts], a hard byte limit grants an allowance A: a quarter of the limit, and at
+// Since [feature.Accounts], a hard byte limit grants an allowance A: a quarter of the limit, and at
 // least 4 MiB. A namespace without a byte limit has 64 MiB.
 //
 //	Overhead                                   In a namespace       Outside namespaces, together
@@ -57,7 +57,7 @@
 // A cluster that is out of disk space or memory accepts or rejects a transaction by its net growth,
 // counting paths in steps of 64 bytes. Once a namespace holds 1 MiB of outcomes or keys, large
 // results count as growth too, and so do writes with an idempotency key that change nothing. Since
-// [LevelProgress], that threshold is 8 MiB for acquisitions such as claiming a queue item, and the
+// [feature.Progress], that threshold is 8 MiB for acquisitions such as claiming a queue item, and the
 // tree has the headroom that package znode describes.
 //
 // An idempotency key is charged 192 bytes plus its result.
@@ -70,13 +70,6 @@
 // from the microseconds since 1970. Those have 16 digits, and the etcd port rejects them if a
 // client rounds them. If the zxid is ahead of that count too, it jumps past the next multiple of
 // 2⁵³, and clients need 64-bit integers.
-//
-// # Adding a feature level
-//
-//  1. In level.go, append a constant, describe it in changes, and update [LevelNewest].
-//  2. Gate the new behavior on the state's level. Lower levels must produce identical bytes.
-//  3. Test both sides of the gate, record the level in package internal/replay, and run make upgrade.
-//  4. Document it in docs/older-releases.md and CHANGELOG.md.
 //
 // # Concurrency
 //

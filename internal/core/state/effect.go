@@ -99,17 +99,17 @@ type Effect struct {
 	Etcd      *kv.Result // result of an etcd write; remains valid after the next Step
 }
 
-// Rejection returns the code and detail of a [Replied] effect, whether or not its reply is encoded.
-// The code is OK if the write succeeded.
-func (e *Effect) Rejection() (wire.Code, string) {
-	if e.Failed != nil {
-		return e.Code, e.Failed.Detail
+// Rejection returns the code and failure of a [Replied] effect, whether or not its reply is
+// encoded. The code is OK if the write succeeded.
+func (e *Effect) Rejection() (wire.Code, wire.Failure) {
+	if f := e.Failed; f != nil {
+		return e.Code, wire.Failure{Path: f.Path, Index: f.Index, Actual: f.Actual, Detail: f.Detail, Reason: f.Reason}
 	}
 	if e.Reply == nil || wire.OutcomeCode(e.Reply) == wire.CodeOK {
-		return wire.CodeOK, ""
+		return wire.CodeOK, wire.Failure{}
 	}
 	d := wire.NewDecoder(e.Reply)
 	code, _ := wire.Code(d.Int()), d.Uint()
 	failure, _ := wire.DecodeFailure(d.Rest())
-	return code, failure.Detail
+	return code, failure
 }

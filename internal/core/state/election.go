@@ -2,13 +2,14 @@ package state
 
 import (
 	"github.com/coxswain-io/coxswain/internal/core/kv"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
 const electionFields = 3 // fields in a snapshot record, including the section number
 
-// election is the latest leader change recorded in the state. It is zero below [LevelHeads].
+// election is the latest leader change recorded in the state. It is zero below [feature.Heads].
 type election struct {
 	term    uint64
 	clockMS int64 // cluster time of the election; see paddedClock
@@ -28,7 +29,7 @@ func (b *Batch) Elected(term uint64) {
 // AwaitsElected reports whether the leader of term must add [Batch.Elected] before it advances the
 // clock or reaps nodes.
 func (s *State) AwaitsElected(term uint64) bool {
-	return s.level >= LevelHeads && term > s.election.term
+	return s.has(feature.Heads) && term > s.election.term
 }
 
 func (s *State) elected(term uint64) {

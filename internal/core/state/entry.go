@@ -21,12 +21,12 @@ const (
 	commandAdvance
 	commandReap
 	commandRaise
-	commandWriteBrief // this and all later kinds require at least LevelZooKeeper
+	commandWriteBrief // this and all later kinds require at least feature.ZooKeeper
 	commandIdentify
-	commandObserve // since LevelObservers
-	commandMigrate // since LevelMigration
-	commandEtcd    // since LevelEtcd
-	commandElected // since LevelHeads
+	commandObserve // since feature.Observers
+	commandMigrate // since feature.Migration
+	commandEtcd    // since feature.Etcd
+	commandElected // since feature.Heads
 )
 
 // Header identifies the server that proposed an entry, and when.
@@ -48,7 +48,7 @@ type Batch struct {
 
 // SetCapacity limits the [State.Footprint] to which this entry's writes may grow the state; 0 means
 // no limit. The limit is in the same entry as the writes, so it always applies to them, whereas a
-// Beat that reports low memory may arrive after a burst. It has no effect below [LevelStrict].
+// Beat that reports low memory may arrive after a burst. It has no effect below [feature.Strict].
 func (b *Batch) SetCapacity(bytes int64) { b.capacity = bytes }
 
 // Len returns the number of commands, and Bytes their size.
@@ -100,7 +100,7 @@ func (b *Batch) Write(id session.ID, refusal wire.Code, request []byte) {
 }
 
 // WriteBy is like Write, but the write has no effect if the session was reattached after attempt a.
-// a is 0 below [LevelAccess].
+// a is 0 below [feature.Access].
 func (b *Batch) WriteBy(id session.ID, a session.Attempt, refusal wire.Code, request []byte) {
 	fields := 3
 	if a != 0 {
@@ -117,7 +117,7 @@ func (b *Batch) WriteBy(id session.ID, a session.Attempt, refusal wire.Code, req
 
 // Open adds a command that opens a session, attached to the proposing server. number counts that
 // server's Opens in this boot. name is truncated to session.NameBytesMax. who is nil below
-// [LevelAccess]. In a cluster that has taken over from ZooKeeper, a zero secret is replaced by
+// [feature.Access]. In a cluster that has taken over from ZooKeeper, a zero secret is replaced by
 // [session.ZooKeeperSecret].
 func (b *Batch) Open(number uint64, secret session.Secret, timeoutMS int64, name string, who *access.Identity) {
 	name = name[:min(len(name), session.NameBytesMax)]
@@ -141,13 +141,13 @@ func (b *Batch) Open(number uint64, secret session.Secret, timeoutMS int64, name
 }
 
 // Attach adds a command that attaches an open session to the proposing server. who is nil below
-// [LevelAccess].
+// [feature.Access].
 func (b *Batch) Attach(id session.ID, secret session.Secret, a session.Attempt, who *access.Identity) {
 	b.AttachNamed(id, secret, a, who, "")
 }
 
 // AttachNamed is like [Batch.Attach], and also names a session that was adopted from ZooKeeper. A
-// non-empty name requires who and [LevelAccounts].
+// non-empty name requires who and [feature.Accounts].
 func (b *Batch) AttachNamed(id session.ID, secret session.Secret, a session.Attempt, who *access.Identity, name string) {
 	fields := 3
 	if who != nil {
@@ -187,7 +187,7 @@ func (b *Batch) Beat(number uint64, lowDisk bool) {
 // at clock value from, which replicas compare with their own.
 func (b *Batch) Advance(from, to session.Clock, mark Mark) { b.advance(from, to, mark, 5) }
 
-// AdvanceWithSlack is like Advance, and sets [session.Table.Slack]. Below [LevelProgress], the slack
+// AdvanceWithSlack is like Advance, and sets [session.Table.Slack]. Below [feature.Progress], the slack
 // is ignored.
 func (b *Batch) AdvanceWithSlack(from, to, slack session.Clock, mark Mark) {
 	b.advance(from, to, mark, 6)
@@ -203,13 +203,13 @@ func (b *Batch) advance(from, to session.Clock, mark Mark, fields int) {
 	b.commands = wire.AppendUint(b.commands, Revision)
 }
 
-// Reap adds a command that deletes an expired container or TTL node. Since [LevelPromptReap], an
+// Reap adds a command that deletes an expired container or TTL node. Since [feature.PromptReap], an
 // empty path means the parent of the node in the entry's previous Reap command.
 func (b *Batch) Reap(e znode.Expiry) { b.reap(e, 4) }
 
 // ReapTimed is like Reap, but for a node whose TTL has elapsed on the proposer's own clock. The
 // node's deadline may then be up to [TimedReapAheadMS] ahead of the cluster clock. It requires
-// [LevelPromptReap].
+// [feature.PromptReap].
 func (b *Batch) ReapTimed(e znode.Expiry) {
 	b.reap(e, 5)
 	b.commands = wire.AppendBool(b.commands, true)

@@ -5,6 +5,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -18,7 +19,7 @@ const foreignRevisionMax = 1 << 40
 const etcdFields = 3 // fields in a snapshot record, including the section number
 
 // etcdState holds the replicated state for etcd clients that is not stored in the tree. It is empty
-// below [LevelEtcd].
+// below [feature.Etcd].
 type etcdState struct {
 	// epoch is the zxid after the latest jump in the zxid sequence. Earlier revisions may be those
 	// of another cluster.
@@ -51,7 +52,7 @@ func decodeEtcdState(d *wire.Decoder) etcdState {
 // number counts the proposing server's etcd writes in this boot. If it does not exceed the number
 // of that server's last applied etcd write, the write fails with [wire.CodeForgotten] and changes
 // nothing. client identifies the connection in the [RepliedEtcd] effect. Etcd has no effect below
-// [LevelEtcd].
+// [feature.Etcd].
 func (b *Batch) Etcd(number uint64, client session.ID, who *access.Identity, root string, request []byte) {
 	b.begin(commandEtcd, 5)
 	b.commands = wire.AppendUint(b.commands, number)
@@ -79,7 +80,7 @@ func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
 // revokeLeases revokes all etcd leases for [State.Refound]. A lock holder could otherwise renew its
 // lease, and never learn that the restore had lost its lock.
 func (s *State) revokeLeases() {
-	if s.level < LevelEtcd {
+	if !s.has(feature.Etcd) {
 		return
 	}
 	namespaces := []string{""}
@@ -99,17 +100,17 @@ func (s *State) revokeLeases() {
 	for i := range revoke {
 		// The delete fails only if the lease node has children. Keep such a lease, so that their
 		// data is not lost.
-		_, changes, _ := s.tree.Apply(znode.Txn{Zxid: s.zxid}, revoke[i:i+1], nil, nil)
+		_, changes, _ := s.tree.Apply(znode.Txn{Zxid: s.zxid, Rules: feature.First.Rules()}, revoke[i:i+1], nil, nil)
 		s.tree.EndLeases(s.zxid, changes)
 	}
 }
 
-// Epoch returns the zxid after the latest jump in the zxid sequence, or 0 below [LevelEtcd].
+// Epoch returns the zxid after the latest jump in the zxid sequence, or 0 below [feature.Etcd].
 func (s *State) Epoch() znode.Zxid { return s.etcd.epoch }
 
 // skipTo sets the zxid to z, and starts a new etcd epoch if that skips any zxids.
 func (s *State) skipTo(z znode.Zxid) {
-	if z > s.zxid+1 && s.level >= LevelEtcd {
+	if z > s.zxid+1 && s.has(feature.Etcd) {
 		s.etcd.epoch = z
 	}
 	s.zxid = z
@@ -144,7 +145,7 @@ func (s *State) writeEtcd(number uint64, client session.ID, who access.Identity,
 	s.request.Kind = wire.Multi
 	e := Effect{Kind: RepliedEtcd, Session: client, Detail: s.homeOf(who.User)}
 	opsMax := kv.OpsMax
-	if s.level >= LevelBreaks {
+	if s.has(feature.Breaks) {
 		opsMax = kv.OpsCeiling
 	}
 	switch op, err := kv.Decode(request, opsMax); {
@@ -175,7 +176,7 @@ const deleteBytes = 1 << 10
 func (s *State) extraDeletes() int {
 	const unlimited = 1 << 30
 	switch {
-	case s.level < LevelBreaks:
+	case !s.has(feature.Breaks):
 		return 0
 	case s.capacity == 0:
 		return unlimited
@@ -203,7 +204,7 @@ func (s *State) transactEtcd(editor *recordingEditor, who access.Identity, root 
 	}
 	// A request that changed nothing is in effect a read. Reject it if the keys have moved to
 	// another cluster, because the data here is stale.
-	if len(s.changes) == 0 && s.level >= levelReadOnly && s.Superseded(view.Keys, false) != nil {
+	if len(s.changes) == 0 && s.has(feature.ReadOnly) && s.Superseded(view.Keys, false) != nil {
 		return nil, txn.Veto.Veto(view.Keys)
 	}
 	if own := len(s.changes); own > 0 {

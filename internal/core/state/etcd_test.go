@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -61,7 +62,7 @@ func (r *replica) restoreFromSnapshot() {
 // lease at least as long as its TTL, although entries are repeated and snapshots restored.
 func TestEtcdLeaseModel(t *testing.T) {
 	for seed := range uint64(50) {
-		rng, r := rand.New(rand.NewPCG(seed, 0)), newReplicaAt(t, LevelEtcd)
+		rng, r := rand.New(rand.NewPCG(seed, 0)), newReplicaAt(t, feature.Etcd)
 		keys, deadlines := map[string]int64{}, map[int64]session.Clock{}
 		end := func(id int64) {
 			delete(deadlines, id)
@@ -123,7 +124,7 @@ func TestEtcdLeaseModel(t *testing.T) {
 }
 
 func TestEtcdNeedsItsLevel(t *testing.T) {
-	r := newReplicaAt(t, LevelEtcd-1)
+	r := newReplicaAt(t, feature.Etcd-1)
 	id := r.open(10_000)
 	digest := r.s.Digest()
 	r.want(r.apply(r.etcdEntry(kv.Op{Kind: kv.Put, Span: kv.Span{Key: "a"}})))
@@ -136,7 +137,7 @@ func TestEtcdNeedsItsLevel(t *testing.T) {
 }
 
 func TestOnlyAdministratorSkipsToHugeRevision(t *testing.T) {
-	r := newReplicaAt(t, LevelEtcd)
+	r := newReplicaAt(t, feature.Etcd)
 	anonymous, admin := r.open(10_000), r.openSuper("root")
 	for i, step := range []struct {
 		by             session.ID
@@ -150,7 +151,7 @@ func TestOnlyAdministratorSkipsToHugeRevision(t *testing.T) {
 }
 
 func TestRefoundRevokesLeasesAndStartsEpoch(t *testing.T) {
-	r := newReplicaAt(t, LevelEtcd)
+	r := newReplicaAt(t, feature.Etcd)
 	namespaces := []string{"", "pay"}
 	for _, namespace := range namespaces {
 		for _, op := range []kv.Op{{Kind: kv.Grant, Lease: 7, TTL: 60}, {Kind: kv.Put, Span: kv.Span{Key: "a"}, Lease: 7}, {Kind: kv.Put, Span: kv.Span{Key: "b"}}} {
@@ -185,7 +186,7 @@ func FuzzEtcdCommand(f *testing.F) {
 		f.Add(op.Append(nil))
 	}
 	f.Fuzz(func(t *testing.T, request []byte) {
-		r := newReplicaAt(t, LevelEtcd)
+		r := newReplicaAt(t, feature.Etcd)
 		r.applyEtcd(r.etcdEntry(kv.Op{Kind: kv.Grant, Lease: 1}))
 		r.applyEtcd(r.etcdEntry(kv.Op{Kind: kv.Put, Span: kv.Span{Key: "a"}, Lease: 1}))
 		before := r.s.Tree().Digest()

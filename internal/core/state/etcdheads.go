@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -22,7 +23,7 @@ const headBytesMax = 256 << 10
 const headFields = 5 // fields in a snapshot record, including the section number
 
 // heads holds the [kv.Head] of each etcd keyspace: the keyspace's latest revision, which etcd
-// clients see in response headers. It is empty below [LevelHeads].
+// clients see in response headers. It is empty below [feature.Heads].
 type heads struct {
 	byRoot map[string]kv.Head
 	others znode.Zxid // the revision of all keyspaces that are not in byRoot
@@ -101,11 +102,11 @@ func rootAround(path string) string {
 
 // emptyRevision returns the next zxid, which the caller reports to etcd clients as a keyspace's
 // latest revision, one in which no key changed. That is needed if the servers cannot replay the
-// events of the keyspace's real latest revision. Since [levelWatchableHeads], it also reserves that
+// events of the keyspace's real latest revision. Since [feature.WatchableHeads], it also reserves that
 // zxid, so that the revision exists by the end of the command and a watch can start there.
 func (s *State) emptyRevision() znode.Zxid {
 	// At zxid 0 nothing needs to be reserved, because etcd clients already see [kv.FirstRevision].
-	if s.level >= levelWatchableHeads && s.zxid > 0 {
+	if s.has(feature.WatchableHeads) && s.zxid > 0 {
 		s.reserved = s.zxid + 1
 	}
 	return s.zxid + 1
@@ -126,7 +127,7 @@ func (s *State) startHeads() {
 // revision of each etcd keyspace that overlaps the subtree past the break.
 func (s *State) breakHeads(path string) {
 	switch root := rootAround(path); {
-	case s.level < LevelHeads:
+	case !s.has(feature.Heads):
 	case nodepath.Within(access.NamespaceParent, path):
 		s.heads = heads{others: s.emptyRevision()}
 	case root != "" && nodepath.Overlap(path, keyspace.At(root).Keys):
@@ -136,7 +137,7 @@ func (s *State) breakHeads(path string) {
 
 // advanceHeads updates the heads of the keyspaces that the newest transaction has changed.
 func (s *State) advanceHeads(changes []znode.Change) {
-	if s.level < LevelHeads {
+	if !s.has(feature.Heads) {
 		return
 	}
 	var root string
@@ -163,7 +164,7 @@ func (s *State) advanceHeads(changes []znode.Change) {
 				head.Deleted = append(head.Deleted, c.Path)
 				deletedBytes += len(c.Path)
 			}
-			if s.level >= levelWatchableHeads {
+			if s.has(feature.WatchableHeads) {
 				changeBytes += keyspace.ChangeBytes(c.Old, c.New)
 			}
 			tooLarge := deletedBytes > headBytesMax || changeBytes > keyspace.HeadBytesMax

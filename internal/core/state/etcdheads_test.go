@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -22,12 +23,12 @@ func (r *replica) etcdHeader() znode.Zxid {
 // write reports it, and at the new level it moves exactly with the keys.
 func TestHeaderModel(t *testing.T) {
 	for seed := range uint64(50) {
-		rng, r := rand.New(rand.NewPCG(seed, 0)), newReplicaAt(t, LevelBreaks)
+		rng, r := rand.New(rand.NewPCG(seed, 0)), newReplicaAt(t, feature.Breaks)
 		raiseAt := rng.IntN(40)
 		for i := range 200 {
 			before := r.etcdHeader()
 			if i == raiseAt {
-				r.do(func(b *Batch) { b.Raise(LevelBreaks, LevelHeads, goldenCluster) })
+				r.do(func(b *Batch) { b.Raise(feature.Breaks, feature.Heads, goldenCluster) })
 			} else if rng.IntN(20) == 0 {
 				r.restoreFromSnapshot()
 			}
@@ -49,7 +50,7 @@ func TestHeaderModel(t *testing.T) {
 }
 
 func TestElectionRestartsLeaseSinceItsLevel(t *testing.T) {
-	for level, want := range map[Level]int{LevelBreaks: 12, LevelHeads: 18} {
+	for level, want := range map[Level]int{feature.Breaks: 12, feature.Heads: 18} {
 		r := newReplicaAt(t, level)
 		r.applyEtcd(r.etcdEntry(kv.Op{Kind: kv.Grant, Lease: 1, TTL: 10}))
 		seconds := 0
@@ -69,7 +70,7 @@ func TestElectionRestartsLeaseSinceItsLevel(t *testing.T) {
 }
 
 func TestLongPathsNeedTheirLevel(t *testing.T) {
-	for level, limit := range map[Level]int{LevelBreaks: znode.MaxPathBytes, LevelLongPaths: znode.MaxLongPathBytes} {
+	for level, limit := range map[Level]int{feature.Breaks: znode.MaxPathBytes, feature.LongPaths: znode.MaxLongPathBytes} {
 		r := newReplicaAt(t, level)
 		id := r.open(10_000)
 		fits, tooLong := "/"+strings.Repeat("a", limit-1), "/"+strings.Repeat("b", limit)

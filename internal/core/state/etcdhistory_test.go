@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -92,7 +93,7 @@ func (m *historyModel) native(r wire.Request) {
 func (m *historyModel) restart() {
 	saver := m.history.Save(m.s.Zxid(), m.header.TimeMS)
 	saver.Limit(m.rng.Int64N(2000))
-	if m.s.Level() >= LevelProgress {
+	if m.s.Level() >= feature.Progress {
 		saver.IncludeHeads()
 	}
 	saver.IncludeKeys()
@@ -123,7 +124,7 @@ func (m *historyModel) act() {
 	case roll < 63:
 		m.restart()
 	case roll < 66:
-		m.step(func(b *Batch) { b.Raise(LevelHeads, LevelProgress, goldenCluster) })
+		m.step(func(b *Batch) { b.Raise(feature.Heads, feature.Progress, goldenCluster) })
 	case roll < 67:
 		if err := m.s.Refound(); err != nil {
 			m.t.Fatal(err)
@@ -187,7 +188,7 @@ func (m *historyModel) check() {
 		keys, read := readKeys(v, h.revision)
 		events, watched := watchKeys(v, h.revision)
 		switch {
-		case h.level >= LevelProgress && !expired && (!read || !watched):
+		case h.level >= feature.Progress && !expired && (!read || !watched):
 			m.t.Fatalf("%+v is compacted: read %t, watched %t", h, read, watched)
 		case read && !slices.Equal(keys, h.keys):
 			m.t.Fatalf("%+v: read %q", h, keys)
@@ -211,7 +212,7 @@ func TestHeaderRevisionModel(t *testing.T) {
 	counts, teamEvents := map[EffectKind]int{}, 0
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			m := newHistoryModel(t, LevelHeads+Level(seed%2), seed)
+			m := newHistoryModel(t, feature.Heads+Level(seed%2), seed)
 			m.counts = counts
 			if seed%4 >= 2 {
 				m.history.RetainKeys()
@@ -232,7 +233,7 @@ func TestHeaderRevisionModel(t *testing.T) {
 func TestHeaderRevisionSurvivesLargeDelete(t *testing.T) {
 	const valueBytes = keyspace.HeadBytesMax / 4
 	for _, keys := range []int{3, 4} { // below and above the limit
-		m := newHistoryModel(t, LevelProgress, 0)
+		m := newHistoryModel(t, feature.Progress, 0)
 		for i := range keys {
 			m.etcd(modelRoots[0], kv.Op{Kind: kv.Put, Span: kv.Span{Key: fmt.Sprint(i)}, Value: make([]byte, valueBytes)})
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -27,9 +28,9 @@ func TestEtcdLimitsRiseAtLevel11(t *testing.T) {
 		"value":      {Kind: kv.Put, Span: kv.Span{Key: "k"}, Value: make([]byte, nodepath.EtcdValueBytesMax)},
 		"operations": putKeys(0, kv.OpsMax+1),
 	} {
-		for _, level := range []Level{LevelEtcd, LevelBreaks} {
+		for _, level := range []Level{feature.Etcd, feature.Breaks} {
 			r := newReplicaAt(t, level)
-			if code := r.applyEtcd(r.etcdEntry(op)); (code == wire.CodeOK) != (level == LevelBreaks) {
+			if code := r.applyEtcd(r.etcdEntry(op)); (code == wire.CodeOK) != (level == feature.Breaks) {
 				t.Errorf("%s at level %d: %v", name, level, code)
 			}
 			r.restoreFromSnapshot()
@@ -40,7 +41,7 @@ func TestEtcdLimitsRiseAtLevel11(t *testing.T) {
 func TestEtcdRangeDeleteIsLimitedByFreeMemory(t *testing.T) {
 	slow.Skip(t)
 	const keys = 2*znode.MaxTreeNodes + 1000
-	r := newReplicaAt(t, LevelBreaks)
+	r := newReplicaAt(t, feature.Breaks)
 	for first := 0; first < keys; first += 1000 {
 		r.applyEtcd(r.etcdEntry(putKeys(first, 1000)))
 	}
@@ -62,7 +63,7 @@ func TestEtcdRangeDeleteIsLimitedByFreeMemory(t *testing.T) {
 // The garbage counts too, because the collector cannot keep up with a delete.
 func TestEtcdRangeDeleteAllocatesWithinItsAllowance(t *testing.T) {
 	const keys = znode.MaxTreeNodes
-	r := newReplicaAt(t, LevelEtcd) // without the record of deletions, whose size is fixed
+	r := newReplicaAt(t, feature.Etcd) // without the record of deletions, whose size is fixed
 	for first := 0; first < keys; first += 100 {
 		r.applyEtcd(r.etcdEntry(putKeys(first, 100)))
 	}
@@ -77,7 +78,7 @@ func TestEtcdRangeDeleteAllocatesWithinItsAllowance(t *testing.T) {
 
 func TestEtcdRangeDeleteIsRecordedInBulkSinceItsLevel(t *testing.T) {
 	const keys = 3000
-	for _, level := range []Level{LevelBreaks, LevelBulkDeletes} {
+	for _, level := range []Level{feature.Breaks, feature.BulkDeletes} {
 		r := newReplicaAt(t, level)
 		for first := 0; first < keys; first += 1000 {
 			r.applyEtcd(r.etcdEntry(putKeys(first, 1000)))
@@ -85,7 +86,7 @@ func TestEtcdRangeDeleteIsRecordedInBulkSinceItsLevel(t *testing.T) {
 		r.s.Begin(r.etcdEntry(kv.Op{Kind: kv.Delete, Span: kv.Span{Key: "0", End: kv.Unbounded}}))
 		second := r.s.Step()[0].Changes[1]
 		merged, shared := len(r.s.Deletions().Entries()) < keys, second.OldParent == second.NewParent
-		if want := level == LevelBulkDeletes; merged != want || shared != want {
+		if want := level == feature.BulkDeletes; merged != want || shared != want {
 			t.Errorf("level %d: merged entries = %t, shared parents = %t", level, merged, shared)
 		}
 	}

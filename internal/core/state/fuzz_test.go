@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/test/allocation"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -17,7 +18,7 @@ import (
 // One state is that of a cluster in use, the other one is in the middle of an import.
 func FuzzEntryOnState(f *testing.F) {
 	tr, used := newTraffic(4), New()
-	applyAll(used, goldenEntry(func(b *Batch) { b.Raise(LevelFirst, LevelNewest, goldenCluster) }))
+	applyAll(used, goldenEntry(func(b *Batch) { b.Raise(feature.First, LevelNewest, goldenCluster) }))
 	for range 40 {
 		entry, _ := tr.next(used)
 		applyAll(used, entry)

@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -41,5 +42,5 @@ func acquires(req *wire.Request) bool {
 // and the hard limit. The other half is kept for requests that release something.
 func (s *State) FitsKeyHeadroom(user string, req *wire.Request) bool {
 	a := s.account(user, heldKeys)
-	return s.level >= levelHeadroom && acquires(req) && a.used < a.limit/8*7 && s.ledger.users[user][heldKeys] < a.limit/16*9
+	return s.has(feature.Headroom) && acquires(req) && a.used < a.limit/8*7 && s.ledger.users[user][heldKeys] < a.limit/16*9
 }

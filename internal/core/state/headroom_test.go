@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -18,14 +19,14 @@ func TestHeadroomNeedsItsLevelAndSurvivesRestart(t *testing.T) {
 			c.must(set(access.QuotaNode("/namespaces/ads"), access.Quota{Bytes: access.Limit{Hard: 1}}.String()))
 		},
 	} {
-		c := newTeams(t, LevelProgress-1)
+		c := newTeams(t, feature.Progress-1)
 		exhaust(c)
 		id := c.tryOpen(access.Identity{User: "ads0"})
 		claim := func() wire.Code { return c.try(id, true, multi("", claimOp)) }
 		if got := claim(); got != rejection {
 			t.Errorf("below the level: %v, want %v", got, rejection)
 		}
-		c.do(func(b *Batch) { b.Raise(LevelProgress-1, LevelProgress, goldenCluster) })
+		c.do(func(b *Batch) { b.Raise(feature.Progress-1, feature.Progress, goldenCluster) })
 		claims := 0
 		for claims < 1000 && claim() == wire.CodeOK {
 			claims++

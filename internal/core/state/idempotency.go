@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/base/printable"
 	"github.com/coxswain-io/coxswain/internal/base/sorted"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -39,7 +40,7 @@ type keyRecord struct {
 	expires  session.Clock
 	reply    []byte // empty after [State.discardReplies]
 
-	// zxid and scope are zero below [LevelBreaks].
+	// zxid and scope are zero below [feature.Breaks].
 	zxid  znode.Zxid // zxid of the write or, if that changed nothing, of the next transaction
 	scope string     // root of a subtree that contains the write's paths; see [scopeOf]
 }
@@ -80,14 +81,14 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 		request:  requestFingerprint(id, req),
 		expires:  s.keyExpiry(),
 	}
-	if s.level >= LevelBreaks {
+	if s.has(feature.Breaks) {
 		r.zxid, r.scope = s.zxid+1, scopeOf(req)
 	}
 	switch first := s.keys.records[r.keyID]; {
 	case first != nil && first.precedes(r.sequence):
 	case first != nil:
 		return s.repeat(first, r.sequence, r.request)
-	case s.level < LevelAccounts && (s.keys.bytes >= keyBytesMax || s.ledger.users[r.user][heldKeys] >= userKeyBytesMax):
+	case !s.has(feature.Accounts) && (s.keys.bytes >= keyBytesMax || s.ledger.users[r.user][heldKeys] >= userKeyBytesMax):
 		return s.encodeFailure(wire.CodeThrottled, &znode.Error{Detail: "too many recent idempotency keys; retry later"}), false
 	}
 	if s.usedInSource(r) {
@@ -97,7 +98,7 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 	if limit.bytes > 0 && s.keysExhausted(r.user, limit.account) {
 		return s.encode(req.Kind, failure(s.reject(limit.account))), false
 	}
-	if s.level >= levelHeadroom && req.Idempotency.Operation != "" {
+	if s.has(feature.Headroom) && req.Idempotency.Operation != "" {
 		// Do not limit the result size. For a named operation, such as claiming a queue item, the
 		// results are not stored with the key.
 		limit.bytes = 0
@@ -110,7 +111,7 @@ func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed
 		r.reply = s.encodeFailure(wire.CodeAlreadyApplied, &znode.Error{Actual: int64(s.zxid)})
 	case operation || o.code.Retryable():
 		return reply, false
-	case s.level >= LevelSwitch && o.failed != nil && wire.IsReadOnly(o.failed.Detail):
+	case s.has(feature.Switch) && o.failed != nil && o.failed.Reason == znode.ReasonReadOnly:
 		// Do not record the key. The retry must be applied wherever the subtree becomes writable,
 		// which may be in another cluster, and a mirror would copy the key there.
 		return reply, false
@@ -170,7 +171,7 @@ func (s *State) keyExpiry() session.Clock {
 // [State.exceedsReserveShare] or [State.reserveSpent] is true. The remaining space is then kept for
 // writes that change something and have small results, such as releasing a lock.
 func (s *State) keyLimit(user string) (_ resultLimit, scarce bool) {
-	if s.level < LevelAccounts {
+	if !s.has(feature.Accounts) {
 		return resultLimit{}, false
 	}
 	a := s.account(user, heldKeys)
@@ -203,7 +204,7 @@ func (s *State) keysExhausted(user string, a account) bool {
 // account's free space, so that busy users leave capacity for lighter ones.
 func (s *State) KeyRefusal(user, key string) string {
 	a := account{holding: heldKeys, used: s.keys.bytes, limit: keyBytesMax}
-	if s.level >= LevelAccounts {
+	if s.has(feature.Accounts) {
 		a = s.account(user, heldKeys)
 	}
 	switch overShare := s.ledger.users[user][heldKeys] >= (a.limit-a.used)/8*7; {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -18,7 +19,7 @@ import (
 // newReplicaAt returns a replica at a feature level.
 func newReplicaAt(t testing.TB, level Level) *replica {
 	r := newReplica(t)
-	r.do(func(b *Batch) { b.Raise(LevelFirst, level, goldenCluster) })
+	r.do(func(b *Batch) { b.Raise(feature.First, level, goldenCluster) })
 	return r
 }
 
@@ -119,7 +120,7 @@ func TestIdempotencyKeysAreBoundedPerUser(t *testing.T) {
 }
 
 func TestIdempotencyKeyNeedsLevel(t *testing.T) {
-	r := newReplicaAt(t, LevelIdempotency-1)
+	r := newReplicaAt(t, feature.Idempotency-1)
 	r.want([]string{r.keyed(r.openSuper("a"), "k", create("/n", znode.ModePersistent))}, "reply Unimplemented")
 }
 
@@ -157,7 +158,7 @@ func TestSequencedKeysApplyEachWriteAtMostOnce(t *testing.T) {
 }
 
 func TestSequenceNeedsItsLevelAndItsOwnKey(t *testing.T) {
-	for level, want := range map[Level]string{LevelAccounts - 1: "Unimplemented", LevelAccounts: "KeyReused"} {
+	for level, want := range map[Level]string{feature.Accounts - 1: "Unimplemented", feature.Accounts: "KeyReused"} {
 		r := newReplicaAt(t, level)
 		id := r.openSuper("app")
 		r.sequenced(id, wire.Idempotency{Key: "plain"})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -41,7 +42,7 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 	}
 	i := &s.imported
 	switch caller := s.caller(by); {
-	case p.ID == 0 && len(p.Nodes) == 0 && s.level >= LevelEtcd:
+	case p.ID == 0 && len(p.Nodes) == 0 && s.has(feature.Etcd):
 		return failure(s.continueAfter(by, p.Zxid))
 	case !caller.Administrator() && s.callers.table.Required():
 		return refuse(wire.CodeNoAuth, "only administrators may import")
@@ -53,7 +54,7 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 		return refuse(wire.CodeBadArguments, "the other service cannot have zxid "+p.Zxid.String())
 	case p.ID == i.id && p.Part < i.next:
 		return outcome{} // a duplicate of an applied part
-	case s.level >= LevelStrict && s.capacity > 0 && s.Footprint() > s.capacity:
+	case s.has(feature.Strict) && s.capacity > 0 && s.Footprint() > s.capacity:
 		return outcome{code: wire.CodeNoSpace}
 	case p.Part == 0 && !s.empty():
 		return refuse(wire.CodeNotEmpty, "an import needs a cluster without nodes; delete them first, or make a new cluster")
@@ -65,7 +66,7 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 	txn.Zxid = max(txn.Zxid, p.Zxid)
 	// Skip ahead as after any break in history. The source may have issued zxids beyond p.Zxid, or
 	// an earlier import of the same data may have used them.
-	if s.level >= LevelStrict && p.Part == 0 {
+	if s.has(feature.Strict) && p.Part == 0 {
 		txn.Zxid = max(txn.Zxid, s.zxidAfterBreak(p.Zxid, s.header.TimeMS))
 	}
 	var failed *znode.Error

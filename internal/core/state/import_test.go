@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -119,7 +120,7 @@ func TestAnImportNeedsTheClusterForItself(t *testing.T) {
 
 func TestInAClosedClusterOnlyAdministratorsImport(t *testing.T) {
 	c := newClusterOf(t, access.Required)
-	c.do(func(b *Batch) { b.Raise(LevelAccess, LevelZooKeeper, goldenCluster) })
+	c.do(func(b *Batch) { b.Raise(feature.Access, feature.ZooKeeper, goldenCluster) })
 	request := wire.Request{Kind: wire.Import, Import: part(0, true, foreign...)}
 	if code, _ := c.ask(c.openAs(alice), request); code != wire.CodeNoAuth {
 		t.Errorf("alice imports: %v", code)
@@ -131,7 +132,7 @@ func TestInAClosedClusterOnlyAdministratorsImport(t *testing.T) {
 
 func TestBeforeItsLevelAnImportIsUnknown(t *testing.T) {
 	r := newReplica(t)
-	r.do(func(b *Batch) { b.Raise(LevelFirst, LevelZooKeeper-1, goldenCluster) })
+	r.do(func(b *Batch) { b.Raise(feature.First, feature.ZooKeeper-1, goldenCluster) })
 	r.want(r.send(r.open(session.MaxTimeoutMS), wire.Request{Kind: wire.Import, Seq: 1, Import: part(0, true, foreign...)}), "reply Unimplemented")
 }
 
@@ -157,7 +158,7 @@ func TestReplicasStayEqualDuringAnImport(t *testing.T) {
 			}
 		}
 		apply(func(b *Batch) {
-			b.Raise(LevelFirst, LevelNewest, goldenCluster)
+			b.Raise(feature.First, LevelNewest, goldenCluster)
 			b.Beat(1, false)
 			b.Open(1, session.Secret{}, session.MaxTimeoutMS, "", nil)
 		})

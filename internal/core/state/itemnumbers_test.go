@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -29,7 +30,7 @@ type producer struct {
 
 func (p *producer) found(level Level, cluster ClusterID) {
 	p.s = New()
-	p.do(func(b *Batch) { b.Raise(LevelFirst, level, cluster) })
+	p.do(func(b *Batch) { b.Raise(feature.First, level, cluster) })
 	p.id, p.seq = p.open(5000), 0
 }
 
@@ -66,7 +67,7 @@ func TestItemNumbersMatchModel(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		wrongClocks := seed%2 == 1
 		p := &producer{replica: newReplica(t)}
-		p.found(LevelRecipes, ClusterID{1})
+		p.found(feature.Recipes, ClusterID{1})
 		backup, issued, last := snapshotOf(t, p.s), map[string]bool{}, ""
 		for step := range int64(200) {
 			p.header.TimeMS = itemsEpochMS + 10*step
@@ -96,7 +97,7 @@ func TestItemNumbersMatchModel(t *testing.T) {
 				p.header.TimeMS = itemsEpochMS + 10*step // the new identity derives from it
 				p.restore(backup)
 			case 9: // a standby or an import, which knows no earlier number
-				p.found(LevelRecipes, ClusterID{0: 2, 15: byte(step + 1)})
+				p.found(feature.Recipes, ClusterID{0: 2, 15: byte(step + 1)})
 			default:
 				puts := slices.Repeat([]znode.Op{put}, []int{1, 1, 2, 120}[rng.IntN(4)])
 				numbers := p.commit(puts...)
@@ -119,7 +120,7 @@ func TestItemNumbersMatchModel(t *testing.T) {
 
 func TestItemNumbersKeepTheirWidthWithAnyClock(t *testing.T) {
 	p := &producer{replica: newReplica(t)}
-	p.found(LevelRecipes, ClusterID{15: 7})
+	p.found(feature.Recipes, ClusterID{15: 7})
 	var got []string
 	for _, p.header.TimeMS = range []int64{0, itemsEpochMS - 1, 0, math.MaxInt64 - 1, 0} {
 		got = append(got, p.commit(putItem("/q/items/500-"))...)
@@ -149,7 +150,7 @@ func TestOnlyQueueItemsAreNumberedByTheCluster(t *testing.T) {
 		"no name":                   {op: putItem("/q/items/")},
 		"other parent":              {op: putItem("/q/old-items/500-")},
 	} {
-		p, level := &producer{replica: newReplica(t)}, LevelRecipes
+		p, level := &producer{replica: newReplica(t)}, feature.Recipes
 		if c.old {
 			level--
 		}

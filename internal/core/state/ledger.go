@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -32,7 +33,7 @@ func (u usage) sum() (bytes int64) {
 
 // ledger charges all replicated memory outside the tree to a user, and to that user's current home
 // namespace. The namespace "" stands for all users without one. The ledger is derived from the rest
-// of the state and is not stored. It is kept at every level, and enforced since [LevelAccounts].
+// of the state and is not stored. It is kept at every level, and enforced since [feature.Accounts].
 type ledger struct {
 	users, namespaces map[string]usage // all-zero entries are removed
 	total             usage
@@ -100,9 +101,9 @@ func (s *State) rehome() {
 }
 
 // Footprint estimates the memory of the state, in bytes. It is the same on every replica. Below
-// [LevelAccounts] it covers only nodes, without their ACLs.
+// [feature.Accounts] it covers only nodes, without their ACLs.
 func (s *State) Footprint() int64 {
-	if s.level < LevelAccounts {
+	if !s.has(feature.Accounts) {
 		return s.tree.Footprint()
 	}
 	return s.tree.Footprint() + s.tree.ACLFootprint() + s.ledger.total.sum() + s.inherited.bytes
@@ -198,7 +199,7 @@ func (s *State) reserveSpent(a account) bool {
 	if !s.sessions.LowDisk() {
 		return false
 	}
-	if s.level >= levelHeadroom && acquires(&s.request) {
+	if s.has(feature.Headroom) && acquires(&s.request) {
 		return a.used >= fullClaimReserveBytes
 	}
 	return a.used >= fullReserveBytes
@@ -207,7 +208,7 @@ func (s *State) reserveSpent(a account) bool {
 // replyLimit returns the size limit for the next reply that is recorded for session id. There is a
 // limit only while the space for replies is exhausted.
 func (s *State) replyLimit(id session.ID) resultLimit {
-	if s.level < LevelAccounts || s.ledger.total[heldReplies] < fullReserveBytes {
+	if !s.has(feature.Accounts) || s.ledger.total[heldReplies] < fullReserveBytes {
 		return resultLimit{}
 	}
 	if a := s.account(s.UserOf(id), heldReplies); a.used >= a.limit || s.reserveSpent(a) {
@@ -244,7 +245,7 @@ func (l sessionLedger) ChargeGrave(payer string, bytes int64) { l.charge(payer, 
 
 func (l sessionLedger) Payer(id session.ID, bytes int64) (string, bool) {
 	a := l.account(l.UserOf(id), heldGraves)
-	if l.level < LevelAccounts || a.namespace == "" {
+	if !l.has(feature.Accounts) || a.namespace == "" {
 		return "", true
 	}
 	return l.UserOf(id), a.used+bytes <= a.limit
@@ -255,7 +256,7 @@ func (l sessionLedger) Payer(id session.ID, bytes int64) (string, bool) {
 // znode.MaxPathBytes.
 func (s *State) smallResult() int64 {
 	longest := znode.MaxPathBytes
-	if s.level >= LevelLongPaths {
+	if s.has(feature.LongPaths) {
 		for i := range s.request.Ops {
 			op := &s.request.Ops[i]
 			longest = max(longest, len(op.Path), len(op.To))

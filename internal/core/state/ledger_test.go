@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -329,11 +330,11 @@ func TestMetadataOverItsLimitStaysRepairable(t *testing.T) {
 			}
 		},
 	} {
-		c := newTeams(t, LevelAccounts-1)
+		c := newTeams(t, feature.Accounts-1)
 		c.must(made(node, ""), made(node+"-large", ""))
 		exhaust(c)
 		c.must(znode.Op{Kind: znode.OpSetACL, Path: node + "-large", ACL: largeACL(1, 60, 990)})
-		c.do(func(b *Batch) { b.Raise(LevelAccounts-1, LevelAccounts, goldenCluster) })
+		c.do(func(b *Batch) { b.Raise(feature.Accounts-1, feature.Accounts, goldenCluster) })
 		c.load(c.save())
 		id := c.tryOpen(access.Identity{User: "ads0"})
 		for _, step := range []struct {
@@ -371,7 +372,7 @@ func TestFullClusterRetainsOnlyAReserveOfOutcomes(t *testing.T) {
 }
 
 func TestBusyUsersLeaveKeysForOthersOutsideNamespaces(t *testing.T) {
-	for _, level := range []Level{LevelAccounts - 1, LevelAccounts} {
+	for _, level := range []Level{feature.Accounts - 1, feature.Accounts} {
 		for _, busy := range [][]int64{{13 << 20, 13 << 20, 13 << 20, 13 << 20}, {40 << 20}} {
 			c := newTeams(t, level)
 			c.must(made(access.RoleRoot+"/all", access.Grant{Perms: access.All, Pattern: "/"}.String()), made("/a", ""), made("/b", ""))

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -16,7 +17,7 @@ var goldenCluster = ClusterID{0xc0, 0xff, 0xee, 15: 1}
 
 func TestTheLevelRisesOnce(t *testing.T) {
 	r := newReplica(t)
-	if r.s.Level() != LevelFirst || r.s.Cluster().String() != "" {
+	if r.s.Level() != feature.First || r.s.Cluster().String() != "" {
 		t.Errorf("a new state has level %d and cluster %q", r.s.Level(), r.s.Cluster())
 	}
 	before := r.s.Digest()
@@ -25,10 +26,10 @@ func TestTheLevelRisesOnce(t *testing.T) {
 	if r.s.Digest() != before {
 		t.Error("a command for another level has changed the state")
 	}
-	r.want(r.do(func(b *Batch) { b.Raise(1, LevelIdentity, goldenCluster) }), "raised")
+	r.want(r.do(func(b *Batch) { b.Raise(1, feature.Identity, goldenCluster) }), "raised")
 	risen := r.s.Digest()
-	r.want(r.do(func(b *Batch) { b.Raise(1, LevelIdentity, ClusterID{9}) })) // a second proposal
-	if r.s.Level() != LevelIdentity || r.s.Cluster() != goldenCluster || r.s.Digest() != risen || risen == before {
+	r.want(r.do(func(b *Batch) { b.Raise(1, feature.Identity, ClusterID{9}) })) // a second proposal
+	if r.s.Level() != feature.Identity || r.s.Cluster() != goldenCluster || r.s.Digest() != risen || risen == before {
 		t.Errorf("level %d of cluster %s", r.s.Level(), r.s.Cluster())
 	}
 }
@@ -42,22 +43,11 @@ func TestAnUnknownLevelIsNotApplied(t *testing.T) {
 	}
 }
 
-func TestEveryLevelSaysWhatItChanges(t *testing.T) {
-	for l := LevelFirst; l <= LevelNewest; l++ {
-		if l.Changes() == "" {
-			t.Errorf("level %d says nothing", l)
-		}
-	}
-	if text := (LevelNewest + 1).Changes(); text != "" {
-		t.Errorf("an unknown level changes %q", text)
-	}
-}
-
 // goldenLevel is what was first written at a level: the command that raises to it, and the snapshot of the golden state after that.
 func goldenLevel(t *testing.T, level Level) (s *State, lines string) {
 	s = goldenState(t)
 	raise := goldenEntry(func(b *Batch) { b.Raise(level-1, level, goldenCluster) })
-	for l := LevelFirst; l < level; l++ {
+	for l := feature.First; l < level; l++ {
 		applyTo(s, goldenEntry(func(b *Batch) { b.Raise(l, l+1, goldenCluster) }))
 	}
 	return s, fmt.Sprintf("raise %x\nsnapshot %x\n", raise, snapshotOf(t, s))
@@ -65,7 +55,7 @@ func goldenLevel(t *testing.T, level Level) (s *State, lines string) {
 
 // testdata/level-N.txt has what level N has added to the bytes of revision 3. It never changes. A new level adds its file by -golden.write.
 func TestGoldenLevels(t *testing.T) {
-	for level := LevelFirst + 1; level <= LevelNewest; level++ {
+	for level := feature.First + 1; level <= LevelNewest; level++ {
 		s, lines := goldenLevel(t, level)
 		file := fmt.Sprintf("testdata/level-%d.txt", level)
 		if _, err := os.Stat(file); *writeGolden && os.IsNotExist(err) {
@@ -89,7 +79,7 @@ func TestGoldenLevels(t *testing.T) {
 
 func TestSnapshotsOfUnknownLevelsAreRefused(t *testing.T) {
 	s := New()
-	for level, want := range map[Level]string{LevelNewest + 1: "run a newer release", LevelFirst: "feature level 1"} {
+	for level, want := range map[Level]string{LevelNewest + 1: "run a newer release", feature.First: "feature level 1"} {
 		var b bytes.Buffer
 		out := newChunkWriter(&b)
 		head := out.begin(8, sectionHeader)
@@ -110,11 +100,11 @@ func TestSnapshotsOfUnknownLevelsAreRefused(t *testing.T) {
 func TestARefoundedClusterHasANewIdentity(t *testing.T) {
 	var ids []ClusterID
 	for range 2 {
-		s, _ := goldenLevel(t, LevelIdentity)
+		s, _ := goldenLevel(t, feature.Identity)
 		if err := s.Refound(); err != nil {
 			t.Fatal(err)
 		}
-		if s.Level() != LevelIdentity {
+		if s.Level() != feature.Identity {
 			t.Errorf("it has level %d", s.Level())
 		}
 		ids = append(ids, s.Cluster())
@@ -135,7 +125,7 @@ func TestAnIncrementNeedsItsLevel(t *testing.T) {
 	incr := znode.Op{Kind: znode.OpIncr, Path: "/n", Delta: 2, Flags: znode.CreateIfAbsent}
 	r.want(r.write(id, wire.Incr, 1, incr), "reply Unimplemented")
 	r.want(r.write(id, wire.Multi, 2, incr), "reply Unimplemented")
-	for l := LevelFirst; l < LevelIncr; l++ {
+	for l := feature.First; l < feature.Incr; l++ {
 		r.want(r.do(func(b *Batch) { b.Raise(l, l+1, goldenCluster) }), "raised")
 	}
 	r.want(r.write(id, wire.Incr, 3, incr), "2: Created /n", "reply ok 2")

@@ -14,7 +14,7 @@ const (
 	// requires a new level.
 	Revision = 3
 
-	// SnapshotVersion is the snapshot format above [LevelFirst]. The first level uses format 2,
+	// SnapshotVersion is the snapshot format above [feature.First]. The first level uses format 2,
 	// which has no level field, so that the preceding release can read it. Format 1, without names
 	// and tombstones, is also readable.
 	SnapshotVersion      = 3
@@ -33,7 +33,7 @@ const (
 	keyRetentionMS = 10 * 60 * 1000
 
 	// keyBytesMax and userKeyBytesMax bound the memory for idempotency keys, in total and per user.
-	// Since LevelAccounts they apply outside namespaces; see [State.keyLimit].
+	// Since feature.Accounts they apply outside namespaces; see [State.keyLimit].
 	// A key costs its reply plus keyOverheadBytes, so a user can hold about 130,000 typical keys.
 	keyBytesMax      = 64 << 20
 	userKeyBytesMax  = 32 << 20

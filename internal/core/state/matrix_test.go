@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -143,7 +144,7 @@ type cluster struct {
 
 func newClosedCluster(t testing.TB) *cluster {
 	c := &cluster{replica: newReplica(t), seqs: map[session.ID]session.Seq{}}
-	for l := LevelFirst; l < LevelNewest; l++ {
+	for l := feature.First; l < LevelNewest; l++ {
 		c.do(func(b *Batch) { b.Raise(l, l+1, goldenCluster) })
 	}
 	c.admin = c.openAs(access.Identity{User: "root", Super: true})

@@ -9,7 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-// Migrate adds a step of a migration from or to ZooKeeper. It requires [LevelMigration].
+// Migrate adds a step of a migration from or to ZooKeeper. It requires [feature.Migration].
 func (b *Batch) Migrate(c *migration.Command) {
 	b.begin(commandMigrate, 1)
 	b.commands = c.AppendTo(b.commands)
@@ -71,7 +71,7 @@ func (s *State) copyPart(c *migration.Command) error {
 	}
 	txn := s.txn(0)
 	txn.Zxid, txn.Caller = max(s.zxid, c.Zxid), nil
-	if failed := s.tree.Mirror(txn, c.Nodes); failed != nil {
+	if failed := s.tree.Migrate(txn, c.Nodes); failed != nil {
 		return failed
 	}
 	s.zxid = txn.Zxid

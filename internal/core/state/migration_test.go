@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -43,7 +44,7 @@ func (r *replica) migrate(commands ...migration.Command) {
 func aboutToSwitch(t *testing.T) *replica {
 	r := newReplica(t)
 	r.do(func(b *Batch) {
-		b.Raise(LevelFirst, LevelNewest, ClusterID{1})
+		b.Raise(feature.First, LevelNewest, ClusterID{1})
 		b.Beat(1, false)
 	})
 	r.beats = 1
@@ -129,9 +130,9 @@ func TestMigrationRestoredWhileFrozenCannotThawBlindly(t *testing.T) {
 }
 
 func TestMigrationNeedsItsLevelAndANewCluster(t *testing.T) {
-	for level, used := range map[Level]bool{LevelMigration - 1: false, LevelNewest: true} {
+	for level, used := range map[Level]bool{feature.Migration - 1: false, LevelNewest: true} {
 		r := newReplica(t)
-		if r.do(func(b *Batch) { b.Raise(LevelFirst, level, ClusterID{1}) }); used {
+		if r.do(func(b *Batch) { b.Raise(feature.First, level, ClusterID{1}) }); used {
 			r.open(adoptedTimeoutMS)
 		}
 		digest := r.s.Digest()

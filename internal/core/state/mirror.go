@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -60,9 +61,9 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 		return mirrorError(wire.CodeNoAuth, c.Path, "managing a mirror needs permission to administer its root")
 	}
 	i, found := s.findMirror(c.Path)
-	follows := c.Action == wire.MirrorApply || c.Action == wire.MirrorReport || c.Action == wire.MirrorShrink && s.level >= LevelBreaks
+	follows := c.Action == wire.MirrorApply || c.Action == wire.MirrorReport || c.Action == wire.MirrorShrink && s.has(feature.Breaks)
 	switch {
-	case s.level >= LevelSwitch && (c.Settled != 0 || c.Action >= wire.MirrorFreeze && c.Action <= wire.MirrorSupersede):
+	case s.has(feature.Switch) && (c.Settled != 0 || c.Action >= wire.MirrorFreeze && c.Action <= wire.MirrorSupersede):
 		return s.switchOver(txn, c)
 	case !found && (follows || c.Action == wire.MirrorStart) && s.wasForgotten(c.Path):
 		return mirrorError(wire.CodeMismatch, c.Path, "the standby was promoted")
@@ -78,13 +79,13 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 		s.addCopier(&s.mirrors[i], by)
 	}
 	switch m := &s.mirrors[i]; {
-	case c.Action == wire.MirrorConfirm && s.level >= levelRevocations:
+	case c.Action == wire.MirrorConfirm && s.has(feature.Revocations):
 		return confirmRevocation(txn.Caller, m, c.Problem)
 	case c.Action == wire.MirrorPromote:
 		return s.promote(txn, m, c)
-	case c.Action == wire.MirrorClaimAccess && s.level >= LevelSwitch:
+	case c.Action == wire.MirrorClaimAccess && s.has(feature.Switch):
 		return s.claimAccess(by, m)
-	case c.Action == wire.MirrorReportSplit && s.level >= LevelSwitch:
+	case c.Action == wire.MirrorReportSplit && s.has(feature.Switch):
 		if m.Phase != wire.MirrorPromoted {
 			return mirrorError(wire.CodeMismatch, c.Path, "the subtree is read-only")
 		}
@@ -152,7 +153,7 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 		}
 		// A mirror between the same two clusters, or their restored successors, copies the same
 		// users. Keep the pending revocations, so that it does not restore revoked rights.
-		if s.level >= levelRevocations && (old.Source.Related(m.Source) || old.Successor.Cluster.Related(m.Source)) {
+		if s.has(feature.Revocations) && (old.Source.Related(m.Source) || old.Successor.Cluster.Related(m.Source)) {
 			m.Access, m.Revoked = old.Access, old.Revoked
 		}
 	}
@@ -161,7 +162,7 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 	// (see breaks.go) is enough even if the source is further ahead: a standby issues no fencing
 	// tokens, and it rejects a client whose zxid is ahead of its own.
 	first := s.zxid
-	if s.level >= LevelBreaks {
+	if s.has(feature.Breaks) {
 		first = max(first, shortZxid(txn.TimeMS))
 	}
 	txn.Zxid = first + 1
@@ -169,7 +170,7 @@ func (s *State) startMirror(txn znode.Txn, c *wire.MirrorCommand) *znode.Error {
 		return err
 	}
 	s.skipTo(max(s.zxid, first))
-	if s.level >= LevelBreaks {
+	if s.has(feature.Breaks) {
 		s.discardReplies(m.Path)
 	}
 	s.breakHistory(Demoted, m.Path, first)

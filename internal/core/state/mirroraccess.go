@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/revocation"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -38,7 +39,7 @@ func (s *State) claimAccess(by session.ID, m *wire.MirrorState) *znode.Error {
 // addCopier adds session id of a mirror process to the sessions that may change mirrored users. If
 // that list is full, it drops the oldest session.
 func (s *State) addCopier(m *wire.MirrorState, id session.ID) {
-	if s.level < levelRevocations || m.Phase != wire.MirrorStandby || slices.Contains(m.Copiers, uint64(id)) {
+	if !s.has(feature.Revocations) || m.Phase != wire.MirrorStandby || slices.Contains(m.Copiers, uint64(id)) {
 		return
 	}
 	m.Copiers = append(slices.Clip(m.Copiers), uint64(id))
@@ -49,7 +50,7 @@ func (s *State) addCopier(m *wire.MirrorState, id session.ID) {
 // or nil if there is none.
 func (s *State) accessMirror() *wire.MirrorState {
 	for i := range s.mirrors {
-		if m := &s.mirrors[i]; m.Access && m.Phase != wire.MirrorPromoted && s.level >= levelRevocations {
+		if m := &s.mirrors[i]; m.Access && m.Phase != wire.MirrorPromoted && s.has(feature.Revocations) {
 			return m
 		}
 	}

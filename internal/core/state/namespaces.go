@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -73,7 +74,7 @@ func (s *State) sessionsFull(user string, times int64) string {
 
 // sessionMemoryFull is like sessionsFull, but ignores the number of sessions.
 func (s *State) sessionMemoryFull(user string, times int64) string {
-	if a := s.account(user, heldSessions); s.level >= LevelAccounts && a.namespace != "" && a.used/times >= a.limit {
+	if a := s.account(user, heldSessions); s.has(feature.Accounts) && a.namespace != "" && a.used/times >= a.limit {
 		return a.describe() + "; close a session"
 	}
 	return ""
@@ -87,7 +88,7 @@ func (s *State) sessionMemoryFull(user string, times int64) string {
 func (s *State) endOverLimit(id session.ID, seq session.Seq, who *access.Identity) bool {
 	full := s.sessionLimit(who.User, s.UserOf(id))
 	if info, _ := s.sessions.Get(id); full != "" && info.Attempt > 1 ||
-		full == "" && s.level >= LevelAccounts && sessionFootprint(who) > 2*sessionOverheadBytes {
+		full == "" && s.has(feature.Accounts) && sessionFootprint(who) > 2*sessionOverheadBytes {
 		full = s.sessionsFull(who.User, 2)
 	}
 	if full == "" {

@@ -3,6 +3,8 @@ package state
 import (
 	"encoding/hex"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 func noticeEntry(n Notice) []byte {
@@ -20,7 +22,7 @@ func TestNoticeHasNoEffect(t *testing.T) {
 	if got, ok := NoticeOf(entry); !ok || got != want {
 		t.Errorf("NoticeOf = %+v, %t", got, ok)
 	}
-	for level := LevelFirst; level <= LevelNewest; level++ {
+	for level := feature.First; level <= LevelNewest; level++ {
 		r := newReplicaAt(t, level)
 		before := r.s.Digest()
 		if _, commands := r.s.Begin(entry); commands != 1 || len(r.s.Step()) > 0 || r.s.Digest() != before {

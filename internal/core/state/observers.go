@@ -16,7 +16,7 @@ type observers struct {
 
 // Observe adds a command that marks server as an observer (a non-voting member), or removes that
 // mark. It takes effect only if changes equals the count that [State.Observes] returns, so it is
-// safe to retry. It requires [LevelObservers].
+// safe to retry. It requires [feature.Observers].
 func (b *Batch) Observe(changes uint64, server session.Server, observes bool) {
 	b.begin(commandObserve, 3)
 	b.commands = wire.AppendUint(b.commands, changes)

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 func TestServersCanBeObservers(t *testing.T) {
@@ -20,7 +22,7 @@ func TestServersCanBeObservers(t *testing.T) {
 	if r.s.Digest() != first {
 		t.Error("the state of a level without observers has changed")
 	}
-	r.want(r.do(func(b *Batch) { b.Raise(LevelFirst, LevelObservers, goldenCluster) }), "raised")
+	r.want(r.do(func(b *Batch) { b.Raise(feature.First, feature.Observers, goldenCluster) }), "raised")
 	before := r.s.Digest()
 	observe(0, true, true)
 	observes := r.s.Digest()
@@ -53,7 +55,7 @@ func TestGoldenObserve(t *testing.T) {
 	if got := fmt.Sprintf("%x", entry); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	s, _ := goldenLevel(t, LevelObservers)
+	s, _ := goldenLevel(t, feature.Observers)
 	applyTo(s, entry)
 	if !bytes.Contains(snapshotOf(t, s), []byte{0x93, 9, 1, 0x91, 4}) {
 		t.Error("the observers are written in another way")

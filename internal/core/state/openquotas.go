@@ -2,6 +2,7 @@ package state
 
 import (
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -9,7 +10,7 @@ import (
 
 // OnlyQuotas reports whether req does nothing but create, read, set and delete quota records.
 //
-// Since [LevelOpenQuotas], a cluster that has no users and requires no login accepts such a request
+// Since [feature.OpenQuotas], a cluster that has no users and requires no login accepts such a request
 // from an anonymous native client, because it might have no administrator. The state cannot tell
 // whether a server is configured with a super user, so such a server must reject the request itself
 // instead of proposing it.
@@ -27,7 +28,7 @@ func OnlyQuotas(req *wire.Request) bool {
 // permitOpenQuotas lets txn run with super-user permissions if it is an anonymous request that only
 // manages quotas, in a cluster without users. See [OnlyQuotas].
 func (s *State) permitOpenQuotas(id session.ID, txn *znode.Txn) {
-	if s.level < LevelOpenQuotas || txn.ZooKeeper || !s.callers.table.Unrestricted() || !OnlyQuotas(&s.request) {
+	if !s.has(feature.OpenQuotas) || txn.ZooKeeper || !s.callers.table.Unrestricted() || !OnlyQuotas(&s.request) {
 		return
 	}
 	if who := s.IdentityOf(id); who.User == "" && !who.Super {

@@ -9,7 +9,7 @@ import (
 )
 
 // Order constrains when an entry takes effect. A server with several entries in flight needs it,
-// because the log may lose, duplicate and reorder them. It is ignored below [LevelPipelined].
+// because the log may lose, duplicate and reorder them. It is ignored below [feature.Pipelined].
 type Order uint8
 
 // The values are part of the log format.

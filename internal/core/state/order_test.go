@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 )
 
@@ -64,7 +65,7 @@ func TestOrderModel(t *testing.T) {
 
 func TestOrderIsIgnoredBelowItsLevel(t *testing.T) {
 	s := New()
-	s.level = LevelPipelined - 1
+	s.level = feature.Pipelined - 1
 	before := s.Digest()
 	for _, order := range []Order{OrderNext, OrderFirst} {
 		if !takesEffect(s, Header{Server: 1, Boot: 1, Number: 5, Order: order}) || s.Digest() != before {
@@ -89,15 +90,15 @@ func TestOrderRestartsInRestoredCluster(t *testing.T) {
 }
 
 func TestDuplicateAttachKeepsLogin(t *testing.T) {
-	for _, level := range []Level{LevelPipelined - 1, LevelPipelined} {
+	for _, level := range []Level{feature.Pipelined - 1, feature.Pipelined} {
 		v := newVisiting(t)
-		v.step(func(b *Batch) { b.Raise(LevelZooKeeper, level, goldenCluster) })
+		v.step(func(b *Batch) { b.Raise(feature.ZooKeeper, level, goldenCluster) })
 		attach := func(b *Batch) { b.Attach(v.id, session.Secret{1}, 2, &access.Identity{}) }
 		v.step(attach)
 		v.step(func(b *Batch) { b.Identify(v.id, 2, 1, &access.Identity{Super: true}) })
 		before := v.s.Digest()
 		v.step(attach)
-		if kept := v.s.Digest() == before; kept != (level == LevelPipelined) {
+		if kept := v.s.Digest() == before; kept != (level == feature.Pipelined) {
 			t.Errorf("level %d: login kept = %t", level, kept)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -85,7 +86,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 		m.Phase, m.Unreleased, m.SequenceGap = wire.MirrorPromoting, m.Path, c.SequenceGap
 		m.KeepVersions, m.Order, m.Copiers = c.KeepVersions, c.Order, nil
 		m.Fence, m.Upstream, m.Problem = txn.Zxid, nil, ""
-		if s.level >= LevelSkips {
+		if s.has(feature.Skips) {
 			m.PromotedMS = txn.TimeMS
 		}
 	}
@@ -121,7 +122,7 @@ func (s *State) ResumeFloor(path string) (floor znode.Zxid) {
 // forgetMirror removes the record of a promoted mirror. It keeps the hash of the root, so that a
 // mirror process that a supervisor restarts later is still rejected.
 func (s *State) forgetMirror(i int) {
-	if path := s.mirrors[i].Path; s.level >= LevelBreaks && !s.wasForgotten(path) {
+	if path := s.mirrors[i].Path; s.has(feature.Breaks) && !s.wasForgotten(path) {
 		s.forgotten = append(s.forgotten, fingerprintOf([]byte(path)))
 		s.forgotten = s.forgotten[max(len(s.forgotten)-forgottenMax, 0):]
 	}

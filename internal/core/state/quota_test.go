@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -21,7 +22,7 @@ func TestQuotasAreNodes(t *testing.T) {
 		return znode.Op{Kind: znode.OpCreate, Path: access.QuotaNode("/app"), Data: []byte(data), Flags: znode.CreateParents}
 	}
 	r.want(r.write(client, wire.Create, 1, quota("nodes 2 hard")), "reply BadArguments "+access.QuotaNode("/app"))
-	r.do(func(b *Batch) { b.Raise(LevelFirst, LevelAccess, goldenCluster) })
+	r.do(func(b *Batch) { b.Raise(feature.First, feature.Access, goldenCluster) })
 	r.want(r.write(client, wire.Create, 2, quota("nodes 2 hard")), "reply BadArguments "+access.QuotaNode("/app"))
 
 	admin := session.ID(r.s.Zxid() + 1)
@@ -66,13 +67,13 @@ func TestOpenQuotas(t *testing.T) {
 		ops      []znode.Op
 		want     wire.Code
 	}{
-		"no users":       {level: LevelOpenQuotas, ops: []znode.Op{quota}, want: wire.CodeOK},
-		"older level":    {level: LevelOpenQuotas - 1, ops: []znode.Op{quota}, want: wire.CodeBadArguments},
-		"a user":         {level: LevelOpenQuotas, before: []znode.Op{made(access.UserRoot+"/alice", "")}, ops: []znode.Op{quota}, want: wire.CodeBadArguments},
-		"a namespace":    {level: LevelOpenQuotas, before: []znode.Op{made(access.NamespaceRoot+"/pay", "")}, ops: []znode.Op{quota}, want: wire.CodeBadArguments},
-		"login required": {level: LevelOpenQuotas, before: []znode.Op{made(access.Root, access.Required)}, ops: []znode.Op{quota}, want: wire.CodeBadArguments},
-		"other write":    {level: LevelOpenQuotas, ops: []znode.Op{quota, made(access.UserRoot+"/eve", "")}, want: wire.CodeBadArguments},
-		"full":           {level: LevelOpenQuotas, capacity: 1, ops: []znode.Op{quota}, want: wire.CodeNoSpace},
+		"no users":       {level: feature.OpenQuotas, ops: []znode.Op{quota}, want: wire.CodeOK},
+		"older level":    {level: feature.OpenQuotas - 1, ops: []znode.Op{quota}, want: wire.CodeBadArguments},
+		"a user":         {level: feature.OpenQuotas, before: []znode.Op{made(access.UserRoot+"/alice", "")}, ops: []znode.Op{quota}, want: wire.CodeBadArguments},
+		"a namespace":    {level: feature.OpenQuotas, before: []znode.Op{made(access.NamespaceRoot+"/pay", "")}, ops: []znode.Op{quota}, want: wire.CodeBadArguments},
+		"login required": {level: feature.OpenQuotas, before: []znode.Op{made(access.Root, access.Required)}, ops: []znode.Op{quota}, want: wire.CodeBadArguments},
+		"other write":    {level: feature.OpenQuotas, ops: []znode.Op{quota, made(access.UserRoot+"/eve", "")}, want: wire.CodeBadArguments},
+		"full":           {level: feature.OpenQuotas, capacity: 1, ops: []znode.Op{quota}, want: wire.CodeNoSpace},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newReplicaAt(t, c.level)

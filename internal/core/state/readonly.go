@@ -5,6 +5,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -61,14 +62,14 @@ func (w directWriter) Veto(path string) *znode.Error {
 func definesNamespace(op znode.Op) bool { return nodepath.Parent(op.Path) == access.NamespaceRoot }
 
 // readOnlyError returns the error for a write that is rejected because m's subtree is read-only. A
-// freeze or a promotion ends soon, so since levelReadOnly the code is then Throttled, which clients
+// freeze or a promotion ends soon, so since feature.ReadOnly the code is then Throttled, which clients
 // may retry. Go clients retry some other codes automatically, but those are unsuitable: they leave
 // the write's sequence number unused, so a lock holder's release would queue behind the write and
 // delay the switch-over.
 func (s *State) readOnlyError(m *wire.MirrorState, path, detail string) *znode.Error {
-	e := &znode.Error{Code: znode.CodeNoAuth, Path: path, Detail: detail}
+	e := &znode.Error{Code: znode.CodeNoAuth, Reason: znode.ReasonReadOnly, Path: path, Detail: detail}
 	switch {
-	case s.level < levelReadOnly:
+	case !s.has(feature.ReadOnly):
 	case m.Phase == wire.MirrorFrozen:
 		e.Code = znode.CodeThrottled
 	case m.Phase == wire.MirrorPromoting:
@@ -80,10 +81,10 @@ func (s *State) readOnlyError(m *wire.MirrorState, path, detail string) *znode.E
 }
 
 // promotionAdvice returns the advice on making a standby writable for an error message. Below
-// levelReadOnly it returns the earlier text, old, because recorded replies must not change. That
+// feature.ReadOnly it returns the earlier text, old, because recorded replies must not change. That
 // text was replaced because it recommends a promotion, which leaves a running source writable too.
 func (s *State) promotionAdvice(old string) string {
-	if s.level < levelReadOnly {
+	if !s.has(feature.ReadOnly) {
 		return old
 	}
 	return "cox mirror switch makes a standby writable"
@@ -105,7 +106,7 @@ func (s *State) Superseded(path string, below bool) *wire.MirrorState {
 // vetoSuperseded rejects a write whose reads, conditions or failure would reveal the data in a
 // superseded subtree. Deletes are exempt, so that lock holders can still release their nodes.
 func (s *State) vetoSuperseded(id session.ID, req *wire.Request) *znode.Error {
-	if s.level < levelReadOnly || len(s.mirrors) == 0 {
+	if !s.has(feature.ReadOnly) || len(s.mirrors) == 0 {
 		return nil
 	}
 	index := 0

@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -100,7 +101,7 @@ func (q *reapedQueues) decode(d *wire.Decoder) {
 // recordReaped remembers n, which has just been reaped, if it may have held a queue's items. It
 // also remembers the containers above it, which may be reaped next.
 func (s *State) recordReaped(n *znode.Node) {
-	if s.level != LevelRecipes || n.Created() == 0 || !layout.MayHoldItems(n.Path()) {
+	if s.level != feature.Recipes || n.Created() == 0 || !layout.MayHoldItems(n.Path()) {
 		return
 	}
 	for n.Kind() == znode.Container {

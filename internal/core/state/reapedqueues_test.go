@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -15,15 +16,15 @@ func TestDeleteOfReapedQueueSucceedsOnce(t *testing.T) {
 		ops   []znode.Op
 		want  wire.Code
 	}{
-		"items":         {LevelRecipes, []znode.Op{remove("/q/items")}, wire.CodeOK},
-		"both nodes":    {LevelRecipes, []znode.Op{remove("/q/items"), remove("/q")}, wire.CodeOK},
-		"tree":          {LevelRecipes, []znode.Op{{Kind: znode.OpDeleteTree, Path: "/q"}}, wire.CodeOK},
-		"another queue": {LevelRecipes, []znode.Op{remove("/q/items"), remove("/other/items")}, wire.CodeNoNode},
-		"guarded":       {LevelRecipes, []znode.Op{{Kind: znode.OpDelete, Path: "/q", Guard: znode.IfVersion(0)}}, wire.CodeNoNode},
-		"with an ack":   {LevelRecipes, []znode.Op{{Kind: znode.OpCreate, Path: "/job"}, remove("/job"), remove("/q")}, wire.CodeOK},
-		"with a check":  {LevelRecipes, []znode.Op{remove("/q/items"), {Kind: znode.OpCheck, Path: "/q"}}, wire.CodeNoNode},
-		"higher level":  {levelExactDeletes, []znode.Op{remove("/q/items")}, wire.CodeNoNode},
-		"lower level":   {LevelRecipes - 1, []znode.Op{remove("/q/items")}, wire.CodeNoNode},
+		"items":         {feature.Recipes, []znode.Op{remove("/q/items")}, wire.CodeOK},
+		"both nodes":    {feature.Recipes, []znode.Op{remove("/q/items"), remove("/q")}, wire.CodeOK},
+		"tree":          {feature.Recipes, []znode.Op{{Kind: znode.OpDeleteTree, Path: "/q"}}, wire.CodeOK},
+		"another queue": {feature.Recipes, []znode.Op{remove("/q/items"), remove("/other/items")}, wire.CodeNoNode},
+		"guarded":       {feature.Recipes, []znode.Op{{Kind: znode.OpDelete, Path: "/q", Guard: znode.IfVersion(0)}}, wire.CodeNoNode},
+		"with an ack":   {feature.Recipes, []znode.Op{{Kind: znode.OpCreate, Path: "/job"}, remove("/job"), remove("/q")}, wire.CodeOK},
+		"with a check":  {feature.Recipes, []znode.Op{remove("/q/items"), {Kind: znode.OpCheck, Path: "/q"}}, wire.CodeNoNode},
+		"higher level":  {feature.ExactDeletes, []znode.Op{remove("/q/items")}, wire.CodeNoNode},
+		"lower level":   {feature.Recipes - 1, []znode.Op{remove("/q/items")}, wire.CodeNoNode},
 	} {
 		p := &producer{replica: newReplica(t)}
 		p.found(test.level, ClusterID{1})
@@ -43,7 +44,7 @@ func TestDeleteOfReapedQueueSucceedsOnce(t *testing.T) {
 
 func TestDeleteOfReapedQueueRemovesItsNewItems(t *testing.T) {
 	p := &producer{replica: newReplica(t)}
-	p.found(LevelRecipes, ClusterID{1})
+	p.found(feature.Recipes, ClusterID{1})
 	p.commit(znode.Op{Kind: znode.OpDelete, Path: "/q/items/500-" + p.commit(putItem("/q/items/500-"))[0]})
 	for _, path := range []string{"/q/items", "/q"} {
 		p.do(func(b *Batch) { b.Reap(p.s.Tree().Get(path).Expiry()) })
@@ -56,7 +57,7 @@ func TestDeleteOfReapedQueueRemovesItsNewItems(t *testing.T) {
 
 func TestDeleteAboveReapedQueueSucceedsOnce(t *testing.T) {
 	p := &producer{replica: newReplica(t)}
-	p.found(LevelRecipes, ClusterID{1})
+	p.found(feature.Recipes, ClusterID{1})
 	p.commit(znode.Op{Kind: znode.OpDelete, Path: "/job/q/items/500-" + p.commit(putItem("/job/q/items/500-"))[0]})
 	p.do(func(b *Batch) { b.Reap(p.s.Tree().Get("/job/q/items").Expiry()) })
 	for _, want := range []wire.Code{wire.CodeOK, wire.CodeNoNode} {
@@ -69,7 +70,7 @@ func TestDeleteAboveReapedQueueSucceedsOnce(t *testing.T) {
 
 func TestReapedQueueIncludesOnlyContainersAboveIt(t *testing.T) {
 	p := &producer{replica: newReplica(t)}
-	p.found(LevelRecipes, ClusterID{1})
+	p.found(feature.Recipes, ClusterID{1})
 	number := p.commit(znode.Op{Kind: znode.OpCreate, Path: "/app"}, putItem("/app/7/q/items/500-"))[0]
 	p.commit(znode.Op{Kind: znode.OpDelete, Path: "/app/7/q/items/500-" + number})
 	p.do(func(b *Batch) { b.Reap(p.s.Tree().Get("/app/7/q/items").Expiry()) })
@@ -80,10 +81,10 @@ func TestReapedQueueIncludesOnlyContainersAboveIt(t *testing.T) {
 
 func TestRaiseForgetsReapedQueues(t *testing.T) {
 	p := &producer{replica: newReplica(t)}
-	p.found(LevelRecipes, ClusterID{1})
+	p.found(feature.Recipes, ClusterID{1})
 	p.commit(znode.Op{Kind: znode.OpDelete, Path: "/q/items/500-" + p.commit(putItem("/q/items/500-"))[0]})
 	p.do(func(b *Batch) { b.Reap(p.s.Tree().Get("/q/items").Expiry()) })
-	p.do(func(b *Batch) { b.Raise(LevelRecipes, levelExactDeletes, ClusterID{1}) })
+	p.do(func(b *Batch) { b.Raise(feature.Recipes, feature.ExactDeletes, ClusterID{1}) })
 	p.restore(snapshotOf(t, p.s))
 	p.commit(znode.Op{Kind: znode.OpDelete, Path: "/q/items"})
 	if got := wire.OutcomeCode(p.s.outcome); got != wire.CodeNoNode || p.s.reapedQueues.digest != 0 {

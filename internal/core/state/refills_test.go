@@ -3,6 +3,7 @@ package state
 import (
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -24,7 +25,7 @@ func TestOnlyExistingBucketKeepsClockRunning(t *testing.T) {
 		"overwritten":    {[]znode.Op{{Kind: znode.OpSet, Path: bucket}}, false},
 		"used, deleted":  {[]znode.Op{take, remove}, false},
 	} {
-		for _, level := range []Level{LevelRecipes, LevelNewest} {
+		for _, level := range []Level{feature.Recipes, LevelNewest} {
 			p := &producer{replica: newReplica(t)}
 			p.found(level, ClusterID{1})
 			p.commit(create, take)

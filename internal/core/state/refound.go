@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -25,6 +27,27 @@ func (s *State) SkipCounters(root string, gap int64) {
 	if gap > 0 {
 		s.tree.SkipCounters(root, gap, func(path string) bool { return !access.Reserved(path) && s.readOnlyAt(path) == nil })
 	}
+}
+
+// itemIDGap is how many item IDs a restore skips in each queue. Promoting a standby skips the same
+// number.
+const itemIDGap = 1_000_000
+
+// SkipItemIDs advances the sequence counters of queues by itemIDGap. Items that were added after
+// the backup are lost, and new items must not reuse their IDs.
+func (s *State) SkipItemIDs() {
+	if s.has(feature.Recipes) { // IDs do not come from a counter
+		return
+	}
+	s.tree.SkipCounters("/", itemIDGap, func(path string) bool {
+		if !layout.MayHoldItems(path) {
+			return false
+		}
+		// Exclude a standby's containers, which do not expire. Their counters must match the
+		// source's until the standby is promoted.
+		n := s.tree.Get(path)
+		return n.Kind() == znode.Container && n.ExpiredIfChildless(0)
+	})
 }
 
 // RaiseZxid raises the zxid to at least z, so that a cluster restored from s with [State.Refound]
@@ -54,7 +77,7 @@ func (s *State) Refound() error {
 	for _, id := range open {
 		s.sessions.Kill(id)
 		s.callers.forget(id)
-		s.tree.EndLeases(s.zxid, s.tree.CloseOwner(znode.Txn{Zxid: s.zxid, Owner: uint64(id)}, uint64(id), nil))
+		s.tree.EndLeases(s.zxid, s.tree.CloseOwner(znode.Txn{Zxid: s.zxid, Owner: uint64(id), Rules: feature.First.Rules()}, uint64(id), nil))
 	}
 	s.revokeLeases()
 	s.supersedeFrozen()
@@ -76,7 +99,7 @@ func (s *State) Refound() error {
 // that Refound produces.
 func (s *State) finishRefounding() {
 	s.skipTo(s.FirstZxid(s.header.TimeMS))
-	if s.level >= LevelBreaks {
+	if s.has(feature.Breaks) {
 		// Give the TTL nodes new zxids, because a write that the backup lacks may have passed such
 		// a node to another owner (rule H-3).
 		s.tree.RenumberTTLNodes(s.zxid)

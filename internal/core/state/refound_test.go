@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -68,7 +69,7 @@ func TestFencesNeverRepeat(t *testing.T) {
 	for seed := range uint64(90) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		// An import cannot know that a cluster at a lower level has used the same source.
-		level, importLevel, perMS, limit := LevelFirst+Level(rng.IntN(int(LevelEtcd))), LevelEtcd, int64(zxidsPerMS), znode.Zxid(zxidEra)
+		level, importLevel, perMS, limit := feature.First+Level(rng.IntN(int(feature.Etcd))), feature.Etcd, int64(zxidsPerMS), znode.Zxid(zxidEra)
 		if seed >= 60 {
 			level, importLevel, perMS, limit = LevelNewest, LevelNewest, shortZxidsPerMS, 1e14
 		}
@@ -92,7 +93,7 @@ func TestFencesNeverRepeat(t *testing.T) {
 			}
 			r.load(r.save())
 			r.open(5000)
-			if r.s.Level() >= LevelIdentity && identities[r.s.Cluster()] {
+			if r.s.Level() >= feature.Identity && identities[r.s.Cluster()] {
 				t.Fatalf("seed %d: identity %v repeats", seed, r.s.Cluster())
 			}
 			identities[r.s.Cluster()] = true

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // releasedTraffic has log entries, each after its length, and after every entry the sum of all effects so far in the release of 7b3f4b7, which
@@ -29,9 +31,9 @@ func addEffect(sum *xxhash.Digest, e *Effect) {
 
 // Below the level of access control every entry is applied as the first release does it: other servers of the cluster may still run that.
 func TestBeforeAccessControlEntriesAreAppliedAsBefore(t *testing.T) {
-	for level := LevelFirst; level < LevelAccess; level++ {
+	for level := feature.First; level < feature.Access; level++ {
 		s := New()
-		for l := LevelFirst; l < level; l++ {
+		for l := feature.First; l < level; l++ {
 			applyTo(s, goldenEntry(func(b *Batch) { b.Raise(l, l+1, goldenCluster) }))
 		}
 		file, err := os.Open(releasedTraffic)
@@ -62,7 +64,7 @@ func TestBeforeAccessControlEntriesAreAppliedAsBefore(t *testing.T) {
 				for i := range effects {
 					if effects[i].Kind != Diverged {
 						addEffect(sum, &effects[i])
-					} else if level == LevelFirst { // the entries have the digests of that level
+					} else if level == feature.First { // the entries have the digests of that level
 						t.Fatalf("entry %d: %s", entries, effects[i].Detail)
 					}
 				}

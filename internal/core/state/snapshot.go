@@ -9,6 +9,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/core/deletions"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -146,7 +147,7 @@ func (n *Snapshot) Consume(w io.Writer, shared Locker, stop <-chan struct{}) err
 func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, written func(shard int)) error {
 	out := newChunkWriter(w)
 	fields, version := 6, uint64(snapshotVersionFirst)
-	if n.level > LevelFirst {
+	if n.level > feature.First {
 		fields, version = 8, SnapshotVersion
 	}
 	b := out.begin(fields, sectionHeader)
@@ -155,7 +156,7 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	b = wire.AppendInt(b, int64(n.mark.Clock))
 	b = wire.AppendUint(b, n.mark.Digest)
 	b = wire.AppendInt(b, int64(n.clock))
-	if n.level > LevelFirst {
+	if n.level > feature.First {
 		b = wire.AppendUint(b, uint64(n.level))
 		b = wire.AppendBytes(b, n.cluster[:])
 	}
@@ -324,7 +325,7 @@ type NodeLoader interface {
 
 // RestoreWith is like [Restore] but builds the tree with nodes, which may do so concurrently.
 func RestoreWith(r io.Reader, nodes NodeLoader) (*State, error) {
-	l := restorer{nodes: nodes, state: State{level: LevelFirst}}
+	l := restorer{nodes: nodes, state: State{level: feature.First}}
 	l.add = func(node znode.Record) error {
 		if e := l.nodes.Add(node); e != nil {
 			return &Damaged{e.Error()}
@@ -342,7 +343,7 @@ func RestoreWith(r io.Reader, nodes NodeLoader) (*State, error) {
 // with [*Damaged] or an error from r or visit.
 func ReadNodes(r io.Reader, visit func(znode.Record) error) error {
 	last := ""
-	l := restorer{state: State{level: LevelFirst}}
+	l := restorer{state: State{level: feature.First}}
 	l.add = func(node znode.Record) error {
 		if last != "" && znode.CompareStored(last, node.Path) >= 0 {
 			return &Damaged{"its nodes are in the wrong order"}
@@ -401,7 +402,7 @@ func (l *restorer) value(d *wire.Decoder) error {
 		if version > snapshotVersionFirst {
 			want = 8
 			l.state.level, l.state.cluster = Level(d.Uint()), decodeCluster(d)
-			if d.Err() == nil && (l.state.level <= LevelFirst || l.state.level > LevelNewest) {
+			if d.Err() == nil && (l.state.level <= feature.First || l.state.level > LevelNewest) {
 				return &Damaged{unsupported(l.state.level)}
 			}
 		}
@@ -411,7 +412,7 @@ func (l *restorer) value(d *wire.Decoder) error {
 	case section == sectionSession:
 		want = min(max(fields, sessionFields), sessionFields+1)
 		l.sessions = append(l.sessions, decodeSession(d, fields))
-	case section == sectionIdentity && l.state.level >= LevelAccess:
+	case section == sectionIdentity && l.state.has(feature.Access):
 		want = min(max(fields, identityFields), identityFields+1)
 		id, who := session.ID(d.Uint()), d.Identity()
 		owner := who.User
@@ -421,59 +422,59 @@ func (l *restorer) value(d *wire.Decoder) error {
 		if d.Err() == nil {
 			l.state.callers.identify(id, who, owner)
 		}
-	case section == sectionImported && l.state.level >= LevelZooKeeper:
+	case section == sectionImported && l.state.has(feature.ZooKeeper):
 		want = importedFields
 		l.state.imported = imported{id: d.Uint(), next: d.Uint(), ended: d.Bool()}
-	case section == sectionObservers && l.state.level >= LevelObservers:
+	case section == sectionObservers && l.state.has(feature.Observers):
 		want = observersFields
 		l.state.observers = decodeObservers(d)
-	case section == sectionKey && l.state.level >= LevelIdempotency:
+	case section == sectionKey && l.state.has(feature.Idempotency):
 		want = keyFields
-		if fields > want && l.state.level >= LevelAccounts {
+		if fields > want && l.state.has(feature.Accounts) {
 			want++
 		}
-		if fields > want && l.state.level >= LevelBreaks {
+		if fields > want && l.state.has(feature.Breaks) {
 			want = scopedKeyFields
 		}
 		l.state.keys.add(decodeKeyRecord(d, want))
-	case section == sectionInherited && l.state.level >= LevelBreaks:
+	case section == sectionInherited && l.state.has(feature.Breaks):
 		want = scopedKeyFields
 		l.state.inherited.add(decodeKeyRecord(d, want))
-	case section == sectionForgotten && l.state.level >= LevelBreaks:
+	case section == sectionForgotten && l.state.has(feature.Breaks):
 		want, l.state.forgotten = 2, append(l.state.forgotten, decodeFingerprint(d))
-	case section == sectionPosition && l.state.level >= LevelPipelined:
+	case section == sectionPosition && l.state.has(feature.Pipelined):
 		want = positionFields
 		l.state.positions = append(l.state.positions, decodePosition(d))
 	case section == sectionRefounding:
 		want, l.state.refounding = 1, true
-	case section == sectionMigration && l.state.level >= LevelMigration:
+	case section == sectionMigration && l.state.has(feature.Migration):
 		want, l.state.migration = 2, migration.DecodeState(d)
-	case section == sectionMirror && l.state.level >= LevelMirror:
+	case section == sectionMirror && l.state.has(feature.Mirror):
 		want, l.state.mirrors = 2, append(l.state.mirrors, d.MirrorState())
-	case section == sectionEtcd && l.state.level >= LevelEtcd:
+	case section == sectionEtcd && l.state.has(feature.Etcd):
 		want, l.state.etcd = etcdFields, decodeEtcdState(d)
-	case section == sectionDeletion && l.state.level >= LevelBreaks:
+	case section == sectionDeletion && l.state.has(feature.Breaks):
 		want = 1 + deletions.Fields
 		l.state.deletions.Put(deletions.DecodeEntry(d))
-	case section == sectionHead && l.state.level >= LevelHeads:
+	case section == sectionHead && l.state.has(feature.Heads):
 		want = headFields
 		l.state.heads.decode(d)
-	case section == sectionElection && l.state.level >= LevelHeads:
+	case section == sectionElection && l.state.has(feature.Heads):
 		want, l.state.election = electionFields, election{d.Uint(), d.Int()}
-	case section == sectionReaped && l.state.level == LevelRecipes:
+	case section == sectionReaped && l.state.level == feature.Recipes:
 		want = reapedFields
 		l.state.reapedQueues.decode(d)
-	case section == sectionRefills && l.state.level >= levelRefills:
+	case section == sectionRefills && l.state.has(feature.Refills):
 		want, l.state.refillsUntil = 2, session.Clock(d.Int())
-	case section == sectionSlack && l.state.level >= levelSlack:
+	case section == sectionSlack && l.state.has(feature.Slack):
 		want, l.extraSlack = 2, session.Clock(d.Int())
-	case section == sectionOverdraft && l.state.level >= levelHeadroom:
+	case section == sectionOverdraft && l.state.has(feature.Headroom):
 		want, l.overdrafts = overdraftFields, append(l.overdrafts, decodeOverdraft(d))
-	case section == sectionItemTick && l.state.level >= LevelRecipes:
+	case section == sectionItemTick && l.state.has(feature.Recipes):
 		want, l.itemTick = 2, d.Int()
 	case section == sectionTombstone:
 		want = tombstoneFields
-		if fields > want && l.state.level >= LevelAccounts {
+		if fields > want && l.state.has(feature.Accounts) {
 			want++
 		}
 		l.tombstones = append(l.tombstones, decodeTombstone(d, want))
@@ -525,7 +526,7 @@ func (l *restorer) finish() (*State, error) {
 	}
 	s := new(l.state) // copy the state, so that it does not keep the restorer's buffers in memory
 	s.tree, s.sessions = tree, table
-	if s.level >= LevelAccess {
+	if s.has(feature.Access) {
 		s.load()
 	}
 	for _, o := range l.overdrafts {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/core/deletions"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -32,13 +33,15 @@ type State struct {
 	forgotten []fingerprint
 	inherited keyTable // idempotency keys that mirrors have copied from other clusters
 	etcd      etcdState
-	deletions deletions.Record // where nodes were recently deleted; empty below LevelBreaks
+	deletions deletions.Record // where nodes were recently deleted; empty below feature.Breaks
 	heads     heads
 	election  election
 
 	reapedQueues reapedQueues
 	refillsUntil session.Clock            // when all token buckets will be full; see trackRefills
 	refilling    map[string]session.Clock // when each bucket is full, by path; derived from the nodes
+
+	obsolete ObsoleteUse
 
 	refounding bool // true between Refound and the first entry after it
 	omitsKeys  bool // LastWrite omits the keys of etcd range deletes; see ListEtcdKeys
@@ -70,7 +73,7 @@ type Mark struct {
 
 // New returns the empty state of a new cluster.
 func New() *State {
-	s := &State{tree: znode.NewTree(), sessions: session.NewTable(), level: LevelFirst}
+	s := &State{tree: znode.NewTree(), sessions: session.NewTable(), level: feature.First}
 	s.recount()
 	return s
 }
@@ -111,11 +114,11 @@ func (s *State) Digest() uint64 {
 	b = wire.AppendUint(b, uint64(s.zxid))
 	b = wire.AppendUint(b, s.tree.Digest())
 	b = wire.AppendUint(b, s.sessions.Digest())
-	if s.level > LevelFirst {
+	if s.level > feature.First {
 		b = wire.AppendUint(b, uint64(s.level))
 		b = wire.AppendBytes(b, s.cluster[:])
 	}
-	if s.level >= LevelAccess {
+	if s.has(feature.Access) {
 		b = wire.AppendUint(b, s.callers.digest)
 	}
 	if i := &s.imported; i.id != 0 {
@@ -154,7 +157,7 @@ func (s *State) Digest() uint64 {
 	if s.refillsUntil != 0 {
 		b = wire.AppendInt(b, int64(s.refillsUntil))
 	}
-	if s.level >= LevelHeads {
+	if s.has(feature.Heads) {
 		b = s.election.appendTo(wire.AppendUint(b, s.heads.digest()))
 	}
 	for _, o := range s.tree.Overdrafts() {

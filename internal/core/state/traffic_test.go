@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -144,7 +145,7 @@ func (tr *traffic) command(b *Batch, s *State, from *proposer) {
 		}
 	case roll < 126:
 		if tr.one(4) {
-			b.Raise(LevelFirst, LevelNewest, ClusterID{byte(from.entries)})
+			b.Raise(feature.First, LevelNewest, ClusterID{byte(from.entries)})
 		}
 	case roll < 127:
 		b.begin(commandEtcd+1+commandKind(tr.rng.IntN(200)), 2) // of a later release

@@ -3,6 +3,7 @@ package state
 import (
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -35,7 +36,7 @@ func TestATTLIsNeverCutShort(t *testing.T) {
 
 func TestSlackPadsTTLSinceLevelProgress(t *testing.T) {
 	const ttl, slack = 200, 3000
-	for level, want := range map[Level]session.Clock{LevelProgress - 1: session.MaxStepMS, LevelProgress: slack} {
+	for level, want := range map[Level]session.Clock{feature.Progress - 1: session.MaxStepMS, feature.Progress: slack} {
 		r := newReplicaAt(t, level)
 		id := r.open(10_000)
 		from := r.s.Sessions().Clock()

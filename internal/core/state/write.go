@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -26,21 +27,12 @@ func (s *State) write(id session.ID, refusal wire.Code, body []byte, brief bool)
 		return // no reply is needed, because the migration has closed the client's connection
 	}
 	req := &s.request
-	req.NoAccess, req.NoZooKeeper, req.NoIncr, req.ZooKeeper = s.level < LevelAccess, s.level < LevelZooKeeper, s.level < LevelIncr, brief
-	req.NoKeys = brief || s.level < LevelIdempotency
-	req.NoSequences = brief || s.level < LevelAccounts
-	req.NoNamespaces = brief || s.level < LevelNamespaces
-	req.NoMirror = brief || s.level < LevelMirror
-	req.NoBreaks = s.level < LevelBreaks
-	req.NoCounters = s.level < LevelSkips
-	req.NoSwitch = s.level < LevelSwitch
-	req.NoProgress = s.level < LevelProgress
-	req.NoReserve = s.level < levelRefills
+	req.Rules, req.ZooKeeper = s.level.Rules(), brief
 	var detail string
 	if err := req.Decode(body, &s.body); err != nil && refusal == wire.CodeOK {
 		refusal, detail = RefusalOf(err)
 	}
-	if brief && req.Kind == wire.CloseSession && s.level >= LevelHeads {
+	if brief && req.Kind == wire.CloseSession && s.has(feature.Heads) {
 		// Give the close the next unused sequence number. Earlier writes may have been withdrawn,
 		// and a ZooKeeper client, unlike a native one, does not resend them to fill the gap.
 		info, _ := s.sessions.Get(id)
@@ -132,9 +124,9 @@ func (s *State) carryOut(id session.ID, req *wire.Request, limit resultLimit) ou
 	switch {
 	case !req.Kind.Write():
 		return outcome{code: wire.CodeUnimplemented}
-	case req.HasACL && s.level < LevelAccess:
+	case req.HasACL && !s.has(feature.Access):
 		return outcome{code: wire.CodeUnimplemented, failed: &znode.Error{Path: onlyPath(req), Detail: "ACLs are not enforced yet, so none is accepted"}}
-	case s.sessions.LowDisk() && (req.Kind == wire.Import || s.level < LevelStrict && (grows(req.Ops) || grows(req.Else))):
+	case s.sessions.LowDisk() && (req.Kind == wire.Import || !s.has(feature.Strict) && (grows(req.Ops) || grows(req.Else))):
 		return outcome{code: wire.CodeNoSpace, failed: &znode.Error{Path: onlyPath(req)}}
 	case req.Kind == wire.RotateToken:
 		return failure(s.rotateToken(id, &req.Rotation))
@@ -146,6 +138,9 @@ func (s *State) carryOut(id session.ID, req *wire.Request, limit resultLimit) ou
 		return failure(s.mirror(id, req.Mirror))
 	}
 	if failed := s.vetoSuperseded(id, req); failed != nil {
+		return failure(failed)
+	}
+	if failed := s.checkDraws(id, req); failed != nil {
 		return failure(failed)
 	}
 	if failed := s.yieldToOlderClient(id, req, limit); failed != nil {
@@ -180,7 +175,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	if !txn.ZooKeeper {
 		txn.ResultBytesMax = limit.bytes
 	}
-	if s.level >= LevelAccess {
+	if s.has(feature.Access) {
 		if failed := cmp.Or(s.checkAccess(ops), s.checkNamespacesUnused(txn.Caller, ops)); failed != nil {
 			return failed
 		}
@@ -193,7 +188,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	}
 	if failed != nil && failed.Code == znode.CodeNoSpace {
 		failed.Path = onlyPath(&s.request)
-	} else if failed != nil && failed.Code == znode.CodeThrottled && !wire.IsReadOnly(failed.Detail) {
+	} else if failed != nil && failed.Code == znode.CodeThrottled && failed.Reason != znode.ReasonReadOnly {
 		failed = s.reject(limit.account)
 	}
 	// Commit only if something changed. A request that only checks or reads uses no zxid.
@@ -211,11 +206,11 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 
 // limitSpace sets the limits on the growth of the tree.
 func (s *State) limitSpace(txn *znode.Txn) {
-	txn.Headroom = s.level >= levelHeadroom
-	if txn.Strict {
+	txn.Headroom = s.has(feature.Headroom)
+	if s.has(feature.Strict) {
 		txn.Full, txn.Capacity = s.sessions.LowDisk(), s.capacity
 	}
-	if txn.Metadata && txn.Capacity > 0 {
+	if s.has(feature.Accounts) && txn.Capacity > 0 {
 		txn.Capacity = max(txn.Capacity-s.ledger.total.sum(), 1)
 	}
 }
@@ -303,7 +298,7 @@ func onlyPath(req *wire.Request) string {
 }
 
 // grows reports whether ops include an operation that may need more disk space and memory. It is
-// used only below [LevelStrict]; since that level the tree measures actual growth.
+// used only below [feature.Strict]; since that level the tree measures actual growth.
 func grows(ops []znode.Op) bool {
 	return slices.ContainsFunc(ops, func(op znode.Op) bool {
 		return op.Kind == znode.OpCreate || op.Kind == znode.OpSet || op.Kind == znode.OpIncr || op.Kind == znode.OpCopyTree
@@ -324,6 +319,9 @@ func (s *State) encode(kind wire.Kind, o outcome) []byte {
 }
 
 func (s *State) encodeFailure(code wire.Code, e *znode.Error) []byte {
+	if e != nil && !s.has(feature.Reasons) {
+		e = &znode.Error{Path: e.Path, Index: e.Index, Actual: e.Actual, Detail: e.Detail}
+	}
 	s.outcome = wire.AppendFailure(s.outcome[:0], code, s.zxid, e)
 	return slices.Clone(s.outcome)
 }

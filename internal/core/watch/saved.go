@@ -60,11 +60,6 @@ type Saver struct {
 	ended bool       // the ring has been saved; only keys remain
 }
 
-// MarkCompaction does nothing.
-//
-// Deprecated: Every snapshot compacts the log.
-func (r *Ring) MarkCompaction() {}
-
 // SavesWhole reports whether [Ring.Save] would include every change. It encodes them to find out.
 func (r *Ring) SavesWhole() bool {
 	s := r.Save(r.newest, 0)

@@ -112,7 +112,7 @@ func TestSavedHistoryIsBoundedWithLongPaths(t *testing.T) {
 	tree, ring := znode.NewTree(), NewRing(capacity, 1000)
 	op := znode.Op{Kind: znode.OpCreate, Path: "/" + strings.Repeat("p", znode.MaxLongPathBytes-1)}
 	for zxid := znode.Zxid(1); zxid <= last; zxid++ {
-		_, changes, err := tree.Apply(znode.Txn{Zxid: zxid, LongPaths: true}, slices.Repeat([]znode.Op{op}, int(min(zxid, 3))), nil, nil)
+		_, changes, err := tree.Apply(znode.Txn{Zxid: zxid}, slices.Repeat([]znode.Op{op}, int(min(zxid, 3))), nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -142,7 +142,7 @@ func TestSavesWholePredictsTruncation(t *testing.T) {
 				if zxid > nodes {
 					op = znode.Op{Kind: znode.OpSet, Path: op.Path}
 				}
-				_, changes, err := tree.Apply(znode.Txn{Zxid: zxid, TimeMS: 1 << 41, LongPaths: true}, []znode.Op{op}, nil, nil)
+				_, changes, err := tree.Apply(znode.Txn{Zxid: zxid, TimeMS: 1 << 41}, []znode.Op{op}, nil, nil)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -7,9 +7,6 @@ type Terms struct {
 	Group  *Group // may be nil
 	Exempt bool   // exempt from [Table].Max and the group's limit
 
-	// Deprecated: Guest is ignored.
-	Guest bool
-
 	// Charge replaces [Table].Charge for the additions. It may be nil.
 	Charge func(bytes int) error
 }
@@ -64,11 +61,6 @@ func (a Adder[W]) Admit(account *Account, pathBytes, memory int) error {
 
 // Release undoes [Adder.Admit], except for the memory charge, which the caller must lower itself.
 func (t *Table[W]) Release(account *Account, pathBytes int) { t.tally(account, -1, -pathBytes) }
-
-// AddGuests does nothing and returns zeros.
-//
-// Deprecated: All watches count against the limits.
-func (t *Table[W]) AddGuests(*Group, int) (inTable int, inGroup int64) { return 0, 0 }
 
 // check returns an error if adding the given watches to account would exceed a limit. Otherwise it
 // charges memory, the new total for the account. In either case it first moves account to the

@@ -20,6 +20,7 @@
 //	POST /transfer-leader?to=                           x      server.TransferLeader
 //	GET  /members/levels                                x      server.Levels as JSON
 //	POST /members/level?to=                             x      server.RaiseLevel
+//	POST /members/level/hold                            x      server.HoldLevel
 //	POST /reload                                        x      reloads the server's settings: Reloaded as JSON
 //	/debug/pprof/                                       x      profiles, which coxswain serve adds with Listener.Handle
 //

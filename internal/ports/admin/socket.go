@@ -117,6 +117,7 @@ func ControlHandler(s *server.Server) *http.ServeMux {
 	mux.HandleFunc("POST /members/remove", change(s, "id", func(ctx context.Context, id uint64, _ string) error { return s.RemoveMember(ctx, id) }))
 	mux.HandleFunc("POST /transfer-leader", change(s, "to", func(ctx context.Context, to uint64, _ string) error { return s.TransferLeader(ctx, to) }))
 	mux.HandleFunc("POST /members/level", change(s, "to", func(ctx context.Context, to uint64, _ string) error { return s.RaiseLevel(ctx, to) }))
+	mux.HandleFunc("POST /members/level/hold", act(s, func(ctx context.Context, _ *http.Request) error { return s.HoldLevel(ctx) }))
 	mux.HandleFunc("GET /members/levels", func(w http.ResponseWriter, r *http.Request) {
 		replyJSON(w, http.StatusOK, s.Levels(r.Context()))
 	})
@@ -139,13 +140,21 @@ func number(r *http.Request, name string) (uint64, error) {
 // addr. It responds with 200 and the server's status on success, 400 for a malformed request, 503
 // on a timeout, and 409 if the server refuses.
 func change(s *server.Server, name string, do func(ctx context.Context, n uint64, addr string) error) http.HandlerFunc {
+	return act(s, func(ctx context.Context, r *http.Request) error {
+		n, err := number(r, name)
+		if err != nil {
+			return err
+		}
+		return do(ctx, n, r.URL.Query().Get("addr"))
+	})
+}
+
+// act returns a handler that calls do, and responds with the server's status or the error.
+func act(s *server.Server, do func(context.Context, *http.Request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 		defer cancel()
-		n, err := number(r, name)
-		if err == nil {
-			err = do(ctx, n, r.URL.Query().Get("addr"))
-		}
+		err := do(ctx, r)
 		var bad badRequest
 		switch {
 		case err == nil:

@@ -54,7 +54,7 @@ func statusOf(err error) *status.Status {
 	code := wire.Code(failed.Code)
 	if failed == backend.ErrNoLogin {
 		return status.Convert(rpctypes.ErrGRPCUserEmpty)
-	} else if known := etcdErrors[code]; known != nil && !wire.IsReadOnly(failed.Detail) {
+	} else if known := etcdErrors[code]; known != nil && failed.Reason != znode.ReasonReadOnly {
 		return status.Convert(known)
 	}
 	text := failed.Detail

@@ -113,13 +113,6 @@ func TestLimitsRejectWithoutEffect(t *testing.T) {
 	})
 }
 
-func TestLevelIsRequired(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		c := start(t, 1, func(c *server.Config) { c.NewestLevel = false })
-		c.wantError(errorOf(c.etcd(0).Put(c.ctx, "a", "")), "coxswain members level 10")
-	})
-}
-
 func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 	slow.Skip(t)
 	bubble.Test(t, func(t *testing.T) {

@@ -236,7 +236,7 @@ func (r *request) rejected(e *client.Error) *problem {
 	p.Path, p.Outcome = e.Path, outcome(e)
 	// If the cluster is read-only, make the client reconnect: the host name that it uses may now
 	// resolve to the writable cluster.
-	p.disconnect = wire.IsReadOnly(e.Detail) && e.Code != wire.CodeThrottled
+	p.disconnect = e.Reason == client.ReasonReadOnly && e.Code != wire.CodeThrottled
 	if r.parted && e.Branch != "" {
 		p.Branch, p.Operation = string(e.Branch), &e.Index
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/service/inprocess"
-	"github.com/coxswain-io/coxswain/wire"
 )
 
 const (
@@ -149,7 +148,7 @@ func (s *Server) retry(ctx context.Context, follow func() error) {
 
 func isSuperseded(err error) bool {
 	e, ok := errors.AsType[*client.Error](err)
-	return ok && wire.IsReadOnly(e.Detail)
+	return ok && e.Reason == client.ReasonReadOnly
 }
 
 // Addr returns the address, with the port that was picked for port 0.

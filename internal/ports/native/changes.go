@@ -9,7 +9,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/core/visible"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -143,9 +142,7 @@ func (b *batcher) fill() *znode.Error {
 		return err
 	}
 	b.To = b.From
-	if b.State.Level() >= state.LevelBreaks {
-		b.Level = uint64(b.State.Level())
-	}
+	b.Level = uint64(b.State.Level())
 	settled, resyncing := b.addUpstream()
 	switch {
 	case len(b.Upstream) > wire.MirrorUpstreamMax:

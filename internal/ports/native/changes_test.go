@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -37,7 +38,7 @@ type cluster struct {
 func newCluster(t *testing.T, id byte, level state.Level) *cluster {
 	c := &cluster{T: t, State: state.New(), history: watch.NewRing(watch.RingBytes, watch.RingAgeMS)}
 	var b state.Batch
-	b.Raise(state.LevelFirst, level, state.ClusterID{id})
+	b.Raise(feature.First, level, state.ClusterID{id})
 	b.Beat(1, false)
 	b.Open(1, session.Secret{1}, session.MaxTimeoutMS, "", &access.Identity{Super: true})
 	c.apply(&b)
@@ -380,7 +381,7 @@ func TestMirrorAtLimits(t *testing.T) {
 }
 
 func TestMirrorNeedsFeatureLevel(t *testing.T) {
-	source, target := newCluster(t, 1, state.LevelMirror-1), newCluster(t, 2, state.LevelMirror-1)
+	source, target := newCluster(t, 1, feature.Mirror-1), newCluster(t, 2, feature.Mirror-1)
 	source.fill("/app", 1)
 	if code := target.mirror(wire.MirrorStart, "/app", source.batch("/app", wire.Checkpoint{Next: "/"})); code != wire.CodeUnimplemented {
 		t.Errorf("below the level: %v", code)

@@ -28,7 +28,7 @@
 //   - Define, validate, authorize and apply the operation in znode/txn.go, znode/validate.go,
 //     znode/acl.go and znode/apply.go.
 //   - Encode the operation and its result in wire/op.go and wire/outcome.go.
-//   - Treat it as unknown below its feature level (see NoIncr in wire/request.go), and declare in
+//   - Treat it as unknown below its feature level (see Request.Known in package wire), and declare in
 //     internal/core/state/write.go whether it needs space.
 //   - Extend the reference model and generators: znode/model_test.go, znode/generator_test.go and
 //     internal/core/state/generator_test.go.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -104,7 +105,7 @@ func TestMirroredKeysBlockOnlyTheirOwnWrites(t *testing.T) {
 }
 
 func TestFailBackDoesNotConfirmDiscardedWrite(t *testing.T) {
-	for level, want := range map[state.Level]wire.Code{state.LevelEtcd: wire.CodeOK, state.LevelBreaks: wire.CodeForgotten} {
+	for level, want := range map[state.Level]wire.Code{feature.Etcd: wire.CodeOK, feature.Breaks: wire.CodeForgotten} {
 		source, standby := newCluster(t, 1, level), newCluster(t, 2, level)
 		source.createKeyed("mirrored", 0, "/app/")
 		standby.follow(source)
@@ -123,7 +124,7 @@ func TestFailBackDoesNotConfirmDiscardedWrite(t *testing.T) {
 
 // A source below level 11 may have been restored since the mirror last saw it.
 func TestPromotionExceedsLongZxidsOfOlderSource(t *testing.T) {
-	source, middle, last := newCluster(t, 1, state.LevelEtcd), newCluster(t, 2, state.LevelNewest), newCluster(t, 3, state.LevelNewest)
+	source, middle, last := newCluster(t, 1, feature.Etcd), newCluster(t, 2, state.LevelNewest), newCluster(t, 3, state.LevelNewest)
 	source.fill("/app", 1)
 	middle.follow(source)
 	last.follow(middle)
@@ -147,7 +148,7 @@ func TestOlderLevelIgnoresLevelAndKeysOfBatch(t *testing.T) {
 	extended := source.batch("/app", wire.Checkpoint{Next: "/"})
 	plain := extended
 	plain.Level, plain.Keys = 0, nil
-	a, b := newCluster(t, 2, state.LevelEtcd), newCluster(t, 2, state.LevelEtcd)
+	a, b := newCluster(t, 2, feature.Etcd), newCluster(t, 2, feature.Etcd)
 	a.want("start", a.mirror(wire.MirrorStart, "/app", extended), wire.CodeOK)
 	b.want("start", b.mirror(wire.MirrorStart, "/app", plain), wire.CodeOK)
 	if len(extended.Keys) != 1 || a.Digest() != b.Digest() {
@@ -190,7 +191,7 @@ func TestPromotionKeepsVersionsSinceItsLevel(t *testing.T) {
 		level   state.Level
 		keep    bool
 		version int64
-	}{{state.LevelBreaks, true, 0}, {state.LevelHeads, true, gap}, {state.LevelProgress, true, 0}, {state.LevelProgress, false, gap}} {
+	}{{feature.Breaks, true, 0}, {feature.Heads, true, gap}, {feature.Progress, true, 0}, {feature.Progress, false, gap}} {
 		source, c := newCluster(t, 1, test.level), newCluster(t, 2, test.level)
 		source.fill("/app", 10_001) // more than one step promotes
 		c.follow(source)

@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -27,7 +28,7 @@ type server struct {
 
 func newServer(t testing.TB) *server {
 	s := &server{t: t, state: state.New(), ring: watch.NewRing(1<<20, 1<<40), table: watch.NewTable[*connection](), header: state.Header{Server: 1, Boot: 1, TimeMS: 1}}
-	s.apply(func(b *state.Batch) { b.Raise(state.LevelFirst, state.LevelNewest, state.ClusterID{1}) })
+	s.apply(func(b *state.Batch) { b.Raise(feature.First, state.LevelNewest, state.ClusterID{1}) })
 	return s
 }
 

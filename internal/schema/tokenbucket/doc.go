@@ -43,4 +43,6 @@
 // Five minutes after the latest Yield, the next reservation makes the cluster refill the bucket
 // again, unless an older client is waiting. If an older client is still active, its next write
 // makes the bucket yield again.
+//
+// Since feature level 16, a bucket never yields, and the older clients' writes are rejected.
 package tokenbucket

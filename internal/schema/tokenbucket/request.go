@@ -92,6 +92,7 @@ type Node struct {
 	Data        []byte
 	MtimeMS     int64
 	OlderWaiter bool // an older client is waiting for tokens in a child node
+	NeverYields bool // the cluster refills the bucket even if older clients have used it recently
 }
 
 // Apply refills the bucket in n and runs request on it. It returns the bucket to store, and the
@@ -101,7 +102,7 @@ func Apply(n Node, request []byte, now Time) (b Bucket, count int64, err error) 
 	// Check whether older clients have used the bucket recently. DrawsMS normally says when, but
 	// clients before 0.7.0 drop it when they write. If it is missing, the node's mtime is therefore
 	// the time of such a client's latest write.
-	yielded := n.OlderWaiter || now.WallMS-cmp.Or(b.DrawsMS, n.MtimeMS) < yieldMS
+	yielded := n.OlderWaiter || !n.NeverYields && now.WallMS-cmp.Or(b.DrawsMS, n.MtimeMS) < yieldMS
 	if !valid || b.Cluster == 0 && yielded {
 		return Bucket{}, 0, ErrClientsRefill
 	}

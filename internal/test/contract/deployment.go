@@ -16,7 +16,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/internal/test/process"
@@ -129,13 +128,6 @@ func (d *Deployment) issue(name string, hosts []string) error {
 
 // Secure creates the users and their subtrees in a new cluster, and makes it require a login.
 func (d *Deployment) Secure(ctx context.Context, cluster *process.Cluster) (err error) {
-	for i := 0; i < cluster.Len(); {
-		if status, err := cluster.Status(ctx, i); err == nil && status.Level >= uint64(state.LevelEtcd) {
-			i++
-		} else if !pause(ctx, pollInterval) {
-			return errors.Join(errors.New("the new cluster did not raise its feature level"), err)
-		}
-	}
 	root, err := client.Dial(ctx, client.Config{
 		Servers: cluster.Addrs(), TLS: d.tls, User: "root", Password: client.NewSecret(d.password),
 	})

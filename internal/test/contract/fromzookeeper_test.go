@@ -54,7 +54,7 @@ func (d *disaster) importNodes(last znode.Zxid, nodes []znode.Record) {
 func (d *disaster) takeOverNodes(last znode.Zxid, nodes []znode.Record) {
 	d.ok(d.spare.Kill(0))
 	d.ok(os.RemoveAll(d.spare.DataDir(0)))
-	s, err := server.Start(server.Config{DataDir: d.spare.DataDir(0), ClientAddr: "127.0.0.1:0", RaftAddr: d.spare.RaftAddr(0), NewestLevel: true})
+	s, err := server.Start(server.Config{DataDir: d.spare.DataDir(0), ClientAddr: "127.0.0.1:0", RaftAddr: d.spare.RaftAddr(0)})
 	d.ok(err)
 	d.ok(s.Ready(d.Context()))
 	var m migration.State

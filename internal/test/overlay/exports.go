@@ -29,21 +29,16 @@ func (l *Log) SimIgnoreLag(ignore bool) { l.offerer.simIgnoreLag = ignore }
 
 // SimIgnoreObservers makes the leader offer entries beside an observer, as it does until it notices one.
 func (l *Log) SimIgnoreObservers() { l.offerer.simIgnoreObservers = true }
-
-// SimOmitAnnotations makes the replica respond to heartbeats as releases up to 0.7.0 do.
-func (l *Log) SimOmitAnnotations() { l.transport.SimOmitAnnotations = true }
 `
 
 // exported gives a simulation access to the steps of the log that its disk and network do not show.
 func exported() []Replacement {
 	const transport, deliver = "type Transport struct {", "func (t *Transport) deliver(m raftpb.Message) {"
 	const offerer, keepUp = "type offerer struct {", "func (o *offerer) followersKeepUp(index uint64) bool {"
-	const annotate = "func (t *Transport) annotate(response *raftpb.Message) {"
 	const adapt = "hasObserver bool) {"
 	return []Replacement{
 		{File: "internal/consensus/simexports.go", New: logExports},
-		{File: "internal/consensus/transport/transport.go", Old: transport, New: transport + " SimOnDeliver func(raftpb.Message); SimOmitAnnotations bool;"},
-		{File: "internal/consensus/transport/progress.go", Old: annotate, New: annotate + " if t.SimOmitAnnotations { return };"},
+		{File: "internal/consensus/transport/transport.go", Old: transport, New: transport + " SimOnDeliver func(raftpb.Message);"},
 		{File: "internal/consensus/transport/leadership.go", Old: deliver, New: deliver + " if t.SimOnDeliver != nil { t.SimOnDeliver(m) };"},
 		{File: "internal/consensus/offerer.go", Old: offerer, New: offerer + " simIgnoreLag, simIgnoreObservers bool;"},
 		{File: "internal/consensus/offerer.go", Old: adapt, New: adapt + " hasObserver = hasObserver && !o.simIgnoreObservers;"},

@@ -16,12 +16,6 @@ func simulatedHalfFailure(words string) Suite {
 	return suite
 }
 
-func simulatedOlderFollowers(words string) Suite {
-	suite := simulatedLog(words)
-	suite.Run = "^TestOlderFollowers$"
-	return suite
-}
-
 func inLog(file, before, after string) []overlay.Replacement {
 	return []overlay.Replacement{edit("internal/consensus/"+file, before, after)}
 }
@@ -123,24 +117,6 @@ var raftBugs = []Bug{
 		Breaks: "a leader on a narrow link stays: a partly received entry does not count as progress",
 		Edits:  inLog("transport/inbound.go", "c.t.bulkSteps.Add(1)", ""),
 		Suite:  simulatedHalfFailure(`L8: `),
-	},
-	{
-		Name:   "older-followers-never-electable",
-		Breaks: "a stuck leader gives way to followers of an older release: it finds no successor among them",
-		Edits:  inLog("progress.go", "f.Electable = len(heard) > len(voters)/2", "f.Electable = false"),
-		Suite:  simulatedOlderFollowers(`L7: `),
-	},
-	{
-		Name:   "older-minority-electable",
-		Breaks: "a leader without a successor stays: it takes half of the other voters for a majority",
-		Edits:  inLog("progress.go", "len(heard) > len(voters)/2", "len(heard) >= len(voters)/2"),
-		Suite:  simulatedOlderFollowers(`L8: `),
-	},
-	{
-		Name:   "older-followers-get-no-time",
-		Breaks: "a leader on a narrow link stays: it expects older followers to report partly received entries",
-		Edits:  inLog("progress.go", "f.Transfer = a.transferTime(now, id, r.InFlight)", ""),
-		Suite:  simulatedOlderFollowers(`L8: `),
 	},
 	{
 		Name:   "slow-member-stops-writes",

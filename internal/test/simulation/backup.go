@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/core/state"
-	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/service/backup"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/znode"
@@ -60,7 +58,6 @@ func (s *servers) restore(file []byte) *servers {
 		s.fail("B1: a healthy cluster has no backup to restore: %v", err)
 		return nil
 	}
-	skipQueueIDs(st)
 	want := imageOf(st.Tree(), "/").durable()
 	if err := st.Refound(); err != nil {
 		s.fail("B2: %v", err)
@@ -94,15 +91,4 @@ func (s *servers) restore(file []byte) *servers {
 		s.fail("B2: cluster %v is restored as %v at transaction %d, although it has issued %d", s.truth.st.Cluster(), st.Cluster(), st.Zxid(), issued)
 	}
 	return r
-}
-
-// skipQueueIDs does to the reference state what a restore or recovery does to queues outside standbys.
-func skipQueueIDs(st *state.State) {
-	if st.Level() >= state.LevelRecipes {
-		return
-	}
-	tree := st.Tree()
-	tree.SkipCounters("/", 1_000_000, func(path string) bool {
-		return layout.MayHoldItems(path) && tree.Get(path).Kind() == znode.Container && tree.Get(path).ExpiredIfChildless(0)
-	})
 }

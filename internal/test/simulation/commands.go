@@ -74,10 +74,8 @@ func (s *servers) proposeLate(ctx context.Context) {
 			}
 			b.Expire(id, info.Attempt-1)
 			b.Write(id, wire.CodeOK, write(info.Last+1000)) // its predecessors were lost
-			if s.truth.st.Level() >= state.LevelZooKeeper {
-				b.WriteBy(id, info.Attempt-1, wire.CodeOK, write(info.Last+1))
-				b.WriteBrief(id, info.Attempt-1, wire.CodeOK, write(info.Last+1))
-			}
+			b.WriteBy(id, info.Attempt-1, wire.CodeOK, write(info.Last+1))
+			b.WriteBrief(id, info.Attempt-1, wire.CodeOK, write(info.Last+1))
 		}
 		entry := b.Entry(nil, state.Header{Server: formerServer, Boot: 1, Number: 1})
 		if b.Len() > 0 && s.anyNode().submit(ctx, callWithin, entry) == nil {

@@ -13,20 +13,19 @@
 // [RunCatchUp] makes followers load snapshots while their clients stay connected, and then cuts off
 // clients until their sessions expire. [RunExpiry] and [RunLongTTL] time each kind of expiry with slow
 // links and disks. [RunHalfFailure] keeps one server or connection half broken, and
-// [RunOlderFollowers] does so with followers that respond to heartbeats as 0.7.0 does.
 // [RunLargeWrites] narrows all links, and adds clients whose large writes are interrupted and resent.
 // Some of its runs begin with an observer, and with callers that give up beside a narrow link.
 //
 // The faults include power loss, failing fsyncs, partitions, clock drift and preemption. Clusters
 // start with one to five voters. TestHistories runs 75% of its seeds at the newest feature level,
-// raises the level under faults in 20%, and stays at an older one in 5%. TestStandby,
+// raises the level under faults in 20%, and stays at the previous one in 5%. TestStandby,
 // TestCatchUp and TestLargeWrites run half as many seeds, and TestSharedSession and TestExpiry a tenth.
 //
 // # Running
 //
 // make simulate needs Linux, and is fastest with TMPDIR on tmpfs. TESTS selects TestLog (the log
 // alone), TestHistories (servers and clients), TestCatchUp, TestStandby, TestSharedSession, TestHalfFailures,
-// TestOlderFollowers, TestLargeWrites, TestExpiry (time bounds), or for a TTL of one hour
+// TestLargeWrites, TestExpiry (time bounds), or for a TTL of one hour
 // TestLongTTLOnSlowLinks, TestLongTTLOnSlowDisks and TestLongTTLWithStalls.
 // A campaign of 40 or more seeds also requires the situations in situations_test.go.
 //
@@ -106,7 +105,7 @@
 //	L5  A server with a steady lag becomes ready.
 //	L6  A read does not wait for the transfer of a large command.
 //
-// RunHalfFailure and RunOlderFollowers check two more:
+// RunHalfFailure checks two more:
 //
 //	L7  Writes resume within seconds if a healthy majority is connected, and then keep flowing.
 //	L8  A leader stays if it is only slow, or if no other server can be elected.

@@ -13,23 +13,19 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/coxswain-io/coxswain/internal/core/state"
 )
 
 // etcdClient makes gRPC calls at servers of its choice. Unlike etcd's library, it never retries.
 type etcdClient struct {
 	*etcdChecker
-	host      string
-	conns     map[int]*grpc.ClientConn // by slot
-	granted   map[int64]bool           // the creation revisions of the keys that have won a lock
-	upgrading bool                     // a server may be below the feature level that the port needs
+	host    string
+	conns   map[int]*grpc.ClientConn // by slot
+	granted map[int64]bool           // the creation revisions of the keys that have won a lock
 }
 
 func (s *servers) newEtcdClient() *etcdClient {
 	return &etcdClient{
 		etcdChecker: newEtcdChecker(s), host: s.newClientHost(), conns: map[int]*grpc.ClientConn{}, granted: map[int64]bool{},
-		upgrading: s.truth.st.Level() < state.LevelNewest,
 	}
 }
 

@@ -28,7 +28,7 @@ func (e *etcdChecker) followHeader(step *step) {
 	if header != last {
 		e.headers = append(e.headers, headerSpan{header, e.revision()})
 	}
-	e.headerIsExact = e.truth.st.Level() >= state.LevelHeads && (changed || e.headerIsExact) && !resetsHeader(step)
+	e.headerIsExact = (changed || e.headerIsExact) && !resetsHeader(step)
 }
 
 func resetsHeader(step *step) bool {

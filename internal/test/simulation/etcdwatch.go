@@ -59,8 +59,6 @@ func (e *etcdClient) watchAt(ctx context.Context, n *node) {
 			return
 		}
 		switch w, revision := watches[response.WatchId], response.Header.GetRevision(); {
-		case response.Created && response.Canceled && e.upgrading:
-			return
 		case w == nil && (response.WatchId != -1 || response.Canceled || response.Created), w != nil && w.created == response.Created:
 			e.fail("E3: a watch stream gets the unexpected response {%v}", response)
 		case response.Canceled:

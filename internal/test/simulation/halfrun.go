@@ -42,51 +42,16 @@ var halfTrials = []halfTrial{
 	}},
 }
 
-// olderFollowerTrials include none in which the leader must know whether its followers reach each
-// other. Older followers do not report that, so it assumes that they do if it hears a majority.
-var olderFollowerTrials = []halfTrial{
-	{"leader drops large packets", func(r *logRun) { r.replaces(dropLarge) }},
-	{"leader's write hangs", func(r *logRun) { r.replaces(hangWrites) }},
-	{"leader's apply hangs", func(r *logRun) { r.replaces(hangApply) }},
-	{"needed follower's entries stall", func(r *logRun) {
-		// The leader cannot tell this from a narrow link, so the pause grows with the bytes in flight
-		// and may exceed halfFailurePauseMax.
-		defer r.keepsLeader()()
-		defer stallEntries(r.leaveBareMajority())()
-		r.commit(r.leader, 2*largePacketBytes)
-	}},
-	{"large writes on narrow links", (*logRun).writeOverNarrowLinks},
-	{"leader of a bare majority", func(r *logRun) {
-		defer r.keepsLeader()()
-		r.leaveBareMajority()
-		r.blockEntries()
-	}},
-}
-
 // RunHalfFailure runs the log under one lasting fault. See [RunServers] for the requirements.
 func RunHalfFailure(t *testing.T, cfg Config) *Result {
-	return runHalfTrial(t, cfg, halfTrials, false)
-}
-
-// RunOlderFollowers is like [RunHalfFailure], but the followers respond to heartbeats as 0.7.0 does.
-func RunOlderFollowers(t *testing.T, cfg Config) *Result {
-	return runHalfTrial(t, cfg, olderFollowerTrials, true)
-}
-
-func runHalfTrial(t *testing.T, cfg Config, trials []halfTrial, olderFollowers bool) *Result {
 	return simulate(t, cfg, func(_ *testing.T, c *cluster) {
 		r := &logRun{cluster: c, packLevel: oneOf[uint64](c.rng, 0, 1, 1, 1), think: time.Second}
 		c.launch, c.logFileBytes = r.launch, shippedLogFileBytes
 		if !c.found(oneOf(c.rng, 3, 3, 5)) {
 			return
 		}
-		if olderFollowers {
-			for _, n := range r.members() {
-				n.running.exports().SimOmitAnnotations()
-			}
-		}
 		time.Sleep(2 * time.Second) // the servers measure each other
-		trial := trials[cfg.Seed%uint64(len(trials))]
+		trial := halfTrials[cfg.Seed%uint64(len(halfTrials))]
 		r.note("trial: " + trial.name)
 		trial.run(r)
 		if r.settle() {

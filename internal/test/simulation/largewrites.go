@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/test/overlay"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -75,7 +74,7 @@ func (s *servers) startLargeWrites(ctx context.Context) (finish func()) {
 	context.AfterFunc(ctx, func() { time.AfterFunc(largeAnsweredWithin, writers.cancel) })
 	for range 2 + s.rng.IntN(3) {
 		write := l.writeInSession
-		if s.truth.st.Level() == state.LevelNewest && s.oneIn(2) {
+		if s.oneIn(2) {
 			write = l.writeUnderKey
 		}
 		host := s.newClientHost()

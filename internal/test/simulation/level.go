@@ -14,14 +14,13 @@ const raisePauseMax = 3 * time.Second
 // chooseLevels picks the feature levels at which a run starts and ends. Most runs model a new
 // cluster, some an upgrade, and a few a cluster whose level was never raised.
 func chooseLevels(rng *rand.Rand) (first, last state.Level) {
-	old := state.LevelFirst + state.Level(rng.IntN(int(state.LevelNewest-state.LevelFirst)))
 	switch percent := rng.IntN(100); {
 	case percent < 75:
 		return state.LevelNewest, state.LevelNewest
 	case percent < 95:
-		return old, state.LevelNewest
+		return state.LevelFloor, state.LevelNewest
 	}
-	return old, old
+	return state.LevelFloor, state.LevelFloor
 }
 
 // prepare raises the feature level of a healthy cluster and waits until every server has applied it.

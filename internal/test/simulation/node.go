@@ -93,7 +93,6 @@ type logExports interface {
 	SimBeforeOffer(func())
 	SimIgnoreLag(bool)
 	SimIgnoreObservers()
-	SimOmitAnnotations()
 }
 
 func (in *instance) exports() logExports { return any(in.log).(logExports) }

@@ -49,14 +49,12 @@ func (r *serverRun) run(t *testing.T) *Result {
 		if r.large {
 			voters = max(voters, 2) // so that there are links
 		}
-		if !c.found(voters) {
-			return
-		}
 		first, last := chooseLevels(c.rng)
-		if !r.prepare(first) {
+		r.holdLevel = first < state.LevelNewest
+		if !c.found(voters) || !r.prepare(first) {
 			return
 		}
-		if r.large && first == state.LevelNewest && r.oneIn(2) {
+		if r.large && r.oneIn(2) {
 			r.abandonLargeWrites()
 		}
 		r.work(last)
@@ -155,9 +153,6 @@ func (r *serverRun) startOthers() *group {
 			oneOf(r.rng, counter.increment, subtrees.change, r.listInPages, r.resumeNearChange, r.resumeNearChange)(ctx, c)
 		})
 	})
-	if r.truth.st.Level() < state.LevelNewest {
-		return others
-	}
 	others.run(r.useRawSessions)
 	var keyed *keyedWriter
 	ready := r.setUp(func(ctx context.Context, c *client.Client) (err error) {

@@ -28,6 +28,7 @@ type servers struct {
 	dialed      []*client.Client // clients that may hold a session
 	historyAge  time.Duration    // 0 for the default, which no run reaches
 	memoryLimit uint64           // if set, a server frees its tree before it loads a snapshot
+	holdLevel   bool             // found the cluster at the floor level
 	foreign     int64            // the last revision of the cluster that this one has taken over from, or 0
 
 	sending func(*node, []byte) // if set, sees each entry as a server sends it to the leader
@@ -65,7 +66,7 @@ func (s *servers) config(n *node) server.Config {
 	cfg := server.Config{
 		DataDir: n.dataDir(), ID: n.id, RaftAddr: n.raftAddr(), Join: n.joins, Clock: n.clock, SuperUserFile: superUserFile,
 		ClientAddr: s.clientAddr(n.slot), ZooKeeperAddr: s.zooKeeperAddr(n.slot), EtcdAddr: s.etcdAddr(n.slot),
-		HistoryAge: s.historyAge, MemoryLimit: s.memoryLimit,
+		HistoryAge: s.historyAge, MemoryLimit: s.memoryLimit, HoldLevel: s.holdLevel,
 	}
 	if !n.joins {
 		cfg.Members = s.founders
@@ -150,11 +151,7 @@ func closeClient(c *client.Client) {
 
 // setUp is like inSession for the administrator.
 func (s *servers) setUp(f func(context.Context, *client.Client) error) bool {
-	var cfg client.Config
-	if s.truth.st.Level() >= state.LevelAccess {
-		cfg.User, cfg.Password, cfg.InsecureLogin = superUser, client.NewSecret(superPassword), true
-	}
-	return s.inSession(cfg, f)
+	return s.inSession(client.Config{User: superUser, Password: client.NewSecret(superPassword), InsecureLogin: true}, f)
 }
 
 // inSession calls f with a session of a healthy cluster, and fails the run unless f succeeds.

@@ -49,11 +49,6 @@ func TestHalfFailures(t *testing.T) {
 	overSeeds(t, *runs, RunHalfFailure)
 }
 
-// TestOlderFollowers half breaks a leader whose followers respond as 0.7.0 does.
-func TestOlderFollowers(t *testing.T) {
-	overSeeds(t, *runs, RunOlderFollowers)
-}
-
 // TestHistories runs whole servers and checks what their clients observe.
 func TestHistories(t *testing.T) {
 	overSeeds(t, *runs, RunServers, serverSituations...)

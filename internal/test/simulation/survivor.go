@@ -125,7 +125,6 @@ func (s *servers) recoverData(n *node) *state.State {
 	_, st, readErr := backup.ReadState(&file)
 	err = errors.Join(backupErr, recoverErr, readErr, survivor.Close())
 	if err == nil {
-		skipQueueIDs(st)
 		err = st.Refound()
 	}
 	if err != nil {

@@ -36,7 +36,7 @@ type Membership struct {
 
 var noMembership Membership
 
-// Identity returns the client's identity, or nil if it connected below [state.LevelAccess].
+// Identity returns the client's identity, or nil if it has not logged in.
 func (p *Principal) Identity() *access.Identity { return p.identity }
 
 // Who is like Identity, but returns the zero value instead of nil.
@@ -86,7 +86,7 @@ func (m *Membership) WatchGroup() *watch.Group {
 	return &m.Account.Watches
 }
 
-// UsableIDs returns those of ids that are valid in an ACL at the given feature level.
-func UsableIDs(ids []access.ID, level state.Level) []access.ID {
-	return slices.DeleteFunc(slices.Clone(ids), func(id access.ID) bool { return !id.Valid(level >= state.LevelStrict) })
+// UsableIDs returns those of ids that are valid in an ACL.
+func UsableIDs(ids []access.ID) []access.ID {
+	return slices.DeleteFunc(slices.Clone(ids), func(id access.ID) bool { return !id.Valid(true) })
 }

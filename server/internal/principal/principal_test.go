@@ -5,6 +5,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 )
 
@@ -12,7 +13,7 @@ import (
 func withMember() *state.State {
 	st := state.New()
 	var b state.Batch
-	b.Raise(state.LevelFirst, state.LevelNewest, state.ClusterID{1})
+	b.Raise(feature.First, state.LevelNewest, state.ClusterID{1})
 	st.Begin(b.Entry(nil, state.Header{Server: 1, Boot: 1, Number: 1}))
 	st.Step()
 	for path, data := range map[string]string{

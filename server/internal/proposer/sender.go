@@ -14,8 +14,8 @@ import (
 type Log struct {
 	Submit   func(context.Context, []byte) error
 	Pipeline func([]byte) (consensus.Submission, error)
-	// Window returns the current limits for pipelining. It must return the zero value below
-	// [state.LevelPipelined]. If Window is nil, entries are not pipelined.
+	// Window returns the current limits for pipelining. If it is nil or returns the zero value,
+	// entries are not pipelined.
 	Window func() consensus.Window
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 var modelRuns = flag.Uint64("pipeline.runs", 100, "random schedules in TestPipelineModel")
@@ -42,7 +43,7 @@ type model struct {
 func startModel(t *testing.T, seed uint64, faulty bool, window consensus.Window) *model {
 	m := &model{Proposer: New[uint64](), t: t, faulty: faulty, rng: rand.New(rand.NewPCG(seed, 0)), state: state.New(), window: window}
 	var raise state.Batch
-	raise.Raise(state.LevelFirst, state.LevelNewest, state.ClusterID{1})
+	raise.Raise(feature.First, state.LevelNewest, state.ClusterID{1})
 	m.state.Begin(raise.Entry(nil, state.Header{}))
 	m.state.Step()
 	go m.Run(t.Context(), state.Header{Server: 1, Boot: 1}, func(*Batch[uint64]) {}, Log{Submit: m.submit, Pipeline: m.pipeline, Window: m.currentWindow})

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -18,8 +17,8 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// The tests in this file run random programs on the newest feature level and on level 13, which
-// never reaps a queue.
+// The tests in this file run random programs beside an oracle, whose reaper deletes every empty
+// container except the items container of a queue.
 
 const (
 	oracleSeeds = 40
@@ -43,8 +42,8 @@ func userID(user int) access.ID {
 	return access.ID{Scheme: "digest", Name: fmt.Sprint("user", user, ":hash")}
 }
 
-func newSite(t *testing.T, level state.Level) *site {
-	s := &site{leader: newLeader(t, level)}
+func newSite(t *testing.T) *site {
+	s := &site{leader: newLeader(t, state.LevelNewest)}
 	for user := range s.sessions {
 		var b state.Batch
 		b.Beat(1, false)
@@ -57,7 +56,7 @@ func newSite(t *testing.T, level state.Level) *site {
 }
 
 // An action is one step of a program. It chooses its operation from the tree, because the IDs of
-// items differ between the levels.
+// items differ between the sites.
 type action struct {
 	user int
 	op   func(*znode.Tree) znode.Op
@@ -68,9 +67,6 @@ func (s *site) do(a action) (wire.Code, []string) {
 	s.seqs[a.user]++
 	seq := s.seqs[a.user]
 	op := a.op(s.st.Tree())
-	if s.st.Level() == state.LevelProgress { // it keeps only queues whose items Put has named
-		op.Path = strings.Replace(op.Path, "/job-", "/500-", 1)
-	}
 	request := wire.Request{Kind: wire.Multi, Seq: seq, Ack: seq - 1, Ops: []znode.Op{op}}
 	var b state.Batch
 	b.Write(s.sessions[a.user], wire.CodeOK, wire.AppendRequest(nil, &request)[4:])
@@ -109,6 +105,20 @@ func (s *site) idle(step int) {
 		s.restart()
 	}
 	s.run(3 * sweepEveryMS)
+}
+
+func (s *site) reapAllButQueues() {
+	for before := int64(-1); before != s.st.Tree().Len(); {
+		before = s.st.Tree().Len()
+		var b state.Batch
+		s.st.Tree().Walk("/", "", func(n *znode.Node) bool {
+			if n.Kind() == znode.Container && !layout.MayHoldItems(n.Path()) {
+				b.Reap(n.Expiry()) // has no effect if n has children
+			}
+			return true
+		})
+		s.apply(&b)
+	}
 }
 
 // oldestChild returns the path of a node's oldest child, or else a missing path.
@@ -160,13 +170,13 @@ func randomAction(random *rand.Rand) action {
 	return a
 }
 
-func TestQueuesWithCapacityMatchLevel13(t *testing.T) {
+func TestQueuesWithCapacityMatchOracle(t *testing.T) {
 	for seed := range uint64(oracleSeeds) {
 		random := rand.New(rand.NewPCG(seed, 13))
-		oracle, newest := newSite(t, state.LevelProgress), newSite(t, state.LevelNewest)
+		oracle, newest := newSite(t), newSite(t)
 		for step := range oracleSteps {
 			if random.IntN(8) == 0 {
-				oracle.idle(step)
+				oracle.reapAllButQueues()
 				newest.idle(step)
 				if got, want := newest.takeEvents(), oracle.takeEvents(); !slices.Equal(got, want) {
 					t.Fatalf("seed %d, step %d: events while idle are %q, want %q", seed, step, got, want)
@@ -196,7 +206,7 @@ func (s *site) queuesBelow(path string) (queues []string) {
 }
 
 // forgetReaped deletes the queues that other has reaped below path, if it has none left there, and
-// likewise for the ancestors. At any level, a container without a queue below it goes once it is
+// likewise for the ancestors. A container without a queue below it goes once it is
 // empty. So the reaper cannot protect settings that were added after it removed the last queue, nor
 // those of a container whose last queue a user has deleted.
 func (s *site) forgetReaped(path string, other *site) {
@@ -210,16 +220,16 @@ func (s *site) forgetReaped(path string, other *site) {
 	}
 }
 
-// Level 13 repeats each action that succeeds without capacity, so its tree also has the reaped queues.
+// The oracle repeats each action that succeeds without capacity, so its tree also has the reaped queues.
 func TestQueuesWithoutCapacityLoseNothing(t *testing.T) {
 	reaped := 0
 	for seed := range uint64(oracleSeeds) {
 		random := rand.New(rand.NewPCG(seed, 15))
-		oracle, newest := newSite(t, state.LevelProgress), newSite(t, state.LevelNewest)
+		oracle, newest := newSite(t), newSite(t)
 		newest.freeBytes = 0
 		for step := range oracleSteps {
 			if random.IntN(8) == 0 {
-				oracle.idle(step)
+				oracle.reapAllButQueues()
 				newest.idle(step)
 				reaped += len(oracle.queuesBelow("/")) - len(newest.queuesBelow("/"))
 			}
@@ -227,7 +237,7 @@ func TestQueuesWithoutCapacityLoseNothing(t *testing.T) {
 			if code, _ := newest.do(a); code == wire.CodeOK {
 				op := a.op(oracle.st.Tree())
 				if code, _ := oracle.do(a); code != wire.CodeOK {
-					t.Fatalf("seed %d, step %d: %v %s succeeds, but level 13 returns %v", seed, step, op.Kind, op.Path, code)
+					t.Fatalf("seed %d, step %d: %v %s succeeds, but the oracle returns %v", seed, step, op.Kind, op.Path, code)
 				}
 				if op.Kind == znode.OpDeleteTree || op.Kind == znode.OpSet || op.Kind == znode.OpSetACL {
 					oracle.forgetReaped(op.Path, newest)

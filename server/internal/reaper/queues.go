@@ -47,12 +47,10 @@ func (r *Reaper) childDeleted(st *state.State, child *znode.Node) {
 	defer r.mu.Unlock()
 	seen := contents{czxid: parent.Expiry().Czxid}
 	// Queue consumers also accept children whose names a put would not generate, so such a child
-	// may or may not be an item. Since level 14, treat it as one. Below that level a queue is never
-	// deleted, so treat it as an item only if deleting the container could lose a node's data or
-	// ACL.
+	// may or may not be an item. Treat it as one.
 	mayBeItem := child.Kind() == znode.Persistent && layout.IsDeliverable(child.Path())
 	switch {
-	case layout.IsItem(child.Path()), mayBeItem && (st.Level() >= state.LevelRecipes || protectsSettings(tree, parent)):
+	case layout.IsItem(child.Path()), mayBeItem:
 		seen.hadItems = true
 	case r.contents[path].czxid == seen.czxid:
 		return
@@ -70,9 +68,6 @@ func (r *Reaper) childDeleted(st *state.State, child *znode.Node) {
 // isQueueDue reports whether the items container of an empty queue should be deleted now. It also
 // adds the queue to the spare queues, or removes it from them, as the package comment describes.
 func (r *round) isQueueDue(l *lane, items *znode.Node) bool {
-	if r.st.Level() < state.LevelRecipes {
-		return false
-	}
 	spare := r.spares.byPath[items.Path()]
 	isCurrent := r.spares.isCurrent(spare)
 	tree := r.st.Tree()

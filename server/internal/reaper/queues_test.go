@@ -68,7 +68,7 @@ func TestQueueIsRecognizedByItsItems(t *testing.T) {
 		{[]znode.Op{persistent("/q/items/17/lock-0000000007")}, false},
 		{[]znode.Op{persistent("/q/old-items/500-0000000007")}, false},
 	} {
-		for _, level := range []state.Level{state.LevelProgress, state.LevelNewest} {
+		for _, level := range []state.Level{state.LevelFloor, state.LevelNewest} {
 			l := newLeader(t, level)
 			for _, child := range test.children {
 				l.write(0, child, remove(child.Path))
@@ -84,16 +84,16 @@ func TestQueueIsRecognizedByItsItems(t *testing.T) {
 	}
 }
 
-func TestForeignItemsMakeQueueUnlessItWouldLeak(t *testing.T) {
-	for _, level := range []state.Level{state.LevelProgress, state.LevelNewest} {
+func TestForeignItemsMakeQueue(t *testing.T) {
+	for _, level := range []state.Level{state.LevelFloor, state.LevelNewest} {
 		for _, acl := range []access.List{nil, readOnly} {
 			l := newLeader(t, level)
 			put := create("/q/items/job-0000000007", znode.ModePersistent)
 			put.ACL = acl
 			l.write(0, put, remove(put.Path))
 			l.run(3000)
-			if want := level == state.LevelNewest || acl != nil; l.exists("/q") != want {
-				t.Errorf("level %d, ACL %v: want kept = %t", level, acl, want)
+			if !l.exists("/q") {
+				t.Errorf("level %d, ACL %v: the queue is gone", level, acl)
 			}
 		}
 	}
@@ -129,7 +129,7 @@ func TestStrayChildAfterRestartLosesNoSettings(t *testing.T) {
 }
 
 func TestRestoredContainerGoesBelowPersistentNodeWithData(t *testing.T) {
-	for _, level := range []state.Level{state.LevelProgress, state.LevelNewest} {
+	for _, level := range []state.Level{state.LevelFloor, state.LevelNewest} {
 		l := newLeader(t, level)
 		l.zxid++
 		l.write(0, znode.Op{Kind: znode.OpCreate, Path: "/order", Mode: znode.ModePersistent, Data: []byte("customer")})
@@ -146,14 +146,9 @@ func TestRestoredContainerGoesBelowPersistentNodeWithData(t *testing.T) {
 
 func TestNamespaceKeepsItsNewestQueues(t *testing.T) {
 	const queues = 4 * scanMax
-	l := newLeader(t, state.LevelProgress)
+	l := newLeader(t, state.LevelNewest)
 	l.finish("/namespaces/quiet/idle")
 	l.finishQueues("/replies", queues)
-	l.run(2000)
-	l.wantQueues("/replies", queues, queues)
-	var b state.Batch
-	b.Raise(state.LevelProgress, state.LevelNewest, state.ClusterID{1})
-	l.apply(&b)
 	l.run(4000)
 	l.wantQueues("/replies", queues, spareQueuesMax)
 	if !l.exists("/namespaces/quiet/idle/items") {
@@ -257,7 +252,7 @@ func TestQueuesLeaveAllowanceForLongPaths(t *testing.T) {
 	name := strings.Repeat("x", 5000)
 	for i := range queues {
 		item := fmt.Sprint("/app/", name, i, "/items/500-0000000000")
-		l.commit(znode.Txn{LongPaths: true}, create(item, znode.ModePersistent), remove(item))
+		l.commit(znode.Txn{}, create(item, znode.ModePersistent), remove(item))
 	}
 	l.run(3000)
 	if use := l.st.Tree().Quotas("/app")[0].Metadata; use.Used > use.Limit/2 || use.Used < use.Limit/3 {
@@ -297,7 +292,7 @@ func TestLongestIdleQueuesOfAllNamespacesYieldClusterCapacity(t *testing.T) {
 }
 
 func TestQueueWithoutCapacityGoesAfterGrace(t *testing.T) {
-	l := newLeader(t, state.LevelRecipes)
+	l := newLeader(t, state.LevelFloor)
 	l.freeBytes = 0
 	l.finish("/q")
 	l.sweep()

@@ -81,7 +81,7 @@ func (r *Reaper) Tick(st *state.State, now session.Mono, steady bool, freeBytes 
 		return false
 	}
 	r.notePause(now)
-	if steady && st.Level() >= state.LevelPromptReap {
+	if steady {
 		r.marks.add(st.Zxid(), now)
 	} else {
 		r.marks = nil
@@ -220,7 +220,7 @@ func (r *round) reap(l *lane, n *znode.Node) bool {
 	default:
 		return false
 	}
-	for compact := r.st.Level() >= state.LevelPromptReap; compact || r.batch.Bytes() < r.end; {
+	for {
 		n = r.st.Tree().Get(nodepath.Parent(n.Path()))
 		if !n.ExpiredIfChildless(clock) || n.Kind() == znode.Container && (!r.isNative(n) || r.isQueue(n)) {
 			break
@@ -230,9 +230,7 @@ func (r *round) reap(l *lane, n *znode.Node) bool {
 			break
 		}
 		e := n.Expiry()
-		if compact {
-			e.Path = ""
-		}
+		e.Path = "" // the parent of the previous command's node
 		r.batch.Reap(e)
 	}
 	return true

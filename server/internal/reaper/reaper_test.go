@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -33,7 +34,7 @@ type leader struct {
 func newLeader(t *testing.T, level state.Level) *leader {
 	l := &leader{T: t, st: state.New(), freeBytes: math.MaxInt64}
 	var b state.Batch
-	b.Raise(state.LevelFirst, level, state.ClusterID{1})
+	b.Raise(feature.First, level, state.ClusterID{1})
 	if l.apply(&b); l.st.Level() != level {
 		t.Fatalf("level %d, want %d", l.st.Level(), level)
 	}
@@ -115,7 +116,7 @@ func (l *leader) sweep() int64 {
 
 // However much is created between two rounds, the backlog stays within a few times that.
 func TestDeletionKeepsUpWithCreation(t *testing.T) {
-	for _, level := range []state.Level{state.LevelPromptReap - 1, state.LevelPromptReap} {
+	for _, level := range []state.Level{state.LevelFloor, state.LevelNewest} {
 		for _, shape := range []struct{ n, depth int }{{3000, 1}, {15, 200}} {
 			l, created := newLeader(t, level), int64(shape.n*shape.depth)
 			for i := range 5 {

@@ -17,7 +17,6 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -99,10 +98,7 @@ func (a *Agent) Begin(ctx context.Context, s *server.Server) error {
 			a.begun.Store(true)
 			return nil
 		}
-		err := s.RaiseLevel(ctx, uint64(state.LevelNewest))
-		if err == nil {
-			err = s.Migrate(ctx, &migration.Command{ID: newID(), Op: migration.Begin, Members: a.local.Ensemble})
-		}
+		err := s.Migrate(ctx, &migration.Command{ID: newID(), Op: migration.Begin, Members: a.local.Ensemble})
 		if err != nil && !errors.Is(err, migration.ErrOutdated) {
 			a.log.Warn().Err(err).Msg("cannot begin the take-over yet")
 			if err := sleep.For(ctx, routineEvery); err != nil {

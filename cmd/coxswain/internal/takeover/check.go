@@ -240,7 +240,7 @@ func (c *checker) nodes(files *source) {
 func checkStat(scratch *znode.Tree, r znode.Record, last znode.Zxid) error {
 	path := r.Path
 	r.Path, r.Data = "/node", nil
-	if err := scratch.Mirror(znode.Txn{Zxid: last, Strict: true, LongPaths: true}, []znode.Record{r}); err != nil {
+	if err := scratch.Migrate(znode.Txn{Zxid: last}, []znode.Record{r}); err != nil {
 		return errors.New(zkimport.Problem{Path: path, Reason: err.Detail}.String())
 	}
 	return nil

@@ -63,7 +63,7 @@ func newRig(t *testing.T, keepWayBack bool) *rig {
 		ID: 1, Ensemble: []migration.Member{{ID: 1, Voter: true}}, Standalone: true, DataDir: t.TempDir(), LogDir: t.TempDir(), Addr: addrs[0],
 	}
 	r.config = server.Config{
-		DataDir: t.TempDir(), ZooKeeperAddr: addrs[0], ClientAddr: addrs[1], RaftAddr: addrs[2], NewestLevel: true, DiskWatermark: 1,
+		DataDir: t.TempDir(), ZooKeeperAddr: addrs[0], ClientAddr: addrs[1], RaftAddr: addrs[2], DiskWatermark: 1,
 		SuperUserFile: filepath.Join(t.TempDir(), "root"), ZooKeeper: server.ZooKeeperConfig{TakeOver: true, KeepWayBack: keepWayBack},
 	}
 	r.ok(os.WriteFile(r.config.SuperUserFile, []byte("root:a long password"), 0o600))

@@ -14,7 +14,6 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zkimport"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -89,7 +88,7 @@ func trialConfig(config *server.Config, offset int) (trial server.Config, _ erro
 		return trial, err
 	}
 	trial = server.Config{
-		ClientAddr: "127.0.0.1:0", RaftAddr: free.Addr().String(), NewestLevel: true, DiskWatermark: config.DiskWatermark,
+		ClientAddr: "127.0.0.1:0", RaftAddr: free.Addr().String(), DiskWatermark: config.DiskWatermark,
 		ZooKeeperAddr: config.ZooKeeperAddr, ZooKeeper: config.ZooKeeper, ZooKeeperWords: config.ZooKeeperWords,
 		ClientTLS: config.ClientTLS, ClientCertOptional: config.ClientCertOptional, ClientPlaintext: config.ClientPlaintext,
 	}
@@ -105,9 +104,6 @@ func trialConfig(config *server.Config, offset int) (trial server.Config, _ erro
 
 func fill(ctx context.Context, s *server.Server, nodes *zkimport.Copy) error {
 	if err := s.Ready(ctx); err != nil {
-		return err
-	}
-	if err := s.RaiseLevel(ctx, uint64(state.LevelNewest)); err != nil {
 		return err
 	}
 	c, err := client.Dial(ctx, client.Config{

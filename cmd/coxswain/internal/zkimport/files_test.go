@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute/datadir"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/znode"
@@ -22,9 +21,6 @@ var someFiles fs.FS = os.DirFS("../../../../internal/ports/zookeeper/jute/datadi
 func newCluster(t *testing.T) (*servertest.Cluster, *client.Client) {
 	t.Helper()
 	cluster := servertest.Start(t, 1)
-	if err := cluster.Server(0).RaiseLevel(t.Context(), uint64(state.LevelZooKeeper)); err != nil {
-		t.Fatal(err)
-	}
 	return cluster, cluster.Client(t)
 }
 

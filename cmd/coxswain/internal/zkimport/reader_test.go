@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
@@ -74,7 +73,7 @@ func coxswainAsSource(t *testing.T) string {
 			t.Error(err)
 		}
 	})
-	if err := s.RaiseLevel(t.Context(), uint64(state.LevelZooKeeper)); err != nil {
+	if err := s.Ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return s.ZooKeeperAddr()

@@ -28,7 +28,7 @@ type Peer struct {
 	// preferred or not fit to lead.
 	Rank uint
 	// QuorumRTT is the peer's RTT to a majority. It is 0 if the peer is configured with a list of
-	// preferred leaders, is not fit to lead or runs an older release.
+	// preferred leaders or is not fit to lead.
 	QuorumRTT time.Duration
 	Unwilling bool // the peer is unfit to lead, or has just given up leadership
 }

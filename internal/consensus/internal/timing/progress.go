@@ -37,8 +37,7 @@ type Follower struct {
 	Replication Task
 	Round       time.Duration // round-trip time plus the follower's sync time
 	ApplyLag    time.Duration
-	Transfer    time.Duration // how long the entries in flight may take without a sign of progress
-	Electable   bool          // the follower reaches a majority without the leader
+	Electable   bool // the follower reaches a majority without the leader
 }
 
 // Work is one observation of a leader's progress in replicating and applying entries.
@@ -112,7 +111,7 @@ func (p *Progress) Judge(now time.Time, w Work) (v Verdict) {
 	commit := p.commitOverdue(w)
 	if p.reconnect.due(now, commit, patience) {
 		for _, f := range w.Followers {
-			if p.followerOverdue(f) >= commit {
+			if p.replication[f.ID].overdue() >= commit {
 				v.Reconnect = append(v.Reconnect, f.ID)
 			}
 		}
@@ -137,14 +136,10 @@ func (p *Progress) commitOverdue(w Work) time.Duration {
 	}
 	var overdue []time.Duration
 	for _, f := range w.Followers {
-		overdue = append(overdue, p.followerOverdue(f))
+		overdue = append(overdue, p.replication[f.ID].overdue())
 	}
 	slices.Sort(overdue)
 	return overdue[needed-1]
-}
-
-func (p *Progress) followerOverdue(f Follower) time.Duration {
-	return p.replication[f.ID].overdue() - f.Transfer
 }
 
 func (p *Progress) observe(now time.Time, w Work) {

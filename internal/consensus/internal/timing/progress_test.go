@@ -98,9 +98,6 @@ func TestProgressPatience(t *testing.T) {
 		{"followers' disks hang", never, func(d time.Duration) Work {
 			return threeVoters(Task{}, Follower{Replication: pending, Round: d})
 		}},
-		{"unreported transfer", 9600 * time.Millisecond, func(time.Duration) Work {
-			return threeVoters(Task{}, Follower{Replication: pending, Transfer: 8 * time.Second})
-		}},
 		{"short terms", never, func(d time.Duration) Work {
 			w := threeVoters(pending, Follower{Replication: pending})
 			w.Term = uint64(d / time.Second)

@@ -2,6 +2,7 @@ package replay
 
 import (
 	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -11,8 +12,8 @@ import (
 // buckets reserves tokens with clocks that disagree, beside older clients and edits by hand.
 func buckets(r *run) {
 	const path, byClient = "/bucket", `{"rate":3.3,"burst":5,"limit":0,"draws_ms":1,"tokens":0.5,"taken":7}`
-	r.newCluster(state.LevelFirst)
-	r.apply("raise", func(b *state.Batch) { b.Raise(state.LevelFirst, r.level, state.ClusterID{0: 1, 8: 2, 11: 3}) })
+	r.newCluster(feature.First)
+	r.apply("raise", func(b *state.Batch) { b.Raise(feature.First, r.level, state.ClusterID{0: 1, 8: 2, 11: 3}) })
 	r.openSessions()
 	r.guest.put(path, byClient)
 	call := func() tokenbucket.Call {

@@ -2,14 +2,15 @@ package replay
 
 import (
 	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
 // queues numbers items, and nodes that only resemble them, with clocks that jump. It then deletes
 // queues that were reaped.
 func queues(r *run) {
-	r.newCluster(state.LevelFirst)
-	r.apply("raise", func(b *state.Batch) { b.Raise(state.LevelFirst, r.level, state.ClusterID{0: 1, 8: 2, 15: 3}) })
+	r.newCluster(feature.First)
+	r.apply("raise", func(b *state.Batch) { b.Raise(feature.First, r.level, state.ClusterID{0: 1, 8: 2, 15: 3}) })
 	r.openSessions()
 	for step := range int64(200) {
 		r.header.TimeMS = mostly(r, startMS+step/3, 0, startMS+100)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -95,7 +96,7 @@ func sessions(r *run) {
 		r.stepClock(999)
 		r.stepClock(1)
 	}
-	for from := state.LevelFirst; from <= r.level; from++ {
+	for from := feature.First; from <= r.level; from++ {
 		r.newCluster(from)
 		r.openSessions()
 		r.guest.each(create("/a", ""), remove("/a"))

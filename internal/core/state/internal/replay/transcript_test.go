@@ -99,7 +99,8 @@ func (tr *transcript) effect(e *state.Effect, o *outcome) {
 	if e.Etcd != nil {
 		tr.etcdResult(e.Etcd)
 	}
-	code, detail := e.Rejection()
+	code, failure := e.Rejection()
+	detail := failure.Detail
 	tr.message(detail)
 	tr.message(e.Detail)
 	if code == wire.CodeOK {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Prune removes subtrees, if present, from a tree that [Tree.Mirror] maintains.
+// Prune removes subtrees, if present, from a tree that [Tree.Migrate] maintains.
 func (t *Tree) Prune(deleted []string) {
 	for _, path := range deleted {
 		if n := t.Get(path); n != nil && path != "/" {
@@ -15,13 +15,13 @@ func (t *Tree) Prune(deleted []string) {
 	t.keep()
 }
 
-// Mirror updates a copy of another service's tree in one transaction. It is like [Tree.Import],
+// Migrate updates a copy of another service's tree in one transaction. It is like [Tree.Import],
 // except that nodes may be ephemeral or already exist. If the other service has recreated a node,
-// the old node's descendants are deleted. Mirror reports no changes, so nothing may be watching the
+// the old node's descendants are deleted. Migrate reports no changes, so nothing may be watching the
 // tree.
-func (t *Tree) Mirror(txn Txn, nodes []Record) *Error {
+func (t *Tree) Migrate(txn Txn, nodes []Record) *Error {
 	for _, r := range nodes {
-		if err := t.mirrorNode(txn, r); err != nil {
+		if err := t.migrateNode(txn, r); err != nil {
 			t.rollBack()
 			return err
 		}
@@ -32,7 +32,7 @@ func (t *Tree) Mirror(txn Txn, nodes []Record) *Error {
 
 func (t *Tree) dropSubtree(n *Node) { t.unlinkAll(&Txn{}, n.at.tree(n.at.size()), nil) }
 
-func (t *Tree) mirrorNode(txn Txn, r Record) *Error {
+func (t *Tree) migrateNode(txn Txn, r Record) *Error {
 	n, err := t.foreignNode(txn, r)
 	if err != nil {
 		return err

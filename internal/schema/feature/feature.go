@@ -1,0 +1,82 @@
+package feature
+
+// Level is a cluster's feature level. Levels are stored in logs, snapshots and data directories, and
+// a cluster's level never decreases.
+type Level uint64
+
+const (
+	First  Level = 1  // the level at which every log begins
+	Floor  Level = 15 // the lowest level at which this release serves clients
+	Newest Level = 16 // the highest level that this release supports
+)
+
+// Changes tells operators what [Newest] changes.
+const Changes = "errors carry a reason code, and rate limiters reject the clients of 0.8.0 and earlier"
+
+// The changes to Apply, and the level at which each takes effect.
+const (
+	Identity  Level = 2 // the cluster has a unique ID
+	Access    Level = 3 // users, roles, ACLs and quotas
+	ZooKeeper Level = 4 // ZooKeeper clients can write, data can be null, and nodes can be imported
+
+	Incr      Level = 6 // nodes can be incremented
+	Observers Level = 6 // servers can be observers, which have no vote
+
+	Idempotency Level = 7 // writes can carry a key
+	// With Strict, a role that grants create permission on a path lets the caller create that node
+	// itself. A copy cannot reveal the password hashes in digest ACL entries. A move cannot give
+	// several contenders for a lock the same fencing token. Quotas and a full cluster limit the net
+	// growth of a transaction. Revoking a credential stops its writes in flight.
+	Strict Level = 7
+
+	Migration  Level = 8 // a cluster can take over from a running ZooKeeper, and hand back
+	Pipelined  Level = 8 // a server can have several entries in flight
+	Namespaces Level = 8 // teams have namespaces, and users can rotate their tokens
+
+	// With Accounts, all replicated memory is charged to a namespace. Paths and ACLs count as growth,
+	// and against a quota's allowance. Imported counters must leave room for later writes.
+	Accounts   Level = 9
+	PromptReap Level = 9 // reap commands are compact, and short TTLs expire promptly
+	Mirror     Level = 9 // a subtree can mirror another cluster
+
+	Etcd Level = 10 // etcd clients can write
+
+	// With Breaks, guards and idempotency keys hold across a restore or promotion. Recreated and
+	// promoted nodes get new zxids (rule H-3), and queue items keep their sequence counters (rule
+	// H-4). Deletions are recorded, and etcd values can exceed the data limit of other nodes.
+	Breaks Level = 11
+
+	Heads         Level = 12 // each etcd keyspace has its own revision, and elections are recorded
+	History       Level = 12 // the change history follows the state in a snapshot
+	LongPaths     Level = 12 // paths can have 32 KiB
+	OpenQuotas    Level = 12 // anyone can set quotas in a cluster without users
+	Skips         Level = 12 // a promotion advances versions, and a write can set a node's counters
+	BoundedExpiry Level = 12 // sessions with many nodes expire a few at a time
+	Switch        Level = 12 // a source can become read-only, but still lets locks be released
+	BulkDeletes   Level = 12 // deleting consecutive siblings creates one version of their parent
+
+	Progress       Level = 13 // Find and draws exist, and a switch-over keeps TTLs and zxid order
+	Headroom       Level = 13 // locks and queues can exceed a limit by a bounded amount
+	Slack          Level = 13 // the cluster clock's padding follows the commit time
+	QueuePlaces    Level = 13 // a released queue item keeps the place that it got after a delay
+	WatchableHeads Level = 13 // an etcd watch can start at any revision that a response reported
+	Revocations    Level = 13 // a standby can revoke the rights of mirrored users
+	ReadOnly       Level = 13 // writes can be retried during a switch-over, and fail after it
+
+	Recipes Level = 14 // queue items are numbered across the tree, and idle queues can be removed
+	Refills Level = 14 // the cluster refills rate limiters
+
+	ExactDeletes Level = 15 // deleting a missing node fails, even if it belonged to a removed queue
+
+	Reasons     Level = 16 // recorded errors include their reason
+	OnlyRefills Level = 16 // clients can no longer refill a rate limiter themselves
+)
+
+// Rules is the set of changes that are in effect at some level. The zero value has all of them.
+type Rules struct{ belowNewest Level }
+
+// Rules returns the rules of level l, which must not exceed [Newest].
+func (l Level) Rules() Rules { return Rules{Newest - l} }
+
+// Has reports whether change is in effect.
+func (r Rules) Has(change Level) bool { return Newest-r.belowNewest >= change }

@@ -1,0 +1,130 @@
+package autoraise
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
+)
+
+const fileName = "raise.json"
+
+// record is the format of the file.
+type record struct {
+	To       uint64    `json:"to"`
+	Upgraded time.Time `json:"upgraded"`
+	// Starts is the data directory's number of starts when this release last ran. A gap means that
+	// another release may have run since.
+	Starts     uint64    `json:"starts"`
+	Held       bool      `json:"held,omitempty"`
+	Obsolete   string    `json:"obsolete_use,omitempty"`
+	ObsoleteAt time.Time `json:"obsolete_use_at,omitzero"`
+}
+
+// Timer holds one server's conditions for a raise. It is safe for concurrent use.
+type Timer struct {
+	file       string
+	delay      time.Duration
+	unreadable error
+
+	saving sync.Mutex // serializes Save, so that Report never waits for the disk
+	saved  record
+
+	mu sync.Mutex
+	record
+}
+
+// Open returns the timer for the raise to level to. starts is how often a server has been started in
+// dir, including this time.
+func Open(dir string, to, starts uint64, delay time.Duration, now time.Time) *Timer {
+	t := &Timer{file: filepath.Join(dir, fileName), delay: delay}
+	text, err := os.ReadFile(t.file)
+	if err == nil {
+		err = json.Unmarshal(text, &t.saved)
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		t.unreadable = err
+	}
+	t.record = record{To: to}
+	if t.saved.To == to {
+		t.record = t.saved
+	}
+	if t.Upgraded.IsZero() || t.Upgraded.After(now) || t.Starts+1 != starts {
+		t.Upgraded = now
+	}
+	t.Starts = starts
+	return t
+}
+
+// Hold stops the automatic raise for good.
+func (t *Timer) Hold() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.Held = true
+}
+
+// NoteObsoleteUse records a request that the next level would reject. It reports whether the request
+// newly delays the raise.
+func (t *Timer) NoteObsoleteUse(what string, at time.Time) (first bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !at.After(t.ObsoleteAt) {
+		return false
+	}
+	first = at.Sub(t.ObsoleteAt) >= t.delay
+	t.Obsolete, t.ObsoleteAt = what, at
+	return first
+}
+
+// Save writes the record if it has changed. It replaces an unreadable file only with a hold, because
+// that file may have contained one.
+func (t *Timer) Save() error {
+	t.saving.Lock()
+	defer t.saving.Unlock()
+	t.mu.Lock()
+	r := t.record
+	t.mu.Unlock()
+	if r == t.saved || t.unreadable != nil && !r.Held {
+		return nil
+	}
+	file, err := wholefile.Create(t.file)
+	if err != nil {
+		return err
+	}
+	defer file.Discard()
+	if err := json.NewEncoder(file).Encode(r); err != nil {
+		return err
+	}
+	if err := file.Finish(); err != nil {
+		return err
+	}
+	t.saved = r
+	return nil
+}
+
+// Report returns this server's view of the raise. server is its ID.
+func (t *Timer) Report(server uint64, now time.Time) *health.Raise {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := &health.Raise{To: t.To, State: health.RaiseWaiting}
+	switch unused := now.Sub(t.ObsoleteAt); {
+	case t.Held:
+		r.State = health.RaiseHeld
+	case t.unreadable != nil:
+		r.Reason = fmt.Sprintf("server %d cannot read %s in its data directory; delete that file and restart the server", server, fileName)
+	case unused < t.delay:
+		r.Reason = fmt.Sprintf("%s %s ago, which that level rejects; upgrade that program, whose node is named in the server log",
+			t.Obsolete, health.Lasted(unused))
+	default:
+		left := max(0, t.Upgraded.Add(t.delay).Sub(now))
+		r.State, r.InSeconds = health.RaisePending, int64((left+time.Second-1)/time.Second)
+	}
+	return r
+}
