@@ -40,6 +40,20 @@ func levelRefusal(newest, member uint64, of *peerquery.Info) *Refusal {
 		"run release %s, as server %d does, or a later one", of.Level, newest, of.Release, member)}
 }
 
+// checkPeerReleases checks the peers that respond promptly, before this start changes the data
+// directory. The others are checked before the first message to them.
+func (l *Log) checkPeerReleases() (err error) {
+	if l.dir.level.Load() >= l.cfg.FloorLevel {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(l.ctx, askPastTicks*l.cfg.Tick)
+	defer cancel()
+	askRunning(ctx, l.transport, l.cfg.question(), addrsOf(l.book.Entries()), func(_ uint64, a peerquery.Answer) {
+		err = cmp.Or(err, l.cfg.checkPeerRelease(l.dir, a))
+	})
+	return err
+}
+
 // checkPeerRelease returns a refusal if a running peer cannot be raised to [Config].FloorLevel. Once
 // the data directory has that level, such a peer is merely rejected.
 func (c *Config) checkPeerRelease(dir *dataDir, a peerquery.Answer) error {

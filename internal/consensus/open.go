@@ -228,12 +228,15 @@ func (l *Log) open() error {
 	return nil
 }
 
-// beginStart verifies the configured address and assigns a boot number.
+// beginStart verifies the configured address and the peers' releases, and assigns a boot number.
 func (l *Log) beginStart(id *identity, given string) (err error) {
 	if id == nil {
 		err = l.dir.beginFirstStart()
 	} else {
 		err = l.locator.checkAddress(given)
+	}
+	if id != nil && err == nil {
+		err = l.checkPeerReleases()
 	}
 	if err == nil {
 		l.boot, err = l.dir.nextBoot(id == nil)

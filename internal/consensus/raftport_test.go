@@ -35,7 +35,8 @@ func freshMember(t testing.TB, cfg Config) *transport.Transport {
 		t.Fatal(err)
 	}
 	return startTransport(t, transport.Config{Listener: listener, Replica: cfg.ReplicaID, Members: cfg.Members, Answer: func(peerquery.Question) peerquery.Answer {
-		return peerquery.Answer{Replica: cfg.ReplicaID, Cluster: cfg.Cluster, FirstStart: true, Final: true}
+		info := &peerquery.Info{RaftAddr: cfg.RaftAddr, Founders: cfg.Members, Stage: peerquery.StageRecorded}
+		return peerquery.Answer{Replica: cfg.ReplicaID, Cluster: cfg.Cluster, FirstStart: true, Final: true, Info: info}
 	}})
 }
 

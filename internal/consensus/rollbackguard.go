@@ -41,15 +41,14 @@ func (g *rollbackGuard) checkAtStart() error {
 	g.held = peerquery.Held{Term: state.Term, Vote: state.Vote, LastTerm: last.Term, LastIndex: last.Index}
 	ctx, cancel := context.WithTimeout(g.ctx, askPastTicks*g.cfg.Tick)
 	defer cancel()
-	var superseded, outdated, tooOld error
+	var superseded, outdated error
 	askRunning(ctx, g.transport, g.cfg.question(), addrsOf(g.book.Entries()), func(_ uint64, a peerquery.Answer) {
 		if g.supersedes(a) {
 			superseded = g.removedBy(a)
 		}
 		outdated = g.compare(a)
-		tooOld = cmp.Or(tooOld, g.cfg.checkPeerRelease(g.dir, a))
 	})
-	return cmp.Or(superseded, outdated, tooOld)
+	return cmp.Or(superseded, outdated)
 }
 
 // meet implements [transport.Config].Meet. It checks a peer's response before messages are sent to
