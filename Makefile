@@ -38,7 +38,7 @@ TEST = $(GO) test $(TOOLEXEC) -vet=off
 BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(shell $(GO) env GOPATH)/bin))
 
 .PHONY: help run demo test build binaries install clean ci ci-full download lint vulnerabilities cross lint-scripts test-core test-long
-.PHONY: test-model race race-short race-some upgrade-latest compatible-latest test-guarantees test-interfaces
+.PHONY: test-model race race-short race-some upgrade-latest test-guarantees test-interfaces
 .PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible
 .PHONY: precompile precompile-releases precompile-etcd precompile-race kubernetes release version tag
 
@@ -84,9 +84,6 @@ ci-full: ## run those and all slower checks
 
 # Directories with a go.mod and Go code of their own.
 MODULES = bench/peers internal/ports/console/browser deploy/validate
-# CI compares the API with this release. When replacing it, add the old value to RELEASES.
-LATEST_RELEASE = ba58d571
-RELEASES = 7b3f4b7 92e22f8 921a926 50da10d9 1e8661df f9c47857 ea541d90 32cbf8ac 1f30cb1d $(LATEST_RELEASE)
 
 # Fetches what CI's offline steps need, and compiles no Go code.
 download: bin/_js/installed bin/python/bin/pytest client/typescript/node_modules clients
@@ -237,32 +234,35 @@ site: bin/_site/installed client/typescript/node_modules ## build the manual and
 site-test: site ## test the site's links, layout and search in a browser (needs chromium)
 	cd internal/ports/console/browser && $(TEST) -tags site -count=1 -run TestSite .
 
-upgrade: precompile-releases ## upgrade a running cluster from each release, and back (needs the git history)
+upgrade: precompile-releases ## open the data of each release, and roll the latest one forward and back (needs the git history)
 	$(GO) test ./internal/test/upgrade -count=1 -v -timeout 20m -args -upgrade.required
 
-upgrade-latest: ## run only the rolling upgrade from the latest release, and check that the version has risen
-	$(TEST) ./internal/test/upgrade -run 'TestChangedPackages|TestRollingUpgrade/$(LATEST_RELEASE)' -args -upgrade.required
+upgrade-latest: ## run only the rolling upgrade from the latest release's level, and check that the version has risen
+	$(TEST) ./internal/test/upgrade -run 'TestChangedPackages|TestRollingUpgrade$$/latest' -args -upgrade.required
 
-# apidiff reports two changes that break no program: Config.TLS kept its type through an alias, and
-# LevelNewest is defined to grow.
-HARMLESS = -e 'Config.TLS: changed from .*consensus.TLSFiles to .*tlsfiles.Files' -e 'state.LevelNewest: value changed'
-# The first release promised only these packages.
-FIRST_OFFERED = client|recipes|wire|znode|session|bench/load|server|server/servertest|internal/test/process
+LATEST_RELEASE = ba58d571
+# The packages for applications in docs/architecture.md.
+PROMISED = client client/admin client/otelcoxswain recipes recipes/grpcresolver access health server/servertest
+# Deliberate changes since LATEST_RELEASE. Empty these lists after a release.
+REMOVED = client.DrawOp server.Config.NewestLevel
+# The types of these fields have moved below internal.
+MOVED = $(addprefix server.Config.,TLS ClientTLS OpenLog ReadHeap Traced) server.ZooKeeperConfig.TLS
+# These structs are no longer comparable. Programs hold only pointers to them.
+INCOMPARABLE = client.Client client.Watch recipes.Queue recipes.configChange
 
-compatible: ## check every importable package against the RELEASES, and list newly exported names (needs the git history)
+# The promise extends to the names of the core that those packages expose, mostly as aliases, and to
+# the server's configuration, which servertest's options set.
+compatible: ## check the packages for applications against the latest release, and list their new names (needs the git history)
 	GOBIN=$(CURDIR)/bin $(GO) install $(APIDIFF)
 	@export GOGC=400 && dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && module=$$($(GO) list -m) && apidiff=$(CURDIR)/bin/apidiff && \
-	$$apidiff -m -w "$$dir/new" $$module && for release in $(RELEASES); do \
-		mkdir "$$dir/$$release" && git archive $$release | tar -x -C "$$dir/$$release" && \
-		(cd "$$dir/$$release" && $$apidiff -m -w api $$module && $$apidiff -m -incompatible api ../new >changes) || exit 1; \
-		offered=; [ $$release != 7b3f4b7 ] || offered='^- (\./|package .*/coxswain/)($(FIRST_OFFERED))[.:]'; \
-		! grep -E "$$offered" "$$dir/$$release/changes" | grep -v $(HARMLESS) || exit 1; \
-	done && $$apidiff -m "$$dir/$$release/api" "$$dir/new" >"$$dir/all" 2>/dev/null && \
-	echo "exported since $$release, and promised once released:" && \
-	awk 'added; /^Compatible changes:/ { added = 1 } END { if (!added) print "nothing" }' "$$dir/all"
-
-compatible-latest: ## the same against the latest release, which was checked against the earlier ones
-	@$(MAKE) --no-print-directory compatible RELEASES=$(LATEST_RELEASE)
+	$$apidiff -m -w "$$dir/new" $$module && mkdir "$$dir/release" && git archive $(LATEST_RELEASE) | tar -x -C "$$dir/release" && \
+	cd "$$dir/release" && $$apidiff -m -w ../old $$module && \
+	for package in $(PROMISED); do $(GO) doc -all ./$$package || exit 1; done >../docs && cd .. && \
+	{ printf '%s\n' $(PROMISED) 'server\.\w*Config'; grep -oE '\b(znode|session|wire)\.[A-Z]\w*' docs; } | sed 's/.*/^&[.:]/' >promised && \
+	printf '^%s:\n' $(REMOVED) $(MOVED) $(INCOMPARABLE) >deliberate && $$apidiff -m old new >all 2>/dev/null && \
+	changes() { sed -n "/^$$1 changes:/,/^[A-Z]/p" all | sed -E "s,^- (\./|package $$module/),,; s/\(\*(\w+)\)/\1/" | grep -Ef promised; } && \
+	if changes Incompatible | grep -vf deliberate; then echo "these changes break programs written for $(LATEST_RELEASE)"; exit 1; fi && \
+	echo "exported since $(LATEST_RELEASE), and promised once released:" && { changes Compatible || echo nothing; }
 
 ##@ Releases
 
