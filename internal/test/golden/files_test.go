@@ -9,31 +9,35 @@ import (
 	"testing"
 )
 
-func TestReleasedFilesOpen(t *testing.T) { eachRelease(t, openFiles) }
+// The first release had no users, backups or exports. TestReleasedClustersOpen covers its data.
+func TestReleasedFilesOpen(t *testing.T) { eachRelease(t, releases[1:], openFiles) }
 
 func openFiles(t *testing.T, r release) {
 	if *record != "" {
-		recordFiles(t, r)
+		if r.needs(t, "datadir.zip") {
+			recordFiles(t, r)
+		}
+		return
 	}
-	t.Run("directory", func(t *testing.T) {
+	atEachLevel(t, "directory", func(t *testing.T, reachLevel func(*site)) {
 		s := newSite(t, r)
-		archive, err := zip.OpenReader(r.file("datadir.zip"))
-		s.must(err)
-		defer archive.Close()
-		s.must(os.CopyFS(filepath.Join(s.dir, "1"), archive))
+		s.unzip("datadir.zip", "1")
 		s.run("coxswain members update 1=" + s.place.Raft)
 		s.start()
+		reachLevel(s)
 		s.checkState()
 	})
-	t.Run("backup", func(t *testing.T) {
+	atEachLevel(t, "backup", func(t *testing.T, reachLevel func(*site)) {
 		s := newSite(t, r)
 		s.run("coxswain restore $TESTDATA/cluster.backup")
 		s.start()
+		reachLevel(s)
 		s.checkState()
 	})
 	t.Run("export", func(t *testing.T) {
 		s := newSite(t, r)
 		s.start()
+		s.checkLevel(0, newestLevel)
 		s.run("cox import $TESTDATA/export.jsonl")
 		s.checkExport()
 	})
@@ -71,7 +75,7 @@ func recordFiles(t *testing.T, r release) {
 	s := newSite(t, r)
 	s.run("coxswain restore " + filepath.Join(first.dir, "first.backup"))
 	s.start()
-	if r.level >= 10 {
+	if r.level >= standbyLevel {
 		s.request("POST", "/v3/kv/put", `{"key":"L2FwcC9r","value":"b25l"}`) // /app/k, one
 		source := " --force --from " + first.place.Client + " --from-path /app/box"
 		s.run("cox mirror reset /standby" + source)
@@ -90,12 +94,41 @@ func recordFiles(t *testing.T, r release) {
 	}
 	s.golden("export.jsonl", s.run("cox export /app"))
 	s.golden("node.json", s.run("cox --json get /app/text"))
-	s.must(os.RemoveAll(r.file("cluster.backup")))
 	s.run("coxswain backup $TESTDATA/cluster.backup")
-	s.must(s.cluster.Kill(0))
-	s.must(os.Remove(filepath.Join(s.dir, "1", "admin.sock")))
+	s.zip("datadir.zip", "1")
+
+	restored := newSite(t, r)
+	restored.run("coxswain restore $TESTDATA/cluster.backup")
+	restored.start()
+	restored.replay("state.txt")
+}
+
+// needs reports whether a file has yet to be recorded. The data of a release is never replaced.
+func (r release) needs(t *testing.T, name string) bool {
+	_, err := os.Stat(r.file(name))
+	if err == nil {
+		t.Logf("keeping %s and the files that were recorded with it", r.file(name))
+	}
+	return err != nil
+}
+
+// zip kills the servers, and saves the directory dir of the site in testdata.
+func (s *site) zip(name, dir string) {
+	s.must(s.cluster.Close())
+	for i := range s.cluster.Len() {
+		s.must(os.RemoveAll(filepath.Join(s.cluster.DataDir(i), "admin.sock")))
+	}
 	var zipped strings.Builder
 	archive := zip.NewWriter(&zipped)
-	s.must(errors.Join(archive.AddFS(os.DirFS(filepath.Join(s.dir, "1"))), archive.Close()))
-	s.golden("datadir.zip", zipped.String())
+	s.must(errors.Join(archive.AddFS(os.DirFS(filepath.Join(s.dir, dir))), archive.Close()))
+	s.golden(name, zipped.String())
+}
+
+// unzip replaces the directory dir of the site with an archive in testdata.
+func (s *site) unzip(name, dir string) {
+	archive, err := zip.OpenReader(s.file(name))
+	s.must(err)
+	defer archive.Close()
+	s.must(os.RemoveAll(filepath.Join(s.dir, dir)))
+	s.must(os.CopyFS(filepath.Join(s.dir, dir), archive))
 }

@@ -3,20 +3,23 @@ package golden
 import (
 	"context"
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
-var record = flag.String("golden.record", "", "rewrite testdata using the coxswain and cox in this directory")
+var record = flag.String("golden.record", "", "record testdata using the released coxswain, cox and jobs in this directory")
 
 var binDir string
 
@@ -26,12 +29,31 @@ type release struct {
 	level  uint64 // the feature level of a new cluster
 }
 
-func eachRelease(t *testing.T, test func(*testing.T, release)) {
+var releases = []release{
+	{"7b3f4b7", 1}, {"92e22f8", 6}, {"921a926", 8}, {"50da10d9", 10}, {"1e8661df", 11},
+	{"f9c47857", 12}, {"ea541d90", 13}, {"32cbf8ac", 13}, {"1f30cb1d", 14}, {"ba58d571", 15},
+}
+
+// The levels at which this source serves. Older data is raised to floorLevel.
+const floorLevel, newestLevel = 15, 16
+
+// The level of the first release that had each feature.
+const (
+	backupLevel      = 6  // and exports
+	standbyLevel     = 10 // and the etcd port
+	delayLevel       = 12 // delayed and retried jobs
+	failedQueueLevel = 14
+)
+
+func eachRelease(t *testing.T, releases []release, test func(*testing.T, release)) {
 	if *record != "" && !strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
 		t.Fatal("select the release to record with -run /RELEASE")
 	}
-	for _, r := range []release{{"92e22f8", 6}, {"921a926", 8}, {"50da10d9", 10}, {"1e8661df", 11}, {"f9c47857", 12}, {"ea541d90", 13}, {"32cbf8ac", 13}, {"1f30cb1d", 14}} {
-		t.Run(r.commit, func(t *testing.T) { test(t, r) })
+	for _, r := range releases {
+		t.Run(r.commit, func(t *testing.T) {
+			t.Parallel() // the servers mostly wait for elections
+			test(t, r)
+		})
 	}
 }
 
@@ -46,7 +68,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// site is a working directory with one server, whose data directory is "1".
+// site is a working directory with a cluster. Commands use its first server, whose data directory
+// is "1".
 type site struct {
 	*testing.T
 	release
@@ -54,6 +77,7 @@ type site struct {
 	place                   process.Place
 	cluster                 *process.Cluster
 	variables               map[string]string // for transcripts
+	anonymous               bool              // cox does not log in
 }
 
 func newSite(t *testing.T, r release) *site {
@@ -83,40 +107,91 @@ func (s *site) start() {
 	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
 	defer cancel()
 	flags := []string{"--http-addr", s.httpAddr, "--super-user-file", filepath.Join(s.dir, "super-user")}
-	if s.level >= 10 {
+	if s.level >= standbyLevel {
 		flags = append(flags, "--etcd-addr", s.etcdAddr)
 	}
 	cluster, err := process.StartAt(ctx, filepath.Join(binDir, "coxswain"), s.dir, []process.Place{s.place}, flags...)
 	s.must(err)
 	s.cluster = cluster
 	s.Cleanup(func() { s.must(cluster.Close()) })
-	for range time.Tick(10 * time.Millisecond) {
-		if status, err := cluster.Status(ctx, 0); err == nil && status.Level >= s.level {
-			return
-		}
-		s.must(ctx.Err())
+	if *record != "" { // a release raises the level of a new cluster after it is ready
+		poll.Until(ctx, s, "the release's level", func() bool {
+			status, err := cluster.Status(ctx, 0)
+			return err == nil && status.Level >= s.level
+		})
 	}
+}
+
+// checkLevel fails unless server i is at the given level now.
+func (s *site) checkLevel(i int, want uint64) {
+	s.Helper()
+	status, err := s.cluster.Status(s.Context(), i)
+	s.must(err)
+	if status.Level != want {
+		s.Fatalf("server %d serves at level %d, want %d", i+1, status.Level, want)
+	}
+}
+
+// raiseAndRestart raises the cluster to the newest level, and then kills and restarts all servers.
+func (s *site) raiseAndRestart() {
+	s.Helper()
+	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
+	defer cancel()
+	s.run(fmt.Sprint("coxswain members level ", newestLevel))
+	s.must(s.cluster.Close())
+	for i := range s.cluster.Len() {
+		s.must(s.cluster.Run(i))
+	}
+	for i := range s.cluster.Len() {
+		s.must(s.cluster.WaitReady(ctx, i))
+	}
+	_, err := s.cluster.Agreed(ctx)
+	s.must(err)
+	s.checkLevel(0, newestLevel)
+}
+
+// atEachLevel runs test twice. It must open old data and then call reachLevel, which checks that
+// the first server is at the floor, and in the second run raises the level.
+func atEachLevel(t *testing.T, name string, test func(t *testing.T, reachLevel func(*site))) {
+	t.Run(fmt.Sprint(name, " at ", floorLevel), func(t *testing.T) {
+		test(t, func(s *site) { s.checkLevel(0, floorLevel) })
+	})
+	t.Run(fmt.Sprint(name, " at ", newestLevel), func(t *testing.T) {
+		test(t, func(s *site) {
+			s.checkLevel(0, floorLevel)
+			s.raiseAndRestart()
+		})
+	})
 }
 
 // execute runs cox as the super user, or coxswain.
 func (s *site) execute(program string, args ...string) (stdout, stderr string, status int) {
+	ctx, cancel := context.WithTimeout(s.Context(), time.Minute) // a watch outlasts a broken write
+	defer cancel()
+	cmd := s.command(ctx, program, args...)
+	var out, errOut strings.Builder
+	cmd.Stdout, cmd.Stderr = &out, &errOut
+	if err := cmd.Run(); cmd.ProcessState == nil {
+		s.Fatal(err)
+	}
+	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
+}
+
+func (s *site) command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	if program == "cox" {
 		args = append([]string{"--timeout=1m"}, args...)
 	}
-	ctx, cancel := context.WithTimeout(s.Context(), time.Minute) // a watch outlasts a broken write
-	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(binDir, program), args...)
-	var out, errOut strings.Builder
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, &out, &errOut
+	cmd.Dir = s.dir
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "TZ=UTC", "COX_USER=root", "COX_PASSWORD_FILE=password",
 		"COXSWAIN_SERVERS=" + s.place.Client, "COXSWAIN_DATA_DIR=1", "COXSWAIN_RAFT_ADDR=" + s.place.Raft,
 		"COXSWAIN_CLIENT_ADDR=" + s.place.Client, "COXSWAIN_ADMIN_ADDR=" + s.place.Admin,
 	}
-	if err := cmd.Run(); cmd.ProcessState == nil {
-		s.Fatal(err)
+	if s.anonymous {
+		cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return strings.HasPrefix(v, "COX_") })
 	}
-	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
+	return cmd
 }
 
 // run runs a command line that must succeed, and returns its output.

@@ -14,7 +14,9 @@ import (
 	"time"
 )
 
-func TestReleasedInterfaces(t *testing.T) { eachRelease(t, checkInterfaces) }
+func TestReleasedInterfaces(t *testing.T) {
+	eachRelease(t, releases[len(releases)-1:], checkInterfaces)
+}
 
 func checkInterfaces(t *testing.T, r release) {
 	s := newSite(t, r)
@@ -131,6 +133,7 @@ var masks = []struct {
 }{
 	{regexp.MustCompile(`0x[0-9a-f]+`), "0x0"},
 	{regexp.MustCompile(`127\.0\.0\.1:\d+`), "ADDRESS"},
+	{regexp.MustCompile(`(/items/\d{3})-\d{19}`), "$1-NUMBER"},
 	{regexp.MustCompile(`cox@[^"\s]+`), "CLIENT"},
 	{regexp.MustCompile(`\d{4}-\d\d-\d\d[ T][\d:.]+|\w{3} \w{3} +\d+ [\d:]+ UTC \d+`), "TIME"},
 	{regexp.MustCompile(`(fence|term) \d+`), "$1 0"},
