@@ -20,7 +20,6 @@ TESTS ?= .*
 FLAGS ?=
 SEED ?= 0
 SEEDS ?= 1-72
-CANDIDATE ?=
 TOOLCHAIN ?= go1.27.3
 FOR ?= 10m
 FSYNC ?= 0
@@ -50,10 +49,10 @@ suite.chaos = ./internal/test/chaos -run 'TestChaos$$' -timeout 0 -args -chaos.f
 suite.chaos-mixed = ./internal/test/chaos -run 'TestMixedProtocols$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC) -chaos.rtt $(RTT)
 ## run chaos on servers at their memory limit, with Java sessions (needs Java and libzookeeper-java)
 suite.chaos-memory = ./internal/test/chaos -run 'AtMemoryLimit$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED)
-## compare 10 workloads at the memory limit with an earlier release (needs the git history)
+## compare 10 workloads at the memory limit with the latest release (needs the git history)
 suite.memory-upgrade = ./internal/test/upgrade -run TestMemoryServes -timeout 0 -args -upgrade.required -upgrade.memory-seeds 0-9
-## compare applications in SEEDS=1-72 with the releases; CANDIDATE=commit tests a release (needs root, haproxy, python3, npm and the git history)
-suite.releases = ./internal/test/upgrade -run TestServesWhatReleasesServed -timeout 0 -args -upgrade.required -upgrade.seeds $(SEEDS) -upgrade.candidate '$(CANDIDATE)'
+## compare applications in SEEDS=1-72 with the latest release (needs root, haproxy, python3, npm and the git history)
+suite.releases = ./internal/test/upgrade -run TestServesWhatReleasesServed -timeout 0 -args -upgrade.required -upgrade.seeds $(SEEDS)
 ## compare the digests of servers built by this Go and by TOOLCHAIN=go1.27.3, under every protocol
 suite.toolchains = ./internal/test/upgrade -run TestToolchainsAgree -timeout 60m -args -upgrade.toolchain '$(TOOLCHAIN)'
 ## kill the leader ROUNDS=50 times under load

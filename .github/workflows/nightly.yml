@@ -37,7 +37,7 @@ jobs:
         with:
           path: ~/.cache/coxswain-releases
           # These files list the releases and name the image that builds them.
-          key: releases-${{ matrix.part }}-${{ hashFiles('internal/test/upgrade/release_test.go', '.github/workflows/nightly.yml') }}
+          key: releases-${{ matrix.part }}-${{ hashFiles('internal/test/releases/releases.go', '.github/workflows/nightly.yml') }}
       - run: .ci/run full ${{ matrix.part }}
 
   fresh-seeds:

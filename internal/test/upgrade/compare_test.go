@@ -5,40 +5,23 @@ package upgrade_test
 import (
 	"flag"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/test/releases"
 )
 
-var (
-	seedList  = flag.String("upgrade.seeds", "", "the workloads of TestServesWhatReleasesServed, such as 1-50 or 3,17")
-	candidate = flag.String("upgrade.candidate", "", "a release to compare with those before it, instead of this source")
-)
-
-// comparedReleases are the releases that have every protocol and client library, newest first.
-var comparedReleases = []string{level14Release, release080, level13Release, level12Release, level11Release, level10Release}
+var seedList = flag.String("upgrade.seeds", "", "the workloads of TestServesWhatReleasesServed, such as 1-50 or 3,17")
 
 // TestServesWhatReleasesServed runs ordinary applications under ordinary conditions.
 func TestServesWhatReleasesServed(t *testing.T) {
 	if *seedList == "" {
 		t.Skip("needs root, haproxy, Python and Node; run make suite NAME=releases")
 	}
-	var versions []version
-	commits := comparedReleases
-	if *candidate == "" {
-		versions = append(versions, todaysVersion(t))
-	} else if i := slices.IndexFunc(commits, func(c string) bool { return strings.HasPrefix(c, *candidate) }); i >= 0 {
-		commits = commits[i:]
-	} else {
-		t.Fatalf("-upgrade.candidate must be one of %v", commits)
-	}
-	for _, commit := range commits {
-		versions = append(versions, releasedVersion(t, commit))
-	}
-	undecided := compare(t, parseSeeds(t, *seedList), drawWorkload, versions[0], versions[1:])
-	if len(undecided) > 0 && *candidate == "" { // a release that failed by chance would hide a regression
+	undecided := compare(t, parseSeeds(t, *seedList), drawWorkload, todaysVersion(t), releasedVersion(t, releases.Latest))
+	if len(undecided) > 0 { // a release that failed by chance would hide a regression
 		t.Errorf("no version served seeds %v; fix this source or the scenarios", undecided)
 	}
 }
@@ -75,10 +58,10 @@ type runner interface {
 	run(*testing.T, version) error
 }
 
-// compare requires the candidate to serve each workload that one of the releases serves. It returns
-// the seeds that no version has served.
-func compare[W runner](t *testing.T, seeds []uint64, draw func(seed uint64) W, candidate version, releases []version) (undecided []uint64) {
-	var compared, unserved, regressed, unconfirmed []uint64
+// compare requires the candidate to serve each workload that the release serves. It runs the release
+// only where the candidate fails, and returns the seeds that neither has served.
+func compare[W runner](t *testing.T, seeds []uint64, draw func(seed uint64) W, candidate, release version) (undecided []uint64) {
+	var served, regressed, unconfirmed []uint64
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := draw(seed)
@@ -88,25 +71,21 @@ func compare[W runner](t *testing.T, seeds []uint64, draw func(seed uint64) W, c
 			if excusable(err) && serves(candidate) && serves(candidate) {
 				unconfirmed, err = append(unconfirmed, seed), nil
 			}
-			release := slices.IndexFunc(releases, serves)
-			if release < 0 {
-				unserved = append(unserved, seed)
-				if err != nil {
-					undecided = append(undecided, seed)
-				}
-				return
-			}
-			compared = append(compared, seed)
-			if err != nil {
+			switch {
+			case err == nil:
+				served = append(served, seed)
+			case serves(release):
 				regressed = append(regressed, seed)
-				t.Errorf("regression: %s serves this workload, and %s does not", releases[release].name, candidate.name)
+				t.Errorf("regression: %s serves this workload, and %s does not", release.name, candidate.name)
+			default:
+				undecided = append(undecided, seed)
 			}
 		})
 	}
-	t.Logf("%d of %d seeds were compared; no release served %v; regressions: %v; missed a deadline once: %v",
-		len(compared), len(seeds), unserved, regressed, unconfirmed)
-	if len(compared) == 0 {
-		t.Error("no release served any workload")
+	t.Logf("%d of %d seeds were served; regressions: %v; neither version served %v; missed a deadline once: %v",
+		len(served), len(seeds), regressed, undecided, unconfirmed)
+	if len(served) == 0 {
+		t.Errorf("%s served no workload", candidate.name)
 	}
 	return undecided
 }

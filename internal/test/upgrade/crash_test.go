@@ -211,7 +211,7 @@ func (s *site) awaitIdle() error {
 	})
 }
 
-// resizeHistory uses the environment, because the older release would reject the flag.
+// resizeHistory uses the environment, because a cluster's flags are fixed when it starts.
 func (s *site) resizeHistory() error {
 	if s.Crash.HistoryMiB == 0 {
 		return nil

@@ -5,142 +5,109 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/releases"
 )
 
-// TestDataOfReleasesOpens stops all servers of a release while clients write, and starts those of today on the data, and the other way round:
-// of one server and of three, with and without a snapshot, after a shutdown and after a crash.
+// A coldUpgrade stops all servers of a release at once, and starts today's on their data.
+type coldUpgrade struct {
+	servers  int
+	snapshot bool // otherwise the log holds all data
+	kill     bool // SIGKILL instead of SIGTERM; the third server then stays dead for a while
+}
+
+// TestDataOfReleasesOpens makes cold upgrades from every release while clients write. The cases
+// cover every pair of conditions.
 func TestDataOfReleasesOpens(t *testing.T) {
-	for _, commit := range releases {
-		old, today := filepath.Join(released(t, commit), "coxswain"), filepath.Join(today(t), "coxswain")
-		filler := make([]byte, 512<<10) // a snapshot is due after 64 MiB of log
-		if commit == level1Release {
-			filler = nil // only after 20,000 entries
-		}
-		for _, servers := range []int{1, 3} {
-			for _, snapshot := range []bool{false, true} {
-				name := fmt.Sprintf("%.12s/%d servers/snapshot %v", commit, servers, snapshot)
-				t.Run(name, func(t *testing.T) { opensWhole(t, old, today, servers, snapshot, filler) })
-			}
+	program, current := buildProgram(t, releases.Latest, "load"), filepath.Join(today(t), "coxswain")
+	for _, commit := range releases.All {
+		for _, u := range []coldUpgrade{{1, false, true}, {1, true, false}, {3, false, false}, {3, true, true}} {
+			name := fmt.Sprintf("%.8s/servers=%d,snapshot=%v,kill=%v", commit, u.servers, u.snapshot, u.kill)
+			t.Run(name, func(t *testing.T) { u.run(t, commit, current, program) })
 		}
 	}
 }
 
-func opensWhole(t *testing.T, old, today string, servers int, snapshot bool, filler []byte) {
+func (u coldUpgrade) run(t *testing.T, commit, current, program string) {
+	old := releasedServer(t, commit)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	cluster := start(ctx, t, old, servers)
-	c, err := client.Dial(ctx, client.Config{Servers: cluster.Addrs(), SessionTimeout: time.Minute})
-	if err != nil {
-		t.Fatal(err)
+	cluster := start(ctx, t, old, u.servers)
+	l := startLoad(ctx, t, program, cluster)
+	l.do("fill")
+	fillerBytes := 512 << 10 // a snapshot is due after 64 MiB of log
+	if commit == releases.Level1 {
+		fillerBytes = 0 // only after 20,000 entries
 	}
-	fill(ctx, t, c)
-	for snapshot && !haveSnapshots(t, cluster) {
-		for range 16 {
-			if _, err := c.Set(ctx, "/data/often", filler); err != nil {
-				t.Fatal(err)
-			}
-		}
+	for u.snapshot && !haveSnapshots(t, cluster) {
+		l.do("grow-log", fillerBytes)
 	}
-	before := nodes(ctx, t, c, "/data")
-	if _, _, err := c.Create(ctx, "/load", nil); err != nil {
-		t.Fatal(err)
-	}
-	w, err := process.StartWriters(ctx, cluster.Addrs(), "/load", 8)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, step := range []struct {
-		name, program string
-		end           func(int) error
-	}{
-		{"today's after SIGTERM", today, cluster.Stop},
-		{"the old one after SIGTERM", old, cluster.Stop},
-		{"today's after SIGKILL", today, cluster.Kill},
-	} {
-		goesOn(ctx, t, w, 500)
-		for i := range servers {
-			cluster.Use(i, step.program)
-			if err := step.end(i); err != nil {
-				t.Fatal(err)
-			}
-		}
-		for i := range servers {
-			if err := cluster.Run(i); err != nil {
-				t.Fatal(err)
-			}
-		}
-		for i := range servers {
-			if err := cluster.WaitReady(ctx, i); err != nil {
-				t.Fatal(err)
-			}
-		}
-		goesOn(ctx, t, w, 500)
-		if after := nodes(ctx, t, c, "/data"); !maps.Equal(before, after) {
-			t.Errorf("%s has\n%v\nand before there was\n%v", step.name, after, before)
-		}
-	}
-	_, writes := w.Gap()
-	if err := w.Stop(ctx); err != nil {
-		t.Error(err)
-	}
-	if _, err := cluster.Agreed(ctx); err != nil {
-		t.Error(err)
-	}
-	if err := c.Close(ctx); err != nil {
-		t.Error(err)
-	}
-	t.Logf("%d nodes as before, also that of a session, and %d writes of the clients, none lost", len(before), writes)
-}
+	before := l.do("nodes")
+	l.do("start-writers")
+	l.do("await-writes", 500)
 
-// fill makes nodes of each kind, with several versions.
-func fill(ctx context.Context, t *testing.T, c *client.Client) {
-	t.Helper()
-	create := func(path string, opts ...client.CreateOption) {
+	checkData := func(after string) {
 		t.Helper()
-		if _, _, err := c.Create(ctx, path, []byte("content of "+path), opts...); err != nil {
-			t.Fatal(err)
+		l.do("await-writes", 500)
+		if now := l.do("nodes"); now != before {
+			t.Errorf("after %s the nodes are\n%s\nand before they were\n%s", after, now, before)
 		}
 	}
-	create("/data")
-	create("/data/often")
-	create("/data/session", client.Ephemeral())
-	create("/data/deleted")
-	for i := range 20 {
-		create("/data/number-", client.Sequential())
-		create(fmt.Sprintf("/data/parent/%d/child", i), client.Parents())
-		if _, err := c.Set(ctx, fmt.Sprintf("/data/parent/%d", i), []byte{byte(i)}); err != nil {
-			t.Fatal(err)
+	resume := func(level uint64, servers ...int) {
+		t.Helper()
+		for _, i := range servers {
+			check(t, cluster.Run(i))
+		}
+		for _, i := range servers {
+			check(t, cluster.WaitReady(ctx, i))
+			status, err := cluster.Status(ctx, i)
+			if check(t, err); status.Level != level {
+				t.Fatalf("server %d is ready at level %d, want %d", i+1, status.Level, level)
+			}
 		}
 	}
-	if err := c.Delete(ctx, "/data/deleted"); err != nil {
-		t.Fatal(err)
+	all := []int{0, 1, 2}[:u.servers]
+	endAll := func(next string) {
+		t.Helper()
+		end := cluster.Stop
+		if u.kill {
+			end = cluster.Kill
+		}
+		for _, i := range all {
+			cluster.Use(i, next)
+			check(t, end(i))
+		}
 	}
-}
 
-// nodes returns the data and the stat of a node and of all below it, by path.
-func nodes(ctx context.Context, t *testing.T, c *client.Client, path string) map[string]string {
-	t.Helper()
-	node, err := c.Get(ctx, path)
-	if err != nil {
-		t.Fatal(err)
+	endAll(current)
+	if u.kill && u.servers == 3 {
+		resume(floorLevel, 0, 1)
+		checkData("the upgrade of two servers")
+		resume(floorLevel, 2)
+	} else {
+		resume(floorLevel, all...)
 	}
-	found := map[string]string{path: fmt.Sprintf("%.40q %+v", node.Data, node.Stat)}
-	children, _, err := c.Children(ctx, path)
-	if err != nil {
-		t.Fatal(err)
+	checkData("the upgrade")
+	if commit == releases.Latest {
+		endAll(old)
+		resume(floorLevel, all...)
+		checkData("the rollback")
+		endAll(current)
+		resume(floorLevel, all...)
 	}
-	for _, child := range children {
-		maps.Copy(found, nodes(ctx, t, c, path+"/"+child))
-	}
-	return found
+	check(t, raise(ctx, cluster, current))
+	checkData("the raise")
+	endAll(current)
+	resume(newestLevel, all...)
+	checkData("the restart")
+	writes := l.do("stop-writers")
+	checkLevel(ctx, t, cluster, newestLevel)
+	t.Logf("%d nodes as before at levels %d and %d, and none of %s writes lost", strings.Count(before, "\n"), floorLevel, newestLevel, writes)
 }
 
 // haveSnapshots reports whether each server has written a snapshot.
@@ -163,18 +130,4 @@ func haveSnapshots(t *testing.T, cluster *process.Cluster) bool {
 		}
 	}
 	return true
-}
-
-// goesOn waits until n more writes have been acknowledged.
-func goesOn(ctx context.Context, t *testing.T, w *process.Writers, n int64) {
-	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for want := w.Acknowledged() + n; w.Acknowledged() < want; {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("%d writes are missing: %v", want-w.Acknowledged(), w.Stop(context.WithoutCancel(ctx)))
-		}
-	}
 }

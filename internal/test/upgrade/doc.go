@@ -1,15 +1,19 @@
-// Package upgrade tests that a running cluster can be upgraded, server by server, from each released version to this one and back,
-// without an error or a loss for its clients, and that the data of a stopped one opens. It contains only tests.
+// Package upgrade tests upgrades from earlier releases, which package releases builds from the git
+// history. It contains only tests.
 //
-//	git history ──▶ binaries of the release ─┐   64 clients: writes, reads, watches, locks, ephemeral nodes
-//	                                         ├─▶ three servers ──▶ stop one, start the other release on its data, wait until it is ready
-//	this source ──▶ binaries of today ───────┘
+//	from every release    a cold upgrade while clients write: one server or three, after SIGTERM or
+//	                      SIGKILL, with and without a snapshot, and with one server dead
+//	from the latest       a rolling upgrade and rollback under 64 clients with locks and watches;
+//	                      a raise to the newest level, also beside a standby and shared recipes
+//	from an older one     a rolling upgrade, which must stop at the first server
 //
-// The source, binaries and client packages of a release are kept in the user's cache directory.
+// Servers are upgraded before clients, so the clients in command load are built with the latest
+// release's packages. Package golden opens recorded files, and package dropin upgrades a cluster
+// during a take-over from ZooKeeper.
 //
-// # Comparison with the releases
+// # Comparison with the latest release
 //
-// Whatever a release has served within its memory limit must still be served. A seed draws a cluster
+// Whatever the release serves within its memory limit must still be served. A seed draws a cluster
 // and two applications, which use the client packages of the version under test. It combines these,
 // as far as the run stays short:
 //
@@ -41,16 +45,16 @@
 //
 // A busy machine can make any version miss a deadline, so a step that fails after its calls'
 // timeout is excused if two further runs succeed, unless it confirms events or locks. Every other
-// failure counts, even if the releases fail too. The last line of output lists the excused seeds,
-// and those that no release served.
+// failure counts, even if the release fails too. The release runs only after such a failure, to show
+// whether it is a regression. The last line of output lists the excused seeds, and those that
+// neither version served.
 //
 // # Running the comparison
 //
-// The suite runs this source and the latest six releases. make ci-full runs a few seeds that have
-// found regressions.
+// make ci-full runs a few seeds that have found regressions.
 //
-//	make suite NAME=releases                                # seeds 1 to 72
-//	make suite NAME=releases SEEDS=4,20 CANDIDATE=1e8661df  # a release against the one before it
+//	make suite NAME=releases             # seeds 1 to 72
+//	make suite NAME=releases SEEDS=4,20
 //
 // When you fix a regression that the suite missed, add its condition to scenario_test.go, or its
 // program to finding_test.go and its seed to .ci/run.

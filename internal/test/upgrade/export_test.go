@@ -10,15 +10,12 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/releases"
 )
 
 // The release accepted a role path that looks like a glob, and matched it literally.
 func TestExportedRolesKeepTheirMeaning(t *testing.T) {
-	old, current, files := released(t, level6Release), t.TempDir(), t.TempDir()
-	if err := binaries.Build(current, "cmd/coxswain", "cmd/cox"); err != nil {
-		t.Fatal(err)
-	}
+	old, current, files := releases.Binaries(t, releases.Level6), today(t), t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	write := func(name, content string) string {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -92,10 +91,7 @@ func (s *site) emptyContainerAfterRestore() error {
 }
 
 func (s *site) raiseBusyLimiter() error {
-	file, err := filepath.Abs("limiter/main.go")
-	check(s.t, err)
-	limiter := filepath.Join(s.t.TempDir(), "limiter")
-	run(s.t, s.source, "go", "build", "-o", limiter, file)
+	limiter := buildProgram(s.t, s.commit, "limiter")
 	if output, err := exec.CommandContext(s.ctx, limiter, s.addrs["native"]...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, output)
 	}

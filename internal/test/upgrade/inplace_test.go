@@ -6,14 +6,15 @@ import (
 	"testing"
 
 	packages "github.com/coxswain-io/coxswain/internal/test/clients"
+	"github.com/coxswain-io/coxswain/internal/test/releases"
 )
 
 // TestInteropClientPackagesUpgradeInPlace installs the latest release's packages, upgrades them, and
 // compares the result with a new installation. Package engines does the same with dpkg.
 func TestInteropClientPackagesUpgradeInPlace(t *testing.T) {
-	latest := releases[len(releases)-1]
-	old := cached(t, latest+"-packages", func(dir string) {
-		run(t, releasedSource(t, latest), "deploy/clients", dir)
+	latest := releases.Latest
+	old := releases.Cached(t, latest+"-packages", func(dir string) {
+		run(t, releases.Source(t, latest), "deploy/clients", dir)
 	})
 	python := packages.Python(t)
 	current, err := packages.Install()

@@ -20,23 +20,21 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/releases"
 )
 
 var memorySeeds = flag.String("upgrade.memory-seeds", "", "the workloads of TestMemoryServesWhatTheReleaseServed, such as 0-9")
 
-// TestMemoryServesWhatTheReleaseServed compares a failover of many watches with the releases since the
-// last one that did not account for the memory of clients.
+// TestMemoryServesWhatTheReleaseServed compares a failover of many watches with the latest
+// release.
 func TestMemoryServesWhatTheReleaseServed(t *testing.T) {
 	if *memorySeeds == "" {
 		t.Skip("each workload takes a minute; run make suite NAME=memory-upgrade")
 	}
-	var releases []version
-	for _, commit := range append([]string{level8Release}, comparedReleases...) {
-		releases = append(releases, version{name: commit[:8], coxswain: filepath.Join(released(t, commit), "coxswain")})
-	}
+	release := version{name: releases.Latest[:8], coxswain: releasedServer(t, releases.Latest)}
 	current := version{name: "this source", coxswain: filepath.Join(today(t), "coxswain")}
 	// Some loads are too large for every version, so a seed that none serves is no failure.
-	compare(t, parseSeeds(t, *memorySeeds), newMemoryLoad, current, releases)
+	compare(t, parseSeeds(t, *memorySeeds), newMemoryLoad, current, release)
 }
 
 // memoryLoad is a workload for three servers.

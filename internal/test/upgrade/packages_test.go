@@ -8,13 +8,14 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/base/buildinfo"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/releases"
 )
 
 // pip, apt and Helm keep an installed package if the new one has the same version. All packages
 // share one version, so a change to any of them must raise it.
 func TestChangedPackagesHaveNewVersion(t *testing.T) {
-	latest := releases[len(releases)-1]
-	previous := run(t, releasedSource(t, latest), "sed", "-n", "s/^version: /v/p", "deploy/chart/Chart.yaml")
+	latest := releases.Latest
+	previous := run(t, releases.Source(t, latest), "sed", "-n", "s/^version: /v/p", "deploy/chart/Chart.yaml")
 	previous = strings.TrimSpace(previous)
 	if !semver.IsValid(previous) {
 		t.Fatalf("release %.8s has the invalid version %q", latest, previous)

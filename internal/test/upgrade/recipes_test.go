@@ -16,34 +16,19 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/releases"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// TestRecipesAreSharedWithRelease runs workers of the latest releases beside today's, on servers of
-// either, and kills one of each. No job may be lost, early or done twice, and no limit exceeded.
+// TestRecipesAreSharedWithRelease runs the latest release's workers beside today's, and kills one of
+// each. The servers are the release's, are upgraded, and are raised to the newest level. No job may
+// be lost, early or done twice, and no limit exceeded.
 func TestRecipesAreSharedWithRelease(t *testing.T) {
-	for _, commit := range []string{level12Release, level13Release, release080, level14Release} {
-		t.Run(commit[:8], func(t *testing.T) { shareRecipesWith(t, commit) })
-	}
-}
-
-func shareRecipesWith(t *testing.T, commit string) {
-	source, err := filepath.Abs("worker/main.go")
-	check(t, err)
-	workers := t.TempDir()
-	run(t, releasedSource(t, commit), "go", "build", "-o", filepath.Join(workers, "old"), source)
-	run(t, "", "go", "build", "-o", filepath.Join(workers, "new"), source)
-	current := today(t)
-	for name, servers := range map[string]string{"old servers": released(t, commit), "new servers": current} {
-		t.Run(name, func(t *testing.T) { shareRecipes(t, filepath.Join(servers, "coxswain"), workers) })
-	}
-	if commit == release080 || commit == level14Release {
-		t.Run("upgrade and new level", func(t *testing.T) {
-			shareRecipes(t, filepath.Join(released(t, commit), "coxswain"), workers, upgradeSteps(t, filepath.Join(current, "coxswain"))...)
-		})
-	}
+	workers := map[string]string{"old": buildProgram(t, releases.Latest, "worker"), "new": buildProgram(t, thisSource, "worker")}
+	current := filepath.Join(today(t), "coxswain")
+	t.Run("old servers", func(t *testing.T) { shareRecipes(t, workers) })
+	t.Run("upgrade and new level", func(t *testing.T) { shareRecipes(t, workers, upgradeSteps(t, current)...) })
 }
 
 // A recipeStep changes a cluster while its workers have jobs.
@@ -66,12 +51,11 @@ func upgradeSteps(t *testing.T, coxswain string) (steps []recipeStep) {
 	for i := range 3 {
 		steps = append(steps, func(ctx context.Context, cluster *process.Cluster, c *client.Client) {
 			finishJob(ctx, c)
-			cluster.Use(i, coxswain)
-			check(t, errors.Join(cluster.Stop(i), cluster.Run(i), cluster.WaitReady(ctx, i)))
+			check(t, replace(ctx, cluster, i, coxswain))
 		})
 	}
-	raise := func(_ context.Context, cluster *process.Cluster, _ *client.Client) {
-		run(t, "", coxswain, "members", "level", fmt.Sprint(uint64(state.LevelNewest)), "--data-dir", cluster.DataDir(0))
+	raiseLevel := func(ctx context.Context, cluster *process.Cluster, _ *client.Client) {
+		check(t, raise(ctx, cluster, coxswain))
 	}
 	reuse := func(ctx context.Context, _ *process.Cluster, c *client.Client) {
 		finishJob(ctx, c)
@@ -85,14 +69,14 @@ func upgradeSteps(t *testing.T, coxswain string) (steps []recipeStep) {
 		}
 		finishJob(ctx, c)
 	}
-	return append(steps, raise, reuse)
+	return append(steps, raiseLevel, reuse)
 }
 
-func shareRecipes(t *testing.T, coxswain, workers string, steps ...recipeStep) {
+func shareRecipes(t *testing.T, workers map[string]string, steps ...recipeStep) {
 	const jobs, permits, rate, burst = 200, 4, 40, 5
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	cluster := start(ctx, t, coxswain, 3)
+	cluster := startAtLevel(ctx, t, releases.Latest, 3, floorLevel)
 	c, err := client.Dial(ctx, client.Config{Servers: cluster.Addrs()})
 	check(t, err)
 	defer c.Close(ctx)
@@ -112,7 +96,7 @@ func shareRecipes(t *testing.T, coxswain, workers string, steps ...recipeStep) {
 	context.AfterFunc(ctx, history.Close)
 	var processes []*exec.Cmd
 	for _, name := range slices.Repeat([]string{"old", "new"}, 5) {
-		worker := exec.CommandContext(ctx, filepath.Join(workers, name), append([]string{name}, cluster.Addrs()...)...)
+		worker := exec.CommandContext(ctx, workers[name], append([]string{name}, cluster.Addrs()...)...)
 		worker.Stderr = t.Output()
 		check(t, worker.Start())
 		t.Cleanup(func() { _ = worker.Wait() }) // it was killed

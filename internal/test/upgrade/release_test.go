@@ -2,9 +2,9 @@ package upgrade_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
-	"flag"
-	"io/fs"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,85 +12,21 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/releases"
 )
 
-// releases are the versions that a cluster can be upgraded from, as git names them.
-var releases = []string{level1Release, level6Release, level8Release, level10Release, level11Release, level12Release, level13Release, release080, level14Release}
-
-// The releases, named after the feature level that they introduced, or else their version.
-const (
-	level1Release  = "7b3f4b7d5e66e54bbdd9c32c42f38e5f2084dc3e"
-	level6Release  = "92e22f8db42414a78d026e12ec906f9bdeb54882"
-	level8Release  = "921a926ba23f50b1a228e76932184ddd1afd00b9"
-	level10Release = "50da10d9fd1062c2909e9192f0436085498f72e3"
-	level11Release = "1e8661df5128ba4b3307bea0901803bd8b433f45"
-	level12Release = "f9c47857031dfa0c64e3ec706383f0dd6bfcb981"
-	level13Release = "ea541d9074a626abf0717b6ef02f24c1eadd5ae0"
-	release080     = "32cbf8ac9d57a82860e78739dff21166207a8a84"
-	level14Release = "1f30cb1de4a04f53c791b6e1b37b83291bda77ea"
-)
-
-var required = flag.Bool("upgrade.required", false, "fail if git does not have a release, instead of skipping its test")
+// The levels at which this source serves. Older data is raised to floorLevel, the newest level of
+// the latest release.
+const floorLevel, newestLevel = 15, 16
 
 // TestReleasesBuild fills the cache. The Makefile runs it first, so that compiling does not count
 // against the other tests' deadline.
 func TestReleasesBuild(t *testing.T) {
-	for _, commit := range releases {
-		t.Run(commit[:8], func(t *testing.T) { released(t, commit) })
+	for _, commit := range releases.All {
+		t.Run(commit[:8], func(t *testing.T) { releases.Binaries(t, commit) })
 	}
-}
-
-// released returns the directory with coxswain and cox of a release.
-func released(t *testing.T, commit string) string {
-	t.Helper()
-	return cached(t, commit, func(dir string) {
-		run(t, releasedSource(t, commit), "go", "build", "-o", dir, "./cmd/coxswain", "./cmd/cox")
-	})
-}
-
-// releasedSource returns the directory with the source of a release.
-func releasedSource(t *testing.T, commit string) string {
-	t.Helper()
-	return cached(t, commit+"-source", func(dir string) {
-		top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
-		if err == nil {
-			err = exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run()
-		}
-		if err != nil {
-			if *required {
-				t.Fatalf("git does not have commit %s: %v: fetch the whole history (git fetch --unshallow)", commit, err)
-			}
-			t.Skipf("git does not have commit %s: %v: this is no checkout, or a shallow one", commit, err)
-		}
-		archive := filepath.Join(t.TempDir(), "source.tar")
-		run(t, strings.TrimSpace(string(top)), "git", "archive", "--output", archive, commit)
-		run(t, dir, "tar", "-xf", archive)
-	})
-}
-
-// cached returns a directory in the user's cache. It calls fill unless an earlier test has.
-func cached(t *testing.T, name string, fill func(dir string)) string {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("-short: needs the git history; run make upgrade")
-	}
-	cache, err := os.UserCacheDir()
-	check(t, err)
-	cache = filepath.Join(cache, "coxswain-releases")
-	dir := filepath.Join(cache, name)
-	if _, err := os.Stat(dir); err == nil {
-		return dir
-	}
-	check(t, os.MkdirAll(cache, 0o755))
-	building, err := os.MkdirTemp(cache, "building-")
-	check(t, err)
-	defer os.RemoveAll(building)
-	fill(building)
-	if err := os.Rename(building, dir); err != nil && !errors.Is(err, fs.ErrExist) { // another test was faster
-		t.Fatal(err)
-	}
-	return dir
 }
 
 func check(t *testing.T, err error) {
@@ -100,11 +36,53 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// today returns the directory with coxswain of this source.
+// releasedServer returns the path of a release's coxswain.
+func releasedServer(t *testing.T, commit string) string {
+	t.Helper()
+	return filepath.Join(releases.Binaries(t, commit), "coxswain")
+}
+
+// movedImports translates import paths to those of the latest release.
+var movedImports = strings.NewReplacer(
+	"coxswain/internal/ports/zookeeper/jute", "coxswain/wire/jute",
+	"coxswain/internal/test/process", "coxswain/server/process",
+)
+
+// thisSource is the argument of buildProgram that selects today's packages.
+const thisSource = ""
+
+// buildProgram builds the command in a subdirectory of this package with the packages of a release,
+// or of thisSource, and returns its path.
+func buildProgram(t *testing.T, commit, name string) string {
+	t.Helper()
+	dir := t.TempDir()
+	if commit == thisSource {
+		check(t, binaries.Build(dir, "internal/test/upgrade/"+name))
+		return filepath.Join(dir, name)
+	}
+	// An overlay places the files inside the release's module, where they may import its internals.
+	source, replace := releases.Source(t, commit), map[string]string{}
+	files, err := os.ReadDir(name)
+	check(t, err)
+	for _, file := range files {
+		code, err := os.ReadFile(filepath.Join(name, file.Name()))
+		check(t, err)
+		translated := filepath.Join(dir, file.Name())
+		check(t, os.WriteFile(translated, []byte(movedImports.Replace(string(code))), 0o600))
+		replace[filepath.Join(source, "overlaid", file.Name())] = translated
+	}
+	overlay, err := json.Marshal(map[string]any{"Replace": replace})
+	check(t, err)
+	check(t, os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
+	run(t, source, "go", "build", "-overlay", filepath.Join(dir, "overlay.json"), "-o", filepath.Join(dir, name), "./overlaid")
+	return filepath.Join(dir, name)
+}
+
+// today returns the directory with coxswain and cox of this source.
 func today(t *testing.T) string {
 	t.Helper()
 	programs := t.TempDir()
-	if err := binaries.Build(programs, "cmd/coxswain"); err != nil {
+	if err := binaries.Build(programs, "cmd/coxswain", "cmd/cox"); err != nil {
 		t.Fatal(err)
 	}
 	return programs
@@ -135,4 +113,41 @@ func start(ctx context.Context, t *testing.T, coxswain string, n int, flags ...s
 		}
 	})
 	return cluster
+}
+
+// startAtLevel starts n servers of a release, and waits until they have raised their new cluster to
+// the release's level.
+func startAtLevel(ctx context.Context, t *testing.T, commit string, n int, level uint64) *process.Cluster {
+	t.Helper()
+	cluster := start(ctx, t, releasedServer(t, commit), n)
+	poll.Until(ctx, t, fmt.Sprint("level ", level), func() bool {
+		status, err := cluster.Agreed(ctx)
+		return err == nil && max(status.Level, 1) == level // the first release reports none
+	})
+	return cluster
+}
+
+// replace stops server i with SIGTERM, and waits until it is ready again with another executable.
+func replace(ctx context.Context, cluster *process.Cluster, i int, coxswain string) error {
+	cluster.Use(i, coxswain)
+	return errors.Join(cluster.Stop(i), cluster.Run(i), cluster.WaitReady(ctx, i))
+}
+
+// raise raises the cluster to the newest level through its first server.
+func raise(ctx context.Context, cluster *process.Cluster, coxswain string) error {
+	out, err := exec.CommandContext(ctx, coxswain, "members", "level", fmt.Sprint(newestLevel), "--data-dir", cluster.DataDir(0)).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
+// checkLevel waits until the running servers agree, and fails unless they are at the given level.
+func checkLevel(ctx context.Context, t *testing.T, cluster *process.Cluster, want uint64) {
+	t.Helper()
+	status, err := cluster.Agreed(ctx)
+	check(t, err)
+	if status.Level != want {
+		t.Fatalf("the cluster is at level %d, want %d", status.Level, want)
+	}
 }

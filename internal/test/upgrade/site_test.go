@@ -25,6 +25,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 	"github.com/coxswain-io/coxswain/internal/test/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/resident"
@@ -165,6 +166,10 @@ func (s *site) start() {
 	s.cluster, err = process.StartAt(s.ctx, s.coxswain, s.dataDir(), s.places, flags...)
 	check(s.t, err)
 	s.t.Cleanup(func() { s.cluster.Close() })
+	poll.Until(s.ctx, s.t, "a level that today's client supports", func() bool {
+		status, err := s.cluster.Status(s.ctx, 0)
+		return err == nil && status.Level >= floorLevel
+	})
 	s.writer, err = client.Dial(s.ctx, config)
 	check(s.t, err)
 	s.t.Cleanup(s.writer.Detach)

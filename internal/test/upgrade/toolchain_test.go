@@ -16,7 +16,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/contract"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 )
@@ -30,7 +29,6 @@ func TestToolchainsAgree(t *testing.T) {
 		t.Skip("needs -upgrade.toolchain; run make suite NAME=toolchains")
 	}
 	own := today(t)
-	check(t, binaries.Build(own, "cmd/cox"))
 	t.Setenv("GOTOOLCHAIN", *toolchain)
 	builds := []string{filepath.Join(own, "coxswain"), filepath.Join(today(t), "coxswain")}
 	versions := []string{builtBy(t, builds[0]), builtBy(t, builds[1])}

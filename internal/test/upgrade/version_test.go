@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	packages "github.com/coxswain-io/coxswain/internal/test/clients"
+	"github.com/coxswain-io/coxswain/internal/test/releases"
 )
 
 // A version is a server, with applications that use the client packages of the same commit.
 type version struct {
 	name     string
-	source   string // a directory in its module
+	commit   string // or thisSource
 	coxswain string
 	app      string // package app
 	python   string // an interpreter that can import the wheel
@@ -22,33 +23,29 @@ type version struct {
 
 // releasedVersion builds a release. Its binaries and packages are cached.
 func releasedVersion(t *testing.T, commit string) version {
-	programs, source := released(t, commit), releasedSource(t, commit)
+	programs, source := releases.Binaries(t, commit), releases.Source(t, commit)
 	run(t, source, "flock", "Makefile", "make", "bin/_clients/installed") // other checkouts share the cache
-	return newVersion(t, commit[:8], programs, source, filepath.Join(source, "bin", "_clients"))
+	return newVersion(t, commit[:8], commit, programs, filepath.Join(source, "bin", "_clients"))
 }
 
 func todaysVersion(t *testing.T) version {
 	installed, err := packages.Install()
 	check(t, err)
-	return newVersion(t, "this source", today(t), ".", installed)
+	return newVersion(t, "this source", thisSource, today(t), installed)
 }
 
-// newVersion compiles package app in the module at source. installed is the result of make clients.
-func newVersion(t *testing.T, name, programs, source, installed string) version {
+// newVersion compiles package app with the packages of commit. installed is the result of
+// make clients.
+func newVersion(t *testing.T, name, commit, programs, installed string) version {
 	dir := t.TempDir()
 	v := version{
 		name:     name,
-		source:   source,
+		commit:   commit,
 		coxswain: filepath.Join(programs, "coxswain"),
-		app:      filepath.Join(dir, "app"),
+		app:      buildProgram(t, commit, "app"),
 		python:   filepath.Join(installed, "python", "bin", "python"),
 		script:   filepath.Join(dir, "app.mjs"),
 	}
-	pattern, err := filepath.Abs("app/*.go")
-	check(t, err)
-	files, err := filepath.Glob(pattern)
-	check(t, err)
-	run(t, source, "go", append([]string{"build", "-o", v.app}, files...)...)
 	run(t, "", "cp", "testdata/app.mjs", v.script)
 	check(t, os.Symlink(filepath.Join(installed, "node_modules"), filepath.Join(dir, "node_modules")))
 	return v

@@ -1,5 +1,5 @@
 // Command limiter raises the rate of a busy rate limiter, and exits with status 1 if its callers
-// then pause. It is built with the packages of several releases.
+// then pause. It is built with the packages of the latest release and of this source.
 //
 //	limiter SERVER
 package main

@@ -1,5 +1,6 @@
 // Command worker drains a queue under a semaphore and a rate limiter. It is built with the packages
-// of several releases, and records in the tree what TestRecipesAreSharedWithRelease checks.
+// of the latest release and of this source, and records in the tree what
+// TestRecipesAreSharedWithRelease checks.
 //
 //	worker NAME SERVER...
 package main

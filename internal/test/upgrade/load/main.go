@@ -1,0 +1,74 @@
+// Command load holds the clients that work during an upgrade. It is a program of its own so that it
+// can be built with the latest release's packages, which work with the servers of every release.
+//
+//	load SERVER...
+//
+// It reads one command per line, and responds to each with a JSON string. If a command fails, it
+// logs the error and exits with status 1.
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/workload"
+)
+
+type load struct {
+	servers []string
+
+	users      []*user
+	userWrites *workload.Writers
+
+	owner   *client.Client // of the nodes that fill has created
+	writers *process.Writers
+}
+
+func main() {
+	l := &load{servers: os.Args[1:]}
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		command, argument, _ := strings.Cut(lines.Text(), " ")
+		n, _ := strconv.Atoi(argument) // most commands have none
+		result, err := l.execute(context.Background(), command, n)
+		if err == nil {
+			err = json.NewEncoder(os.Stdout).Encode(result)
+		}
+		if err != nil {
+			log.Fatalf("%s: %v", command, err)
+		}
+	}
+}
+
+func (l *load) execute(ctx context.Context, command string, n int) (string, error) {
+	switch command {
+	case "connect-users":
+		return l.connectUsers(ctx, n)
+	case "start-users":
+		return l.startUsers(ctx)
+	case "stop-users":
+		return l.stopUsers(ctx)
+	case "close-users":
+		return l.closeUsers(ctx)
+	case "fill":
+		return "", l.fill(ctx)
+	case "grow-log":
+		return "", l.growLog(ctx, n)
+	case "nodes":
+		return l.nodes(ctx, "/data")
+	case "start-writers":
+		return "", l.startWriters(ctx)
+	case "await-writes":
+		return "", l.awaitWrites(ctx, int64(n))
+	case "stop-writers":
+		return l.stopWriters(ctx)
+	}
+	return "", fmt.Errorf("unknown command %q", command)
+}
