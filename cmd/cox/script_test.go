@@ -141,9 +141,18 @@ func saved(text string) map[string]string {
 		"without an end of the last line":    strings.TrimSuffix(text, "\n"),
 		"UTF-16, little endian":              wide("\ufeff"+text, true),
 		"UTF-16, big endian":                 wide("\ufeff"+text, false),
-		"UTF-16 without a byte order mark":   wide(text, true),
 		"UTF-16 with line ends of Windows":   wide("\ufeff"+strings.ReplaceAll(text, "\n", "\r\n"), true),
 		"with an empty line and with spaces": strings.ReplaceAll(text, "\n", " \t\n \n"),
+	}
+}
+
+func TestUTF16WithoutMarkIsRejected(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.Start(t, 1)
+	for _, args := range [][]string{nil, {"multi"}, {"import", "-"}} {
+		if status, _, stderr := cox(cluster, "l\x00s\x00\n\x00", args...); status == exitDone || !strings.Contains(stderr, "save the file as UTF-8") {
+			t.Errorf("cox %v: exit status %d, %s", args, status, stderr)
+		}
 	}
 }
 
