@@ -55,6 +55,7 @@ type machine struct {
 	prefix            []string // enters its namespace
 	addr, raftAddr    string
 	flags             []string // for the server
+	coxswain          string   // an earlier release to run instead of this source
 	zooKeeper, server *job
 }
 
@@ -261,16 +262,24 @@ func (m *machine) startZooKeeper() {
 }
 
 func (m *machine) startServer() {
-	args := []string{*binary, "serve", "--zookeeper-config", m.path("zoo.cfg"), "--take-over", "--keep-way-back"}
+	args := []string{cmp.Or(m.coxswain, *binary), "serve", "--zookeeper-config", m.path("zoo.cfg"), "--take-over", "--keep-way-back"}
 	m.show("coxswain " + strings.Join(args[1:], " ") + " … &")
-	m.server = m.spawn(false, append(args, m.flags...)...)
+	m.server = m.spawn(false, slices.Concat(args, m.flags, m.releaseFlags())...)
+}
+
+// releaseFlags gives an earlier release today's default data directory.
+func (m *machine) releaseFlags() []string {
+	if m.coxswain == "" {
+		return nil
+	}
+	return []string{"--data-dir", m.dataDir()}
 }
 
 // operate starts a coxswain zookeeper command.
 func (m *machine) operate(command string, flags ...string) *job {
-	args := append([]string{*binary, "zookeeper", command, m.path("zoo.cfg")}, flags...)
+	args := append([]string{cmp.Or(m.coxswain, *binary), "zookeeper", command, m.path("zoo.cfg")}, flags...)
 	m.show("coxswain " + strings.Join(args[1:], " "))
-	return m.spawn(true, args...)
+	return m.spawn(true, append(args, m.releaseFlags()...)...)
 }
 
 func (e *ensemble) dial(network, addr string, timeout time.Duration) (net.Conn, error) {
@@ -308,10 +317,15 @@ func (e *ensemble) addrs() (addrs []string) {
 
 // control sends a migration request to the admin socket, and reports whether it succeeded.
 func (m *machine) control(method, name string, body []byte, result any) bool {
+	return m.admin(method, "/migration/"+name, body, result)
+}
+
+// admin is like control for any path.
+func (m *machine) admin(method, path string, body []byte, result any) bool {
 	transport := http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
 		return net.Dial("unix", m.dataDir()+"/admin.sock")
 	}}
-	request, err := http.NewRequestWithContext(m.ctx, method, "http://localhost/migration/"+name, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(m.ctx, method, "http://localhost"+path, bytes.NewReader(body))
 	m.ok(err)
 	response, err := transport.RoundTrip(request)
 	if err != nil {
