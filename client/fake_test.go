@@ -229,7 +229,7 @@ func (s *service) welcome(p *peer, h *wire.Hello) bool {
 		w.SessionID, w.Zxid = session.ID(s.zxid), s.zxid
 		w.Password = wire.Password{1, 15: byte(s.zxid)}
 		number := uint64(len(s.hellos))
-		w.Code = wire.Code(s.table.Open(w.SessionID, session.Open{Secret: sha256.Sum256(w.Password[:]), TimeoutMS: h.TimeoutMS, Server: w.Server, Boot: s.boot, Number: number, Name: h.Name}))
+		w.Code = wire.Code(s.table.Open(w.SessionID, session.Open{Secret: sha256.Sum256(w.Password[:]), TimeoutMS: h.TimeoutMS, Server: w.Server, Boot: s.boot, Number: number, Name: h.Name}, false))
 	default:
 		if h.Attempt == 0 {
 			info, _ := s.table.Get(h.SessionID)

@@ -43,7 +43,7 @@ func (a *attacher) propose(c *conn) bool {
 			if hasDerivedPassword(h) {
 				name = h.Name
 			}
-			b.Commands.AttachNamed(h.SessionID, native.SecretOf(h.Password), h.Attempt, c.principal.Identity(), name)
+			b.Commands.Attach(h.SessionID, native.SecretOf(h.Password), h.Attempt, c.principal.Identity(), name)
 		}
 		b.Await(&c.writer, waiter{conn: c, hello: true})
 	})

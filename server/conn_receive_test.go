@@ -21,7 +21,7 @@ func TestReadFlushesDeferredWrite(t *testing.T) {
 			b.proposer = proposer.New[waiter]()
 			go b.proposer.Run(t.Context(), state.Header{}, func(*batch) {}, proposer.Log{Submit: func(context.Context, []byte) error { return nil }})
 			c := newConn(b, nil, newNativeConn)
-			b.proposer.Write(&c.writer, time.Hour, func(b *batch) { b.Commands.Write(1, 0, nil) })
+			b.proposer.Write(&c.writer, time.Hour, func(b *batch) { b.Commands.Write(1, 0, 0, nil) })
 			c.writeDeferred = true
 			if queued {
 				c.queue.push(pending{})

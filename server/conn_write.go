@@ -130,7 +130,7 @@ func (c *conn) encode(b *batch, w *proposal) {
 	case !c.protocol.traits().resendsWrites:
 		b.Commands.WriteBrief(w.session, w.attempt, w.code, w.body)
 	default:
-		b.Commands.WriteBy(w.session, w.attempt, w.code, w.body)
+		b.Commands.Write(w.session, w.attempt, w.code, w.body)
 	}
 	if w.closes {
 		c.heldClose.Store(nil)

@@ -34,7 +34,7 @@ func (h *housekeeper) finishBatch(b *batch) {
 				return
 			}
 			from := st.Sessions().Clock()
-			b.Commands.AdvanceWithSlack(from, from+step, slack, st.Mark())
+			b.Commands.Advance(from, from+step, slack, st.Mark())
 		})
 	}
 	if b.Periodic&proposer.Reap != 0 {

@@ -133,7 +133,7 @@ func (l *listeners) open(config *Config, port, addr string, secure *tls.Config) 
 	if secure == nil {
 		return listener, nil
 	}
-	return clientport.ListenTracked(listener, secure, port, l.certificates), nil
+	return clientport.Listen(listener, secure, port, l.certificates), nil
 }
 
 func (l *listeners) close() {

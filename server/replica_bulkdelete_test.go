@@ -43,7 +43,7 @@ func (o *otherServer) open() {
 func (o *otherServer) write(kind wire.Kind, ops ...znode.Op) {
 	o.seq++
 	request := wire.AppendRequest(nil, &wire.Request{Kind: kind, Xid: 1, Seq: o.seq, Ack: o.seq - 1, Ops: ops})
-	o.submit(func(b *state.Batch) { b.Write(o.session, wire.CodeOK, request[4:]) })
+	o.submit(func(b *state.Batch) { b.Write(o.session, 0, wire.CodeOK, request[4:]) })
 }
 
 func (o *otherServer) etcd(op kv.Op) {

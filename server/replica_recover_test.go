@@ -37,7 +37,7 @@ func TestSnapshotInstalledWhileServing(t *testing.T) {
 		}
 		var b state.Batch
 		op := func(kind wire.Kind, seq session.Seq, op znode.Op) {
-			b.Write(stays.welcome.SessionID, wire.CodeOK, wire.AppendRequest(nil, &wire.Request{Kind: kind, Seq: seq, Ops: []znode.Op{op}})[4:])
+			b.Write(stays.welcome.SessionID, 0, wire.CodeOK, wire.AppendRequest(nil, &wire.Request{Kind: kind, Seq: seq, Ops: []znode.Op{op}})[4:])
 		}
 		op(wire.Set, 4, znode.Op{Kind: znode.OpSet, Path: "/set"})
 		op(wire.Delete, 5, znode.Op{Kind: znode.OpDelete, Path: "/gone"})
@@ -46,8 +46,8 @@ func TestSnapshotInstalledWhileServing(t *testing.T) {
 		step(ahead, b.Entry(nil, state.Header{Server: 1, Boot: s.replica.boot}))
 		b.Reset(1 << 20)
 		b.Beat(1, false)
-		b.Attach(moves.welcome.SessionID, native.SecretOf(moves.welcome.Password), 2, nil)
-		b.Attach(shared.SessionID, native.SecretOf(shared.Password), 1<<62, nil)
+		b.Attach(moves.welcome.SessionID, native.SecretOf(moves.welcome.Password), 2, nil, "")
+		b.Attach(shared.SessionID, native.SecretOf(shared.Password), 1<<62, nil, "")
 		step(ahead, b.Entry(nil, state.Header{Server: 2, Boot: 1}))
 
 		snapshot := ahead.Snapshot()

@@ -55,7 +55,7 @@ func TestDetachAppliesOnceToItsAttempt(t *testing.T) {
 	table.Detach(7, 2)
 	check(t, "attached", infoOf(table, 7).Attached, true)
 	table.Detach(7, 1)
-	table.Advance(0, 500)
+	table.Advance(0, 500, nil)
 	table.Detach(7, 1)
 	check(t, "deadline", infoOf(table, 7).Deadline, MinTimeoutMS+MaxStepMS)
 	check(t, "repeating the attempt", table.Attach(7, Secret{}, 1, 1, 1), CodeLateAttempt)

@@ -16,11 +16,9 @@ type Open struct {
 // Open fails without opening a session with [CodeNoLease] if the server has no live lease for that
 // boot, [CodeLateAttempt] if this Open or a later one from the same boot was already applied, and
 // [CodeTooMany] if there are SessionsMax sessions.
-func (t *Table) Open(id ID, o Open) Code { return t.OpenLimited(id, o, false) }
-
-// OpenLimited is like [Table.Open], but also fails with [CodeTooMany] if overLimit is set. The
-// rejection consumes o.Number, so that a duplicate cannot succeed later.
-func (t *Table) OpenLimited(id ID, o Open, overLimit bool) Code {
+// It also fails with [CodeTooMany] if overLimit is set. That rejection consumes o.Number, so that a
+// duplicate cannot succeed later.
+func (t *Table) Open(id ID, o Open, overLimit bool) Code {
 	h := t.servers[o.Server]
 	switch {
 	case h == nil || h.boot != o.Boot:

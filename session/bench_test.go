@@ -6,7 +6,7 @@ func benchTable(sessions int) *Table {
 	t := NewTable()
 	t.Beat(Beat{Server: 1, Boot: 1, Number: 1})
 	for i := range sessions {
-		t.Open(ID(i+1), Open{TimeoutMS: 10_000, Server: 1, Boot: 1, Number: uint64(i + 1)})
+		t.Open(ID(i+1), Open{TimeoutMS: 10_000, Server: 1, Boot: 1, Number: uint64(i + 1)}, false)
 	}
 	return t
 }
@@ -57,7 +57,7 @@ func BenchmarkAdvance(b *testing.B) {
 	for b.Loop() {
 		n++
 		table.Beat(Beat{Server: 1, Boot: 1, Number: n})
-		table.Advance(table.Clock(), table.Clock()+500)
+		table.Advance(table.Clock(), table.Clock()+500, nil)
 	}
 }
 
@@ -68,7 +68,7 @@ func BenchmarkServerDeath(b *testing.B) {
 		table := benchTable(10_000)
 		b.StartTimer()
 		for table.Clock() < LeaseMS+MaxStepMS {
-			table.Advance(table.Clock(), table.Clock()+MaxStepMS)
+			table.Advance(table.Clock(), table.Clock()+MaxStepMS, nil)
 		}
 	}
 }

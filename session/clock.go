@@ -15,14 +15,6 @@ type Advanced struct {
 // the clock and its slack never decreases.
 func (t *Table) Slack() Clock { return MaxStepMS + t.extraSlack }
 
-// Advance moves the cluster clock forward by to-from, capped at [Table.Slack] (see the clock rule
-// in the package documentation). It does nothing unless from equals the clock's current value. The
-// difference to-from must be time that has elapsed on the proposer's monotonic clock and that no
-// earlier Advance has added. Underestimating that time is always safe. Advance then ends expired
-// leases and detaches those servers' sessions, removes detached sessions that are past their
-// deadline, and drops old tombstones.
-func (t *Table) Advance(from, to Clock) Advanced { return t.AdvanceWithin(from, to, nil) }
-
 // NodeCount returns the number of a session's ephemeral nodes. A nil NodeCount counts none.
 type NodeCount func(ID) int
 
@@ -33,13 +25,18 @@ func (count NodeCount) of(id ID) int {
 	return count(id)
 }
 
-// AdvanceWithin is like Advance, but stops removing sessions once the removed sessions own a total
-// of [ExpireNodes] ephemeral nodes.
-func (t *Table) AdvanceWithin(from, to Clock, count NodeCount) Advanced {
+// Advance moves the cluster clock forward by to-from, capped at [Table.Slack] (see the clock rule
+// in the package documentation). It does nothing unless from equals the clock's current value. The
+// difference to-from must be time that has elapsed on the proposer's monotonic clock and that no
+// earlier Advance has added. Underestimating that time is always safe. Advance then ends expired
+// leases and detaches those servers' sessions, removes detached sessions that are past their
+// deadline, and drops old tombstones.
+// It stops removing sessions once those removed own a total of [ExpireNodes] ephemeral nodes.
+func (t *Table) Advance(from, to Clock, count NodeCount) Advanced {
 	return t.advance(from, to, MaxStepMS, GraveKeepMS, count)
 }
 
-// AdvanceWithSlack is like AdvanceWithin, but also sets [Table.Slack] to slack, clamped to the
+// AdvanceWithSlack is like Advance, but also sets [Table.Slack] to slack, clamped to the
 // range [MaxStepMS] to [SlackMaxMS]. The slack falls by no more than the clock advances. The clock
 // may catch up by as much as SlackMaxMS, so tombstones are retained for that much longer to keep
 // them from being dropped early.

@@ -22,7 +22,7 @@ func TestHostForgetsTimeoutOfEndedAttachment(t *testing.T) {
 		end(h)
 		h.Outlast(7, 1)
 		check(t, name+": MayAnswer", h.MayAnswer(7, 1, 900), false)
-		check(t, name+": expiries", len(h.Tick(1000)), 0)
+		check(t, name+": expiries", len(h.Tick(1000, nil)), 0)
 	}
 }
 
@@ -42,7 +42,7 @@ func TestHostCoverageEndsWithItsLease(t *testing.T) {
 	check(t, "after a snapshot with another boot's lease", h.Covered(0), false)
 
 	for table.Live(1) {
-		table.Advance(table.Clock(), ClockMax)
+		table.Advance(table.Clock(), ClockMax, nil)
 	}
 	h = coveredHost(5000)
 	h.Reconcile(table, 0)
@@ -55,13 +55,13 @@ func TestTickExpiresBoundedNumberBehindLiveSession(t *testing.T) {
 		h.Attached(10+id, 1, 1000, 0)
 	}
 	h.Hear(7, 1, 900)
-	check(t, "bounded by sessions", len(h.Tick(1000)), ExpirePerTick)
-	check(t, "bounded by nodes", len(h.TickWithin(1000, func(ID) int { return ExpireNodes })), 1)
+	check(t, "bounded by sessions", len(h.Tick(1000, nil)), ExpirePerTick)
+	check(t, "bounded by nodes", len(h.Tick(1000, func(ID) int { return ExpireNodes })), 1)
 }
 
 func TestCheckStallReportsEndOfPause(t *testing.T) {
 	h := coveredHost(1000)
-	h.Tick(0)
+	h.Tick(0, nil)
 	check(t, "no pause", h.CheckStall(StallMS), 0)
 	check(t, "a pause", h.CheckStall(2000), 2000)
 	check(t, "the same pause", h.CheckStall(2000+StallMS), 2000)
@@ -81,7 +81,7 @@ func TestRecurringLapsesAddOneTimeout(t *testing.T) {
 			h.Outlast(7, 1)
 			lapsed = 0
 		}
-		if len(h.Tick(now)) > 0 {
+		if len(h.Tick(now, nil)) > 0 {
 			check(t, "expiry", now, attachedAt+2*timeout+lapsed)
 			return
 		}

@@ -84,7 +84,7 @@ func (w *world) apply(t *Table, b *batch, c *command, index int) effect {
 		}
 	case commandOpen:
 		e.id, e.attempt = ID(index), 1
-		e.code = t.Open(e.id, Open{Secret: c.secret, TimeoutMS: c.timeoutMS, Server: b.server, Boot: b.boot, Number: c.number})
+		e.code = t.Open(e.id, Open{Secret: c.secret, TimeoutMS: c.timeoutMS, Server: b.server, Boot: b.boot, Number: c.number}, false)
 	case commandAttach:
 		if i, ok := t.Get(c.id); ok && w.flaw == unnumberedAttempts {
 			e.attempt = i.Attempt + 1
@@ -95,7 +95,7 @@ func (w *world) apply(t *Table, b *batch, c *command, index int) effect {
 	case commandBeat:
 		e.renewed = t.Beat(Beat{Server: b.server, Boot: b.boot, Number: c.number})
 	case commandAdvance:
-		e.advanced = t.Advance(c.from, c.to)
+		e.advanced = t.Advance(c.from, c.to, nil)
 	}
 	return e
 }

@@ -85,7 +85,7 @@ func (s *server) pulse() {
 		w.seen.stalls++
 	}
 	w.at(w.now+100+w.Int64N(100), event{kind: eventPulse, whom: s.index})
-	for _, e := range s.host.Tick(now) {
+	for _, e := range s.host.Tick(now, nil) {
 		if w.flaw == answersAfterExpire {
 			s.host.sessions[e.ID].expiring = false
 		}
@@ -171,7 +171,7 @@ func (s *server) wakeApply() {
 
 // install takes over a snapshot of the newest state.
 func (s *server) install() {
-	t, err := Restore(s.w.log.table.Snapshot())
+	t, err := Restore(s.w.log.table.Snapshot(), MaxStepMS)
 	if err != nil {
 		panic(err)
 	}

@@ -64,12 +64,8 @@ func (t *Table) Snapshot() (clock Clock, servers []ServerRecord, sessions []Reco
 
 // Restore rebuilds a table, with the same digest, from a snapshot. It retains the reply slices. An
 // invalid record means that the snapshot is corrupt, and the error names the record.
-func Restore(clock Clock, servers []ServerRecord, sessions []Record, tombstones []Grave) (*Table, error) {
-	return RestoreWithSlack(clock, MaxStepMS, servers, sessions, tombstones)
-}
-
-// RestoreWithSlack is like [Restore], for a table with the given [Table.Slack].
-func RestoreWithSlack(clock, slack Clock, servers []ServerRecord, sessions []Record, tombstones []Grave) (*Table, error) {
+// slack is the table's [Table.Slack].
+func Restore(clock, slack Clock, servers []ServerRecord, sessions []Record, tombstones []Grave) (*Table, error) {
 	t := NewTable()
 	switch {
 	case slack < MaxStepMS || slack > SlackMaxMS:

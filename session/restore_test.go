@@ -59,7 +59,7 @@ func TestRestoreRefusesWhatNoTableHolds(t *testing.T) {
 				{ID: 2, TimeoutMS: 2000, Server: 2, Boot: 1, Attempt: 4, Deadline: c + 3000},
 			}
 			test.damage(&c, &servers[0], &sessions[0], &sessions[1])
-			table, err := Restore(c, servers, sessions, nil)
+			table, err := Restore(c, MaxStepMS, servers, sessions, nil)
 			if test.want == "" {
 				if err != nil {
 					t.Fatal(err)
@@ -83,7 +83,7 @@ func TestDigestSeesEverything(t *testing.T) {
 		s := ServerRecord{Server: 1, Boot: 2, Beats: 5, Opens: 1, Live: true, LeaseEnd: 13_000}
 		r := Record{ID: 1, TimeoutMS: 2000, Server: 1, Boot: 2, Attempt: 1, Attached: true, Last: 3, Acked: 1, Replies: [][]byte{[]byte("b"), []byte("c")}}
 		change(&clock, &s, &r)
-		table, err := Restore(clock, []ServerRecord{s, {Server: 2, Boot: 2, Beats: 1, Live: true, LeaseEnd: 12_000}}, []Record{r}, nil)
+		table, err := Restore(clock, MaxStepMS, []ServerRecord{s, {Server: 2, Boot: 2, Beats: 1, Live: true, LeaseEnd: 12_000}}, []Record{r}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -128,7 +128,7 @@ func TestAdvanceEndsABoundedNumber(t *testing.T) {
 	for i := range count {
 		// Deadlines fall with rising id, in fours, and all come with the same step of the clock.
 		o := Open{TimeoutMS: MinTimeoutMS + 1 + int64(count-i)/4, Server: 1, Boot: 1, Number: uint64(i + 1)}
-		if code := table.Open(ID(i+1), o); code != CodeOK {
+		if code := table.Open(ID(i+1), o, false); code != CodeOK {
 			t.Fatal(code)
 		}
 	}
@@ -141,7 +141,7 @@ func TestAdvanceEndsABoundedNumber(t *testing.T) {
 		deadlines[info.ID] = info.Deadline
 	}
 	for table.Len() > 0 {
-		a := table.Advance(table.Clock(), table.Clock()+MaxStepMS)
+		a := table.Advance(table.Clock(), table.Clock()+MaxStepMS, nil)
 		expired = append(expired, a.Expired...)
 		if len(a.Expired) > 0 {
 			portions = append(portions, len(a.Expired))
@@ -190,7 +190,7 @@ func TestExpiryIsBoundedByNodes(t *testing.T) {
 	table, host := NewTable(), NewHost(1, 1)
 	table.Beat(Beat{Server: 1, Boot: 1, Number: 1})
 	for id := ID(1); id <= count; id++ {
-		if code := table.Open(id, Open{TimeoutMS: MinTimeoutMS, Server: 1, Boot: 1, Number: uint64(id)}); code != CodeOK {
+		if code := table.Open(id, Open{TimeoutMS: MinTimeoutMS, Server: 1, Boot: 1, Number: uint64(id)}, false); code != CodeOK {
 			t.Fatal(code)
 		}
 	}
@@ -204,10 +204,10 @@ func TestExpiryIsBoundedByNodes(t *testing.T) {
 	}
 	var advances, ticks []int
 	for now := Mono(0); now < 20*MinTimeoutMS; now += 100 {
-		if a := table.AdvanceWithin(table.Clock(), table.Clock()+100, nodes); len(a.Expired) > 0 {
+		if a := table.Advance(table.Clock(), table.Clock()+100, nodes); len(a.Expired) > 0 {
 			advances = append(advances, len(a.Expired))
 		}
-		if expiries := host.TickWithin(now, nodes); len(expiries) > 0 {
+		if expiries := host.Tick(now, nodes); len(expiries) > 0 {
 			ticks = append(ticks, len(expiries))
 		}
 	}

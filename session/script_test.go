@@ -96,7 +96,7 @@ func tableSubject() func(words) string {
 		seq, ack := Seq(w.number("seq")), Seq(w.number("ack"))
 		switch w[0] {
 		case "advance":
-			r := t.Advance(Clock(w.number("from")), Clock(w.number("to")))
+			r := t.Advance(Clock(w.number("from")), Clock(w.number("to")), nil)
 			if !r.Applied {
 				return "void"
 			}
@@ -104,7 +104,7 @@ func tableSubject() func(words) string {
 		case "run": // by whole steps
 			var out []string
 			for t.Clock() < Clock(w.number("to")) {
-				r := t.Advance(t.Clock(), Clock(w.number("to")))
+				r := t.Advance(t.Clock(), Clock(w.number("to")), nil)
 				if len(r.LeasesEnded)+len(r.Expired) > 0 {
 					out = append(out, fmt.Sprintf("clock %d, leases ended %v, expired %v", t.Clock(), r.LeasesEnded, r.Expired))
 				}
@@ -113,7 +113,7 @@ func tableSubject() func(words) string {
 		case "beat":
 			return map[bool]string{true: "renewed", false: "void"}[t.Beat(Beat{server, boot, n, w.has("low")})]
 		case "open":
-			return t.Open(id, Open{w.secret(), int64(w.number("timeout")), server, boot, n, w.text("name")}).Error()
+			return t.Open(id, Open{w.secret(), int64(w.number("timeout")), server, boot, n, w.text("name")}, false).Error()
 		case "attach":
 			return t.Attach(id, w.secret(), a, server, boot).Error()
 		case "expire":
@@ -173,7 +173,7 @@ func tableSubject() func(words) string {
 		case "len":
 			return fmt.Sprint(t.Len())
 		case "restart": // from a snapshot
-			restored, err := Restore(t.Snapshot())
+			restored, err := Restore(t.Snapshot(), MaxStepMS)
 			if err != nil {
 				return err.Error()
 			}
@@ -212,11 +212,11 @@ func hostSubject() func(words) string {
 		case "mayanswer":
 			return fmt.Sprint(h.MayAnswer(id, a, at))
 		case "tick":
-			return fmt.Sprint(h.Tick(at))
+			return fmt.Sprint(h.Tick(at, nil))
 		case "len":
 			return fmt.Sprint(h.Len())
 		case "table": // what the next reconcile finds attached here
-			if c := table.Open(id, Open{TimeoutMS: int64(w.number("timeout")), Server: 1, Boot: 1, Number: uint64(id)}); c != CodeOK {
+			if c := table.Open(id, Open{TimeoutMS: int64(w.number("timeout")), Server: 1, Boot: 1, Number: uint64(id)}, false); c != CodeOK {
 				return c.Error()
 			}
 			if a > 1 {

@@ -61,7 +61,7 @@ func newPair() *pair {
 
 func (p *pair) open(id ID) {
 	p.opens++
-	if c := p.table.Open(id, Open{TimeoutMS: 5000, Server: 1, Boot: 1, Number: p.opens}); c == CodeOK {
+	if c := p.table.Open(id, Open{TimeoutMS: 5000, Server: 1, Boot: 1, Number: p.opens}, false); c == CodeOK {
 		p.slow[id] = &slowSession{}
 	}
 }
@@ -101,7 +101,7 @@ func (p *pair) check() error {
 
 // digestIsTrue compares the digest that was kept up to date with one of the same content made anew.
 func digestIsTrue(t *Table) error {
-	restored, err := Restore(t.Snapshot())
+	restored, err := Restore(t.Snapshot(), MaxStepMS)
 	if err != nil {
 		return fmt.Errorf("the snapshot is refused: %w", err)
 	}
@@ -164,7 +164,7 @@ func TestSequenceRuleIsThatOfRememberingEverything(t *testing.T) {
 				}
 			},
 			"restore": func(t *rapid.T) {
-				restored, err := Restore(p.table.Snapshot())
+				restored, err := Restore(p.table.Snapshot(), MaxStepMS)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -194,7 +194,7 @@ func TestReplicasAgree(t *testing.T) {
 				t.Fatalf("seed %d, call %d: the replicas' digests differ", seed, i)
 			}
 			if r.IntN(20) == 0 {
-				restored, err := Restore(two.Snapshot())
+				restored, err := Restore(two.Snapshot(), MaxStepMS)
 				if err != nil {
 					t.Fatalf("seed %d, call %d: %v", seed, i, err)
 				}
@@ -233,13 +233,13 @@ func drawCall(r *rand.Rand, t *Table, i int) func(*Table) {
 	case 0, 1:
 		step := r.Int64N(1500)
 		from := t.Clock()
-		return func(t *Table) { t.Advance(from, from+Clock(step)) }
+		return func(t *Table) { t.Advance(from, from+Clock(step), nil) }
 	case 2, 3:
 		b := Beat{server, boot, uint64(r.IntN(i + 2)), r.IntN(4) == 0}
 		return func(t *Table) { t.Beat(b) }
 	case 4, 5:
 		o := Open{Secret{byte(id)}, int64(r.IntN(4000)), server, boot, uint64(r.IntN(i + 2)), strings.Repeat("n", r.IntN(3)*r.IntN(100))}
-		return func(t *Table) { t.Open(id, o) }
+		return func(t *Table) { t.Open(id, o, false) }
 	case 6, 7:
 		return func(t *Table) { t.Attach(id, Secret{byte(id)}, a, server, boot) }
 	case 8:

@@ -10,7 +10,7 @@ func TestRepliesOfAllSessionsAreBounded(t *testing.T) {
 	table.Beat(Beat{Server: 1, Boot: 1, Number: 1})
 	const greedy, modest = ID(1), ID(2)
 	for i, id := range []ID{greedy, modest} {
-		if code := table.Open(id, Open{TimeoutMS: 5000, Server: 1, Boot: 1, Number: uint64(i + 1)}); code != CodeOK {
+		if code := table.Open(id, Open{TimeoutMS: 5000, Server: 1, Boot: 1, Number: uint64(i + 1)}, false); code != CodeOK {
 			t.Fatal(code)
 		}
 	}
@@ -39,7 +39,7 @@ func TestRepliesOfAllSessionsAreBounded(t *testing.T) {
 	if code := write(greedy, 9, 8, 10); code != CodeOK {
 		t.Errorf("after it has acknowledged: %v", code)
 	}
-	restored, err := Restore(table.Snapshot())
+	restored, err := Restore(table.Snapshot(), MaxStepMS)
 	if err != nil || restored.replyBytes != table.replyBytes || table.replyBytes != 10+4<<10 {
 		t.Errorf("%d bytes kept, %d after a snapshot (%v)", table.replyBytes, restored.replyBytes, err)
 	}

@@ -14,11 +14,8 @@ type Expiry struct {
 //
 // If more than StallMS has elapsed since the previous Tick, the server was paused and may have
 // unread client requests, so all timeouts restart. That can only delay expiry.
-func (h *Host) Tick(now Mono) []Expiry { return h.TickWithin(now, nil) }
-
-// TickWithin is like Tick, but stops once the returned sessions own a total of [ExpireNodes]
-// ephemeral nodes.
-func (h *Host) TickWithin(now Mono, count NodeCount) []Expiry {
+// Tick stops once the returned sessions own a total of [ExpireNodes] ephemeral nodes.
+func (h *Host) Tick(now Mono, count NodeCount) []Expiry {
 	h.CheckStall(now)
 	if !h.Covered(now) {
 		h.uncoveredAt, h.uncovered = now, true

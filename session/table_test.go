@@ -18,7 +18,7 @@ func leasedTable(ids ...ID) *Table {
 	table := NewTable()
 	table.Beat(Beat{Server: 1, Boot: 1, Number: 1})
 	for _, id := range ids {
-		table.Open(id, Open{Server: 1, Boot: 1, Number: uint64(id)})
+		table.Open(id, Open{Server: 1, Boot: 1, Number: uint64(id)}, false)
 	}
 	return table
 }
@@ -31,7 +31,7 @@ func infoOf(table *Table, id ID) Info {
 func checkRestorable(t *testing.T, table *Table) {
 	t.Helper()
 	clock, servers, sessions, tombstones := table.Snapshot()
-	restored, err := RestoreWithSlack(clock, table.Slack(), servers, sessions, tombstones)
+	restored, err := Restore(clock, table.Slack(), servers, sessions, tombstones)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,35 +47,35 @@ func TestSlackPadsLeasesAndDeadlines(t *testing.T) {
 		checkRestorable(t, table)
 		check(t, "deadline", infoOf(table, 7).Deadline, 100+MinTimeoutMS+slack)
 		for table.Live(1) {
-			table.Advance(table.Clock(), table.Clock()+1)
+			table.Advance(table.Clock(), table.Clock()+1, nil)
 		}
 		check(t, "end of the lease", table.Clock(), 100+LeaseMS+slack)
 		checkRestorable(t, table)
 	}
 	for _, slack := range []Clock{MaxStepMS - 1, SlackMaxMS + 1} {
-		if _, err := RestoreWithSlack(0, slack, nil, nil, nil); err == nil {
+		if _, err := Restore(0, slack, nil, nil, nil); err == nil {
 			t.Errorf("restored a slack of %d", slack)
 		}
 	}
 }
 
 func TestClockStopsAtItsMaximum(t *testing.T) {
-	table, err := Restore(ClockMax, nil, nil, nil)
-	if err != nil || table.Advance(ClockMax, ClockMax+1).Applied {
+	table, err := Restore(ClockMax, MaxStepMS, nil, nil, nil)
+	if err != nil || table.Advance(ClockMax, ClockMax+1, nil).Applied {
 		t.Errorf("the clock advanced, or: %v", err)
 	}
 }
 
 func TestRefusedOpenConsumesItsNumber(t *testing.T) {
 	table, open := leasedTable(), Open{Server: 1, Boot: 1, Number: 1}
-	check(t, "ID 0", table.Open(0, open), CodeLateAttempt)
-	check(t, "over the limit", table.OpenLimited(7, open, true), CodeTooMany)
-	check(t, "its duplicate", table.Open(8, open), CodeLateAttempt)
+	check(t, "ID 0", table.Open(0, open, false), CodeLateAttempt)
+	check(t, "over the limit", table.Open(7, open, true), CodeTooMany)
+	check(t, "its duplicate", table.Open(8, open, false), CodeLateAttempt)
 }
 
 func TestLargestSessionIsRestorable(t *testing.T) {
 	table := leasedTable()
-	table.Open(7, Open{Server: 1, Boot: 1, Number: 1, TimeoutMS: MaxTimeoutMS, Name: strings.Repeat("n", NameBytesMax)})
+	table.Open(7, Open{Server: 1, Boot: 1, Number: 1, TimeoutMS: MaxTimeoutMS, Name: strings.Repeat("n", NameBytesMax)}, false)
 	checkRestorable(t, table)
 }
 
@@ -114,12 +114,12 @@ func TestServersAreListedInOrder(t *testing.T) {
 	table := NewTable()
 	for server := Server(20); server > 0; server-- {
 		table.Beat(Beat{Server: server, Boot: 1, Number: 1})
-		table.Advance(table.Clock(), table.Clock()+1)
+		table.Advance(table.Clock(), table.Clock()+1, nil)
 	}
 	_, servers, _, _ := table.Snapshot()
 	var ended []Server
 	for len(ended) == 0 {
-		ended = table.Advance(table.Clock(), ClockMax).LeasesEnded
+		ended = table.Advance(table.Clock(), ClockMax, nil).LeasesEnded
 	}
 	for i := range servers {
 		check(t, "in the snapshot", servers[i].Server, Server(i+1))
@@ -132,9 +132,9 @@ func TestExpiryLeftForLaterIsOverdue(t *testing.T) {
 	check(t, "while attached", table.Overdue(), false)
 	table.Detach(7, 1)
 	table.Detach(8, 1)
-	table.Advance(0, 1000)
+	table.Advance(0, 1000, nil)
 	check(t, "before the deadline", table.Overdue(), false)
-	table.AdvanceWithin(1000, 2000, func(ID) int { return ExpireNodes })
+	table.Advance(1000, 2000, func(ID) int { return ExpireNodes })
 	check(t, "at the deadline", table.Overdue(), true)
 }
 
@@ -188,7 +188,7 @@ func TestLedgerFollowsRepliesAndTombstones(t *testing.T) {
 	table.SetLedger(ledger)
 	check(t, "tombstone in a new ledger", ledger.graves["team"], tombstoneOverheadBytes+footprint)
 	for table.Graves() > 0 {
-		table.Advance(table.Clock(), ClockMax)
+		table.Advance(table.Clock(), ClockMax, nil)
 	}
 	check(t, "dropped tombstone", ledger.graves["team"], 0)
 	check(t, "bytes of unpaid tombstones", table.tombstoneBytes, 0)
@@ -205,7 +205,7 @@ func TestFullTableRefusesSessionsAndServers(t *testing.T) {
 	for server := range Server(ServersMax - 1) {
 		table.servers[100+server] = nil
 	}
-	check(t, "Open", table.Open(7, Open{Server: 1, Boot: 1, Number: 1}), CodeTooMany)
+	check(t, "Open", table.Open(7, Open{Server: 1, Boot: 1, Number: 1}, false), CodeTooMany)
 	check(t, "Adopt", table.Adopt(7, 0, 1), CodeTooMany)
 	check(t, "Beat", table.Beat(Beat{Server: 2, Boot: 1, Number: 1}), false)
 }

@@ -119,7 +119,7 @@ func buryAtRandom(r *rand.Rand) error {
 			newest += ID(1 + r.IntN(3))
 			opens++
 			o := Open{Secret: Secret{byte(newest)}, TimeoutMS: 1000, Server: 1, Boot: boot, Number: opens}
-			if table.Open(newest, o) == CodeOK {
+			if table.Open(newest, o, false) == CodeOK {
 				slow.all[newest] = &slowLife{id: newest, secret: o.Secret}
 			}
 		case 2:
@@ -130,7 +130,7 @@ func buryAtRandom(r *rand.Rand) error {
 			table.Beat(Beat{Server: 1, Boot: boot, Number: beats})
 		case 3:
 			for range []int{1, 1, 1, 3, 700}[r.IntN(5)] {
-				a := table.Advance(table.Clock(), table.Clock()+Clock(1+r.IntN(1500)))
+				a := table.Advance(table.Clock(), table.Clock()+Clock(1+r.IntN(1500)), nil)
 				for _, id := range a.Expired {
 					slow.bury(slow.all[id], table.Clock(), false)
 				}
@@ -165,7 +165,7 @@ func buryAtRandom(r *rand.Rand) error {
 			}
 		}
 		if r.IntN(20) == 0 {
-			restored, err := Restore(table.Snapshot())
+			restored, err := Restore(table.Snapshot(), MaxStepMS)
 			if err != nil {
 				return fmt.Errorf("step %d: %w", step, err)
 			}
@@ -225,7 +225,7 @@ func TestRestoreChecksGraves(t *testing.T) {
 		return Grave{ID: 7, Secret: Secret{1}, Acked: 2, Last: 4, Buried: 900, Replies: [][]byte{[]byte("c"), []byte("d")}}
 	}
 	restore := func(tombstones ...Grave) (*Table, error) {
-		return Restore(1000, []ServerRecord{{Server: 1, Boot: 1, Beats: 1}},
+		return Restore(1000, MaxStepMS, []ServerRecord{{Server: 1, Boot: 1, Beats: 1}},
 			[]Record{{ID: 1, TimeoutMS: 2000, Server: 1, Boot: 1, Attempt: 1, Deadline: 1001}}, tombstones)
 	}
 	for want, damage := range map[string]func(*Grave){
@@ -280,17 +280,17 @@ func TestAdvanceForgetsABoundedNumber(t *testing.T) {
 	table := NewTable()
 	table.Beat(Beat{Server: 1, Boot: 1, Number: 1})
 	for i := range count {
-		table.Open(ID(i+1), Open{Server: 1, Boot: 1, Number: uint64(i + 1)})
+		table.Open(ID(i+1), Open{Server: 1, Boot: 1, Number: uint64(i + 1)}, false)
 		table.Kill(ID(i + 1))
 	}
 	for table.Clock() < GraveKeepMS-MaxStepMS {
-		table.Advance(table.Clock(), table.Clock()+MaxStepMS)
+		table.Advance(table.Clock(), table.Clock()+MaxStepMS, nil)
 	}
 	for i, want := range []int{10, 0} {
 		if i == 0 && table.Graves() != count {
 			t.Errorf("%d tombstones before their time, want %d", table.Graves(), count)
 		}
-		table.Advance(table.Clock(), table.Clock()+MaxStepMS)
+		table.Advance(table.Clock(), table.Clock()+MaxStepMS, nil)
 		if table.Graves() != want {
 			t.Errorf("%d tombstones, want %d", table.Graves(), want)
 		}
@@ -301,7 +301,7 @@ func TestTombstoneRetentionExcludesEarlierTime(t *testing.T) {
 	table := NewTable()
 	table.AdvanceWithSlack(0, 1, SlackMaxMS, nil)
 	table.Beat(Beat{Server: 1, Boot: 1, Number: 1})
-	table.Open(1, Open{Server: 1, Boot: 1, Number: 1})
+	table.Open(1, Open{Server: 1, Boot: 1, Number: 1}, false)
 	table.Kill(1)
 	for due := table.Clock() + table.Slack() + GraveKeepMS; table.Clock() < due; {
 		if table.Graves() != 1 {

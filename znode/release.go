@@ -12,24 +12,20 @@ const (
 	releaseNodesMax = 10_000
 )
 
-// Release is the tree's part of promoting a standby. It turns the nodes that [Tree.Replicate] wrote
-// in the subtree at root into ordinary nodes, starting at the path from. Their lifetimes restart,
-// and their counters advance by gap. With feature.Breaks their zxids are also set to txn.Zxid, because
-// the source cluster may have used their old zxids for other transactions.
-func (t *Tree) Release(txn Txn, root, from string, gap int64) Replicated {
-	return t.ReleaseStamped(txn, root, from, gap, Stamps{})
-}
-
-// Stamps holds the zxids and TTL ages that [Tree.ReleaseStamped] assigns to a range of nodes. Each
+// Stamps holds the zxids and TTL ages that [Tree.Release] assigns to a range of nodes. Each
 // node's entry, its stamp, is a [DeltaStamp] derived from the node in the source cluster.
 type Stamps struct {
 	ByPath map[string]*Delta // zxids are local to this cluster; nil if there are no stamps
 	To     string            // the first path after the range, or "" for the end of the subtree
 }
 
-// ReleaseStamped is like [Tree.Release], but ends at stamps.To, and takes zxids and the ages of TTL
-// nodes from stamps. A TTL node without a stamp has expired in the source.
-func (t *Tree) ReleaseStamped(txn Txn, root, from string, gap int64, stamps Stamps) Replicated {
+// Release is the tree's part of promoting a standby. It turns the nodes that [Tree.Replicate] wrote
+// in the subtree at root into ordinary nodes, starting at the path from. Their lifetimes restart,
+// and their counters advance by gap. Since [feature.Breaks], their zxids are also set to txn.Zxid, because
+// the source cluster may have used their old zxids for other transactions.
+// If there are stamps, Release ends at stamps.To, and takes zxids and the ages of TTL nodes from
+// them. A TTL node without a stamp has then expired in the source.
+func (t *Tree) Release(txn Txn, root, from string, gap int64, stamps Stamps) Replicated {
 	p := replicator{Tree: t, txn: txn}
 	var nodes []*Node
 	t.WalkFrom(root, from, func(n *Node) bool {

@@ -32,7 +32,7 @@ const (
 	DeltaPut    DeltaKind = 1 // creates or overwrites a node
 	DeltaDelete DeltaKind = 2 // deletes a subtree, if present
 	DeltaCount  DeltaKind = 3 // raises a node's sequence counter to Created
-	DeltaStamp  DeltaKind = 4 // carries a node's zxids and age to [Tree.ReleaseStamped]
+	DeltaStamp  DeltaKind = 4 // carries a node's zxids and age to [Tree.Release]
 )
 
 // A Delta brings one node up to date with its counterpart in another cluster. [Tree.Replicate]

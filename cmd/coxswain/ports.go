@@ -245,7 +245,7 @@ func (g *gateways) addTo(line *zerolog.Event) {
 func (g *gateways) serveConsole(o *options, port *admin.Listener, s *server.Server) {
 	local := loopback(o.adminAddr)
 	if !local && !o.adminUsesTLS() {
-		port.StartedWith(s, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		port.Started(s, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "the console needs TLS on a non-loopback address; set --tls-cert, or tunnel to a loopback --admin-addr", http.StatusForbidden)
 		}))
 		return
@@ -257,7 +257,7 @@ func (g *gateways) serveConsole(o *options, port *admin.Listener, s *server.Serv
 		scheme = "https"
 	}
 	g.consoleURL = scheme + "://" + port.Addr() + "/console/"
-	port.StartedWith(s, console.New(console.Config{Gateway: g.console, Remote: !local, CertificateRequired: certified, CheckLogin: func(r *http.Request, user, password string) error {
+	port.Started(s, console.New(console.Config{Gateway: g.console, Remote: !local, CertificateRequired: certified, CheckLogin: func(r *http.Request, user, password string) error {
 		from, err := netip.ParseAddrPort(r.RemoteAddr)
 		if err != nil {
 			return err

@@ -144,7 +144,7 @@ func TestProfilesAreServedOnlyOnTheSocket(t *testing.T) {
 	}
 	p.waiting("its peers")
 	expect("unix", p.socket, http.StatusOK)
-	p.port.Started(s)
+	p.port.Started(s, nil)
 	if err := p.control(s, nil, http.NotFoundHandler()); err != nil {
 		t.Fatal(err)
 	}

@@ -68,7 +68,7 @@ func (c Config) replicaConfig() config.Config {
 // startHost opens the log, converting Dragonboat's panics on unreadable files to errors.
 func startHost(c Config, hc config.NodeHostConfig) (host *dragonboat.NodeHost, err error) {
 	defer recoverStart(c, &err)
-	if err := disk.PrepareLogOn(c.raftDir(), c.fileSystem); err != nil {
+	if err := disk.PrepareLog(c.raftDir(), c.fileSystem); err != nil {
 		return nil, unreadableLog(c, err)
 	}
 	host, err = dragonboat.NewNodeHost(hc)

@@ -45,7 +45,7 @@ func (r remains) newer(other remains) bool {
 // readRemains reads the log and the snapshot of a data directory as a start does.
 func readRemains(dataDir string, replica uint64) (r remains, err error) {
 	raft := filepath.Join(dataDir, "raft")
-	if err := disk.PrepareLog(raft); err != nil {
+	if err := disk.PrepareLog(raft, disk.NewOSFS()); err != nil {
 		return r, err
 	}
 	newestSnapshot, err := Config{DataDir: dataDir}.checkNewestSnapshot()

@@ -101,7 +101,7 @@ func (s *Survivor) read(m Machine, members *loggedMembers) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := disk.PrepareLog(s.cfg.raftDir()); err != nil {
+	if err := disk.PrepareLog(s.cfg.raftDir(), disk.NewOSFS()); err != nil {
 		return err
 	}
 	host := s.cfg.storeConfig(disk.LogDBFactory(newest, new(disk.DurableIndex)), nil)

@@ -113,7 +113,7 @@ func (s *service) welcome(c *connection, f frame) {
 		w.SessionID, w.Zxid, w.Password = session.ID(s.opened), s.zxid, wire.Password{1, byte(s.opened)}
 		w.Code = wire.Code(s.table.Open(w.SessionID, session.Open{
 			Secret: sha256.Sum256(w.Password[:]), TimeoutMS: h.TimeoutMS, Server: 1, Boot: 1, Number: s.opened,
-		}))
+		}, false))
 	} else {
 		w.Code = wire.Code(s.table.Attach(h.SessionID, sha256.Sum256(h.Password[:]), h.Attempt, 1, 1))
 	}

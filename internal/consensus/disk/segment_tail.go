@@ -16,10 +16,8 @@ import (
 
 // PrepareLog must be called just before the log in raftDir is opened. It truncates what a crash
 // left after the last record, and returns an error for corruption that tan would miss.
-func PrepareLog(raftDir string) error { return PrepareLogOn(raftDir, NewOSFS()) }
-
-// PrepareLogOn is like [PrepareLog], but writes through files.
-func PrepareLogOn(raftDir string, files FileSystem) error {
+// It writes through files.
+func PrepareLog(raftDir string, files FileSystem) error {
 	if err := cutSegments(raftDir, files); err != nil {
 		return err
 	}

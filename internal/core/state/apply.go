@@ -279,7 +279,7 @@ func (s *State) open(number uint64, o session.Open, who access.Identity) {
 	o.Server, o.Boot, o.Number = s.header.Server, s.header.Boot, number
 	code := wire.CodeBusy
 	if s.serves() {
-		code = wire.Code(s.sessions.OpenLimited(id, o, full != ""))
+		code = wire.Code(s.sessions.Open(id, o, full != ""))
 	}
 	e := Effect{Kind: Opened, Code: code, Server: s.header.Server, Boot: s.header.Boot}
 	if code == wire.CodeOK {
@@ -349,7 +349,7 @@ func (s *State) advance(from, to, slack session.Clock, mark Mark) {
 	if s.has(feature.Slack) {
 		advanced = s.sessions.AdvanceWithSlack(from, to, slack, count)
 	} else {
-		advanced = s.sessions.AdvanceWithin(from, to, count)
+		advanced = s.sessions.Advance(from, to, count)
 	}
 	if !advanced.Applied {
 		return

@@ -24,7 +24,7 @@ func benchReplica(b *testing.B, nodes int) (r *replica, id session.ID, paths []s
 	write := func(path string, data []byte) {
 		seq++
 		req := wire.Request{Kind: wire.Create, Xid: 1, Seq: seq, Ack: seq - 1, Ops: []znode.Op{{Kind: znode.OpCreate, Path: path, Data: data}}}
-		batch.Write(id, wire.CodeOK, wire.AppendRequest(nil, &req)[4:])
+		batch.Write(id, 0, wire.CodeOK, wire.AppendRequest(nil, &req)[4:])
 		if batch.Len() == 512 {
 			benchApply(b, r.s, batch.Entry(nil, r.header), nil)
 			batch.Reset(1 << 20)
@@ -112,7 +112,7 @@ func BenchmarkApply(b *testing.B) {
 								for _, op := range sort.ops(i) {
 									seqs[i]++
 									req := wire.Request{Kind: wire.Kind(op.Kind), Xid: 1, Seq: seqs[i], Ack: seqs[i] - 1, Ops: []znode.Op{op}}
-									batch.Write(ids[i], wire.CodeOK, wire.AppendRequest(nil, &req)[4:])
+									batch.Write(ids[i], 0, wire.CodeOK, wire.AppendRequest(nil, &req)[4:])
 								}
 							}
 							entries = append(entries, batch.Entry(nil, r.header))

@@ -53,7 +53,7 @@ func (v *visiting) brief(kind wire.Kind, ops ...znode.Op) Effect {
 
 // attach attaches the session once more.
 func (v *visiting) attach(a session.Attempt, who access.Identity) Effect {
-	return v.step(func(b *Batch) { b.Attach(v.id, session.Secret{1}, a, &who) })[0]
+	return v.step(func(b *Batch) { b.Attach(v.id, session.Secret{1}, a, &who, "") })[0]
 }
 
 func TestBriefCloseHasNoResultsOfEarlierWrite(t *testing.T) {
@@ -286,7 +286,7 @@ func TestBeforeTheLevelOfZooKeeperNothingIsBrief(t *testing.T) {
 	r.want(r.do(func(b *Batch) {
 		b.WriteBrief(id, 1, wire.CodeOK, request(wire.Create, 1, create("/a", znode.ModePersistent)))
 		b.Identify(id, 1, 1, &alice)
-		b.Write(id, wire.CodeOK, request(wire.Create, 1, create("/b", znode.ModePersistent)))
+		b.Write(id, 0, wire.CodeOK, request(wire.Create, 1, create("/b", znode.ModePersistent)))
 	}), "2: Created /b", "reply ok 2")
 	if r.s.Digest() == before || r.s.Tree().Len() != 1 {
 		t.Error("a command of a later level has changed the state")

@@ -56,11 +56,11 @@ func TestWritesFromBeforeASessionWasTakenOverHaveNoEffect(t *testing.T) {
 	id := c.openAs(nobody)
 	write := func(a session.Attempt, path string) []string {
 		return c.do(func(b *Batch) {
-			b.WriteBy(id, a, wire.CodeOK, request(wire.Create, 1, create(path, znode.ModePersistent)))
+			b.Write(id, a, wire.CodeOK, request(wire.Create, 1, create(path, znode.ModePersistent)))
 		})
 	}
 	attach := func(a session.Attempt, who access.Identity) wire.Code {
-		_, n := c.s.Begin(c.entry(func(b *Batch) { b.Attach(id, session.Secret{1}, a, &who) }))
+		_, n := c.s.Begin(c.entry(func(b *Batch) { b.Attach(id, session.Secret{1}, a, &who, "") }))
 		if n != 1 {
 			t.Fatal("no command")
 		}
@@ -88,7 +88,7 @@ func TestBeforeAccessControlWritesCountWhoeverSendsThem(t *testing.T) {
 	r := newReplica(t)
 	id := r.open(session.MaxTimeoutMS)
 	told := r.do(func(b *Batch) {
-		b.WriteBy(id, 9, wire.CodeOK, request(wire.Create, 1, create("/a", znode.ModePersistent)))
+		b.Write(id, 9, wire.CodeOK, request(wire.Create, 1, create("/a", znode.ModePersistent)))
 	})
 	r.want(told, "2: Created /a", "reply ok 2")
 }

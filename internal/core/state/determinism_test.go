@@ -116,7 +116,7 @@ func TestComparisonNotices(t *testing.T) {
 		"a step of the clock is applied by one replica only": func(c *comparison, n int) {
 			if n == from {
 				clock := c.live.Sessions().Clock()
-				c.restored.sessions.Advance(clock, clock+1)
+				c.restored.sessions.Advance(clock, clock+1, nil)
 			}
 		},
 		"a session is forgotten": func(c *comparison, n int) {

@@ -95,13 +95,8 @@ func (b *Batch) begin(kind commandKind, fields int) {
 
 // Write adds a session's write. request is the client's frame body. If refusal is not OK, the write
 // fails with that code but still consumes its sequence number, so that later writes can be applied.
-func (b *Batch) Write(id session.ID, refusal wire.Code, request []byte) {
-	b.WriteBy(id, 0, refusal, request)
-}
-
-// WriteBy is like Write, but the write has no effect if the session was reattached after attempt a.
-// a is 0 below [feature.Access].
-func (b *Batch) WriteBy(id session.ID, a session.Attempt, refusal wire.Code, request []byte) {
+// Unless a is 0, the write has no effect if the session was reattached after attempt a.
+func (b *Batch) Write(id session.ID, a session.Attempt, refusal wire.Code, request []byte) {
 	fields := 3
 	if a != 0 {
 		fields++
@@ -142,13 +137,8 @@ func (b *Batch) Open(number uint64, secret session.Secret, timeoutMS int64, name
 
 // Attach adds a command that attaches an open session to the proposing server. who is nil below
 // [feature.Access].
-func (b *Batch) Attach(id session.ID, secret session.Secret, a session.Attempt, who *access.Identity) {
-	b.AttachNamed(id, secret, a, who, "")
-}
-
-// AttachNamed is like [Batch.Attach], and also names a session that was adopted from ZooKeeper. A
-// non-empty name requires who and [feature.Accounts].
-func (b *Batch) AttachNamed(id session.ID, secret session.Secret, a session.Attempt, who *access.Identity, name string) {
+// A non-empty name requires who, and names a session that was adopted from ZooKeeper.
+func (b *Batch) Attach(id session.ID, secret session.Secret, a session.Attempt, who *access.Identity, name string) {
 	fields := 3
 	if who != nil {
 		fields++
@@ -183,24 +173,23 @@ func (b *Batch) Beat(number uint64, lowDisk bool) {
 	b.commands = wire.AppendBool(b.commands, lowDisk)
 }
 
-// Advance adds a command that moves the cluster clock forward. mark is the proposer's [State.Mark]
-// at clock value from, which replicas compare with their own.
-func (b *Batch) Advance(from, to session.Clock, mark Mark) { b.advance(from, to, mark, 5) }
-
-// AdvanceWithSlack is like Advance, and sets [session.Table.Slack]. Below [feature.Progress], the slack
-// is ignored.
-func (b *Batch) AdvanceWithSlack(from, to, slack session.Clock, mark Mark) {
-	b.advance(from, to, mark, 6)
-	b.commands = wire.AppendInt(b.commands, int64(slack))
-}
-
-func (b *Batch) advance(from, to session.Clock, mark Mark, fields int) {
+// Advance adds a command that moves the cluster clock forward. Unless slack is 0, it also sets
+// [session.Table.Slack]. mark is the proposer's [State.Mark] at clock value from, which replicas
+// compare with their own.
+func (b *Batch) Advance(from, to, slack session.Clock, mark Mark) {
+	fields := 5
+	if slack != 0 {
+		fields++
+	}
 	b.begin(commandAdvance, fields)
 	b.commands = wire.AppendInt(b.commands, int64(from))
 	b.commands = wire.AppendInt(b.commands, int64(to))
 	b.commands = wire.AppendInt(b.commands, int64(mark.Clock))
 	b.commands = wire.AppendUint(b.commands, mark.Digest)
 	b.commands = wire.AppendUint(b.commands, Revision)
+	if slack != 0 {
+		b.commands = wire.AppendInt(b.commands, int64(slack))
+	}
 }
 
 // Reap adds a command that deletes an expired container or TTL node. Since [feature.PromptReap], an

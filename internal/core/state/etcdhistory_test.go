@@ -86,7 +86,7 @@ func (m *historyModel) native(r wire.Request) {
 	m.step(func(b *Batch) { b.Beat(m.header.Number+1, false) })
 	m.step(func(b *Batch) { b.Open(m.header.Number+1, session.Secret{1}, 10_000, "", superUser) })
 	r.Xid, r.Seq = 1, 1
-	m.step(func(b *Batch) { b.Write(session.ID(m.s.Zxid()), wire.CodeOK, wire.AppendRequest(nil, &r)[4:]) })
+	m.step(func(b *Batch) { b.Write(session.ID(m.s.Zxid()), 0, wire.CodeOK, wire.AppendRequest(nil, &r)[4:]) })
 }
 
 // restart loads a snapshot with a random part of the history, which may not fit.

@@ -35,7 +35,7 @@ func FuzzEntryOnState(f *testing.F) {
 	v.imports(part(0, false, foreign[:2]...))
 	for number := range uint64(3) {
 		next := wire.Request{Kind: wire.Import, Seq: 2, Ack: 1, Import: part(number, number == 1, foreign[2:]...)}
-		f.Add(v.entry(func(b *Batch) { b.Write(v.id, wire.CodeOK, wire.AppendRequest(nil, &next)[4:]) }))
+		f.Add(v.entry(func(b *Batch) { b.Write(v.id, 0, wire.CodeOK, wire.AppendRequest(nil, &next)[4:]) }))
 	}
 	f.Add(v.entry(func(b *Batch) {
 		b.WriteBrief(v.id, 1, wire.CodeOK, request(wire.Create, 2, create("/locks/n-", znode.ModeEphemeralSequential)))

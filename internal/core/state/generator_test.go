@@ -56,11 +56,11 @@ func (g *generator) command(b *Batch, s *State) {
 	id := g.ids[len(g.ids)-1-g.rng.IntN(min(len(g.ids), 6))]
 	switch g.rng.IntN(16) {
 	case 0:
-		b.Advance(s.Sessions().Clock(), s.Sessions().Clock()+session.Clock(g.rng.IntN(900)), s.Mark())
+		b.Advance(s.Sessions().Clock(), s.Sessions().Clock()+session.Clock(g.rng.IntN(900)), 0, s.Mark())
 	case 1:
 		b.Expire(id, session.Attempt(1+g.rng.IntN(2)))
 	case 2:
-		b.Attach(id, session.Secret{byte(g.rng.IntN(2))}, session.Attempt(g.rng.IntN(4)), nil)
+		b.Attach(id, session.Secret{byte(g.rng.IntN(2))}, session.Attempt(g.rng.IntN(4)), nil, "")
 	case 3:
 		for _, e := range s.Tree().Expired(int64(s.Sessions().Clock()), 3) {
 			b.Reap(e)
@@ -74,7 +74,7 @@ func (g *generator) command(b *Batch, s *State) {
 		}
 		req := g.request(path)
 		req.Xid, req.Seq, req.Ack = 1, seq, seq-min(seq, session.Seq(1+g.rng.IntN(4)))
-		b.Write(id, wire.CodeOK, wire.AppendRequest(nil, &req)[4:])
+		b.Write(id, 0, wire.CodeOK, wire.AppendRequest(nil, &req)[4:])
 	}
 }
 

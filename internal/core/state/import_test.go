@@ -179,10 +179,10 @@ func TestReplicasStayEqualDuringAnImport(t *testing.T) {
 						next = from
 						p.Part += uint64(rng.IntN(3))
 					}
-					b.Write(id, wire.CodeOK, wire.AppendRequest(nil, &wire.Request{Kind: wire.Import, Seq: seq, Ack: seq - 1, Import: p})[4:])
+					b.Write(id, 0, wire.CodeOK, wire.AppendRequest(nil, &wire.Request{Kind: wire.Import, Seq: seq, Ack: seq - 1, Import: p})[4:])
 				}
 				clock := c.live.Sessions().Clock()
-				b.Advance(clock, clock+100, c.live.Mark())
+				b.Advance(clock, clock+100, 0, c.live.Mark())
 				for _, e := range c.live.Tree().Expired(int64(clock), 3) {
 					b.Reap(e)
 				}
@@ -218,7 +218,7 @@ func BenchmarkImport(b *testing.B) {
 		v := newVisiting(b)
 		entry := v.entry(func(batch *Batch) {
 			r := wire.Request{Kind: wire.Import, Seq: 1, Import: part(0, true, nodes...)}
-			batch.Write(v.id, wire.CodeOK, wire.AppendRequest(nil, &r)[4:])
+			batch.Write(v.id, 0, wire.CodeOK, wire.AppendRequest(nil, &r)[4:])
 		})
 		b.StartTimer()
 		v.apply(entry)

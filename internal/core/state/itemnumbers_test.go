@@ -49,7 +49,7 @@ func (p *producer) restore(backup []byte) {
 // commit returns the suffixes of the items that a transaction has created.
 func (p *producer) commit(ops ...znode.Op) (numbers []string) {
 	p.seq++
-	p.s.Begin(p.entry(func(b *Batch) { b.Write(p.id, wire.CodeOK, request(wire.Multi, p.seq, ops...)) }))
+	p.s.Begin(p.entry(func(b *Batch) { b.Write(p.id, 0, wire.CodeOK, request(wire.Multi, p.seq, ops...)) }))
 	for _, e := range p.s.Step() {
 		for _, c := range e.Changes {
 			if _, number, ok := strings.Cut(c.Path, "/500-"); ok && c.Type == znode.Created {

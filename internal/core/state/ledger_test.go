@@ -78,7 +78,7 @@ func (c *cluster) try(id session.ID, ack bool, req wire.Request) wire.Code {
 	if req.Xid, req.Seq = 1, info.Last+1; ack {
 		req.Ack = info.Last
 	}
-	return wire.OutcomeCode(c.effect(Replied, func(b *Batch) { b.Write(id, wire.CodeOK, wire.AppendRequest(nil, &req)[4:]) }).Reply)
+	return wire.OutcomeCode(c.effect(Replied, func(b *Batch) { b.Write(id, 0, wire.CodeOK, wire.AppendRequest(nil, &req)[4:]) }).Reply)
 }
 
 func multi(key string, ops ...znode.Op) wire.Request {
@@ -251,7 +251,9 @@ func TestLedgerFollowsUsersAndSessions(t *testing.T) {
 		func() { c.setRole("ads0", "pay") },
 		func() { c.do(func(b *Batch) { b.Identify(id, 1, 2, &access.Identity{User: "ads1"}) }) },
 		func() { c.try(id, false, multi("", znode.Op{Kind: znode.OpRead, Path: "/namespaces/ads/big"})) },
-		func() { c.do(func(b *Batch) { b.Attach(id, session.Secret{1}, 2, &access.Identity{User: "ads0"}) }) },
+		func() {
+			c.do(func(b *Batch) { b.Attach(id, session.Secret{1}, 2, &access.Identity{User: "ads0"}, "") })
+		},
 		func() { c.pass(2 * (session.MaxTimeoutMS + session.GraveKeepMS)) },
 	} {
 		before := maps.Clone(c.s.ledger.namespaces)

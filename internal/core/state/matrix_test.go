@@ -166,7 +166,7 @@ func (c *cluster) ask(id session.ID, req wire.Request) (wire.Code, *wire.Failure
 	c.t.Helper()
 	c.seqs[id]++
 	req.Xid, req.Seq, req.Ack = 1, c.seqs[id], c.seqs[id]-1
-	_, n := c.s.Begin(c.entry(func(b *Batch) { b.Write(id, wire.CodeOK, wire.AppendRequest(nil, &req)[4:]) }))
+	_, n := c.s.Begin(c.entry(func(b *Batch) { b.Write(id, 0, wire.CodeOK, wire.AppendRequest(nil, &req)[4:]) }))
 	for range n {
 		for _, e := range c.s.Step() {
 			if e.Kind != Replied || e.Session != id {

@@ -67,7 +67,7 @@ func (r *replica) wantInert() {
 	digest := r.s.Digest()
 	r.do(func(b *Batch) {
 		b.Open(100, session.Secret{1}, adoptedTimeoutMS, "", nil)
-		b.Attach(adopted, session.ZooKeeperSecret(adopted), 100, nil)
+		b.Attach(adopted, session.ZooKeeperSecret(adopted), 100, nil, "")
 		b.Reap(znode.Expiry{Path: "/queue", Created: 1})
 	})
 	r.write(adopted, wire.Create, 1, create("/new", znode.ModePersistent))
@@ -80,7 +80,7 @@ func TestMigrationChangesNothingUnlessServing(t *testing.T) {
 	r := aboutToSwitch(t)
 	r.wantInert()
 	r.migrate(migration.Command{Op: migration.Open})
-	r.do(func(b *Batch) { b.Attach(adopted, session.ZooKeeperSecret(adopted), 2, nil) })
+	r.do(func(b *Batch) { b.Attach(adopted, session.ZooKeeperSecret(adopted), 2, nil, "") })
 	r.migrate(migration.Command{Op: migration.Freeze})
 	r.wantInert()
 	r.do(func(b *Batch) { b.Expire(adopted, 2) })
@@ -150,7 +150,7 @@ func TestAdoptedSessionIsNamedByItsFirstAttach(t *testing.T) {
 		if name == "impostor" {
 			secret = session.Secret{1}
 		}
-		r.do(func(b *Batch) { b.AttachNamed(adopted, secret, session.Attempt(2+i), &access.Identity{}, name) })
+		r.do(func(b *Batch) { b.Attach(adopted, secret, session.Attempt(2+i), &access.Identity{}, name) })
 	}
 	if info, _ := r.s.Sessions().Get(adopted); info.Name != "first" || info.Attempt != 4 {
 		t.Errorf("got %+v", info)

@@ -93,7 +93,7 @@ func TestDuplicateAttachKeepsLogin(t *testing.T) {
 	for _, level := range []Level{feature.Pipelined - 1, feature.Pipelined} {
 		v := newVisiting(t)
 		v.step(func(b *Batch) { b.Raise(feature.ZooKeeper, level, goldenCluster) })
-		attach := func(b *Batch) { b.Attach(v.id, session.Secret{1}, 2, &access.Identity{}) }
+		attach := func(b *Batch) { b.Attach(v.id, session.Secret{1}, 2, &access.Identity{}, "") }
 		v.step(attach)
 		v.step(func(b *Batch) { b.Identify(v.id, 2, 1, &access.Identity{Super: true}) })
 		before := v.s.Digest()

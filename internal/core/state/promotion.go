@@ -91,7 +91,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 		}
 	}
 	txn.KeepsVersions = m.KeepVersions
-	done := s.tree.ReleaseStamped(txn, m.Path, m.Unreleased, m.SequenceGap, stampsOf(m, c))
+	done := s.tree.Release(txn, m.Path, m.Unreleased, m.SequenceGap, stampsOf(m, c))
 	s.commit(txn, nil)
 	s.recordMetadata(done.Before)
 	m.Unreleased = done.Unfinished

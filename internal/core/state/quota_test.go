@@ -83,7 +83,7 @@ func TestOpenQuotas(t *testing.T) {
 			}
 			told := r.do(func(b *Batch) {
 				b.SetCapacity(c.capacity)
-				b.Write(client, wire.CodeOK, request(wire.Multi, 1, c.ops...))
+				b.Write(client, 0, wire.CodeOK, request(wire.Multi, 1, c.ops...))
 			})
 			applied := r.s.Tree().Get(quota.Path) != nil
 			if applied != (c.want == wire.CodeOK) || !applied && !strings.Contains(told[0], c.want.Name()) {

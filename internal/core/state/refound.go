@@ -83,7 +83,7 @@ func (s *State) Refound() error {
 	s.supersedeFrozen()
 	clock, _, _, tombstones := s.sessions.Snapshot()
 	var err error
-	if s.sessions, err = session.RestoreWithSlack(clock, s.sessions.Slack(), nil, nil, tombstones); err != nil {
+	if s.sessions, err = session.Restore(clock, s.sessions.Slack(), nil, nil, tombstones); err != nil {
 		return err
 	}
 	s.recount()

@@ -120,7 +120,7 @@ func (r *replica) openNamed(timeoutMS int64, name string) session.ID {
 // advance moves the cluster clock.
 func (r *replica) advance(by session.Clock) []string {
 	from := r.s.Sessions().Clock()
-	return r.do(func(b *Batch) { b.Advance(from, from+by, r.s.Mark()) })
+	return r.do(func(b *Batch) { b.Advance(from, from+by, 0, r.s.Mark()) })
 }
 
 func request(kind wire.Kind, seq session.Seq, ops ...znode.Op) []byte {
@@ -132,13 +132,13 @@ func create(path string, mode znode.Mode) znode.Op {
 }
 
 func (r *replica) write(id session.ID, kind wire.Kind, seq session.Seq, ops ...znode.Op) []string {
-	return r.do(func(b *Batch) { b.Write(id, wire.CodeOK, request(kind, seq, ops...)) })
+	return r.do(func(b *Batch) { b.Write(id, 0, wire.CodeOK, request(kind, seq, ops...)) })
 }
 
 // send applies a write that is more than a list of operations.
 func (r *replica) send(id session.ID, req wire.Request) []string {
 	req.Xid = 1
-	return r.do(func(b *Batch) { b.Write(id, wire.CodeOK, wire.AppendRequest(nil, &req)[4:]) })
+	return r.do(func(b *Batch) { b.Write(id, 0, wire.CodeOK, wire.AppendRequest(nil, &req)[4:]) })
 }
 
 func (r *replica) want(told []string, want ...string) {

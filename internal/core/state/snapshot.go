@@ -520,7 +520,7 @@ func (l *restorer) finish() (*State, error) {
 	if e != nil {
 		return nil, &Damaged{e.Error()}
 	}
-	table, err := session.RestoreWithSlack(l.clock, session.MaxStepMS+l.extraSlack, l.servers, l.sessions, l.tombstones)
+	table, err := session.Restore(l.clock, session.MaxStepMS+l.extraSlack, l.servers, l.sessions, l.tombstones)
 	if err != nil {
 		return nil, &Damaged{err.Error()}
 	}

@@ -56,7 +56,7 @@ func TestCapacityStopsCopiesWithinOneEntry(t *testing.T) {
 	r.do(func(b *Batch) {
 		b.SetCapacity(capacity)
 		for i := range session.Seq(10) {
-			b.Write(id, wire.CodeOK, request(wire.CopyTree, 2+i, znode.Op{Kind: znode.OpCopyTree, Path: "/a", To: fmt.Sprint("/", i)}))
+			b.Write(id, 0, wire.CodeOK, request(wire.CopyTree, 2+i, znode.Op{Kind: znode.OpCopyTree, Path: "/a", To: fmt.Sprint("/", i)}))
 		}
 	})
 	footprint := r.s.tree.Footprint()

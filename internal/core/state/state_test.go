@@ -70,13 +70,13 @@ func TestCommandsProposedTwiceTakeEffectOnce(t *testing.T) {
 	open := r.entry(func(b *Batch) { b.Open(7, session.Secret{2}, 5000, "", nil) })
 	r.want(r.apply(open), "opened 2 on 1 OK")
 	r.want(r.apply(open), "opened 0 on 1 LateAttempt")
-	attach := r.entry(func(b *Batch) { b.Attach(id, session.Secret{1}, 2, nil) })
+	attach := r.entry(func(b *Batch) { b.Attach(id, session.Secret{1}, 2, nil, "") })
 	r.want(r.apply(attach), "attached 1 to 1 last 0 OK")
 	r.want(r.apply(attach), "attached 1 to 1 last 0 OK")
-	r.want(r.do(func(b *Batch) { b.Attach(id, session.Secret{9}, 3, nil) }), "attached 1 to 1 last 0 SessionExpired") // a wrong password
-	r.want(r.do(func(b *Batch) { b.Expire(id, 1) }))                                                                  // it has been attached anew since
+	r.want(r.do(func(b *Batch) { b.Attach(id, session.Secret{9}, 3, nil, "") }), "attached 1 to 1 last 0 SessionExpired") // a wrong password
+	r.want(r.do(func(b *Batch) { b.Expire(id, 1) }))                                                                      // it has been attached anew since
 	mark := r.s.Mark()
-	step := r.entry(func(b *Batch) { b.Advance(0, 500, mark) })
+	step := r.entry(func(b *Batch) { b.Advance(0, 500, 0, mark) })
 	r.want(r.apply(step), "ticked")
 	r.want(r.apply(step))
 }
@@ -125,7 +125,7 @@ func TestGravesDoNotKeepTheClockRunning(t *testing.T) {
 func TestRefusalUsesUpTheNumber(t *testing.T) {
 	r := newReplica(t)
 	id := r.open(5000)
-	r.want(r.do(func(b *Batch) { b.Write(id, wire.CodeTooLarge, request(wire.Create, 1, create("/a", 0))) }), "reply TooLarge")
+	r.want(r.do(func(b *Batch) { b.Write(id, 0, wire.CodeTooLarge, request(wire.Create, 1, create("/a", 0))) }), "reply TooLarge")
 	r.want(r.write(id, wire.Create, 2, create("/b", 0)), "2: Created /b", "reply ok 2")
 }
 
@@ -136,7 +136,7 @@ func TestUnknownRequestUsesUpTheNumber(t *testing.T) {
 	for _, v := range []uint64{31, 1, 1, 0} { // kind, xid, seq, ack
 		unknown = wire.AppendUint(unknown, v)
 	}
-	r.want(r.do(func(b *Batch) { b.Write(id, wire.CodeOK, unknown) }), "reply Unimplemented")
+	r.want(r.do(func(b *Batch) { b.Write(id, 0, wire.CodeOK, unknown) }), "reply Unimplemented")
 	r.want(r.write(id, wire.Create, 2, create("/b", 0)), "2: Created /b", "reply ok 2")
 }
 
@@ -163,7 +163,7 @@ func TestDivergenceIsNoticed(t *testing.T) {
 	a.open(5000)
 	b.open(5000)
 	step := func(from, to session.Clock) []byte {
-		return a.entry(func(batch *Batch) { batch.Advance(from, to, a.s.Mark()) })
+		return a.entry(func(batch *Batch) { batch.Advance(from, to, 0, a.s.Mark()) })
 	}
 	for from := session.Clock(0); from < 1000; from += 500 {
 		e := step(from, from+500)
@@ -226,7 +226,7 @@ func TestOtherReleasesAreNotTakenForDiverged(t *testing.T) {
 		b.open(5000)
 		b.s.zxid++
 		for from := session.Clock(0); from < 1500; from += 500 {
-			e := change(a.entry(func(batch *Batch) { batch.Advance(from, from+500, a.s.Mark()) }))
+			e := change(a.entry(func(batch *Batch) { batch.Advance(from, from+500, 0, a.s.Mark()) }))
 			a.want(a.apply(e), "ticked")
 			if told := b.apply(e); len(told) != 1 || told[0] != "ticked" {
 				t.Errorf("%s: told %q", name, told)
@@ -239,8 +239,8 @@ func TestDamagedEntriesDoNothing(t *testing.T) {
 	r := newReplica(t)
 	id := r.open(5000)
 	good := r.entry(func(b *Batch) {
-		b.Write(id, wire.CodeOK, request(wire.Create, 1, create("/a", 0)))
-		b.Advance(0, 500, r.s.Mark())
+		b.Write(id, 0, wire.CodeOK, request(wire.Create, 1, create("/a", 0)))
+		b.Advance(0, 500, 0, r.s.Mark())
 	})
 	for n := range good {
 		s, other := replay(r), replay(r)

@@ -123,7 +123,7 @@ func (tr *traffic) command(b *Batch, s *State, from *proposer) {
 		from.beats++
 		b.Beat(from.beats, tr.one(40))
 	case roll < 70:
-		b.Advance(clock, clock+session.Clock(tr.rng.IntN(1100)), s.Mark())
+		b.Advance(clock, clock+session.Clock(tr.rng.IntN(1100)), 0, s.Mark())
 	case roll < 85 && s.Sessions().Len() < trafficSessions:
 		from.opens++
 		b.Open(from.opens, session.Secret{byte(from.opens)}, int64(1000+tr.rng.IntN(9000)), fmt.Sprintf("%.*s", tr.rng.IntN(9), "worker-1"), nil)
@@ -134,7 +134,7 @@ func (tr *traffic) command(b *Batch, s *State, from *proposer) {
 		if tr.one(10) {
 			secret[15]++
 		}
-		b.Attach(t.id, secret, t.attempt, nil)
+		b.Attach(t.id, secret, t.attempt, nil, "")
 	case roll < 108:
 		if info, ok := s.Sessions().Get(tr.talker().id); ok {
 			b.Expire(info.ID, info.Attempt-session.Attempt(tr.rng.IntN(2)))
@@ -202,7 +202,7 @@ func (tr *traffic) write(b *Batch, s *State) {
 		refusal = wire.CodeTooLarge
 	}
 	if !tr.one(4) {
-		b.Write(id, refusal, wire.AppendRequest(nil, &req)[4:])
+		b.Write(id, 0, refusal, wire.AppendRequest(nil, &req)[4:])
 		return
 	}
 	req.Ack = req.Seq - min(req.Seq, 1)

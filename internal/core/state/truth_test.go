@@ -68,7 +68,7 @@ func (w *authors) step() error {
 		}
 		killer.sent++
 		req := wire.Request{Kind: wire.KillSession, Xid: 1, Seq: killer.sent, Target: a.id}
-		return w.note(w.entry(func(b *Batch) { b.Write(killer.id, wire.CodeOK, wire.AppendRequest(nil, &req)[4:]) }))
+		return w.note(w.entry(func(b *Batch) { b.Write(killer.id, 0, wire.CodeOK, wire.AppendRequest(nil, &req)[4:]) }))
 	case 2:
 		from, boot := w.s.Sessions().Clock(), w.header.Boot
 		if w.rng.IntN(4) == 0 { // another boot: its sessions are detached
@@ -77,7 +77,7 @@ func (w *authors) step() error {
 		w.beats++
 		return w.note(w.entry(func(b *Batch) {
 			b.Beat(w.beats, false)
-			b.Advance(from, from+session.Clock(w.rng.IntN(1200)), w.s.Mark())
+			b.Advance(from, from+session.Clock(w.rng.IntN(1200)), 0, w.s.Mark())
 		}))
 	}
 	if a.closing == 0 && w.rng.IntN(15) == 0 {
@@ -92,7 +92,7 @@ func (w *authors) step() error {
 			}
 			a.sent = max(a.sent, seq)
 			if w.rng.IntN(4) > 0 {
-				b.Write(a.id, wire.CodeOK, a.write(seq, a.acked))
+				b.Write(a.id, 0, wire.CodeOK, a.write(seq, a.acked))
 			}
 		}
 		if w.rng.IntN(2) == 0 { // it may have received some of the replies

@@ -40,7 +40,7 @@ func TestSlackPadsTTLSinceLevelProgress(t *testing.T) {
 		r := newReplicaAt(t, level)
 		id := r.open(10_000)
 		from := r.s.Sessions().Clock()
-		r.do(func(b *Batch) { b.AdvanceWithSlack(from, from+1, slack, r.s.Mark()) })
+		r.do(func(b *Batch) { b.Advance(from, from+1, slack, r.s.Mark()) })
 		r.do(func(b *Batch) { b.Beat(100, false) })
 		r.load(r.save())
 		r.write(id, wire.Create, 1, znode.Op{Kind: znode.OpCreate, Path: "/t", Mode: znode.ModePersistentTTL, TTLMS: ttl})

@@ -183,7 +183,7 @@ func TestKilledSession(t *testing.T) {
 	r.want(kill(3, victim), "reply ok 4") // again: once
 	r.want(kill(4, victim), "reply NoSession")
 	r.want(r.write(victim, wire.Create, 2, create("/x", 0)), "reply SessionExpired")
-	r.want(r.do(func(b *Batch) { b.Attach(victim, session.Secret{1}, 2, nil) }), "attached 2 to 1 last 0 SessionExpired")
+	r.want(r.do(func(b *Batch) { b.Attach(victim, session.Secret{1}, 2, nil, "") }), "attached 2 to 1 last 0 SessionExpired")
 	if f := r.reply(victim, 1); f.Code != wire.CodeOK || f.Zxid != 3 {
 		t.Errorf("the killed session's write: %+v", f)
 	}

@@ -12,9 +12,9 @@ func TestReviseKeepsOtherCommands(t *testing.T) {
 	r := newReplica(t)
 	id := r.open(10_000)
 	entry := r.entry(func(b *Batch) {
-		b.Write(id, wire.CodeOK, request(wire.Create, 1, create("/withdrawn", znode.ModePersistent)))
-		b.Write(id, wire.CodeOK, request(wire.Create, 1, create("/refused", znode.ModePersistent)))
-		b.Write(id, wire.CodeOK, request(wire.Create, 2, create("/kept", znode.ModePersistent)))
+		b.Write(id, 0, wire.CodeOK, request(wire.Create, 1, create("/withdrawn", znode.ModePersistent)))
+		b.Write(id, 0, wire.CodeOK, request(wire.Create, 1, create("/refused", znode.ModePersistent)))
+		b.Write(id, 0, wire.CodeOK, request(wire.Create, 2, create("/kept", znode.ModePersistent)))
 	})
 	fates := []Fate{Withdrawn, Refused}
 	revised := Revise(entry, fates)

@@ -69,11 +69,9 @@ const startingText = "the server is starting: a first start waits for all other 
 func (l *Listener) Waiting(what string) { l.serve.Store(handler{starting(what)}) }
 
 // Started makes l serve the status of s instead of reporting that the server is starting.
-func (l *Listener) Started(s *server.Server) { l.StartedWith(s, nil) }
-
-// StartedWith is like Started, and also serves console under [ConsolePaths]. The console does its
-// own authentication. A browser that requests the root path is redirected to it.
-func (l *Listener) StartedWith(s *server.Server, console http.Handler) {
+// Unless console is nil, l also serves it under [ConsolePaths], and redirects browsers from the root
+// path to it. The console does its own authentication.
+func (l *Listener) Started(s *server.Server, console http.Handler) {
 	l.certs.Report(s.ClientCertificates())
 	mux := condition(s)
 	if console != nil {

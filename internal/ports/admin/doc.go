@@ -10,7 +10,7 @@
 //	GET  /status                       x                x      server.Status as JSON
 //	GET  /cluster                      x                x      server.Cluster as JSON
 //	GET  /commands, /commands/NAME     x                x      the commands of ZooKeeper's AdminServer: an index, and each result as JSON
-//	/console/, /v1/                    x                       the console, given to Listener.StartedWith; see package console
+//	/console/, /v1/                    x                       the console, given to Listener.Started; see package console
 //	GET  /backup                                        x      server.Backup
 //	POST /members/add?id=&addr=                         x      server.AddMember
 //	POST /members/add-observer?id=&addr=                x      server.AddObserver

@@ -174,7 +174,7 @@ func TestAliveBeforeTheServer(t *testing.T) {
 	cluster := servertest.Start(t, 1, func(c *server.Config) {
 		c.Version, c.Commit, c.CommitDate = "v1.2.3", "0123456789ab", "2026-01-02T03:04:05Z"
 	})
-	l.Started(cluster.Server(0))
+	l.Started(cluster.Server(0), nil)
 	answers(map[string]string{
 		"/": "/readyz", "/livez": "200 alive", "/healthz": "200 alive",
 		"/readyz": "200 ready", "/status": `"commit": "0123456789ab"`, "/commands": `href="/commands/monitor"`,

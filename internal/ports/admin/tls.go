@@ -39,7 +39,7 @@ func listenTLS(addr string, s *server.Server, config *tls.Config, plaintext bool
 	}
 	l := newListener(listener.Addr(), starting(startingText))
 	if s != nil {
-		l.Started(s)
+		l.Started(s, nil)
 	}
 	l.http.ErrorLog = log.New(withoutHandshakes{os.Stderr}, "", log.LstdFlags)
 	if plaintext {

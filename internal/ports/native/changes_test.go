@@ -76,7 +76,7 @@ func (c *cluster) send(r wire.Request) wire.Code {
 		c.Fatalf("a request has %d bytes", len(frame))
 	}
 	var b state.Batch
-	b.Write(c.session, wire.CodeOK, frame)
+	b.Write(c.session, 0, wire.CodeOK, frame)
 	return c.apply(&b)
 }
 

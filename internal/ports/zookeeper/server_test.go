@@ -101,7 +101,7 @@ func (s *server) attach(before *connection, since znode.Zxid) *connection {
 		c.attempt = e.Attempt
 	} else {
 		e = s.apply(func(b *state.Batch) {
-			b.Attach(hello.SessionID, session.Secret(append(hello.Password[:], hello.Password[:]...)), c.attempt, &c.identity)
+			b.Attach(hello.SessionID, session.Secret(append(hello.Password[:], hello.Password[:]...)), c.attempt, &c.identity, "")
 		})
 	}
 	w.Code, w.SessionID, w.TimeoutMS, w.LastSeq = e.Code, e.Session, e.TimeoutMS, e.Last

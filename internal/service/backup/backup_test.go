@@ -41,7 +41,7 @@ func stateWith(t testing.TB, nodes, dataBytes int) *state.State {
 			request := wire.Request{Kind: wire.Create, Seq: session.Seq(i + 1), Ack: session.Seq(i), Ops: []znode.Op{{
 				Kind: znode.OpCreate, Path: fmt.Sprintf("/node-%d", i), Data: data,
 			}}}
-			b.Write(id, wire.CodeOK, wire.AppendRequest(nil, &request)[4:])
+			b.Write(id, 0, wire.CodeOK, wire.AppendRequest(nil, &request)[4:])
 		})
 	}
 	if st.Tree().Len() != int64(nodes) {

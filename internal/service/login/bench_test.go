@@ -33,7 +33,7 @@ func BenchmarkLogin(b *testing.B) {
 			d := newDoor(b, Config{})
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				_, err := d.Identify(Attempt{User: "alice", Secret: c.secret(i), Addr: home}, cluster)
+				_, err := d.Authenticate(Attempt{User: "alice", Secret: c.secret(i), Addr: home}, cluster)
 				if codeOf(err) != c.code {
 					b.Fatal(err)
 				}

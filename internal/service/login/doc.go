@@ -30,6 +30,6 @@
 //
 // # Concurrency
 //
-// A [Door] is safe for concurrent use. [Door.Identify] may block for a few seconds, so its caller
+// A [Door] is safe for concurrent use. [Door.Authenticate] may block for a few seconds, so its caller
 // must not hold a lock.
 package login

@@ -85,16 +85,9 @@ type Cluster struct {
 	User     func(name string) (access.UserRecord, bool) // looks up a user by name
 }
 
-// Identify authenticates a client and returns its identity. Errors are of type [*wire.Refusal],
-// with code AuthFailed, or Busy if the client may retry.
-func (d *Door) Identify(a Attempt, cluster Cluster) (access.Identity, error) {
-	proof, err := d.Authenticate(a, cluster)
-	proof.Credential = ""
-	return proof.Identity, err
-}
-
-// Authenticate is like Identify, but returns a [Proof], with which [Door.Verify] can later check
-// that the login is still valid.
+// Authenticate authenticates a client. With the result, [Door.Verify] can later check that the login
+// is still valid. Errors are of type [*wire.Refusal], with code AuthFailed, or Busy if the client may
+// retry.
 func (d *Door) Authenticate(a Attempt, cluster Cluster) (Proof, error) {
 	var who Proof
 	if a.Addr.IsValid() {

@@ -101,7 +101,7 @@ func TestWhoIsLetIn(t *testing.T) {
 		{"a/b", "secret", false, "requires a user name", false},
 	} {
 		d := newDoor(t, Config{Now: now.now})
-		who, err := d.Identify(Attempt{User: c.user, Secret: c.secret, Addr: home}, newTown(c.required).cluster())
+		who, err := d.Authenticate(Attempt{User: c.user, Secret: c.secret, Addr: home}, newTown(c.required).cluster())
 		switch {
 		case c.ok && (err != nil || who.User != c.want || who.Super || len(who.IDs) != 1 || who.IDs[0] != (access.ID{Scheme: access.IP, Name: "127.0.0.1"})):
 			t.Errorf("%q with %q: %+v, %v", c.user, string(c.secret), who, err)
@@ -147,7 +147,7 @@ func TestTheSuperUserIsAsInItsFile(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		who, err := d.Identify(Attempt{User: "root", Secret: c.secret, Addr: home}, newTown(true).cluster())
+		who, err := d.Authenticate(Attempt{User: "root", Secret: c.secret, Addr: home}, newTown(true).cluster())
 		if c.ok != (err == nil && who.User == "root" && who.Super) {
 			t.Errorf("%q, mode %o, with %q: %+v, %v", c.content, c.mode, string(c.secret), who, err)
 		}
@@ -161,7 +161,7 @@ func TestFailuresHaveToWait(t *testing.T) {
 	now := new(clock)
 	d, town := newDoor(t, Config{Now: now.now}), newTown(true)
 	try := func(user, secret string, from netip.Addr) wire.Code {
-		_, err := d.Identify(Attempt{User: user, Secret: wire.Secret(secret), Addr: from}, town.cluster())
+		_, err := d.Authenticate(Attempt{User: user, Secret: wire.Secret(secret), Addr: from}, town.cluster())
 		return codeOf(err)
 	}
 	for _, user := range []string{"alice", "nobody"} { // who does not exist is treated alike
@@ -197,7 +197,7 @@ func TestRevokedTokensDelayNothing(t *testing.T) {
 	d, town := newDoor(t, Config{Now: new(clock).now}), newTown(true)
 	expect := func(secret string, want wire.Code) {
 		t.Helper()
-		_, err := d.Identify(Attempt{User: "alice", Secret: wire.Secret(secret), Addr: home}, town.cluster())
+		_, err := d.Authenticate(Attempt{User: "alice", Secret: wire.Secret(secret), Addr: home}, town.cluster())
 		if got := codeOf(err); got != want {
 			t.Fatalf("%s: got %v, want %v", secret, got, want)
 		}
@@ -234,7 +234,7 @@ func TestRememberedFailuresAreBounded(t *testing.T) {
 func TestAKnownPasswordIsNotHashedAgain(t *testing.T) {
 	d, town := newDoor(t, Config{}), newTown(true)
 	try := func(secret wire.Secret) wire.Code {
-		_, err := d.Identify(Attempt{User: "alice", Secret: secret, Addr: home}, town.cluster())
+		_, err := d.Authenticate(Attempt{User: "alice", Secret: secret, Addr: home}, town.cluster())
 		return codeOf(err)
 	}
 	if got := try("secret"); got != wire.CodeOK {
@@ -268,7 +268,7 @@ func TestManySessionsOfAUserWaitForOneHash(t *testing.T) {
 	var failed atomic.Int64
 	for range 20 * queueMax {
 		all.Go(func() {
-			if _, err := d.Identify(Attempt{User: "alice", Secret: "secret", Addr: home}, town.cluster()); err != nil {
+			if _, err := d.Authenticate(Attempt{User: "alice", Secret: "secret", Addr: home}, town.cluster()); err != nil {
 				failed.Add(1)
 			}
 		})
@@ -283,7 +283,7 @@ func TestTheQueueIsBounded(t *testing.T) {
 	d, town := newDoor(t, Config{}), newTown(true)
 	d.passwords.turn <- struct{}{} // nothing can be hashed
 	try := func(i int) wire.Code {
-		_, err := d.Identify(Attempt{User: fmt.Sprint("user", i), Secret: "x", Addr: home}, town.cluster())
+		_, err := d.Authenticate(Attempt{User: fmt.Sprint("user", i), Secret: "x", Addr: home}, town.cluster())
 		return codeOf(err)
 	}
 	var all sync.WaitGroup

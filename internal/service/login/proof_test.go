@@ -40,7 +40,7 @@ func TestBackoffSparesValidCredentials(t *testing.T) {
 	d, town := newDoor(t, Config{Now: new(clock).now}), newTown(true)
 	try := func(secret string, want wire.Code) {
 		t.Helper()
-		if _, err := d.Identify(Attempt{User: "alice", Secret: wire.Secret(secret), Addr: home}, town.cluster()); codeOf(err) != want {
+		if _, err := d.Authenticate(Attempt{User: "alice", Secret: wire.Secret(secret), Addr: home}, town.cluster()); codeOf(err) != want {
 			t.Fatalf("%s: %v, want %v", secret, err, want)
 		}
 	}

@@ -73,8 +73,8 @@ func (s *servers) proposeLate(ctx context.Context) {
 				return wire.AppendRequest(nil, &wire.Request{Kind: wire.Create, Seq: seq, Ops: []znode.Op{create}})[lengthBytes:]
 			}
 			b.Expire(id, info.Attempt-1)
-			b.Write(id, wire.CodeOK, write(info.Last+1000)) // its predecessors were lost
-			b.WriteBy(id, info.Attempt-1, wire.CodeOK, write(info.Last+1))
+			b.Write(id, 0, wire.CodeOK, write(info.Last+1000)) // its predecessors were lost
+			b.Write(id, info.Attempt-1, wire.CodeOK, write(info.Last+1))
 			b.WriteBrief(id, info.Attempt-1, wire.CodeOK, write(info.Last+1))
 		}
 		entry := b.Entry(nil, state.Header{Server: formerServer, Boot: 1, Number: 1})

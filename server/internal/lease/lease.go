@@ -21,7 +21,7 @@ func (l *Lease) Start(server session.Server, boot session.Boot, now session.Mono
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.host = session.NewHost(server, boot)
-	l.host.Tick(now)
+	l.host.Tick(now, nil)
 }
 
 // Beat returns the sequence number for a lease renewal (a Beat command) that is about to be
@@ -120,7 +120,7 @@ func (l *Lease) AwaitedRenewal(now session.Mono, grace time.Duration) <-chan str
 func (l *Lease) Tick(now session.Mono, count session.NodeCount) (expiries []session.Expiry, covered bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.host.TickWithin(now, count), l.host.Len() == 0 || l.host.Covered(now)
+	return l.host.Tick(now, count), l.host.Len() == 0 || l.host.Covered(now)
 }
 
 // CheckStall returns when the server's latest stall ended, or 0.

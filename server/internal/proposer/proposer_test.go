@@ -46,12 +46,12 @@ func start(t *testing.T, p *Proposer[string], latency time.Duration) (finish fun
 
 func write(p *Proposer[string], from *Writer, delay time.Duration, name string) bool {
 	return p.Write(from, delay, func(b *Batch[string]) {
-		b.Commands.Write(1, 0, nil)
+		b.Commands.Write(1, 0, 0, nil)
 		b.Await(from, name)
 	})
 }
 
-func fillUp(b *Batch[string]) { b.Commands.Write(1, 0, make([]byte, BatchBytesMax)) }
+func fillUp(b *Batch[string]) { b.Commands.Write(1, 0, 0, make([]byte, BatchBytesMax)) }
 
 func TestProposerBatchesDeferredWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -69,7 +69,7 @@ func (s *site) do(a action) (wire.Code, []string) {
 	op := a.op(s.st.Tree())
 	request := wire.Request{Kind: wire.Multi, Seq: seq, Ack: seq - 1, Ops: []znode.Op{op}}
 	var b state.Batch
-	b.Write(s.sessions[a.user], wire.CodeOK, wire.AppendRequest(nil, &request)[4:])
+	b.Write(s.sessions[a.user], 0, wire.CodeOK, wire.AppendRequest(nil, &request)[4:])
 	s.apply(&b)
 	return s.code, s.takeEvents()
 }

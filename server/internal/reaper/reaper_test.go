@@ -186,7 +186,7 @@ func TestNothingIsProposedDuringImport(t *testing.T) {
 	for i, last := range []bool{false, true} {
 		var b state.Batch
 		part := wire.ImportPart{ID: 1, Part: uint64(i), Last: last}
-		b.Write(id, wire.CodeOK, wire.AppendRequest(nil, &wire.Request{Kind: wire.Import, Xid: 1, Seq: session.Seq(i + 1), Import: part})[4:])
+		b.Write(id, 0, wire.CodeOK, wire.AppendRequest(nil, &wire.Request{Kind: wire.Import, Xid: 1, Seq: session.Seq(i + 1), Import: part})[4:])
 		if l.apply(&b); !last {
 			l.write(0, emptied("/c", 1, 1)...)
 		}
@@ -289,7 +289,7 @@ func TestMirroredContainersGetZooKeeperTiming(t *testing.T) {
 		}}
 		for i, action := range []wire.MirrorAction{wire.MirrorStart, wire.MirrorPromote} {
 			r := wire.Request{Kind: wire.Mirror, Seq: session.Seq(i + 1), Mirror: &wire.MirrorCommand{Action: action, Path: "/locks", Batch: batch}}
-			writes.Write(session.ID(l.st.Zxid()), wire.CodeOK, wire.AppendRequest(nil, &r)[4:])
+			writes.Write(session.ID(l.st.Zxid()), 0, wire.CodeOK, wire.AppendRequest(nil, &r)[4:])
 		}
 		l.apply(&writes)
 		if got := [3]int64{l.sweep(), l.sweep(), l.sweep()}; got != want {

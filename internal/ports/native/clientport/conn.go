@@ -27,13 +27,8 @@ type listener struct {
 }
 
 // Listen returns a listener whose Accept always returns a [*Conn].
-func Listen(l net.Listener, config *tls.Config) net.Listener {
-	return ListenTracked(l, config, "", nil)
-}
-
-// ListenTracked is like [Listen], and reports the handshakes of the named port to tracker. It is for
-// the use of package server.
-func ListenTracked(l net.Listener, config *tls.Config, port string, tracker *clientcerts.Tracker) net.Listener {
+// It reports the handshakes of the named port to tracker, which may be nil.
+func Listen(l net.Listener, config *tls.Config, port string, tracker *clientcerts.Tracker) net.Listener {
 	return &listener{l, config, port, tracker}
 }
 

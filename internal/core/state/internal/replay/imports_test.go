@@ -208,8 +208,8 @@ func (r *run) disturbMigration() {
 	adopted := &writer{r: r, id: 7}
 	r.apply("client commands", func(b *state.Batch) {
 		b.Open(r.next(), session.Secret{}, 1000, "", nil)
-		b.AttachNamed(adopted.id, session.ZooKeeperSecret(adopted.id), 2, &adopted.who, "address")
-		b.AttachNamed(adopted.id, session.ZooKeeperSecret(adopted.id), 2, &adopted.who, "renamed")
+		b.Attach(adopted.id, session.ZooKeeperSecret(adopted.id), 2, &adopted.who, "address")
+		b.Attach(adopted.id, session.ZooKeeperSecret(adopted.id), 2, &adopted.who, "renamed")
 		b.Identify(adopted.id, 2, 1, &access.Identity{User: "a"})
 	})
 	adopted.do(create("/written", ""))

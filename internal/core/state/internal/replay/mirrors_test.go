@@ -249,7 +249,7 @@ func switchOvers(r *run) {
 			pick(r, r.admin, r.admin, member, r.guest).mirror(c)
 			holder.attach(holder.who)
 			member.attach(member.who)
-			r.apply("attach with a wrong secret", func(b *state.Batch) { b.Attach(holder.id, session.Secret{}, 9, &holder.who) })
+			r.apply("attach with a wrong secret", func(b *state.Batch) { b.Attach(holder.id, session.Secret{}, 9, &holder.who, "") })
 			r.guest.do(read(pick(r, held, held+"/")))
 			holder.do(pick(r, remove(held), read(held), set(held, ""), read(accessRoot)))
 			r.guest.etcd(pick(r, kv.Op{Kind: kv.Revoke, Lease: 1}, kv.Op{Kind: kv.Renew, Lease: 1}, etcdTxn()))

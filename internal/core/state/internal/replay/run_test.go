@@ -128,7 +128,7 @@ func (r *run) wait(ms session.Clock) {
 	r.apply("advance", func(b *state.Batch) {
 		end := r.s.Sessions().Clock() + ms
 		for from := end - ms; from < end; from += 1000 {
-			b.Advance(from, min(from+1000, end), r.s.Mark())
+			b.Advance(from, min(from+1000, end), 0, r.s.Mark())
 			b.Beat(r.next(), r.lowDisk)
 		}
 	})
@@ -137,7 +137,7 @@ func (r *run) wait(ms session.Clock) {
 // stepClock advances the cluster clock without renewing the server's lease.
 func (r *run) stepClock(ms session.Clock) {
 	now := r.s.Sessions().Clock()
-	r.apply("advance", func(b *state.Batch) { b.Advance(now, now+ms, r.s.Mark()) })
+	r.apply("advance", func(b *state.Batch) { b.Advance(now, now+ms, 0, r.s.Mark()) })
 }
 
 // reap tries to expire the node at path.
@@ -222,7 +222,7 @@ func (w *writer) sendEncoded(what string, body []byte) bool {
 		if w.zooKeeper {
 			b.WriteBrief(w.id, w.info().Attempt, wire.CodeOK, body)
 		} else {
-			b.Write(w.id, wire.CodeOK, body)
+			b.Write(w.id, 0, wire.CodeOK, body)
 		}
 	})
 }
@@ -264,7 +264,7 @@ func (w *writer) put(path, data string) bool {
 func (w *writer) kill(other *writer) { w.send(wire.Request{Kind: wire.KillSession, Target: other.id}) }
 
 func (w *writer) attach(who access.Identity) {
-	w.r.apply("attach", func(b *state.Batch) { b.Attach(w.id, secret, w.info().Attempt+1, &who) })
+	w.r.apply("attach", func(b *state.Batch) { b.Attach(w.id, secret, w.info().Attempt+1, &who, "") })
 }
 
 func (w *writer) identify(who access.Identity) {

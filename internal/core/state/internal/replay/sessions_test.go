@@ -53,13 +53,13 @@ func (w *writer) randomCommand(b *state.Batch) {
 	case 3:
 		b.Open(r.next(), secret, pick[int64](r, 0, 1000, 2000, 600_001), pick(r, "", "name", filler(129)), who)
 	case 4:
-		b.Attach(w.id, mostly(r, secret, session.Secret{}), info.Attempt+pick[session.Attempt](r, 0, 1, 1), who)
+		b.Attach(w.id, mostly(r, secret, session.Secret{}), info.Attempt+pick[session.Attempt](r, 0, 1, 1), who, "")
 	case 5:
 		b.Expire(w.id, pick(r, attempt, 0, 9))
 	case 6, 7:
-		b.Advance(now, now+pick[session.Clock](r, 0, 500, 1000, 5000), mostly(r, r.s.Mark(), state.Mark{Clock: now}, state.Mark{}))
+		b.Advance(now, now+pick[session.Clock](r, 0, 500, 1000, 5000), 0, mostly(r, r.s.Mark(), state.Mark{Clock: now}, state.Mark{}))
 	case 8:
-		b.AdvanceWithSlack(now, now+pick[session.Clock](r, 500, 5000), pick[session.Clock](r, 0, 2000, 5000), r.s.Mark())
+		b.Advance(now, now+pick[session.Clock](r, 500, 5000), pick[session.Clock](r, 0, 2000, 5000), r.s.Mark())
 	case 9:
 		b.Identify(w.id, attempt, seq, &access.Identity{User: pick(r, "", "a", "b")})
 	case 10:
@@ -69,7 +69,7 @@ func (w *writer) randomCommand(b *state.Batch) {
 	case 11, 12:
 		b.WriteBrief(w.id, attempt, refusal, body)
 	default:
-		b.WriteBy(w.id, attempt, refusal, body)
+		b.Write(w.id, attempt, refusal, body)
 	}
 }
 
@@ -77,14 +77,14 @@ func (w *writer) randomCommand(b *state.Batch) {
 func sessions(r *run) {
 	r.apply("fill the window", func(b *state.Batch) {
 		for seq := range session.Seq(1026) {
-			b.Write(r.guest.id, wire.CodeOK, wire.AppendRequest(nil, &wire.Request{Kind: wire.Multi, Seq: seq + 1})[4:])
+			b.Write(r.guest.id, 0, wire.CodeOK, wire.AppendRequest(nil, &wire.Request{Kind: wire.Multi, Seq: seq + 1})[4:])
 		}
 	})
 	r.guest.send(wire.Request{Kind: wire.Multi})
 	r.guest.overZooKeeper().sendEncoded("close after a gap", wire.AppendRequest(nil, &wire.Request{Kind: wire.CloseSession, Seq: 2000})[4:])
 	r.admin.kill(r.open(access.Identity{}))
 	r.admin.kill(r.admin)
-	withRevision := r.encode(func(b *state.Batch) { b.Advance(0, 1, state.Mark{Digest: 1}) })
+	withRevision := r.encode(func(b *state.Batch) { b.Advance(0, 1, 0, state.Mark{Digest: 1}) })
 	header := withRevision[:len(withRevision)-7]
 	r.applyEncoded("advance without a revision", append(header, 0x95, 6, 0, 1, 0, 1))
 	r.admin.do(createAs(znode.ModeContainer, "/unused", ""))
