@@ -26,7 +26,7 @@ func (s *service) forgetful() {
 // forgetSessions drops what the table remembers of sessions that have ended.
 func (s *service) forgetSessions(t *testing.T) {
 	clock, servers, sessions, _ := s.table.Snapshot()
-	table, err := session.Restore(clock, servers, sessions, nil)
+	table, err := session.Restore(clock, session.MaxStepMS, servers, sessions, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -239,7 +239,7 @@ func TestServiceThatHasLostAnsweredWritesEndsTheSession(t *testing.T) {
 				s.script(func() { // the session as it was after its first write
 					clock, servers, sessions, graves := s.table.Snapshot()
 					sessions[0].Last, sessions[0].Acked, sessions[0].Replies = 1, 1, nil
-					table, err := session.Restore(clock, servers, sessions, graves)
+					table, err := session.Restore(clock, session.MaxStepMS, servers, sessions, graves)
 					if err != nil {
 						t.Fatal(err)
 					}

@@ -16,13 +16,13 @@ func (c *conn) holdWrite(w proposal, load tenant.Write) {
 	if w.closes && !w.large() {
 		c.heldClose.Store(&w)
 	}
-	load.Needless = func() bool {
-		c.omitNeedlessPayload(&w)
+	load.PayloadUnused = func() bool {
+		c.omitUnusedPayload(&w)
 		return !w.large()
 	}
-	load.Propose = func(ticket *bulk.Ticket) {
-		c.omitNeedlessPayload(&w)
-		c.propose(&w, ticket)
+	load.Propose = func(permit *bulk.Permit) {
+		c.omitUnusedPayload(&w)
+		c.propose(&w, permit)
 	}
 	c.hold(&c.scheduled, &load)
 }
@@ -37,7 +37,7 @@ func (c *conn) drainHeld() {
 		if left <= 0 || c.followsStall(hangUpGrace-left) {
 			return
 		}
-		c.scheduler.Hurry(&c.scheduled)
+		c.scheduler.MarkDisconnected(&c.scheduled)
 		expiry := time.AfterFunc(left, func() {
 			c.mu.Lock()
 			defer c.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 
 func (w *proposal) large() bool { return len(w.body) > bulk.SmallBytesMax }
 
-// omitNeedlessPayload reduces a large write to its header if its outcome no longer depends on the
+// omitUnusedPayload reduces a large write to its header if its outcome no longer depends on the
 // payload. The header still goes through the log, to consume or acknowledge sequence numbers.
 //
 //	The write                            The log records            The client gets
@@ -16,7 +16,7 @@ func (w *proposal) large() bool { return len(w.body) > bulk.SmallBytesMax }
 //	was revoked by the gateway           CodeForgotten              nothing
 //
 // The caller holds no lock.
-func (c *conn) omitNeedlessPayload(w *proposal) {
+func (c *conn) omitUnusedPayload(w *proposal) {
 	if !w.large() || !c.protocol.traits().resendsWrites {
 		return
 	}

@@ -42,7 +42,7 @@ type proposal struct {
 // false if c is closing.
 func (c *conn) handleWrite(p pending, body []byte) bool {
 	w := c.newProposal(&p, body)
-	c.omitNeedlessPayload(&w)
+	c.omitUnusedPayload(&w)
 	c.mu.Lock()
 	if c.queue.reads > readsBeforeWriteMax || c.queue.reads > 0 && c.queue.lastBulky > c.queue.estimated {
 		c.mu.Unlock()
@@ -61,8 +61,8 @@ func (c *conn) handleWrite(p pending, body []byte) bool {
 	c.mu.Unlock()
 	if p.scheduled { // no batching delay: under contention, entries are proposed often anyway
 		load := c.loadOf(c.request, len(w.body), w.cost)
-		if ticket, admitted := c.scheduler.Admit(&c.scheduled, &load); admitted {
-			return c.propose(&w, ticket)
+		if permit, admitted := c.scheduler.Admit(&c.scheduled, &load); admitted {
+			return c.propose(&w, permit)
 		}
 		c.holdWrite(w, load)
 		return !c.done.Load()
@@ -113,12 +113,12 @@ func (c *conn) canQueueWrite() bool {
 }
 
 // propose adds w to the open batch. It returns false if c or the proposer is closed.
-func (c *conn) propose(w *proposal, ticket *bulk.Ticket) bool {
-	return c.proposeWrite(&c.writer, w.delay, c.waiterFor(w, ticket), func(b *batch) { c.encode(b, w) })
+func (c *conn) propose(w *proposal, permit *bulk.Permit) bool {
+	return c.proposeWrite(&c.writer, w.delay, c.waiterFor(w, permit), func(b *batch) { c.encode(b, w) })
 }
 
-func (c *conn) waiterFor(w *proposal, ticket *bulk.Ticket) waiter {
-	return waiter{conn: c, audit: w.audit, ticket: ticket, repeat: w.repeat, seq: w.seq, closes: w.closes, proposed: w.readAt}
+func (c *conn) waiterFor(w *proposal, permit *bulk.Permit) waiter {
+	return waiter{conn: c, audit: w.audit, permit: permit, repeat: w.repeat, seq: w.seq, closes: w.closes, proposed: w.readAt}
 }
 
 // encode appends the command for w. It runs under the proposer's lock.

@@ -136,7 +136,7 @@ func (cs *connections) slotLimits() connlimit.Limits {
 	return connlimit.Limits{
 		Connections: limits.ConnectionsMax, Descriptors: max(limits.descriptors, limits.ConnectionsMax),
 		PerAddress: limits.ConnectionsPerAddressMax, Handshakes: int(cs.budget.Free() / handshakeBytes),
-		Overloaded: cs.work.Crowded() != "",
+		Overloaded: cs.work.ConnectionRefusal() != "",
 	}
 }
 
@@ -162,7 +162,7 @@ func (cs *connections) carryOut(d connlimit.Decision[endpoint], e *connEntry) *r
 	case connlimit.Memory:
 		reason = "no memory for another connection (--memory-limit)"
 	case connlimit.Overload:
-		reason = cmp.Or(cs.work.Crowded(), "too many requests are in flight")
+		reason = cmp.Or(cs.work.ConnectionRefusal(), "too many requests are in flight")
 	}
 	return cs.busy(string(d.Limit), reason)
 }

@@ -42,9 +42,9 @@
 // it twice is harmless, because each session numbers its writes (see package session).
 //
 // The scheduler holds a write while its tenant has used its share, or while a large write has no
-// ticket from the gate. It then also holds the connection's later writes, but heartbeats are still
-// served. A ticket is issued only as its write is proposed, and [waiter.end] ends it. A retried
-// write whose outcome is already recorded needs no ticket, because only its header is proposed.
+// permit from the gate. It then also holds the connection's later writes, but heartbeats are still
+// served. A permit is issued only as its write is proposed, and [waiter.end] ends it. A retried
+// write whose outcome is already recorded needs no permit, because only its header is proposed.
 //
 // A write is abandoned when its client stops waiting for it, for example by closing the connection
 // or canceling the etcd call. An abandoned write is not sent to a leader (C-4). As an exception, it

@@ -12,7 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// submit proposes w, or leaves that to the scheduler. For a large write it waits for the ticket and
+// submit proposes w, or leaves that to the scheduler. For a large write it waits for the permit and
 // returns how long that took. If it returns an error, w is finished and was not proposed.
 func (w *etcdWrite) submit(outline *wire.Request) (waited time.Duration, err error) {
 	c := w.client
@@ -24,7 +24,7 @@ func (w *etcdWrite) submit(outline *wire.Request) (waited time.Duration, err err
 	if held == nil {
 		return 0, nil
 	}
-	withdrawn := !w.awaitTicket(granted) && c.scheduler.Withdraw(&c.scheduledLarge, held)
+	withdrawn := !w.awaitPermit(granted) && c.scheduler.Withdraw(&c.scheduledLarge, held)
 	if withdrawn && !w.hurry(held) {
 		w.finish(nil, nil)
 		return 0, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
@@ -43,22 +43,22 @@ func (w *etcdWrite) schedule(queue *tenant.Client, outline *wire.Request) (held 
 		return nil, nil
 	}
 	load := c.loadOf(outline, w.bytes, w.cost)
-	if ticket, admitted := c.scheduler.Admit(queue, &load); admitted {
-		w.propose(&c.writer, queue, ticket)
+	if permit, admitted := c.scheduler.Admit(queue, &load); admitted {
+		w.propose(&c.writer, queue, permit)
 		return nil, nil
 	}
 	admitted := make(chan struct{})
-	load.Propose = func(ticket *bulk.Ticket) {
+	load.Propose = func(permit *bulk.Permit) {
 		close(admitted)
-		w.propose(&c.writer, queue, ticket)
+		w.propose(&c.writer, queue, permit)
 	}
 	c.hold(queue, &load)
 	return &load, admitted
 }
 
-// awaitTicket reports whether granted closes before the caller leaves. It also gives up if a whole
+// awaitPermit reports whether granted closes before the caller leaves. It also gives up if a whole
 // request timeout passes without any log entry being applied.
-func (w *etcdWrite) awaitTicket(granted <-chan struct{}) bool {
+func (w *etcdWrite) awaitPermit(granted <-chan struct{}) bool {
 	c := w.client
 	for {
 		index := c.replica.appliedIndex()
@@ -84,22 +84,22 @@ func (w *etcdWrite) hurry(load *tenant.Write) (proposed bool) {
 	if c.owner.closing.Err() == nil || measure.Now()-w.arrived >= hangUpGrace {
 		return false
 	}
-	load.Hurried = true
+	load.Disconnected = true
 	c.submitting.Lock()
 	defer c.submitting.Unlock()
-	ticket, admitted := c.scheduler.Admit(&c.scheduledLarge, load)
+	permit, admitted := c.scheduler.Admit(&c.scheduledLarge, load)
 	if admitted {
 		// The client's own writer is closed.
-		w.propose(&proposer.Writer{Closed: func() bool { return false }, Blocked: func(bool) {}}, &c.scheduledLarge, ticket)
+		w.propose(&proposer.Writer{Closed: func() bool { return false }, Blocked: func(bool) {}}, &c.scheduledLarge, permit)
 	}
 	return admitted
 }
 
 // propose adds w to the open batch. scheduled is the queue in which it was admitted, or nil.
-func (w *etcdWrite) propose(from *proposer.Writer, scheduled *tenant.Client, ticket *bulk.Ticket) {
+func (w *etcdWrite) propose(from *proposer.Writer, scheduled *tenant.Client, permit *bulk.Permit) {
 	c := w.client
 	w.scheduled = scheduled
-	added := c.proposeWrite(from, 0, waiter{etcd: w, ticket: ticket, proposed: w.arrived}, func(b *batch) {
+	added := c.proposeWrite(from, 0, waiter{etcd: w, permit: permit, proposed: w.arrived}, func(b *batch) {
 		b.Cost += w.cost
 		w.number = c.owner.server.writes.Add(1)
 		b.Commands.Etcd(w.number, c.number, c.principal.Identity(), w.root, w.body)

@@ -86,7 +86,7 @@ func startSlowLog(t *testing.T, delay time.Duration, change ...func(*Config)) (*
 // widenGate makes the log seem fast, so that large writes fill the open batch.
 func widenGate(s *Server) {
 	const committed = 64 << 20
-	s.gate.Hurry(committed).End(committed)
+	s.gate.AdmitDisconnected(committed).End(committed)
 }
 
 // TestWritesTakeNoRoomFromTime: while clients write so much that each log entry is full, the cluster clock goes on, the lease is

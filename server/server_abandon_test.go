@@ -253,7 +253,7 @@ func TestLargeWriteGetsOnePromptAttemptAfterHangUp(t *testing.T) {
 				do(t, c, jute.Request{Op: jute.OpExists, Path: "/a"}, want)
 				do(t, c, jute.Request{Op: jute.OpExists, Path: "/b"}, want)
 				do(t, c, jute.Request{Op: jute.OpExists, Path: "/e"}, jute.CodeNoNode)
-				do(t, c, large("/c"), jute.CodeOK) // no ticket has leaked
+				do(t, c, large("/c"), jute.CodeOK) // no permit has leaked
 			})
 		})
 	}

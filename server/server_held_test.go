@@ -175,7 +175,7 @@ func TestServerIsIdleAfterHangUpAtEachStage(t *testing.T) {
 		enter    func(*testing.T, *Server, *slowLog) (resume func())
 	}{
 		"waiting for the window": {200_000, false, func(_ *testing.T, s *Server, _ *slowLog) func() {
-			ahead := s.gate.Hurry(2 << 20)
+			ahead := s.gate.AdmitDisconnected(2 << 20)
 			return func() { ahead.End(0) }
 		}},
 		"waiting for a turn": {400_000, false, func(t *testing.T, s *Server, _ *slowLog) func() { return takeTurnElsewhere(t, s) }},
@@ -211,7 +211,7 @@ func TestServerIsIdleAfterHangUpAtEachStage(t *testing.T) {
 						time.Sleep(waited)
 						synctest.Wait()
 						if ticketed := !hasMetric(s, "coxswain_large_write_bytes_in_flight", before); ticketed != stage.ticketed {
-							t.Errorf("the write has a ticket: %t", ticketed)
+							t.Errorf("the write has a permit: %t", ticketed)
 						}
 						leave()
 						time.Sleep(2 * hangUpGrace)

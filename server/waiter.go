@@ -19,8 +19,8 @@ type waiter struct {
 	audit *audit.Write // nil unless the write is audited
 	etcd  *etcdWrite   // set instead of conn for an etcd write
 
-	ticket *bulk.Ticket // set only for a large write
-	repeat []byte       // see [conn.omitNeedlessPayload]
+	permit *bulk.Permit // set only for a large write
+	repeat []byte       // see [conn.omitUnusedPayload]
 
 	seq      session.Seq
 	closes   bool          // the write closes the session
@@ -36,9 +36,9 @@ func (w waiter) isAuditedEtcdWrite() bool {
 	return w.etcd != nil && w.etcd.client.principal.Audit != nil
 }
 
-// end is the only place that ends a write's ticket. entryBytes is the size of the entry in which the
+// end is the only place that ends a write's permit. entryBytes is the size of the entry in which the
 // write was applied, or 0 if the proposer has refused it.
-func (w waiter) end(entryBytes int) { w.ticket.End(entryBytes) }
+func (w waiter) end(entryBytes int) { w.permit.End(entryBytes) }
 
 // reached records that Apply has executed the command. before is the zxid that preceded it.
 func (w waiter) reached(before znode.Zxid, entryBytes int) {

@@ -33,7 +33,7 @@ func (count NodeCount) of(id ID) int {
 // deadline, and drops old tombstones.
 // It stops removing sessions once those removed own a total of [ExpireNodes] ephemeral nodes.
 func (t *Table) Advance(from, to Clock, count NodeCount) Advanced {
-	return t.advance(from, to, MaxStepMS, GraveKeepMS, count)
+	return t.advance(from, to, MaxStepMS, TombstoneKeepMS, count)
 }
 
 // AdvanceWithSlack is like Advance, but also sets [Table.Slack] to slack, clamped to the
@@ -41,7 +41,7 @@ func (t *Table) Advance(from, to Clock, count NodeCount) Advanced {
 // may catch up by as much as SlackMaxMS, so tombstones are retained for that much longer to keep
 // them from being dropped early.
 func (t *Table) AdvanceWithSlack(from, to, slack Clock, count NodeCount) Advanced {
-	return t.advance(from, to, slack, GraveKeepMS+SlackMaxMS, count)
+	return t.advance(from, to, slack, TombstoneKeepMS+SlackMaxMS, count)
 }
 
 func (t *Table) advance(from, to, slack, retention Clock, count NodeCount) Advanced {

@@ -32,10 +32,10 @@ func (t *Table) sealReplica(h *replica) {
 
 // The first byte of each hash input identifies the record type.
 const (
-	hashedSession = 1
-	hashedServer  = 2
-	hashedReply   = 3
-	hashedGrave   = 4
+	hashedSession   = 1
+	hashedServer    = 2
+	hashedReply     = 3
+	hashedTombstone = 4
 )
 
 // hashedSessionBytes is the size of a session's hash input, excluding the name. The name comes
@@ -57,9 +57,9 @@ func hashEntry(e *entry) uint64 {
 	return xxhash.Sum64(b)
 }
 
-func hashTombstone(g *Grave) uint64 {
+func hashTombstone(g *Tombstone) uint64 {
 	var b [1 + 32 + 5*8]byte
-	b[0] = hashedGrave
+	b[0] = hashedTombstone
 	copy(b[1:], g.Secret[:])
 	var sum uint64
 	for i, reply := range g.Replies {

@@ -68,14 +68,14 @@
 //
 // After a connection breaks, a client resends its outstanding writes and receives the recorded
 // replies. That is impossible once the session has ended, so the table keeps a tombstone, a
-// [Grave], with the last write's number and the unacknowledged replies. Given the session's secret,
+// [Tombstone], with the last write's number and the unacknowledged replies. Given the session's secret,
 // another session can call [Table.Outcomes] to learn whether a write was applied and get its reply.
 // Writes numbered after the tombstone's last write will never be applied. A session that closes
 // itself leaves a tombstone only if it has unacknowledged replies other than the reply to the
 // close.
 //
 // Tombstones are replicated and included in the digest and in snapshots. They are retained for
-// [GraveKeepMS] on the cluster clock, subject to [GravesMax] and [GraveBytesMax], and the oldest
+// [TombstoneKeepMS] on the cluster clock, subject to [TombstonesMax] and [TombstoneBytesMax], and the oldest
 // are evicted first. Tombstones charged to a [Ledger] account are bounded by the ledger instead.
 // Servers do not advance the cluster clock merely to expire tombstones, so an idle cluster retains
 // them for longer in real time.
@@ -83,7 +83,7 @@
 // # Cost
 //
 // Each call takes a hash lookup or O(log n) time, plus time for each session that it returns or
-// ends. [Table.Advance] removes at most [ExpirePerAdvance] sessions and [GravesPerAdvance]
+// ends. [Table.Advance] removes at most [ExpirePerAdvance] sessions and [TombstonesPerAdvance]
 // tombstones, leaving the rest to later calls. When a lease ends, one call detaches all of that
 // server's sessions, at under a microsecond each.
 //

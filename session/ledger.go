@@ -8,11 +8,11 @@ type Ledger interface {
 
 	// Payer returns the account to charge for the tombstone of a session that has just ended, and
 	// whether to keep the tombstone. Tombstones with a non-empty payer are not subject to
-	// [GravesMax] and [GraveBytesMax], so other payers' tombstones cannot evict them.
+	// [TombstonesMax] and [TombstoneBytesMax], so other payers' tombstones cannot evict them.
 	Payer(id ID, bytes int64) (payer string, keep bool)
 
-	// ChargeGrave reports that a tombstone was added or removed.
-	ChargeGrave(payer string, bytes int64)
+	// ChargeTombstone reports that a tombstone was added or removed.
+	ChargeTombstone(payer string, bytes int64)
 }
 
 // noLedger is the default Ledger. It charges nothing and keeps every tombstone.
@@ -20,7 +20,7 @@ type noLedger struct{}
 
 func (noLedger) ChargeReplies(ID, int64)        {}
 func (noLedger) Payer(ID, int64) (string, bool) { return "", true }
-func (noLedger) ChargeGrave(string, int64)      {}
+func (noLedger) ChargeTombstone(string, int64)  {}
 
 // SetLedger makes l the table's ledger and charges it for the existing replies and tombstones.
 func (t *Table) SetLedger(l Ledger) {
@@ -29,7 +29,7 @@ func (t *Table) SetLedger(l Ledger) {
 		t.chargeReplies(e.id, e.replies.excess())
 	}
 	for _, g := range t.tombstones {
-		l.ChargeGrave(g.Payer, g.footprint())
+		l.ChargeTombstone(g.Payer, g.footprint())
 	}
 }
 

@@ -57,22 +57,22 @@ const (
 	// name, host name and process ID.
 	NameBytesMax = 128
 
-	// GraveKeepMS is how long a tombstone is retained on the cluster clock. It gives a client time
+	// TombstoneKeepMS is how long a tombstone is retained on the cluster clock. It gives a client time
 	// to notice that its session has expired and open a new one.
-	GraveKeepMS = 10 * 60 * 1000
+	TombstoneKeepMS = 10 * 60 * 1000
 
-	// GravesMax is the maximum number of tombstones, which take 200 bytes each. It allows for 100
-	// expiries per second over GraveKeepMS. The oldest are evicted first.
-	GravesMax = 1 << 16
+	// TombstonesMax is the maximum number of tombstones, which take 200 bytes each. It allows for 100
+	// expiries per second over TombstoneKeepMS. The oldest are evicted first.
+	TombstonesMax = 1 << 16
 
-	// GraveBytesMax is the maximum total size of the replies in all tombstones, counting 48 bytes
+	// TombstoneBytesMax is the maximum total size of the replies in all tombstones, counting 48 bytes
 	// of overhead per reply. The oldest tombstones are evicted first. It is separate from
 	// WindowsBytes.
-	GraveBytesMax = 64 << 20
+	TombstoneBytesMax = 64 << 20
 
-	// GravesPerAdvance limits the old tombstones removed by one Advance. It exceeds
+	// TombstonesPerAdvance limits the old tombstones removed by one Advance. It exceeds
 	// ExpirePerAdvance so that removal outpaces creation.
-	GravesPerAdvance = 2 * ExpirePerAdvance
+	TombstonesPerAdvance = 2 * ExpirePerAdvance
 
 	// ServersMax is the maximum number of servers over a cluster's lifetime. Their 210-byte records
 	// are never removed, because the record is how the cluster detects a server that starts with an

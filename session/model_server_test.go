@@ -171,7 +171,7 @@ func (s *server) wakeApply() {
 
 // install takes over a snapshot of the newest state.
 func (s *server) install() {
-	t, err := Restore(s.w.log.table.Snapshot(), MaxStepMS)
+	t, err := restoreCopy(s.w.log.table)
 	if err != nil {
 		panic(err)
 	}

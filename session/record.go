@@ -38,7 +38,7 @@ type ServerRecord struct {
 // Snapshot returns the table's contents, with servers and sessions in ascending ID order and
 // tombstones oldest first. The records are copies, but their replies are shared and immutable. It
 // takes about 0.1 µs per session.
-func (t *Table) Snapshot() (clock Clock, servers []ServerRecord, sessions []Record, tombstones []Grave) {
+func (t *Table) Snapshot() (clock Clock, servers []ServerRecord, sessions []Record, tombstones []Tombstone) {
 	servers = make([]ServerRecord, 0, len(t.servers))
 	for _, h := range t.servers {
 		servers = append(servers, ServerRecord{
@@ -54,9 +54,9 @@ func (t *Table) Snapshot() (clock Clock, servers []ServerRecord, sessions []Reco
 		})
 		return true
 	})
-	tombstones = make([]Grave, 0, len(t.tombstones))
+	tombstones = make([]Tombstone, 0, len(t.tombstones))
 	t.tombstonesByEnd.Scan(func(g *tombstone) bool {
-		tombstones = append(tombstones, g.Grave)
+		tombstones = append(tombstones, g.Tombstone)
 		return true
 	})
 	return t.clock, servers, sessions, tombstones
@@ -65,7 +65,7 @@ func (t *Table) Snapshot() (clock Clock, servers []ServerRecord, sessions []Reco
 // Restore rebuilds a table, with the same digest, from a snapshot. It retains the reply slices. An
 // invalid record means that the snapshot is corrupt, and the error names the record.
 // slack is the table's [Table.Slack].
-func Restore(clock, slack Clock, servers []ServerRecord, sessions []Record, tombstones []Grave) (*Table, error) {
+func Restore(clock, slack Clock, servers []ServerRecord, sessions []Record, tombstones []Tombstone) (*Table, error) {
 	t := NewTable()
 	switch {
 	case slack < MaxStepMS || slack > SlackMaxMS:
@@ -93,8 +93,8 @@ func Restore(clock, slack Clock, servers []ServerRecord, sessions []Record, tomb
 			return nil, fmt.Errorf("tombstone of session %v: %w", tombstones[i].ID, err)
 		}
 	}
-	if n := t.evictable.Len(); n > GravesMax {
-		return nil, fmt.Errorf("%d tombstones, the limit is %d", n, GravesMax)
+	if n := t.evictable.Len(); n > TombstonesMax {
+		return nil, fmt.Errorf("%d tombstones, the limit is %d", n, TombstonesMax)
 	}
 	return t, nil
 }
@@ -165,7 +165,7 @@ func (t *Table) restoreSession(r *Record) error {
 	return nil
 }
 
-func (t *Table) restoreTombstone(r *Grave) error {
+func (t *Table) restoreTombstone(r *Tombstone) error {
 	switch {
 	case r.ID == 0:
 		return errors.New("invalid id 0")
@@ -179,7 +179,7 @@ func (t *Table) restoreTombstone(r *Grave) error {
 	if err := soundReplies(r.Acked, r.Last, r.Replies); err != nil {
 		return err
 	}
-	t.addTombstone(&tombstone{Grave: *r})
+	t.addTombstone(&tombstone{Tombstone: *r})
 	if t.tombstoneBytes > t.tombstoneBytesMax {
 		return fmt.Errorf("the replies of it and of those before exceed %d bytes", t.tombstoneBytesMax)
 	}

@@ -134,7 +134,7 @@ func tableSubject() func(words) string {
 			state := map[bool]string{true: "ended", false: "alive"}[tomb.Ended]
 			return fmt.Sprintf("%s, last %d acked %d%s", state, tomb.Last, tomb.Acked, out.String())
 		case "tombstones":
-			return fmt.Sprint(t.Graves())
+			return fmt.Sprint(t.Tombstones())
 		case "each":
 			var out []string
 			t.Each(id, func(i Info) bool {
@@ -173,7 +173,7 @@ func tableSubject() func(words) string {
 		case "len":
 			return fmt.Sprint(t.Len())
 		case "restart": // from a snapshot
-			restored, err := Restore(t.Snapshot(), MaxStepMS)
+			restored, err := restoreCopy(t)
 			if err != nil {
 				return err.Error()
 			}

@@ -101,7 +101,7 @@ func (p *pair) check() error {
 
 // digestIsTrue compares the digest that was kept up to date with one of the same content made anew.
 func digestIsTrue(t *Table) error {
-	restored, err := Restore(t.Snapshot(), MaxStepMS)
+	restored, err := restoreCopy(t)
 	if err != nil {
 		return fmt.Errorf("the snapshot is refused: %w", err)
 	}
@@ -164,7 +164,7 @@ func TestSequenceRuleIsThatOfRememberingEverything(t *testing.T) {
 				}
 			},
 			"restore": func(t *rapid.T) {
-				restored, err := Restore(p.table.Snapshot(), MaxStepMS)
+				restored, err := restoreCopy(p.table)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -194,7 +194,7 @@ func TestReplicasAgree(t *testing.T) {
 				t.Fatalf("seed %d, call %d: the replicas' digests differ", seed, i)
 			}
 			if r.IntN(20) == 0 {
-				restored, err := Restore(two.Snapshot(), MaxStepMS)
+				restored, err := restoreCopy(two)
 				if err != nil {
 					t.Fatalf("seed %d, call %d: %v", seed, i, err)
 				}
@@ -292,7 +292,7 @@ func consistent(t *Table) error {
 		if at, ok := t.tombstonesByEnd.Get(g); !ok || at != g || g.ID != id || len(g.Replies) != int(g.Last-g.Acked) || g.Buried > t.clock {
 			return fmt.Errorf("tombstone of session %v: %+v", id, g)
 		}
-		sum += hashTombstone(&g.Grave)
+		sum += hashTombstone(&g.Tombstone)
 		for _, reply := range g.Replies {
 			tombstoneBytes += len(reply) + tombstoneReplyBytes
 		}

@@ -39,7 +39,7 @@ func TestRepliesOfAllSessionsAreBounded(t *testing.T) {
 	if code := write(greedy, 9, 8, 10); code != CodeOK {
 		t.Errorf("after it has acknowledged: %v", code)
 	}
-	restored, err := Restore(table.Snapshot(), MaxStepMS)
+	restored, err := restoreCopy(table)
 	if err != nil || restored.replyBytes != table.replyBytes || table.replyBytes != 10+4<<10 {
 		t.Errorf("%d bytes kept, %d after a snapshot (%v)", table.replyBytes, restored.replyBytes, err)
 	}

@@ -37,9 +37,9 @@ type Table struct {
 	replyBytes    int // total size of all sessions' unacknowledged replies
 	replyBytesMax int // WindowsBytes; a field so that tests can lower it
 
-	tombstoneBytes    int // evictable tombstones' size, for GraveBytesMax; not in replyBytes
-	tombstoneBytesMax int // GraveBytesMax; a field so that tests can lower it
-	tombstonesMax     int // GravesMax; a field so that tests can lower it
+	tombstoneBytes    int // evictable tombstones' size, for TombstoneBytesMax; not in replyBytes
+	tombstoneBytesMax int // TombstoneBytesMax; a field so that tests can lower it
+	tombstonesMax     int // TombstonesMax; a field so that tests can lower it
 
 	ledger Ledger
 }
@@ -84,7 +84,7 @@ type replica struct {
 func NewTable() *Table {
 	t := &Table{
 		sessions: map[ID]*entry{}, servers: map[Server]*replica{}, tombstones: map[ID]*tombstone{}, slack: MaxStepMS,
-		replyBytesMax: WindowsBytes, tombstoneBytesMax: GraveBytesMax, tombstonesMax: GravesMax, ledger: noLedger{},
+		replyBytesMax: WindowsBytes, tombstoneBytesMax: TombstoneBytesMax, tombstonesMax: TombstonesMax, ledger: noLedger{},
 	}
 	t.order = ordered(byID)
 	t.deadlines = ordered(func(a, b *entry) bool {

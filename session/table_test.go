@@ -150,8 +150,8 @@ func newBalances(payers map[ID]string) *balances {
 	return &balances{payers: payers, replies: map[ID]int64{}, graves: map[string]int64{}}
 }
 
-func (b *balances) ChargeReplies(id ID, bytes int64)      { b.replies[id] += bytes }
-func (b *balances) ChargeGrave(payer string, bytes int64) { b.graves[payer] += bytes }
+func (b *balances) ChargeReplies(id ID, bytes int64)          { b.replies[id] += bytes }
+func (b *balances) ChargeTombstone(payer string, bytes int64) { b.graves[payer] += bytes }
 
 func (b *balances) Payer(id ID, bytes int64) (string, bool) {
 	b.quoted = bytes
@@ -187,7 +187,7 @@ func TestLedgerFollowsRepliesAndTombstones(t *testing.T) {
 	ledger = newBalances(nil)
 	table.SetLedger(ledger)
 	check(t, "tombstone in a new ledger", ledger.graves["team"], tombstoneOverheadBytes+footprint)
-	for table.Graves() > 0 {
+	for table.Tombstones() > 0 {
 		table.Advance(table.Clock(), ClockMax, nil)
 	}
 	check(t, "dropped tombstone", ledger.graves["team"], 0)
@@ -208,4 +208,9 @@ func TestFullTableRefusesSessionsAndServers(t *testing.T) {
 	check(t, "Open", table.Open(7, Open{Server: 1, Boot: 1, Number: 1}, false), CodeTooMany)
 	check(t, "Adopt", table.Adopt(7, 0, 1), CodeTooMany)
 	check(t, "Beat", table.Beat(Beat{Server: 2, Boot: 1, Number: 1}), false)
+}
+
+func restoreCopy(t *Table) (*Table, error) {
+	clock, servers, sessions, tombstones := t.Snapshot()
+	return Restore(clock, t.Slack(), servers, sessions, tombstones)
 }

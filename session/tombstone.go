@@ -1,8 +1,8 @@
 package session
 
-// Grave is the immutable tombstone of an ended session, which lets the client find out whether its
+// Tombstone is the immutable record of an ended session, which lets the client find out whether its
 // last writes were applied. It is also the tombstone's snapshot record.
-type Grave struct {
+type Tombstone struct {
 	ID      ID
 	Secret  Secret
 	Acked   Seq
@@ -12,9 +12,9 @@ type Grave struct {
 	Payer   string   // see [Ledger]
 }
 
-// tombstone is a Grave with its cached size and hash.
+// tombstone is a Tombstone with its cached size and hash.
 type tombstone struct {
-	Grave
+	Tombstone
 	bytes int    // total size of the replies, including overhead
 	hash  uint64 // this tombstone's contribution to Table.sum
 }
@@ -30,7 +30,7 @@ type Tomb struct {
 
 // Outcomes calls visit for each recorded reply of a live or tombstoned session, in order, starting
 // at the write numbered from, until visit returns false. It reports false, without revealing why,
-// if the session is unknown, its tombstone was removed (see [GraveKeepMS]) or the secret is wrong.
+// if the session is unknown, its tombstone was removed (see [TombstoneKeepMS]) or the secret is wrong.
 // The replies are shared and immutable. visit must not modify the table.
 //
 // If the session has ended, writes through Last were applied or permanently rejected, and later
@@ -59,8 +59,8 @@ func (t *Table) Outcomes(id ID, secret Secret, from Seq, visit func(Seq, []byte)
 	return Tomb{Ended: true, Acked: g.Acked, Last: g.Last}, true
 }
 
-// Graves returns the number of tombstones.
-func (t *Table) Graves() int { return len(t.tombstones) }
+// Tombstones returns the number of tombstones.
+func (t *Table) Tombstones() int { return len(t.tombstones) }
 
 // keepTombstone adds a tombstone for a session that was just removed, if the ledger allows it. It
 // evicts the oldest tombstones without a payer to stay within the limits.
@@ -72,7 +72,7 @@ func (t *Table) keepTombstone(e *entry) {
 	if !keep {
 		return
 	}
-	t.addTombstone(&tombstone{Grave: Grave{
+	t.addTombstone(&tombstone{Tombstone: Tombstone{
 		ID: e.id, Secret: e.secret, Acked: e.acked, Last: e.last, Buried: t.clock, Replies: e.replies.all(), Payer: payer,
 	}})
 	for t.evictable.Len() > t.tombstonesMax || t.tombstoneBytes > t.tombstoneBytesMax {
@@ -85,14 +85,14 @@ func (t *Table) addTombstone(g *tombstone) {
 	for _, reply := range g.Replies {
 		g.bytes += len(reply) + tombstoneReplyBytes
 	}
-	g.hash = hashTombstone(&g.Grave)
+	g.hash = hashTombstone(&g.Tombstone)
 	t.tombstones[g.ID] = g
 	t.tombstonesByEnd.Set(g)
 	if g.Payer == "" {
 		t.evictable.Set(g)
 		t.tombstoneBytes += g.bytes
 	}
-	t.ledger.ChargeGrave(g.Payer, g.footprint())
+	t.ledger.ChargeTombstone(g.Payer, g.footprint())
 	t.sum += g.hash
 }
 
@@ -103,15 +103,15 @@ func (t *Table) dropTombstone(g *tombstone) {
 		t.evictable.Delete(g)
 		t.tombstoneBytes -= g.bytes
 	}
-	t.ledger.ChargeGrave(g.Payer, -g.footprint())
+	t.ledger.ChargeTombstone(g.Payer, -g.footprint())
 	t.sum -= g.hash
 	g.Replies = nil // see keepTombstone
 }
 
-// dropOldTombstones removes tombstones that are older than retention, at most GravesPerAdvance of
+// dropOldTombstones removes tombstones that are older than retention, at most TombstonesPerAdvance of
 // them.
 func (t *Table) dropOldTombstones(retention Clock) {
-	for range GravesPerAdvance {
+	for range TombstonesPerAdvance {
 		g, ok := t.tombstonesByEnd.Min()
 		if !ok || g.Buried+retention > t.clock {
 			return

@@ -56,13 +56,13 @@ func (s *slowGraves) bytes() (n int) {
 }
 
 func (s *slowGraves) advanced(now Clock) {
-	s.remembered = slices.DeleteFunc(s.remembered, func(l *slowLife) bool { return now-l.buried >= GraveKeepMS })
+	s.remembered = slices.DeleteFunc(s.remembered, func(l *slowLife) bool { return now-l.buried >= TombstoneKeepMS })
 }
 
 // check asks the table about every session that there ever was.
 func (s *slowGraves) check(t *Table) error {
-	if t.Graves() != len(s.remembered) {
-		return fmt.Errorf("%d tombstones, want %d", t.Graves(), len(s.remembered))
+	if t.Tombstones() != len(s.remembered) {
+		return fmt.Errorf("%d tombstones, want %d", t.Tombstones(), len(s.remembered))
 	}
 	for id, l := range s.all {
 		for _, from := range []int{0, l.acked + 1, l.acked + 2, len(l.replies), len(l.replies) + 1} {
@@ -165,7 +165,7 @@ func buryAtRandom(r *rand.Rand) error {
 			}
 		}
 		if r.IntN(20) == 0 {
-			restored, err := Restore(table.Snapshot(), MaxStepMS)
+			restored, err := restoreCopy(table)
 			if err != nil {
 				return fmt.Errorf("step %d: %w", step, err)
 			}
@@ -221,45 +221,45 @@ func TestEachIsInOrder(t *testing.T) {
 
 // A tombstone that no table can have written is refused, with the reason, and every field of a tombstone is in the digest.
 func TestRestoreChecksGraves(t *testing.T) {
-	sound := func() Grave {
-		return Grave{ID: 7, Secret: Secret{1}, Acked: 2, Last: 4, Buried: 900, Replies: [][]byte{[]byte("c"), []byte("d")}}
+	sound := func() Tombstone {
+		return Tombstone{ID: 7, Secret: Secret{1}, Acked: 2, Last: 4, Buried: 900, Replies: [][]byte{[]byte("c"), []byte("d")}}
 	}
-	restore := func(tombstones ...Grave) (*Table, error) {
+	restore := func(tombstones ...Tombstone) (*Table, error) {
 		return Restore(1000, MaxStepMS, []ServerRecord{{Server: 1, Boot: 1, Beats: 1}},
 			[]Record{{ID: 1, TimeoutMS: 2000, Server: 1, Boot: 1, Attempt: 1, Deadline: 1001}}, tombstones)
 	}
-	for want, damage := range map[string]func(*Grave){
-		"tombstone of session 0x0: invalid id 0":                                  func(g *Grave) { g.ID = 0 },
-		"tombstone of session 0x1: the session is still alive":                    func(g *Grave) { g.ID = 1 },
-		"tombstone of session 0x6: duplicate record":                              func(g *Grave) { g.ID = 6 },
-		"tombstone of session 0x7: it ended at 1001, the clock is 1000":           func(g *Grave) { g.Buried = 1001 },
-		"tombstone of session 0x7: it ended at -1, the clock is 1000":             func(g *Grave) { g.Buried = -1 },
-		"tombstone of session 0x7: write 5 is acknowledged, the last one is 4":    func(g *Grave) { g.Acked = 5 },
-		"tombstone of session 0x7: 2 replies for the writes after 1 up to 4":      func(g *Grave) { g.Acked = 1 },
-		"tombstone of session 0x7: its replies exceed 1048576 bytes":              func(g *Grave) { g.Replies[0] = make([]byte, WindowBytes) },
-		"tombstone of session 0x7: 2 replies for the writes after 2 up to 100000": func(g *Grave) { g.Last = 100_000 },
+	for want, damage := range map[string]func(*Tombstone){
+		"tombstone of session 0x0: invalid id 0":                                  func(g *Tombstone) { g.ID = 0 },
+		"tombstone of session 0x1: the session is still alive":                    func(g *Tombstone) { g.ID = 1 },
+		"tombstone of session 0x6: duplicate record":                              func(g *Tombstone) { g.ID = 6 },
+		"tombstone of session 0x7: it ended at 1001, the clock is 1000":           func(g *Tombstone) { g.Buried = 1001 },
+		"tombstone of session 0x7: it ended at -1, the clock is 1000":             func(g *Tombstone) { g.Buried = -1 },
+		"tombstone of session 0x7: write 5 is acknowledged, the last one is 4":    func(g *Tombstone) { g.Acked = 5 },
+		"tombstone of session 0x7: 2 replies for the writes after 1 up to 4":      func(g *Tombstone) { g.Acked = 1 },
+		"tombstone of session 0x7: its replies exceed 1048576 bytes":              func(g *Tombstone) { g.Replies[0] = make([]byte, WindowBytes) },
+		"tombstone of session 0x7: 2 replies for the writes after 2 up to 100000": func(g *Tombstone) { g.Last = 100_000 },
 	} {
 		g := sound()
 		damage(&g)
-		if _, err := restore(Grave{ID: 6}, g); err == nil || err.Error() != want {
+		if _, err := restore(Tombstone{ID: 6}, g); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
-	if _, err := restore(slices.Repeat([]Grave{sound()}, GravesMax+1)...); err == nil {
+	if _, err := restore(slices.Repeat([]Tombstone{sound()}, TombstonesMax+1)...); err == nil {
 		t.Error("too many tombstones are accepted")
 	}
-	big := make([]Grave, 70) // a mebibyte each
+	big := make([]Tombstone, 70) // a mebibyte each
 	for i := range big {
-		big[i] = Grave{ID: ID(100 + i), Last: 1, Replies: [][]byte{make([]byte, 1<<20)}}
+		big[i] = Tombstone{ID: ID(100 + i), Last: 1, Replies: [][]byte{make([]byte, 1<<20)}}
 	}
 	if _, err := restore(big...); err == nil {
 		t.Error("tombstones of too many bytes are accepted")
 	}
 	seen := map[uint64]int{}
-	for i, change := range []func(*Grave){
-		func(*Grave) {}, func(g *Grave) { g.ID++ }, func(g *Grave) { g.Secret[31]++ }, func(g *Grave) { g.Buried++ },
-		func(g *Grave) { g.Acked, g.Last = 3, 5 }, func(g *Grave) { g.Acked, g.Replies = 3, g.Replies[1:] },
-		func(g *Grave) { g.Replies[0] = []byte("x") }, func(g *Grave) { slices.Reverse(g.Replies) },
+	for i, change := range []func(*Tombstone){
+		func(*Tombstone) {}, func(g *Tombstone) { g.ID++ }, func(g *Tombstone) { g.Secret[31]++ }, func(g *Tombstone) { g.Buried++ },
+		func(g *Tombstone) { g.Acked, g.Last = 3, 5 }, func(g *Tombstone) { g.Acked, g.Replies = 3, g.Replies[1:] },
+		func(g *Tombstone) { g.Replies[0] = []byte("x") }, func(g *Tombstone) { slices.Reverse(g.Replies) },
 	} {
 		g := sound()
 		change(&g)
@@ -276,23 +276,23 @@ func TestRestoreChecksGraves(t *testing.T) {
 
 // One Advance forgets a bounded number of tombstones.
 func TestAdvanceForgetsABoundedNumber(t *testing.T) {
-	const count = GravesPerAdvance + 10
+	const count = TombstonesPerAdvance + 10
 	table := NewTable()
 	table.Beat(Beat{Server: 1, Boot: 1, Number: 1})
 	for i := range count {
 		table.Open(ID(i+1), Open{Server: 1, Boot: 1, Number: uint64(i + 1)}, false)
 		table.Kill(ID(i + 1))
 	}
-	for table.Clock() < GraveKeepMS-MaxStepMS {
+	for table.Clock() < TombstoneKeepMS-MaxStepMS {
 		table.Advance(table.Clock(), table.Clock()+MaxStepMS, nil)
 	}
 	for i, want := range []int{10, 0} {
-		if i == 0 && table.Graves() != count {
-			t.Errorf("%d tombstones before their time, want %d", table.Graves(), count)
+		if i == 0 && table.Tombstones() != count {
+			t.Errorf("%d tombstones before their time, want %d", table.Tombstones(), count)
 		}
 		table.Advance(table.Clock(), table.Clock()+MaxStepMS, nil)
-		if table.Graves() != want {
-			t.Errorf("%d tombstones, want %d", table.Graves(), want)
+		if table.Tombstones() != want {
+			t.Errorf("%d tombstones, want %d", table.Tombstones(), want)
 		}
 	}
 }
@@ -303,13 +303,13 @@ func TestTombstoneRetentionExcludesEarlierTime(t *testing.T) {
 	table.Beat(Beat{Server: 1, Boot: 1, Number: 1})
 	table.Open(1, Open{Server: 1, Boot: 1, Number: 1}, false)
 	table.Kill(1)
-	for due := table.Clock() + table.Slack() + GraveKeepMS; table.Clock() < due; {
-		if table.Graves() != 1 {
+	for due := table.Clock() + table.Slack() + TombstoneKeepMS; table.Clock() < due; {
+		if table.Tombstones() != 1 {
 			t.Fatalf("the tombstone is gone %d ms early", due-table.Clock())
 		}
 		table.AdvanceWithSlack(table.Clock(), table.Clock()+MaxStepMS, MaxStepMS, nil)
 	}
-	if table.Graves() != 0 {
+	if table.Tombstones() != 0 {
 		t.Error("the tombstone outlives its retention")
 	}
 }

@@ -13,7 +13,7 @@
 // A server that does not pipeline works in lockstep: it has one entry in flight, and sends the next
 // once that is applied. Before proposing a pack, the packer therefore lingers: it waits briefly for
 // the servers that contributed to the previous pack or sent an entry while that was in flight; see
-// [Company]. A pack with a single entry does not block the next pack, so under light load each
+// [BatchWait]. A pack with a single entry does not block the next pack, so under light load each
 // write takes one commit. A server batches its clients' writes into an entry in the same way.
 //
 // Pipelined entries never linger. A pack that contains one blocks the next pack only if

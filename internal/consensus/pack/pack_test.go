@@ -144,10 +144,10 @@ func TestWhenAPackGoes(t *testing.T) {
 // Two writers are expected after each batch, which takes 4 ms. One is there, and the other comes after a while.
 func TestHowLongABatchWaitsForCompany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var company Company
+		var batchWait BatchWait
 		const never = time.Hour
 		wait := func(other time.Duration) time.Duration {
-			company.Expect(2, time.Now().Add(-4*time.Millisecond))
+			batchWait.Expect(2, time.Now().Add(-4*time.Millisecond))
 			start, wake, there := time.Now(), make(chan struct{}, 1), atomic.Int32{}
 			there.Store(1)
 			timer := time.AfterFunc(other, func() {
@@ -155,7 +155,7 @@ func TestHowLongABatchWaitsForCompany(t *testing.T) {
 				wake <- struct{}{}
 			})
 			defer timer.Stop()
-			company.Await(t.Context(), func() int { return int(there.Load()) }, wake)
+			batchWait.Await(t.Context(), func() int { return int(there.Load()) }, wake)
 			return time.Since(start)
 		}
 		var got []time.Duration
@@ -167,19 +167,19 @@ func TestHowLongABatchWaitsForCompany(t *testing.T) {
 			t.Errorf("waited %d ms, want %d", got, want)
 		}
 
-		company.Expect(2, time.Now().Add(-10*time.Millisecond))
+		batchWait.Expect(2, time.Now().Add(-10*time.Millisecond))
 		time.Sleep(10 * time.Millisecond)
 		start := time.Now()
-		company.Await(t.Context(), func() int { return 1 }, nil)
+		batchWait.Await(t.Context(), func() int { return 1 }, nil)
 		if took := time.Since(start); took > 0 {
 			t.Errorf("a batch that begins later than that waits %v", took)
 		}
 
-		company = Company{}
-		company.Expect(2, time.Now().Add(-time.Minute)) // there was no quorum
-		company.Await(t.Context(), func() int { return 1 }, nil)
-		if took := time.Since(start); took != companyMax {
-			t.Errorf("a batch after a long one waits %v, want %v", took, companyMax)
+		batchWait = BatchWait{}
+		batchWait.Expect(2, time.Now().Add(-time.Minute)) // there was no quorum
+		batchWait.Await(t.Context(), func() int { return 1 }, nil)
+		if took := time.Since(start); took != batchWaitMax {
+			t.Errorf("a batch after a long one waits %v, want %v", took, batchWaitMax)
 		}
 	})
 }

@@ -92,12 +92,12 @@ func (p *Packer) signal() {
 func (p *Packer) Run(ctx context.Context, propose func(entry []byte)) {
 	var pack []byte
 	var from []uint64
-	var company Company
+	var batchWait BatchWait
 	// alone holds the buffer for an entry that is proposed by itself, without waiting for it. The
 	// channel is empty while such an entry is in flight.
 	alone := make(chan []byte, 1)
 	alone <- nil
-	for p.await(ctx, &company) {
+	for p.await(ctx, &batchWait) {
 		began := time.Now()
 		if cap(pack) > 2*packBytesMax {
 			pack = nil
@@ -115,7 +115,7 @@ func (p *Packer) Run(ctx context.Context, propose func(entry []byte)) {
 		overlap := p.Serial == nil || !p.Serial()
 		if overlap && pipelined && p.Start != nil {
 			p.Start(entry)
-			company.Expect(0, began)
+			batchWait.Expect(0, began)
 			continue
 		}
 		if overlap && !pipelined && count == 1 {
@@ -126,19 +126,19 @@ func (p *Packer) Run(ctx context.Context, propose func(entry []byte)) {
 					propose(entry)
 					alone <- entry
 				}()
-				company.Expect(0, began)
+				batchWait.Expect(0, began)
 				continue
 			default:
 			}
 		}
 		propose(entry)
-		company.Expect(p.serversWith(from), began)
+		batchWait.Expect(p.serversWith(from), began)
 	}
 	<-alone
 }
 
 // await blocks until a pack is due. It returns false if ctx is done.
-func (p *Packer) await(ctx context.Context, company *Company) bool {
+func (p *Packer) await(ctx context.Context, batchWait *BatchWait) bool {
 	for p.servers() == 0 {
 		select {
 		case <-p.wake:
@@ -146,7 +146,7 @@ func (p *Packer) await(ctx context.Context, company *Company) bool {
 			return false
 		}
 	}
-	company.Await(ctx, p.servers, p.wake)
+	batchWait.Await(ctx, p.servers, p.wake)
 	return ctx.Err() == nil
 }
 

@@ -76,7 +76,7 @@ func TestReplicasStayEqual(t *testing.T) {
 		t.Fatalf("seed %d, at the end: %v", *seedFlag, err)
 	}
 	t.Logf("%d commands, %d snapshots compared, %d restored, %d states inspected; %d transactions, %d nodes, %d sessions, %d tombstones",
-		*operationsFlag, points+1, c.restores, inspected+1, c.live.Zxid(), c.live.Tree().Len(), c.live.Sessions().Len(), c.live.Sessions().Graves())
+		*operationsFlag, points+1, c.restores, inspected+1, c.live.Zxid(), c.live.Tree().Len(), c.live.Sessions().Len(), c.live.Sessions().Tombstones())
 	// The tree drifts a little: ten million commands have left it at six times the nodes that the traffic aims at.
 	if nodes := c.live.Tree().Len(); nodes > 10*trafficNodes || int(c.live.Zxid()) < *operationsFlag/8 || c.restores < *operationsFlag/50_000 {
 		t.Errorf("%d nodes, %d transactions, %d restored: the commands are not what they should be", nodes, c.live.Zxid(), c.restores)

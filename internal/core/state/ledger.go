@@ -16,7 +16,7 @@ type holding int
 const (
 	heldSessions holding = iota // sessions, with their names and identities
 	heldReplies                 // recorded replies; see [session.Table.Excess]
-	heldGraves
+	heldTombstones
 	heldKeys
 	holdings
 )
@@ -223,7 +223,7 @@ func (s *State) mustAcknowledge(id session.ID) bool {
 		return false
 	}
 	info, _ := s.sessions.Get(id)
-	return info.ReplyBytes >= crowdedWindowBytes || info.Replies >= crowdedWindow
+	return info.ReplyBytes >= reducedWindowBytes || info.Replies >= reducedWindow
 }
 
 // reject returns the error for a write whose outcome cannot be retained in a.
@@ -241,10 +241,12 @@ func (l sessionLedger) ChargeReplies(id session.ID, bytes int64) {
 	l.charge(l.UserOf(id), heldReplies, bytes)
 }
 
-func (l sessionLedger) ChargeGrave(payer string, bytes int64) { l.charge(payer, heldGraves, bytes) }
+func (l sessionLedger) ChargeTombstone(payer string, bytes int64) {
+	l.charge(payer, heldTombstones, bytes)
+}
 
 func (l sessionLedger) Payer(id session.ID, bytes int64) (string, bool) {
-	a := l.account(l.UserOf(id), heldGraves)
+	a := l.account(l.UserOf(id), heldTombstones)
 	if !l.has(feature.Accounts) || a.namespace == "" {
 		return "", true
 	}

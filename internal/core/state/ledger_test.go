@@ -254,7 +254,7 @@ func TestLedgerFollowsUsersAndSessions(t *testing.T) {
 		func() {
 			c.do(func(b *Batch) { b.Attach(id, session.Secret{1}, 2, &access.Identity{User: "ads0"}, "") })
 		},
-		func() { c.pass(2 * (session.MaxTimeoutMS + session.GraveKeepMS)) },
+		func() { c.pass(2 * (session.MaxTimeoutMS + session.TombstoneKeepMS)) },
 	} {
 		before := maps.Clone(c.s.ledger.namespaces)
 		if step(); maps.Equal(before, c.s.ledger.namespaces) {

@@ -52,10 +52,10 @@ const (
 	// to any release of a lock or claim, and to any single operation that reads no data.
 	smallResultBytes = znode.MaxPathBytes + 512
 
-	// crowdedWindow and crowdedWindowBytes limit the count and size of a session's unacknowledged
+	// reducedWindow and reducedWindowBytes limit the count and size of a session's unacknowledged
 	// replies while its namespace retains too many replies.
-	crowdedWindow      = 16
-	crowdedWindowBytes = 1 << 10
+	reducedWindow      = 16
+	reducedWindowBytes = 1 << 10
 
 	// fullReserveBytes is how many bytes of replies, and separately of idempotency keys, a
 	// namespace may hold while the cluster is out of disk space or memory. The reserve lets its

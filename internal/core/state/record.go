@@ -69,7 +69,7 @@ func decodeSession(d *wire.Decoder, fields int) session.Record {
 }
 
 // appendTombstone appends the fields of a tombstone record, which follow the section number.
-func appendTombstone(dst []byte, g *session.Grave) []byte {
+func appendTombstone(dst []byte, g *session.Tombstone) []byte {
 	dst = wire.AppendUint(dst, uint64(g.ID))
 	dst = wire.AppendBytes(dst, g.Secret[:])
 	dst = wire.AppendUint(dst, uint64(g.Acked))
@@ -82,8 +82,8 @@ func appendTombstone(dst []byte, g *session.Grave) []byte {
 	return dst
 }
 
-func decodeTombstone(d *wire.Decoder, fields int) session.Grave {
-	g := session.Grave{
+func decodeTombstone(d *wire.Decoder, fields int) session.Tombstone {
+	g := session.Tombstone{
 		ID: session.ID(d.Uint()), Secret: decodeSecret(d), Acked: session.Seq(d.Uint()), Last: session.Seq(d.Uint()),
 		Buried: session.Clock(d.Int()), Replies: decodeReplies(d),
 	}

@@ -39,7 +39,7 @@ type Snapshot struct {
 	refills    session.Clock // State.refillsUntil
 	servers    []session.ServerRecord
 	sessions   []session.Record
-	tombstones []session.Grave
+	tombstones []session.Tombstone
 	callers    map[session.ID]*caller
 	imported   imported
 	observers  observers
@@ -369,7 +369,7 @@ type restorer struct {
 	extraSlack session.Clock // clock slack beyond session.MaxStepMS
 	servers    []session.ServerRecord
 	sessions   []session.Record
-	tombstones []session.Grave
+	tombstones []session.Tombstone
 	overdrafts []znode.Overdraft
 	itemTick   int64
 	nodes      NodeLoader

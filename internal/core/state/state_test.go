@@ -117,8 +117,8 @@ func TestGravesDoNotKeepTheClockRunning(t *testing.T) {
 		t.Error("a session needs the clock")
 	}
 	r.do(func(b *Batch) { b.Expire(id, 1) })
-	if r.s.Sessions().Graves() != 1 || r.s.NeedsClock() {
-		t.Errorf("%d tombstones, needs the clock: %v", r.s.Sessions().Graves(), r.s.NeedsClock())
+	if r.s.Sessions().Tombstones() != 1 || r.s.NeedsClock() {
+		t.Errorf("%d tombstones, needs the clock: %v", r.s.Sessions().Tombstones(), r.s.NeedsClock())
 	}
 }
 

@@ -196,7 +196,7 @@ func TestOutcomesTellTheTruth(t *testing.T) {
 				ends++
 			}
 		}
-		remembered += w.s.Sessions().Graves()
+		remembered += w.s.Sessions().Tombstones()
 	}
 	if ends < 300 || remembered < 200 {
 		t.Errorf("%d sessions ended and %d are remembered: too few to prove anything", ends, remembered)

@@ -34,9 +34,9 @@ const (
 	rememberedMax = 100_000
 )
 
-// errCrowded is returned if the hashing queue is full, a password has waited for waitMax, or the
+// errHashingBusy is returned if the hashing queue is full, a password has waited for waitMax, or the
 // Door is closed.
-var errCrowded = busy("too many concurrent logins; retry or try another server")
+var errHashingBusy = busy("too many concurrent logins; retry or try another server")
 
 // sum is an HMAC under a random per-process key. Without the key, it cannot be used to guess a
 // password.
@@ -145,7 +145,7 @@ func (p *passwords) check(ctx context.Context, v visitor, phc string, password w
 	p.slow.attempted(v.place, s)
 	if len(p.checking) >= queueMax {
 		p.mu.Unlock()
-		return false, errCrowded
+		return false, errHashingBusy
 	}
 	c := &check{done: make(chan struct{})}
 	p.checking[s] = c
@@ -181,13 +181,13 @@ func (p *passwords) hash(ctx context.Context, phc string, password wire.Secret) 
 	case p.turn <- struct{}{}:
 		defer func() { <-p.turn }()
 	case <-ctx.Done():
-		return false, errCrowded
+		return false, errHashingBusy
 	}
 	if rest := time.Until(p.rest); rest > 0 {
 		_ = sleep.For(ctx, rest)
 	}
 	if ctx.Err() != nil {
-		return false, errCrowded
+		return false, errHashingBusy
 	}
 	k, err := parsePHC(phc)
 	if err != nil {

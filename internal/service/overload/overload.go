@@ -48,9 +48,9 @@ func (w *Work) OneByOne() bool {
 	return w != nil && (requests >= w.requestsMax.Load()/2 || bytes >= w.bytesMax.Load()/2)
 }
 
-// Crowded returns a message that explains why new connections are rejected, or "" if they are
+// ConnectionRefusal returns a message that explains why new connections are rejected, or "" if they are
 // accepted.
-func (w *Work) Crowded() string { return w.over(3) }
+func (w *Work) ConnectionRefusal() string { return w.over(3) }
 
 // Full returns a message that explains why writes are rejected, or "" if they are accepted.
 func (w *Work) Full() string { return w.over(4) }

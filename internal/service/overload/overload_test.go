@@ -20,8 +20,8 @@ func TestStagesOfWork(t *testing.T) {
 		w := NewWork(8, 800)
 		w.Add(c.requests+5, c.bytes+50)
 		w.Add(-5, -50)
-		if w.OneByOne() != c.oneByOne || (w.Crowded() != "") != c.crowded || (w.Full() != "") != c.full || !strings.Contains(w.Crowded(), c.why) {
-			t.Errorf("%d requests, %d bytes: %v, %q, %q", c.requests, c.bytes, w.OneByOne(), w.Crowded(), w.Full())
+		if w.OneByOne() != c.oneByOne || (w.ConnectionRefusal() != "") != c.crowded || (w.Full() != "") != c.full || !strings.Contains(w.ConnectionRefusal(), c.why) {
+			t.Errorf("%d requests, %d bytes: %v, %q, %q", c.requests, c.bytes, w.OneByOne(), w.ConnectionRefusal(), w.Full())
 		}
 	}
 	if w := (*Work)(nil); w.OneByOne() || w.Full() != "" {

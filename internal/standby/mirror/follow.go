@@ -56,7 +56,7 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 		_ = l.followAccess(ctx)
 		err := l.apply(ctx, wire.MirrorApply, b)
 		if lacksSpace(err) && !b.To.Complete() {
-			err = &crowdedError{err, b.From, b.To}
+			err = &noCapacityError{err, b.From, b.To}
 		}
 		if err := cmp.Or(err, l.followAccess(ctx)); err != nil {
 			return err

@@ -172,8 +172,8 @@ func (l *link) run(ctx context.Context) error {
 		if !errors.Is(err, client.ErrMismatch) {
 			// Record the problem in the target. If that fails, Run still reports the problem.
 			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: err.Error()})
-			if crowded, ok := errors.AsType[*crowdedError](err); ok {
-				if failed := l.shrink(ctx, state.Source, crowded); failed != nil {
+			if full, ok := errors.AsType[*noCapacityError](err); ok {
+				if failed := l.shrink(ctx, state.Source, full); failed != nil {
 					return fmt.Errorf("%w; %w", err, failed)
 				}
 			}

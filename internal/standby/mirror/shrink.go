@@ -13,9 +13,9 @@ import (
 // run may read the whole source, and achieves nothing if the standby is simply too small.
 const shrinkRest = 5
 
-// A crowdedError means that a batch of a resynchronization does not fit in the standby, which still
+// A noCapacityError means that a batch of a resynchronization does not fit in the standby, which still
 // holds old nodes that later batches would replace or delete.
-type crowdedError struct {
+type noCapacityError struct {
 	error
 	from, to wire.Checkpoint // the batch's checkpoints
 }
@@ -27,14 +27,14 @@ func lacksSpace(err error) bool {
 // shrink makes room in the target after a batch did not fit. From the target's nodes that sort
 // after that batch, it removes whatever the source no longer holds. No node is then larger than its
 // counterpart in the source, so the rest of the copy fits within the source's limits.
-func (l *link) shrink(ctx context.Context, source wire.Cluster, crowded *crowdedError) error {
+func (l *link) shrink(ctx context.Context, source wire.Cluster, full *noCapacityError) error {
 	began := time.Now()
 	if began.Before(l.nextShrink) {
 		return nil
 	}
 	defer func() { l.nextShrink = time.Now().Add(shrinkRest * time.Since(began)) }()
-	from := crowded.to
-	if crowded.from == l.shrunkAt {
+	from := full.to
+	if full.from == l.shrunkAt {
 		// The same batch still does not fit after a complete shrink. The batch may itself be
 		// outdated, so compare the whole subtree with the source's current state this time.
 		from.Next = "/"
@@ -47,11 +47,11 @@ func (l *link) shrink(ctx context.Context, source wire.Cluster, crowded *crowded
 			return err
 		}
 		from = b.To
-		b.From, b.Keys = crowded.from, nil
+		b.From, b.Keys = full.from, nil
 		if err := l.apply(ctx, wire.MirrorShrink, b); err != nil {
 			return err
 		}
 	}
-	l.shrunkAt = crowded.from
+	l.shrunkAt = full.from
 	return nil
 }

@@ -121,7 +121,7 @@ func RunLongTTL(t *testing.T, cfg Config, p Pace, ttl time.Duration) *Result {
 			c.Detach()
 		})
 		r.awaitDeletion("session", "/held", time.Now().Add(expiryTimeout), sessionBound)
-		dropped := func() bool { return r.truth.st.Sessions().Graves() == 0 }
+		dropped := func() bool { return r.truth.st.Sessions().Tombstones() == 0 }
 		r.awaitExpiry("tombstone", dropped, time.Now().Add(tombstoneRetention), clockBound)
 		due := r.changed["/long"].Add(ttl)
 		r.at(r.leader, expiryTimeout, r.overwriteMarks)

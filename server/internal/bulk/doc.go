@@ -13,7 +13,7 @@
 //	The write                    It enters the log
 //	is smaller than the window   as soon as the window has capacity
 //	exceeds the window           in one of the server's turns
-//	has just lost its client     promptly or never; see [Gate.Hurry]
+//	has just lost its client     promptly or never; see [Gate.AdmitDisconnected]
 //
 // The window is a base size plus the bytes that the server has committed in about the last half
 // second. Across all servers, those bytes add up to what the network carries in that time, so the

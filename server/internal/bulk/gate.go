@@ -8,7 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-// SmallBytesMax is the size up to which a write needs no [Ticket]. It fits the writes of locks,
+// SmallBytesMax is the size up to which a write needs no [Permit]. It fits the writes of locks,
 // elections and registrations.
 const SmallBytesMax = 8 << 10
 
@@ -41,7 +41,7 @@ type Gate struct {
 	mu       sync.Mutex
 	window   window
 	inWindow int     // bytes in flight, excluding the write admitted in a turn
-	turn     *Ticket // the write in flight that was admitted in a turn, or nil
+	turn     *Permit // the write in flight that was admitted in a turn, or nil
 	wanted   int     // the size of a waiting write that needs a turn, or 0
 	offered  bool    // it is this server's turn, and no write has taken it yet
 
@@ -50,8 +50,8 @@ type Gate struct {
 	resumedAt time.Time // when the latest stall ended
 }
 
-// Ticket is the permission to propose one large write. Its holder must call End once.
-type Ticket struct {
+// Permit is the permission to propose one large write. Its holder must call End once.
+type Permit struct {
 	gate  *Gate
 	bytes int
 	began mark
@@ -78,21 +78,21 @@ func (g *Gate) Window() int {
 	return g.size()
 }
 
-// Admit returns a ticket if the window has capacity for a write, and otherwise nil.
-func (g *Gate) Admit(bytes int) *Ticket {
+// Admit returns a permit if the window has capacity for a write, and otherwise nil.
+func (g *Gate) Admit(bytes int) *Permit {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.inWindow+bytes > g.size() {
 		return nil
 	}
 	g.inWindow += bytes
-	return g.newTicket(bytes)
+	return g.newPermit(bytes)
 }
 
-// Hurry is like Admit, but for a write that cannot wait for a turn because its client has just
+// AdmitDisconnected is like Admit, but for a write that cannot wait for a turn because its client has just
 // disconnected. It may exceed the window, as long as no more than about one large write is in
 // flight. It returns nil if the links are slow or commits are overdue.
-func (g *Gate) Hurry(bytes int) *Ticket {
+func (g *Gate) AdmitDisconnected(bytes int) *Permit {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	ahead := g.inFlight()
@@ -100,12 +100,12 @@ func (g *Gate) Hurry(bytes int) *Ticket {
 		return nil
 	}
 	g.inWindow += bytes
-	return g.newTicket(bytes)
+	return g.newPermit(bytes)
 }
 
-// Turn returns a ticket for a write that exceeds the window, if it is this server's turn. Otherwise
+// Turn returns a permit for a write that exceeds the window, if it is this server's turn. Otherwise
 // it returns nil, and the server queues for a turn until Turn is called with a size of 0.
-func (g *Gate) Turn(bytes int) *Ticket {
+func (g *Gate) Turn(bytes int) *Permit {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if bytes != g.wanted {
@@ -115,16 +115,16 @@ func (g *Gate) Turn(bytes int) *Ticket {
 	if bytes == 0 || !g.offered || !g.hasTurn() {
 		return nil
 	}
-	g.turn, g.offered = g.newTicket(bytes), false
+	g.turn, g.offered = g.newPermit(bytes), false
 	signal(g.wake)
 	return g.turn
 }
 
 // Opened returns a channel that signals when a waiting write may now be admitted: this server's
-// turn has begun, or a ticket was ended without its write being proposed.
+// turn has begun, or a permit was ended without its write being proposed.
 func (g *Gate) Opened() <-chan struct{} { return g.opened }
 
-// InFlight returns the total size of the writes whose tickets have not been ended.
+// InFlight returns the total size of the writes whose permits have not been ended.
 func (g *Gate) InFlight() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -160,7 +160,7 @@ func (g *Gate) Busy() bool {
 
 // End reports that the write was applied in an entry of the given size. The entry is smaller than
 // the write if the write was withdrawn, and entryBytes is 0 if it was never proposed. t may be nil.
-func (t *Ticket) End(entryBytes int) {
+func (t *Permit) End(entryBytes int) {
 	if t == nil {
 		return
 	}
@@ -189,7 +189,7 @@ func signal(c chan struct{}) {
 
 // The remaining methods require g.mu.
 
-func (g *Gate) newTicket(bytes int) *Ticket { return &Ticket{gate: g, bytes: bytes, began: g.mark()} }
+func (g *Gate) newPermit(bytes int) *Permit { return &Permit{gate: g, bytes: bytes, began: g.mark()} }
 
 func (g *Gate) mark() mark { return mark{time.Now(), g.log.Term()} }
 

@@ -103,21 +103,21 @@ func (m *model) announcer(from int) bulk.Announce {
 	}
 }
 
-// request returns the ticket for a write from a new connection, or nil after patience.
-func (m *model) request(server int, namespace string, bytes int, patience time.Duration) (ticket *bulk.Ticket, done func()) {
-	s, c, granted := m.queues[server], new(tenant.Client), make(chan *bulk.Ticket, 1)
-	w := &tenant.Write{Namespace: namespace, Cost: tenant.Cost(1, bytes), Bytes: bytes, Propose: func(t *bulk.Ticket) { granted <- t }}
+// request returns the permit for a write from a new connection, or nil after patience.
+func (m *model) request(server int, namespace string, bytes int, patience time.Duration) (permit *bulk.Permit, done func()) {
+	s, c, granted := m.queues[server], new(tenant.Client), make(chan *bulk.Permit, 1)
+	w := &tenant.Write{Namespace: namespace, Cost: tenant.Cost(1, bytes), Bytes: bytes, Propose: func(t *bulk.Permit) { granted <- t }}
 	done = func() {
 		s.Done(c)
 		s.Resume()
 	}
-	if ticket, admitted := s.Admit(c, w); admitted {
-		return ticket, done
+	if permit, admitted := s.Admit(c, w); admitted {
+		return permit, done
 	}
 	s.Hold(c, w)
 	select {
-	case ticket = <-granted:
-		return ticket, done
+	case permit = <-granted:
+		return permit, done
 	case <-time.After(patience):
 	case <-m.ctx.Done():
 	}
@@ -133,11 +133,11 @@ func (m *model) write(server, bytes int, patience time.Duration) bool {
 }
 
 func (m *model) writeIn(server int, namespace string, bytes int, patience time.Duration) bool {
-	ticket, done := m.request(server, namespace, bytes, patience)
-	if ticket == nil || m.commit(m.ctx, bytes) != nil {
+	permit, done := m.request(server, namespace, bytes, patience)
+	if permit == nil || m.commit(m.ctx, bytes) != nil {
 		return false
 	}
-	ticket.End(bytes)
+	permit.End(bytes)
 	done()
 	return true
 }
@@ -321,7 +321,7 @@ func TestGateHurriesNoWriteAfterAnotherServersSlowOne(t *testing.T) {
 		time.Sleep(time.Second)
 		m.running.Go(func() { m.write(1, megabyte, time.Hour) })
 		time.Sleep(3*time.Second + bulk.NoticeEvery) // the other server rests
-		if m.gates[1].Hurry(megabyte) != nil {
+		if m.gates[1].AdmitDisconnected(megabyte) != nil {
 			m.t.Error("an abandoned write follows the slow one")
 		}
 	})
@@ -331,12 +331,12 @@ func TestGateHurriesAbandonedWritesUnlessCommitsAreOverdue(t *testing.T) {
 	runModel(t, 1, 1, megabyte, time.Second, func(m *model) {
 		g := m.gates[0]
 		m.overdue.Store(int64(time.Minute))
-		if g.Hurry(10_000) != nil {
+		if g.AdmitDisconnected(10_000) != nil {
 			m.t.Error("a write is admitted behind overdue commits")
 		}
 		m.overdue.Store(0)
 		for i, want := range []bool{true, true, false} {
-			if granted := g.Hurry(megabyte/2) != nil; granted != want {
+			if granted := g.AdmitDisconnected(megabyte/2) != nil; granted != want {
 				m.t.Errorf("half a megabyte, number %d: granted = %t", i, granted)
 			}
 		}
@@ -431,14 +431,14 @@ func TestGateIsBusyOnlyWhileTurnHoldsUpTheServer(t *testing.T) {
 				m.t.Errorf("%s: busy = %t and %t", when, m.gates[0].Busy(), m.gates[1].Busy())
 			}
 		}
-		ticket, _ := m.request(0, "", megabyte, time.Hour)
+		permit, _ := m.request(0, "", megabyte, time.Hour)
 		time.Sleep(2 * time.Second)
 		want("during the upload", true, false)
 		m.running.Go(func() { _ = m.commit(m.ctx, megabyte) }) // the context outlives it
 		time.Sleep(2 * time.Second)
 		want("during the replication", true, true)
 		time.Sleep(2*time.Second + bulk.NoticeEvery)
-		ticket.End(megabyte)
+		permit.End(megabyte)
 		want("just afterwards", true, true)
 		time.Sleep(2 * bulk.RestMax)
 		want("later", false, false)
@@ -449,10 +449,10 @@ func TestGateIgnoresCommitThatSpansElection(t *testing.T) {
 	for elections, narrows := range []bool{true, false} {
 		runModel(t, 1, 1, megabyte, time.Millisecond, func(m *model) {
 			g := m.gates[0]
-			ticket := g.Admit(10_000)
+			permit := g.Admit(10_000)
 			time.Sleep(3 * time.Second)
 			m.term.Add(uint64(elections))
-			ticket.End(10_000)
+			permit.End(10_000)
 			if got := g.Window() < bulk.BaseUnknown; got != narrows {
 				m.t.Errorf("after %d elections the window has %d bytes", elections, g.Window())
 			}

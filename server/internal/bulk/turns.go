@@ -72,12 +72,12 @@ func (t *turnTaker) takeTurn(ctx context.Context) error {
 	if err := t.stayUntil(ctx, t.hasTurn); err != nil {
 		return err
 	}
-	ticket, err := t.offer(ctx)
-	if ticket == nil || err != nil {
+	permit, err := t.offer(ctx)
+	if permit == nil || err != nil {
 		return err
 	}
 	t.slowest = 0
-	t.renewUntil = time.Now().Add(time.Duration(ticket.bytes) * time.Second / uploadRateMin)
+	t.renewUntil = time.Now().Add(time.Duration(permit.bytes) * time.Second / uploadRateMin)
 	if err := t.stayUntil(ctx, func() bool { return t.turn == nil || time.Now().After(t.renewUntil) }); err != nil {
 		return err
 	}
@@ -86,10 +86,10 @@ func (t *turnTaker) takeTurn(ctx context.Context) error {
 	return t.stayUntil(ctx, func() bool { return !time.Now().Before(rested) })
 }
 
-// offer signals that a waiting write may now use this server's turn, and returns the ticket of the
+// offer signals that a waiting write may now use this server's turn, and returns the permit of the
 // write that does. It returns nil if no write does so within noticeEvery, or if the write has
 // already ended.
-func (t *turnTaker) offer(ctx context.Context) (*Ticket, error) {
+func (t *turnTaker) offer(ctx context.Context) (*Permit, error) {
 	t.mu.Lock()
 	t.offered = true
 	t.mu.Unlock()

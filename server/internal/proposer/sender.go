@@ -29,7 +29,7 @@ type sender[W any] struct {
 	spare  *Batch[W]
 	entry  []byte
 	sentAt time.Time
-	linger pack.Company
+	linger pack.BatchWait
 
 	flights []flight   // the pipelined entries, oldest first
 	waited  chan error // receives the result of the pending Wait on flights[0]

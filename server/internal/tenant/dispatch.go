@@ -17,7 +17,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 			return
 		case <-s.wake:
 		case <-s.gate.Opened():
-			// The gate may admit a write now. First find the writes that no longer need a ticket,
+			// The gate may admit a write now. First find the writes that no longer need a permit,
 			// so that none of them uses up the server's turn.
 			s.recheck()
 		case <-recheck:
@@ -38,16 +38,16 @@ func (s *Scheduler) Run(ctx context.Context) {
 type granted struct {
 	client *Client
 	write  *Write
-	ticket *bulk.Ticket
+	permit *bulk.Permit
 }
 
 func (g granted) run() {
-	g.write.Propose(g.ticket)
+	g.write.Propose(g.permit)
 	g.client.unproposed.Add(-1)
 }
 
 // grant admits held writes round-robin, one per tenant at a time, until every tenant has used its
-// share or is waiting for a ticket from the gate. It also reports whether large writes are still
+// share or is waiting for a permit from the gate. It also reports whether large writes are still
 // held.
 func (s *Scheduler) grant() (grants []granted, largeLeft bool) {
 	s.mu.Lock()
@@ -77,10 +77,10 @@ func (s *Scheduler) grant() (grants []granted, largeLeft bool) {
 // The remaining methods require s.mu.
 
 func (s *Scheduler) countAtGate() {
-	needsNoTicket := func(c *Client) bool { return !c.held[0].needsTicket() }
+	needsNoPermit := func(c *Client) bool { return !c.held[0].needsPermit() }
 	s.atGate = 0
 	for _, f := range s.backlogged {
-		if !slices.ContainsFunc(f.waiting, needsNoTicket) {
+		if !slices.ContainsFunc(f.waiting, needsNoPermit) {
 			s.atGate++
 		}
 	}
@@ -96,11 +96,11 @@ func (s *Scheduler) grantNext(grants []granted, f *flow, gateWindow int, now tim
 				}
 				break
 			}
-			if !w.needsTicket() {
+			if !w.needsPermit() {
 				return append(grants, s.take(c, i, nil, now))
 			}
-			if ticket := s.ticketFor(w); ticket != nil {
-				return append(grants, s.take(c, i, ticket, now))
+			if permit := s.permitFor(w); permit != nil {
+				return append(grants, s.take(c, i, permit, now))
 			}
 			if w.Bytes <= gateWindow {
 				s.gateFull = true
@@ -121,7 +121,7 @@ func (c *Client) candidates() []*Write {
 }
 
 // take admits c.held[i], and moves c to the end of its tenant's round-robin order.
-func (s *Scheduler) take(c *Client, i int, ticket *bulk.Ticket, now time.Duration) granted {
+func (s *Scheduler) take(c *Client, i int, permit *bulk.Permit, now time.Duration) granted {
 	w, f := c.held[i], c.flow
 	c.held = without(c.held, i)
 	f.waiting = without(f.waiting, slices.Index(f.waiting, c))
@@ -134,7 +134,7 @@ func (s *Scheduler) take(c *Client, i int, ticket *bulk.Ticket, now time.Duratio
 		s.large--
 	}
 	s.admit(c, w, now)
-	return granted{c, w, ticket}
+	return granted{c, w, permit}
 }
 
 // without removes queue[i], in time proportional to i.

@@ -20,7 +20,7 @@
 // # Large writes
 //
 // A write over [bulk.SmallBytesMax] is scheduled even without contention, because it also needs a
-// ticket from the [bulk.Gate]. While tickets are scarce, they go alternately to the tenant that has
+// permit from the [bulk.Gate]. While permits are scarce, they go alternately to the tenant that has
 // waited longest, and to the one that has waited longest per byte. The same holds for the
 // connections within a tenant. A light writer therefore overtakes a bulk load, and yet no write is
 // starved because of its size. A write that must wait for the server's turn (see package bulk)

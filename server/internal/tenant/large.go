@@ -9,43 +9,43 @@ import (
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 )
 
-// recheckEvery is the interval at which [Write].Needless is called for waiting large writes.
+// recheckEvery is the interval at which [Write].PayloadUnused is called for waiting large writes.
 const recheckEvery = 100 * time.Millisecond
 
 func (w *Write) isLarge() bool { return w.Bytes > bulk.SmallBytesMax }
 
-func (w *Write) needsTicket() bool { return w.isLarge() && !w.needless }
+func (w *Write) needsPermit() bool { return w.isLarge() && !w.payloadUnused }
 
-// recheck marks the large writes at the head of each client's queue that no longer need a ticket.
-// It calls Needless without holding s.mu, because Needless takes the state lock.
+// recheck marks the large writes at the head of each client's queue that no longer need a permit.
+// It calls PayloadUnused without holding s.mu, because PayloadUnused takes the state lock.
 func (s *Scheduler) recheck() {
 	var writes []*Write
 	s.mu.Lock()
 	for _, f := range s.backlogged {
 		for _, c := range f.waiting {
-			if w := c.held[0]; w.needsTicket() && w.Needless != nil {
+			if w := c.held[0]; w.needsPermit() && w.PayloadUnused != nil {
 				writes = append(writes, w)
 			}
 		}
 	}
 	s.mu.Unlock()
 	for _, w := range writes {
-		w.needless = w.Needless()
+		w.payloadUnused = w.PayloadUnused()
 	}
 }
 
 // The remaining methods require s.mu.
 
-// ticketFor returns a ticket if w can be proposed without waiting for the server's turn, and
+// permitFor returns a permit if w can be proposed without waiting for the server's turn, and
 // otherwise nil.
-func (s *Scheduler) ticketFor(w *Write) (ticket *bulk.Ticket) {
+func (s *Scheduler) permitFor(w *Write) (permit *bulk.Permit) {
 	if !s.gateFull {
-		ticket = s.gate.Admit(w.Bytes)
+		permit = s.gate.Admit(w.Bytes)
 	}
-	if ticket == nil && w.Hurried {
-		ticket = s.gate.Hurry(w.Bytes)
+	if permit == nil && w.Disconnected {
+		permit = s.gate.AdmitDisconnected(w.Bytes)
 	}
-	return ticket
+	return permit
 }
 
 // sortBacklog sorts the tenants, and each tenant's clients, by how long they have waited. Unless
@@ -81,7 +81,7 @@ func (s *Scheduler) grantTurn(grants []granted, gateWindow int, now time.Duratio
 	for _, f := range s.backlogged {
 		for _, c := range f.waiting {
 			for i, w := range c.candidates() {
-				if !w.needsTicket() || w.Bytes <= gateWindow {
+				if !w.needsPermit() || w.Bytes <= gateWindow {
 					continue
 				}
 				seen++
@@ -91,12 +91,12 @@ func (s *Scheduler) grantTurn(grants []granted, gateWindow int, now time.Duratio
 			}
 		}
 	}
-	ticket := s.gate.Turn(bytes)
-	if ticket == nil {
+	permit := s.gate.Turn(bytes)
+	if permit == nil {
 		return grants
 	}
 	s.turns++
-	grants = append(grants, s.take(client, index, ticket, now))
+	grants = append(grants, s.take(client, index, permit, now))
 	s.dropDrained()
 	s.signal() // wake Run again, to admit later writes and to ask for the next turn
 	return grants

@@ -14,7 +14,7 @@ import (
 const shareMin = 4
 
 // Scheduler delays (holds) writes before they reach the proposer, while there is [Contention] or
-// while a large write has no ticket from the [bulk.Gate]. Tenants with held writes get equal shares
+// while a large write has no permit from the [bulk.Gate]. Tenants with held writes get equal shares
 // of the work allowed in flight, and a tenant's connections take turns. Holding a write does not
 // block its connection, which keeps serving heartbeats. A connection's writes stay in order.
 type Scheduler struct {
@@ -31,7 +31,7 @@ type Scheduler struct {
 	large      int              // number of large held writes
 	gateFull   bool             // a write is waiting for the gate's window; later ones may not overtake it
 	turns      int              // number of the gate's turns used so far
-	atGate     int              // backlogged flows that can continue only with a ticket; updated by grant
+	atGate     int              // backlogged flows that can continue only with a permit; updated by grant
 
 	oldestFirst bool // selects one of the two orders that sortBacklog alternates between
 }
@@ -42,7 +42,7 @@ type flow struct {
 	clients      int           // number of clients with writes held or in flight
 	small, large int           // total cost of the small and of the large writes in flight
 	waiting      []*Client     // clients with held writes, in round-robin order
-	since        time.Duration // when its backlog began, or it last got a ticket
+	since        time.Duration // when its backlog began, or it last got a permit
 }
 
 // inFlight returns the counter for f's small or large writes.
@@ -68,17 +68,17 @@ type Client struct {
 
 // Write is a write to schedule.
 type Write struct {
-	Namespace string // empty if the connection is its own tenant
-	Cost      int
-	Bytes     int
-	Release   bool // the write only deletes nodes or ends a session; see [Releases]
-	Hurried   bool // its client has just disconnected; see [bulk.Gate.Hurry]
+	Namespace    string // empty if the connection is its own tenant
+	Cost         int
+	Bytes        int
+	Release      bool // the write only deletes nodes or ends a session; see [Releases]
+	Disconnected bool // its client has just disconnected; see [bulk.Gate.AdmitDisconnected]
 
 	// The scheduler's Run method calls these functions for a held write, without a lock.
-	Propose  func(*bulk.Ticket) // takes over the ticket, which is nil if the write needs none
-	Needless func() bool        // reports whether a large write no longer needs its payload; may be nil
+	Propose       func(*bulk.Permit) // takes over the permit, which is nil if the write needs none
+	PayloadUnused func() bool        // reports whether a large write no longer needs its payload; may be nil
 
-	needless bool // owned by Run
+	payloadUnused bool // owned by Run
 }
 
 type admission struct {
@@ -102,25 +102,25 @@ func (s *Scheduler) Applies(c *Client, bytes int) bool {
 // Holds reports whether a held write of c has yet to be proposed.
 func (c *Client) Holds() bool { return c.unproposed.Load() > 0 }
 
-// Admit reports whether the caller may propose w now, and returns its ticket if it needs one.
+// Admit reports whether the caller may propose w now, and returns its permit if it needs one.
 // Applies, Admit and Hold must not be called concurrently for one client.
-func (s *Scheduler) Admit(c *Client, w *Write) (ticket *bulk.Ticket, admitted bool) {
+func (s *Scheduler) Admit(c *Client, w *Write) (permit *bulk.Permit, admitted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f, now := s.join(c, w.Namespace), s.now()
 	// A lock release overtakes its tenant's held writes, unless its client already has many writes
 	// in flight, as in a bulk delete.
-	admitted = len(f.waiting) == 0 && s.withinShare(f, w, now) || w.Release && len(c.inFlight) < shareMin || w.Hurried
+	admitted = len(f.waiting) == 0 && s.withinShare(f, w, now) || w.Release && len(c.inFlight) < shareMin || w.Disconnected
 	admitted = admitted && (c.Unordered || !c.Holds())
-	if admitted && w.needsTicket() {
-		ticket = s.ticketFor(w)
-		admitted = ticket != nil
+	if admitted && w.needsPermit() {
+		permit = s.permitFor(w)
+		admitted = permit != nil
 	}
 	if admitted {
 		s.admit(c, w, now)
 	}
 	s.leaveIfIdle(c)
-	return ticket, admitted
+	return permit, admitted
 }
 
 // Hold queues a write that was not admitted, for Run to propose.
@@ -171,12 +171,12 @@ func (s *Scheduler) Resume() {
 	}
 }
 
-// Hurry sets [Write].Hurried on all of c's held writes, because c has disconnected.
-func (s *Scheduler) Hurry(c *Client) {
+// MarkDisconnected sets [Write].Disconnected on all of c's held writes, because c has disconnected.
+func (s *Scheduler) MarkDisconnected(c *Client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, w := range c.held {
-		w.Hurried = true
+		w.Disconnected = true
 	}
 	s.signal()
 }

@@ -16,7 +16,7 @@ func newGate() *bulk.Gate {
 }
 
 // TestSchedulerModel interleaves readers, the dispatcher, Apply, disconnects and changes in
-// contention. Each write must be proposed once and in order, and with a ticket if it is large. No
+// contention. Each write must be proposed once and in order, and with a permit if it is large. No
 // wakeup may be lost and no state leaked.
 func TestSchedulerModel(t *testing.T) {
 	type connection struct {
@@ -31,7 +31,7 @@ func TestSchedulerModel(t *testing.T) {
 		conns := []*connection{{}, {}, {}, {}, {}}
 		type entry struct {
 			*connection
-			ticket *bulk.Ticket
+			permit *bulk.Permit
 		}
 		var log []entry
 		var grants []granted
@@ -48,7 +48,7 @@ func TestSchedulerModel(t *testing.T) {
 			if len(log) == 0 {
 				return
 			}
-			log[0].ticket.End(1) // which keeps the window narrow
+			log[0].permit.End(1) // which keeps the window narrow
 			if !log[0].closed {
 				s.Done(&log[0].Client)
 			}
@@ -59,13 +59,13 @@ func TestSchedulerModel(t *testing.T) {
 			c.sent++
 			bytes := []int{100, 100, 10_000, 200_000}[random.IntN(4)]
 			number, scheduled := c.sent, s.Applies(&c.Client, bytes)
-			propose := func(ticket *bulk.Ticket) {
+			propose := func(permit *bulk.Permit) {
 				c.proposed++
-				if c.proposed != number || (ticket != nil) != (bytes > bulk.SmallBytesMax) {
-					t.Fatalf("seed %d: write %d of %d bytes was proposed in position %d with ticket %v", seed, number, bytes, c.proposed, ticket)
+				if c.proposed != number || (permit != nil) != (bytes > bulk.SmallBytesMax) {
+					t.Fatalf("seed %d: write %d of %d bytes was proposed in position %d with permit %v", seed, number, bytes, c.proposed, permit)
 				}
 				if scheduled {
-					log = append(log, entry{c, ticket})
+					log = append(log, entry{c, permit})
 				}
 			}
 			if !scheduled {
@@ -75,8 +75,8 @@ func TestSchedulerModel(t *testing.T) {
 			w := &Write{
 				Namespace: []string{"", "a", "b"}[random.IntN(3)], Cost: 1 + random.IntN(20), Bytes: bytes, Release: random.IntN(5) == 0, Propose: propose,
 			}
-			if ticket, admitted := s.Admit(&c.Client, w); admitted {
-				propose(ticket)
+			if permit, admitted := s.Admit(&c.Client, w); admitted {
+				propose(permit)
 			} else {
 				s.Hold(&c.Client, w)
 			}
@@ -91,7 +91,7 @@ func TestSchedulerModel(t *testing.T) {
 			case step < 6:
 				s.Contention.light.Store(random.Int32N(3))
 			case step < 7:
-				s.Hurry(&conns[i].Client)
+				s.MarkDisconnected(&conns[i].Client)
 			case step < 40:
 				write(conns[i])
 			case step < 75:
@@ -185,9 +185,9 @@ func TestOnlyUnorderedWritesPassOneThatNeedsTurn(t *testing.T) {
 
 func TestNeedlessWriteNeedsNoTurn(t *testing.T) {
 	s := NewScheduler(func() time.Duration { return 0 }, newGate())
-	s.Hold(new(Client), &Write{Cost: 1, Bytes: 1 << 20, Needless: func() bool { return true }})
+	s.Hold(new(Client), &Write{Cost: 1, Bytes: 1 << 20, PayloadUnused: func() bool { return true }})
 	s.recheck()
-	if grants, largeLeft := s.grant(); len(grants) != 1 || grants[0].ticket != nil || largeLeft {
+	if grants, largeLeft := s.grant(); len(grants) != 1 || grants[0].permit != nil || largeLeft {
 		t.Errorf("got %+v, %t", grants, largeLeft)
 	}
 }

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// Company decides how long to delay a batch so that more writers can join it. Most writers in one
+// BatchWait decides how long to delay a batch so that more writers can join it. Most writers in one
 // batch write again soon after their reply, and fewer, larger batches cost less. The zero value
 // expects no writers.
 //
 // The delay is at most the duration of the previous batch, doubled if all writers arrived during
-// the last wait, and never more than [companyMax]. Writers that arrive too late join the next
+// the last wait, and never more than [batchWaitMax]. Writers that arrive too late join the next
 // batch, so the writers can split into two groups that take turns. Writers may also go idle, so
 // after each wait in which most of them fail to arrive, twice as many batches start without
 // waiting.
-type Company struct {
+type BatchWait struct {
 	expected int
 	until    time.Time
 	complete bool // all writers arrived during the last wait
@@ -22,26 +22,26 @@ type Company struct {
 	hasty    int  // how many of those batches remain
 }
 
-// companyMax bounds the wait after a slow batch, such as one delayed by quorum loss.
-const companyMax = 10 * time.Millisecond
+// batchWaitMax bounds the wait after a slow batch, such as one delayed by quorum loss.
+const batchWaitMax = 10 * time.Millisecond
 
 // hastyMax is the maximum number of batches that start without waiting after a failed wait.
 const hastyMax = 63
 
 // Expect records that a batch started at began has finished, and how many writers to expect in the
 // next one.
-func (c *Company) Expect(expected int, began time.Time) {
+func (c *BatchWait) Expect(expected int, began time.Time) {
 	now := time.Now()
 	limit := now.Sub(began)
 	if c.complete {
 		limit *= 2
 	}
-	c.expected, c.until = expected, now.Add(min(limit, companyMax))
+	c.expected, c.until = expected, now.Add(min(limit, batchWaitMax))
 }
 
 // Await blocks until all expected writers have arrived, the limit expires or ctx is done. there
 // counts the arrivals, and wake signals that the count may have grown.
-func (c *Company) Await(ctx context.Context, there func() int, wake <-chan struct{}) {
+func (c *BatchWait) Await(ctx context.Context, there func() int, wake <-chan struct{}) {
 	before, limit := there(), time.Until(c.until)
 	if before >= c.expected || limit <= 0 {
 		return
