@@ -15,20 +15,99 @@ import (
 
 const modulePrefix = "github.com/coxswain-io/coxswain/"
 
-// forbidden lists the imports that would break the architecture. Each field is a list of
-// directories, which include the packages below them. Indirect imports count.
+// layers lists the directories of each layer, from the bottom. A directory includes the packages
+// below it, unless a higher layer names them. A package imports only from its own layer and lower
+// ones.
+var layers = []string{
+	"internal/base",
+	"internal/schema internal/network health",
+	"access znode session wire",
+	"internal/core",
+	"internal/service",
+	"internal/consensus",
+	"client internal/clientside",
+	"recipes",
+	"internal/frontend internal/standby",
+	"server internal/ports",
+	"cmd bench examples deploy docs internal/test server/servertest internal/frontend/reference/api",
+}
+
+// importable lists the packages that other modules can import, apart from those in bench.
+var importable = []string{
+	"access", "client", "client/admin", "client/otelcoxswain", "health", "recipes", "recipes/grpcresolver",
+	"server", "server/servertest", "session", "wire", "znode",
+}
+
+// forbidden lists the imports that the layers allow, but that would break the architecture. Each
+// field is a list of directories, which include the packages below them. Indirect imports count.
 var forbidden = []struct{ from, to, why string }{
-	{"client recipes gateway console examples cmd/cox health", "server", "clients reach a server only through its protocol"},
-	{"internal/ports/admin", "client recipes gateway console", "the server does not depend on its clients"}, // admin imports all of server
-	{"server", "internal/ports/etcd", "only the server command links gRPC"},
-	{"client", "recipes gateway", "recipes and gateways build on the client"},
-	{"recipes", "gateway", "gateways build on the recipes"},
-	{"znode access", "session wire server client", "the tree knows neither sessions nor the protocol"},
-	{"session", "znode access wire server client", "sessions know neither the tree nor the protocol"},
-	{"wire", "server client", "both sides share the protocol"},
-	{"internal/consensus", "wire znode session internal/core/state", "the log treats commands as opaque bytes"},
+	{
+		"client recipes health examples cmd/cox internal/standby internal/ports/gateway internal/ports/nameserver internal/ports/console",
+		"server internal/consensus internal/core/state internal/core/watch", "clients reach a server only through its protocol",
+	},
+	{"internal/ports/admin", "client recipes", "the server does not depend on its clients"}, // admin imports all of server
+	{"znode access", "session wire", "the tree knows neither sessions nor the protocol"},
+	{"session", "znode access wire", "sessions know neither the tree nor the protocol"},
+	{"internal/consensus", "wire znode session internal/core", "the log treats commands as opaque bytes"},
 	{"cmd/cox cmd/coxswain client recipes", "internal/test", "test machinery is not shipped"},
-	{"internal/test/etcdmodel internal/test/history internal/test/raftcheck", "server", "the checker shares no code with the server that it checks"},
+	{
+		"internal/test/etcdmodel internal/test/history internal/test/raftcheck",
+		"server internal/consensus internal/core/state internal/core/watch", "the checker shares no code with the server that it checks",
+	},
+}
+
+// layerOf returns the index of dir's layer, or -1.
+func layerOf(dir string) int {
+	for i, layer := range slices.Backward(layers) {
+		if within(dir, layer) {
+			return i
+		}
+	}
+	return -1
+}
+
+func TestImportsPointDownwards(t *testing.T) {
+	all := packages(t)
+	for dir, p := range all {
+		if layerOf(dir) < 0 {
+			t.Errorf("%s belongs to no layer", dir)
+		}
+		hidden := strings.Contains("/"+dir, "/internal/") || p.Name == "main" || within(dir, "bench")
+		if hidden == slices.Contains(importable, dir) {
+			t.Errorf("%s must be either below internal, or listed as importable", dir)
+		}
+		for _, imported := range p.Imports {
+			if inside, ok := strings.CutPrefix(imported, modulePrefix); ok && layerOf(inside) > layerOf(dir) {
+				t.Errorf("%s imports %s, which is in a higher layer", dir, inside)
+			}
+		}
+	}
+	if slices.Contains(dependencies(all, "server/servertest"), "internal/ports/etcd") {
+		t.Error("server depends on the etcd port, but only the server command links gRPC")
+	}
+}
+
+// comparesLevel matches a comparison of a feature level with a number.
+var comparesLevel = regexp.MustCompile(`\b(\w*\.)?[lL]evel(\(\))? *([<>]=?|[=!]=) *([2-9]|1[0-4])\b`)
+
+func TestOnlyTheCoreKnowsOldLevels(t *testing.T) {
+	for dir, p := range packages(t) {
+		if within(dir, "znode wire internal/core/state internal/test") {
+			continue
+		}
+		if slices.Contains(p.Imports, modulePrefix+"internal/schema/feature") {
+			t.Errorf("%s imports package feature; use state.LevelFloor and state.LevelNewest", dir)
+		}
+		for _, name := range p.GoFiles {
+			source, err := os.ReadFile(filepath.Join(dir, name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if comparison := comparesLevel.Find(source); comparison != nil {
+				t.Errorf("%s/%s: %s tests a level that is not served", dir, name, comparison)
+			}
+		}
+	}
 }
 
 // within reports whether dir is at or below one of the space-separated directories.
@@ -51,7 +130,7 @@ func dependencies(all map[string]*build.Package, dir string) []string {
 
 // pure is the deterministic core: what every replica computes in the same way, and what can be tested without a clock. The client's end
 // of a session is pure as well, but for the times that it is given.
-var pure = []string{"access", "znode", "session", "wire", "internal/ports/zookeeper/jute", "internal/core/state", "internal/core/watch", "internal/ports/zookeeper", "internal/ports/native", "internal/core/visible", "client/internal/session", "internal/base/nodepath", "internal/base/printable", "internal/schema/layout", "internal/base/sorted", "internal/core/migration", "internal/core/keyspace", "internal/core/kv", "internal/core/deletions", "internal/core/revocation", "internal/schema/tokenbucket"}
+var pure = []string{"access", "znode", "session", "wire", "internal/ports/zookeeper/jute", "internal/core/state", "internal/core/watch", "internal/ports/zookeeper", "internal/ports/native", "internal/core/visible", "client/internal/session", "internal/base/nodepath", "internal/base/printable", "internal/schema/layout", "internal/base/sorted", "internal/core/migration", "internal/core/keyspace", "internal/core/kv", "internal/core/deletions", "internal/core/revocation", "internal/schema/tokenbucket", "internal/schema/feature"}
 
 var impure = []string{"context", "net", "os", "time", "math/rand", "math/rand/v2", "crypto/rand", "sync", "sync/atomic", "syscall", "hash/maphash"}
 

@@ -27,6 +27,13 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
+// Types of [Config]'s fields.
+type (
+	TLSFiles  = consensus.TLSFiles // names the PEM files of a CA, a certificate and its key
+	Operation = measure.Operation  // a completed request; see [Config].Traced
+	Heap      = overload.Heap      // a measurement of the memory in use; see [Config].ReadHeap
+)
+
 // Config configures a server. A zero field selects the documented default.
 type Config struct {
 	// DataDir is the data directory, which is created if needed (default ./coxswain-data).
@@ -74,7 +81,7 @@ type Config struct {
 	// (default 24 hours).
 	RaiseDelay time.Duration
 	// TLS secures the Raft port. It is required unless RaftAddr is loopback or InsecureRaft is set.
-	TLS consensus.TLSFiles
+	TLS TLSFiles
 	// RaftPlaintext also accepts peers without TLS, for a rolling migration to TLS. While
 	// RaftPlaintext is set, anyone who can reach RaftAddr can change all data.
 	RaftPlaintext bool
@@ -83,7 +90,7 @@ type Config struct {
 	InsecureRaft bool
 	// ClientTLS secures the client ports. Cert and Key enable TLS. CA, which should differ from the
 	// Raft CA, requires client certificates. Changed files apply to new connections.
-	ClientTLS consensus.TLSFiles
+	ClientTLS TLSFiles
 	// ClientCertOptional accepts clients without a certificate even if ClientTLS has a CA.
 	ClientCertOptional bool
 	// ClientPlaintext also accepts clients without TLS, for a rolling migration.
@@ -119,7 +126,7 @@ type Config struct {
 	SlowLog time.Duration
 	// Traced, if set, receives each completed request that belongs to a sampled trace. It must not
 	// block or call the server.
-	Traced func(measure.Operation)
+	Traced func(Operation)
 	// Metrics, if set, adds samples in the Prometheus text format to [Server.WriteMetrics].
 	Metrics func(io.Writer)
 	// DiskWatermark is the free disk space, in bytes, below which the cluster rejects writes that
@@ -136,7 +143,7 @@ type Config struct {
 	HistoryAge  time.Duration
 	// ReadHeap measures the memory in use (default [overload.ReadHeap], which covers the whole
 	// process).
-	ReadHeap func() overload.Heap
+	ReadHeap func() Heap
 	// TuneGC lets the server call [runtime/debug.SetGCPercent], to keep less garbage as the tree
 	// grows. Set it only if the process runs nothing else.
 	TuneGC bool

@@ -41,7 +41,7 @@ type ZooKeeperConfig struct {
 	Plaintext bool
 	// TLS and CertOptional replace [Config].ClientTLS and ClientCertOptional if TLS.Cert is set.
 	// TLS.Key defaults to TLS.Cert.
-	TLS          consensus.TLSFiles
+	TLS          TLSFiles
 	CertOptional bool
 	// TLSMinVersion is tls.VersionTLS12 (default) or tls.VersionTLS13.
 	TLSMinVersion uint16
