@@ -48,7 +48,6 @@ REFUSALS_QUIET = 5.0  # for which refusals at a limit go unreported; a pause as 
 RELOAD_WAIT_MIN = 1.0  # so that a call near its timeout does not report replaced credentials as rejected
 CERTIFICATE_CHECK = 1.0  # between reads of the certificate, while there are requests
 CERTIFICATE_RETRY_MAX = 30.0  # that pause doubles while the server does not accept a renewed certificate
-READ_ONLY = "this subtree is a read-only "  # see wire.IsReadOnly
 
 
 @dataclass
@@ -460,7 +459,7 @@ class Transport:
             raise _final(request, error)
         self.last_failure = f"{link.url}: {error}"
         # A switch-over waits for claims, so their holders must not wait for the switch-over.
-        if exchange.status == 429 and request.outlasts_throttling and READ_ONLY not in str(error):
+        if exchange.status == 429 and request.outlasts_throttling and problem.get("reason") != "read-only":
             request.created = time.monotonic()
         if exchange.status == 429 and (request.persistent or request.outlasts_throttling):
             self._note_refusal()

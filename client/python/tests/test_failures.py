@@ -347,8 +347,7 @@ def test_ack_of_a_job_outlasts_throttling_but_not_a_switch_over(frozen: bool) ->
         if "/ack" in request:
             acks.append(time.monotonic())
             if frozen or acks[-1] < acks[0] + 3:  # longer than the timeout
-                detail = "this subtree is a read-only source" if frozen else ""
-                return 429, {"code": "Throttled", "detail": detail}
+                return 429, {"code": "Throttled", "detail": "", "reason": "read-only" if frozen else ""}
             return 200, {"held": True, "results": []}
         return CLAIMED if "/take" in request else (201, {"session": "s", "ttl_ms": 1500})
 

@@ -4,6 +4,7 @@ import * as errors from "./errors.js";
 export interface Problem {
   code: string;
   detail: string;
+  reason?: string;
   path?: string;
   operation?: number;
   outcome?: string;

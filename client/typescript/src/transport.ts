@@ -344,8 +344,8 @@ export class Transport {
     }
     this.lastFailure = `${link.url}: ${error.message}`;
     const { persistent, outlastsThrottling } = call.request;
-    // A switch-over waits for claims, so their holders must not wait for the switch-over. See wire.IsReadOnly.
-    const frozen = problem.detail.includes("this subtree is a read-only ");
+    // A switch-over waits for claims, so their holders must not wait for the switch-over.
+    const frozen = problem.reason === "read-only";
     if (exchange.status === 429 && outlastsThrottling && !frozen) call.giveUp = performance.now() + this.#allowed(call.request);
     if (exchange.status === 429 && (persistent || outlastsThrottling)) this.#noteRefusal();
     // A server that the client has left keeps no capacity for its session, and may have filled up.

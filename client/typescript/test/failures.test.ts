@@ -272,7 +272,7 @@ for (const frozen of [false, true]) {
       if (!request.includes("/ack")) return request.includes("/take") ? claimed : [201, { session: "s", ttl_ms: 1500 }];
       first ??= performance.now();
       const throttled = frozen || performance.now() < first + 3000; // longer than the timeout
-      return throttled ? [429, { code: "Throttled", detail: frozen ? "this subtree is a read-only source" : "" }] : [200, { held: true, results: [] }];
+      return throttled ? [429, { code: "Throttled", detail: "", reason: frozen ? "read-only" : undefined }] : [200, { held: true, results: [] }];
     };
     const client = await scripted(t, respond, { timeoutMs: 1000, warn: () => {} });
     const stopping = new AbortController();

@@ -23,6 +23,7 @@ type problem struct {
 	Status int    `json:"status"`
 	Detail string `json:"detail"`
 	Code   string `json:"code"`             // a service or gateway error code
+	Reason string `json:"reason,omitempty"` // "read-only" if the subtree is a standby or has moved
 	Path   string `json:"path,omitempty"`   // the node that caused the error
 	Branch string `json:"branch,omitempty"` // the transaction's branch that failed: if, then or else
 	// Operation is the zero-based index of the failed operation in Branch.
@@ -234,9 +235,12 @@ func (r *request) rejected(e *client.Error) *problem {
 		p = limitProblem(e.Code, detail)
 	}
 	p.Path, p.Outcome = e.Path, outcome(e)
-	// If the cluster is read-only, make the client reconnect: the host name that it uses may now
-	// resolve to the writable cluster.
-	p.disconnect = e.Reason == client.ReasonReadOnly && e.Code != wire.CodeThrottled
+	if e.Reason == client.ReasonReadOnly {
+		p.Reason = "read-only"
+		// Make the client reconnect: the host name that it uses may now resolve to the writable
+		// cluster.
+		p.disconnect = e.Code != wire.CodeThrottled
+	}
 	if r.parted && e.Branch != "" {
 		p.Branch, p.Operation = string(e.Branch), &e.Index
 	}
