@@ -177,7 +177,7 @@
 //	 4 check     [s path, guard]
 //	12 read      [s path]
 //
-// A path is an absolute UTF-8 path of at most 32 KiB (4096 bytes below feature level 12) and 256
+// A path is an absolute UTF-8 path of at most 32 KiB and 256
 // names. It is either "/" or a sequence of names, each preceded by "/", with no trailing slash. A
 // name must not be empty, "." or "..". It must not contain control characters (up to U+001F, U+007F
 // to U+009F), private-use or special code points (U+D800 to U+F8FF, U+FFF0 to U+FFFF) or code
@@ -215,7 +215,6 @@
 //
 // If a Create or Set has a sequence and version, the node's counters are raised to at least those
 // values. Raising the sequence of an existing node needs permission to create its children.
-// Clusters below feature level 12 ignore both.
 //
 // Incr adds delta to the decimal integer stored in a node and returns the sum. Empty data counts as
 // 0. Non-numeric data fails with NotNumber, and a sum that does not fit in 64 bits with Overflow.
@@ -223,9 +222,8 @@
 // delta; otherwise a missing node fails with NoNode. Clusters below the feature level that
 // introduced Incr reply with Unimplemented.
 //
-// Since feature level 13, operation 21 of a transaction, [s path, b bucket, i tokens, guard], draws
-// from a token bucket; see client.DrawOp. Its result has the node's stat and data. Since level
-// 14, operation 22, [s path, b request, guard], refills a bucket and reserves tokens. Its result
+// Operation 21 of a transaction, [s path, b bucket, i tokens, guard], draws from a token bucket, and
+// is rejected at feature level 16. Operation 22, [s path, b request, guard], refills a bucket and reserves tokens. Its result
 // also has a count. Package internal/schema/tokenbucket defines the request and the count.
 //
 // KillSession ends another session as if it had expired. Its ephemeral nodes are deleted before the

@@ -24,7 +24,7 @@ func extractCommand() *cli.Command {
 
    coxswain backup extract app.backup /app | cox import -
 
-Since feature level 12, the export includes versions and sequence counters.`,
+The export includes versions and sequence counters.`,
 		Flags:        []cli.Flag{sequenceGapFlag()},
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {

@@ -18,7 +18,7 @@
 //     Adjust validatePaths if it has no path.
 //  6. If responses can be large, add it to bulky in server/conn_queue.go and to estimateResponse in
 //     server/conn_respond.go.
-//  7. Add the client method to client/read.go. Older servers return Unimplemented.
+//  7. Add the client method to client/read.go.
 //  8. Add a command in its own file, like cmd/cox/getallchildrennumber.go. Register it in
 //     cmd/cox/verb.go, and list its JSON fields in docs/shell-json.md. Run go test ./cmd/cox -run
 //     TestHelp -update and review the diff.
