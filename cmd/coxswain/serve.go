@@ -193,16 +193,17 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	}
 	ready, stopAgent := runAgent(agent, s)
 	defer stopAgent()
+	// Open the admin socket first, so that it exists by the time /readyz succeeds.
+	current := &reloader{given: given, server: s, log: log, texts: o.texts}
+	if err := ports.control(s, current.reload, agent.Handler(s)); err != nil {
+		return err
+	}
 	if ports.port != nil {
 		gateways.serveConsole(o, ports.port, s)
 	}
 	gateways.started(s)
 	if gateways.etcd != nil && ports.port != nil {
 		gateways.etcd.ServeMetrics(etcd.Metrics{Permit: o.metricsRule(ports.port.Addr()).permit, Write: s.WriteMetrics})
-	}
-	current := &reloader{given: given, server: s, log: log, texts: o.texts}
-	if err := ports.control(s, current.reload, agent.Handler(s)); err != nil {
-		return err
 	}
 	if pod != nil {
 		ctx, cancel := context.WithCancel(context.Background())
