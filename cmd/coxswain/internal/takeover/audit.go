@@ -126,24 +126,18 @@ func checkOtherPorts(local *zoocfg.Server, settings *zoocfg.Settings) (problems,
 // audit then fails only for definite conflicts, not for options that it cannot verify.
 func (o *Operator) audit(v *view, files *source) error {
 	underWay := slices.ContainsFunc(v.Members, func(m migration.Member) bool { return m.Retired })
-	if v.Settings == nil {
-		if underWay {
-			return nil
-		}
-		return errNoSettings
-	}
 	running, err := o.Audit.Observe(v.Settings.Explicit)
 	if err != nil || underWay && running.Dir == "" {
 		return err
 	}
-	problems := conflicts(running, v.Settings)
+	problems := conflicts(running, &v.Settings)
 	if !underWay {
-		running.CompareCredentials(v.Settings)
-		exposed, _ := checkOtherPorts(o.Local, v.Settings)
+		running.CompareCredentials(&v.Settings)
+		exposed, _ := checkOtherPorts(o.Local, &v.Settings)
 		problems = slices.Concat(problems, o.Audit.Unsettled(running), exposed)
 	}
 	if files != nil && !underWay {
-		unprovable, _ := checkSchemes(files, running, v.Settings)
+		unprovable, _ := checkSchemes(files, running, &v.Settings)
 		problems = append(problems, unprovable...)
 	}
 	if len(problems) > 0 {

@@ -91,8 +91,6 @@ func TestAuditDoesNotStallATakeOverUnderWay(t *testing.T) {
 	r.fails(o.Retire(r.ctx), "skipACL")
 
 	underWay := &view{State: migration.State{Members: []migration.Member{{Retired: true}}}}
-	r.ok(o.audit(underWay, nil)) // with a server of an earlier release
-	underWay.Settings = &zoocfg.Settings{}
 	r.fails(o.audit(underWay, nil), "skipACL")
 	running = zoocfg.Running{Dir: "/", Doubts: []string{"modified"}, Losses: map[string]string{"novelty": "unknown"}}
 	r.ok(o.audit(underWay, nil))

@@ -27,9 +27,7 @@ type view struct {
 	MyID       string        // content of the myid file, or the error from reading it
 	HoldsPorts bool
 	Servers    int // number of servers in the cluster
-	// Settings are the server's settings. They are nil if the server runs an earlier release, which
-	// does not serve the srvr request either.
-	Settings *zoocfg.Settings
+	Settings   zoocfg.Settings
 }
 
 // Handler returns the HTTP handler that serves an [Operator]'s requests. It checks no permissions.
@@ -75,7 +73,7 @@ func (a *Agent) view(ctx context.Context, s *server.Server) (v view, err error) 
 	}
 	status := s.Status()
 	v.Local, v.HoldsPorts, v.Servers = *a.local, a.holdsPorts.Load(), len(status.Members)+len(status.Joining)+len(status.Observers)
-	v.Settings = a.settings
+	v.Settings = *a.settings
 	if myid, err := zoocfg.ReadMyID(a.local.DataDir); err != nil {
 		v.MyID = err.Error()
 	} else {

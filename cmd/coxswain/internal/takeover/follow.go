@@ -284,9 +284,6 @@ func (f *follower) mark(ctx context.Context, v *view) (uint64, error) {
 	if !marker.Resumable {
 		return 0, errors.New("this ZooKeeper derives session passwords differently, so its sessions cannot be taken over; use coxswain import")
 	}
-	if v.Settings == nil {
-		return marker.Session, nil
-	}
 	return marker.Session, checkLogin(marker, f.Local, v.Settings.RequiredSchemes())
 }
 
@@ -331,9 +328,6 @@ func (f *follower) verify(ctx context.Context) error {
 }
 
 func (f *follower) verifyCount(ctx context.Context, v *view) error {
-	if v.Settings == nil {
-		return nil
-	}
 	return f.source.verifyCount(ctx, func() (string, error) { return f.srvr(ctx) }, func() error {
 		_, err := f.catchUp(ctx, v, false)
 		return err

@@ -95,13 +95,8 @@ func (o *Operator) Settings(ctx context.Context) (*zoocfg.Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.Settings == nil {
-		return nil, errNoSettings
-	}
-	return v.Settings, nil
+	return &v.Settings, nil
 }
-
-var errNoSettings = errors.New("the server does not report its settings; restart it with this release")
 
 // srvr returns the local ZooKeeper member's response to the four-letter command srvr.
 func (o *Operator) srvr(ctx context.Context) (response string, _ error) {
