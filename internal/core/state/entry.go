@@ -173,12 +173,15 @@ func (b *Batch) Beat(number uint64, lowDisk bool) {
 	b.commands = wire.AppendBool(b.commands, lowDisk)
 }
 
-// Advance adds a command that moves the cluster clock forward. Unless slack is 0, it also sets
-// [session.Table.Slack]. mark is the proposer's [State.Mark] at clock value from, which replicas
+// NoSlack makes [Batch.Advance] omit the slack, as the entries of old logs do.
+const NoSlack session.Clock = -1
+
+// Advance adds a command that moves the cluster clock forward. Unless slack is NoSlack, it also
+// sets [session.Table.Slack]. mark is the proposer's [State.Mark] at clock value from, which replicas
 // compare with their own.
 func (b *Batch) Advance(from, to, slack session.Clock, mark Mark) {
 	fields := 5
-	if slack != 0 {
+	if slack != NoSlack {
 		fields++
 	}
 	b.begin(commandAdvance, fields)
@@ -187,7 +190,7 @@ func (b *Batch) Advance(from, to, slack session.Clock, mark Mark) {
 	b.commands = wire.AppendInt(b.commands, int64(mark.Clock))
 	b.commands = wire.AppendUint(b.commands, mark.Digest)
 	b.commands = wire.AppendUint(b.commands, Revision)
-	if slack != 0 {
+	if slack != NoSlack {
 		b.commands = wire.AppendInt(b.commands, int64(slack))
 	}
 }

@@ -56,7 +56,7 @@ func (g *generator) command(b *Batch, s *State) {
 	id := g.ids[len(g.ids)-1-g.rng.IntN(min(len(g.ids), 6))]
 	switch g.rng.IntN(16) {
 	case 0:
-		b.Advance(s.Sessions().Clock(), s.Sessions().Clock()+session.Clock(g.rng.IntN(900)), 0, s.Mark())
+		b.Advance(s.Sessions().Clock(), s.Sessions().Clock()+session.Clock(g.rng.IntN(900)), NoSlack, s.Mark())
 	case 1:
 		b.Expire(id, session.Attempt(1+g.rng.IntN(2)))
 	case 2:

@@ -50,7 +50,7 @@ var goldenCommands = []struct {
 	{"attach", func(b *Batch) { b.Attach(7, goldenSecret, 2, nil, "") }},
 	{"expire", func(b *Batch) { b.Expire(7, 2) }},
 	{"beat", func(b *Batch) { b.Beat(9, true) }},
-	{"advance", func(b *Batch) { b.Advance(500, 1000, 0, Mark{Clock: 500, Digest: 0xfeed}) }},
+	{"advance", func(b *Batch) { b.Advance(500, 1000, NoSlack, Mark{Clock: 500, Digest: 0xfeed}) }},
 	{"reap", func(b *Batch) { b.Reap(znode.Expiry{Path: "/c", Czxid: 4, Mzxid: 5, Created: 1}) }},
 }
 
@@ -66,7 +66,7 @@ func goldenState(t *testing.T) *State {
 	id := r.open(5000)
 	r.write(id, wire.Create, 1, znode.Op{Kind: znode.OpCreate, Path: "/ttl", Mode: znode.ModePersistentTTL, TTLMS: 1000, Data: []byte("x")})
 	r.write(id, wire.Create, 2, create("/ttl/e", znode.ModeEphemeral))
-	r.do(func(b *Batch) { b.Advance(0, 500, 0, r.s.Mark()) })
+	r.do(func(b *Batch) { b.Advance(0, 500, NoSlack, r.s.Mark()) })
 	named := r.openNamed(5000, "worker-1")
 	r.write(named, wire.Create, 1, create("/n", 0))
 	r.send(id, wire.Request{Kind: wire.KillSession, Seq: 3, Target: named})

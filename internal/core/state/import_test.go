@@ -182,7 +182,7 @@ func TestReplicasStayEqualDuringAnImport(t *testing.T) {
 					b.Write(id, 0, wire.CodeOK, wire.AppendRequest(nil, &wire.Request{Kind: wire.Import, Seq: seq, Ack: seq - 1, Import: p})[4:])
 				}
 				clock := c.live.Sessions().Clock()
-				b.Advance(clock, clock+100, 0, c.live.Mark())
+				b.Advance(clock, clock+100, NoSlack, c.live.Mark())
 				for _, e := range c.live.Tree().Expired(int64(clock), 3) {
 					b.Reap(e)
 				}

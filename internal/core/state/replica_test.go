@@ -120,7 +120,7 @@ func (r *replica) openNamed(timeoutMS int64, name string) session.ID {
 // advance moves the cluster clock.
 func (r *replica) advance(by session.Clock) []string {
 	from := r.s.Sessions().Clock()
-	return r.do(func(b *Batch) { b.Advance(from, from+by, 0, r.s.Mark()) })
+	return r.do(func(b *Batch) { b.Advance(from, from+by, NoSlack, r.s.Mark()) })
 }
 
 func request(kind wire.Kind, seq session.Seq, ops ...znode.Op) []byte {

@@ -76,7 +76,7 @@ func TestCommandsProposedTwiceTakeEffectOnce(t *testing.T) {
 	r.want(r.do(func(b *Batch) { b.Attach(id, session.Secret{9}, 3, nil, "") }), "attached 1 to 1 last 0 SessionExpired") // a wrong password
 	r.want(r.do(func(b *Batch) { b.Expire(id, 1) }))                                                                      // it has been attached anew since
 	mark := r.s.Mark()
-	step := r.entry(func(b *Batch) { b.Advance(0, 500, 0, mark) })
+	step := r.entry(func(b *Batch) { b.Advance(0, 500, NoSlack, mark) })
 	r.want(r.apply(step), "ticked")
 	r.want(r.apply(step))
 }
@@ -163,7 +163,7 @@ func TestDivergenceIsNoticed(t *testing.T) {
 	a.open(5000)
 	b.open(5000)
 	step := func(from, to session.Clock) []byte {
-		return a.entry(func(batch *Batch) { batch.Advance(from, to, 0, a.s.Mark()) })
+		return a.entry(func(batch *Batch) { batch.Advance(from, to, NoSlack, a.s.Mark()) })
 	}
 	for from := session.Clock(0); from < 1000; from += 500 {
 		e := step(from, from+500)
@@ -226,7 +226,7 @@ func TestOtherReleasesAreNotTakenForDiverged(t *testing.T) {
 		b.open(5000)
 		b.s.zxid++
 		for from := session.Clock(0); from < 1500; from += 500 {
-			e := change(a.entry(func(batch *Batch) { batch.Advance(from, from+500, 0, a.s.Mark()) }))
+			e := change(a.entry(func(batch *Batch) { batch.Advance(from, from+500, NoSlack, a.s.Mark()) }))
 			a.want(a.apply(e), "ticked")
 			if told := b.apply(e); len(told) != 1 || told[0] != "ticked" {
 				t.Errorf("%s: told %q", name, told)
@@ -240,7 +240,7 @@ func TestDamagedEntriesDoNothing(t *testing.T) {
 	id := r.open(5000)
 	good := r.entry(func(b *Batch) {
 		b.Write(id, 0, wire.CodeOK, request(wire.Create, 1, create("/a", 0)))
-		b.Advance(0, 500, 0, r.s.Mark())
+		b.Advance(0, 500, NoSlack, r.s.Mark())
 	})
 	for n := range good {
 		s, other := replay(r), replay(r)

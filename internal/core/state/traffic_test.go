@@ -123,7 +123,7 @@ func (tr *traffic) command(b *Batch, s *State, from *proposer) {
 		from.beats++
 		b.Beat(from.beats, tr.one(40))
 	case roll < 70:
-		b.Advance(clock, clock+session.Clock(tr.rng.IntN(1100)), 0, s.Mark())
+		b.Advance(clock, clock+session.Clock(tr.rng.IntN(1100)), NoSlack, s.Mark())
 	case roll < 85 && s.Sessions().Len() < trafficSessions:
 		from.opens++
 		b.Open(from.opens, session.Secret{byte(from.opens)}, int64(1000+tr.rng.IntN(9000)), fmt.Sprintf("%.*s", tr.rng.IntN(9), "worker-1"), nil)

@@ -77,7 +77,7 @@ func (w *authors) step() error {
 		w.beats++
 		return w.note(w.entry(func(b *Batch) {
 			b.Beat(w.beats, false)
-			b.Advance(from, from+session.Clock(w.rng.IntN(1200)), 0, w.s.Mark())
+			b.Advance(from, from+session.Clock(w.rng.IntN(1200)), NoSlack, w.s.Mark())
 		}))
 	}
 	if a.closing == 0 && w.rng.IntN(15) == 0 {

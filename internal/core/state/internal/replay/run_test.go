@@ -128,7 +128,7 @@ func (r *run) wait(ms session.Clock) {
 	r.apply("advance", func(b *state.Batch) {
 		end := r.s.Sessions().Clock() + ms
 		for from := end - ms; from < end; from += 1000 {
-			b.Advance(from, min(from+1000, end), 0, r.s.Mark())
+			b.Advance(from, min(from+1000, end), state.NoSlack, r.s.Mark())
 			b.Beat(r.next(), r.lowDisk)
 		}
 	})
@@ -137,7 +137,7 @@ func (r *run) wait(ms session.Clock) {
 // stepClock advances the cluster clock without renewing the server's lease.
 func (r *run) stepClock(ms session.Clock) {
 	now := r.s.Sessions().Clock()
-	r.apply("advance", func(b *state.Batch) { b.Advance(now, now+ms, 0, r.s.Mark()) })
+	r.apply("advance", func(b *state.Batch) { b.Advance(now, now+ms, state.NoSlack, r.s.Mark()) })
 }
 
 // reap tries to expire the node at path.

@@ -57,7 +57,7 @@ func (w *writer) randomCommand(b *state.Batch) {
 	case 5:
 		b.Expire(w.id, pick(r, attempt, 0, 9))
 	case 6, 7:
-		b.Advance(now, now+pick[session.Clock](r, 0, 500, 1000, 5000), 0, mostly(r, r.s.Mark(), state.Mark{Clock: now}, state.Mark{}))
+		b.Advance(now, now+pick[session.Clock](r, 0, 500, 1000, 5000), state.NoSlack, mostly(r, r.s.Mark(), state.Mark{Clock: now}, state.Mark{}))
 	case 8:
 		b.Advance(now, now+pick[session.Clock](r, 500, 5000), pick[session.Clock](r, 0, 2000, 5000), r.s.Mark())
 	case 9:
@@ -84,7 +84,7 @@ func sessions(r *run) {
 	r.guest.overZooKeeper().sendEncoded("close after a gap", wire.AppendRequest(nil, &wire.Request{Kind: wire.CloseSession, Seq: 2000})[4:])
 	r.admin.kill(r.open(access.Identity{}))
 	r.admin.kill(r.admin)
-	withRevision := r.encode(func(b *state.Batch) { b.Advance(0, 1, 0, state.Mark{Digest: 1}) })
+	withRevision := r.encode(func(b *state.Batch) { b.Advance(0, 1, state.NoSlack, state.Mark{Digest: 1}) })
 	header := withRevision[:len(withRevision)-7]
 	r.applyEncoded("advance without a revision", append(header, 0x95, 6, 0, 1, 0, 1))
 	r.admin.do(createAs(znode.ModeContainer, "/unused", ""))
