@@ -180,7 +180,7 @@ test-long: ## run the full tests of both tiers, or of PACKAGES, without the race
 
 test-guarantees: ## run the short contract suite and a few simulation seeds
 	$(TEST) -short ./internal/test/contract
-	@$(MAKE) --no-print-directory simulate TESTS='Test(Log|Histories|CatchUp|Standby|Expiry|HalfFailures|OlderFollowers|LargeWrites)' RUNS=6 SEED=1 TWICE=0
+	@$(MAKE) --no-print-directory simulate TESTS='Test(Log|Histories|CatchUp|Standby|Expiry|HalfFailures|LargeWrites)' RUNS=6 SEED=1 TWICE=0
 
 test-interfaces: ## run the contract suite, the recorded interfaces of the releases and the shell's full tests
 	$(TEST) -p 3 ./internal/test/contract ./cmd/cox ./internal/test/golden

@@ -7,7 +7,7 @@ var accountBugs = []Bug{
 	{
 		Name:   "acls-are-free",
 		Breaks: "a quota bounds a team's memory: paths and ACLs are not limited",
-		Edits:  []overlay.Replacement{edit("znode/apply.go", "t.quotas.check(result.Path, txn.Metadata)", "t.quotas.check(result.Path, false)")},
+		Edits:  []overlay.Replacement{edit("znode/apply.go", "t.quotas.check(result.Path, txn.Rules.Has(feature.Accounts))", "t.quotas.check(result.Path, false)")},
 		Suite:  Suite{Package: "./internal/core/state", Run: "^TestGreedyTeam", Words: `the bound is`},
 	},
 	{

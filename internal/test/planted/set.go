@@ -110,7 +110,7 @@ var coreBugs = []Bug{
 		Name:   "late-write-of-zookeeper",
 		Breaks: "when a client of ZooKeeper has connected again, its writes before are decided: one that was still under way is applied",
 		Edits: []overlay.Replacement{edit("internal/core/state/callers.go",
-			"return s.level >= LevelAccess && ok && a != current", "return s.level >= LevelAccess && ok && a > current")},
+			"return s.has(feature.Access) && ok && a != current", "return s.has(feature.Access) && ok && a > current")},
 		Suite: Suite{Package: "./internal/core/state", Run: "^TestABriefWriteFromBeforeAnAttachmentHasNoEffect$", Words: `the write of the old connection`},
 	},
 	{
