@@ -11,7 +11,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/consensus"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -128,9 +127,7 @@ func (m *monitor) report() *health.Report {
 	if links := m.links.Load(); links != nil {
 		r.BrokenLinks, r.Relayed = links.broken, links.relayed
 	}
-	if timer := m.raise.Load(); timer != nil && m.replica.level() < state.LevelNewest {
-		r.Raise = timer.Report(uint64(m.me), time.Now())
-	}
+	r.Raise = m.raiseReport()
 	m.checkMirrors() // a new leader serves clients before its next periodic check
 	for _, p := range m.problems.Current() {
 		switch p.Code {

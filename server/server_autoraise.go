@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
@@ -11,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/server/internal/autoraise"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 const (
@@ -18,6 +21,8 @@ const (
 	raiseDelayDefault = 24 * time.Hour
 	// raiseCheckEvery is the interval at which servers compare their conditions for a raise.
 	raiseCheckEvery = 10 * time.Second
+	// obsoleteLogEvery is how often continued obsolete use of one path is logged.
+	obsoleteLogEvery = time.Hour
 	// floorRetry is the pause after a failed attempt to reach [state.LevelFloor].
 	floorRetry = 200 * time.Millisecond
 )
@@ -36,7 +41,8 @@ func (s *Server) keepLevel(ctx context.Context) {
 	if s.config.HoldLevel {
 		timer.Hold()
 	}
-	s.recordRaiseConditions(timer)
+	logged := map[string]time.Time{}
+	s.recordRaiseConditions(timer, logged)
 	s.monitor.raise.Store(timer)
 	close(s.replica.raised)
 	for sleep.For(ctx, min(delay, raiseCheckEvery)) == nil && s.replica.level() < state.LevelNewest {
@@ -44,8 +50,11 @@ func (s *Server) keepLevel(ctx context.Context) {
 		if raise != nil && raise.State == health.RaiseHeld {
 			timer.Hold()
 		}
-		s.recordRaiseConditions(timer)
-		if raise == nil || !raise.Due() || !timer.Report(uint64(s.me), time.Now()).Due() || !s.raft.IsLeader() {
+		s.recordRaiseConditions(timer, logged)
+		if raise == nil || !raise.Due() || !s.raft.IsLeader() {
+			continue
+		}
+		if own := s.monitor.raiseReport(); own == nil || !own.Due() { // the cluster's status is cached
 			continue
 		}
 		if err := s.RaiseLevel(ctx, raise.To); err != nil && ctx.Err() == nil {
@@ -54,13 +63,37 @@ func (s *Server) keepLevel(ctx context.Context) {
 	}
 }
 
-// recordRaiseConditions passes the latest obsolete use to timer, and saves it.
-func (s *Server) recordRaiseConditions(timer *autoraise.Timer) {
+// raiseReport returns this server's view of the automatic raise, or nil if there is none to come.
+func (m *monitor) raiseReport() *health.Raise {
+	timer := m.raise.Load()
+	if timer == nil || m.replica.level() == state.LevelNewest {
+		return nil
+	}
+	r := timer.Report(uint64(m.me), time.Now())
+	// A standby gets its source's clients in a failover, so it must not reject what the source accepts.
+	var behind bool
+	m.replica.read(func(st *store) {
+		behind = slices.ContainsFunc(st.Mirrors(), func(m wire.MirrorState) bool { return m.Phase == wire.MirrorStandby && m.SourceLevel < r.To })
+	})
+	if behind && r.State == health.RaisePending {
+		return &health.Raise{To: r.To, State: health.RaiseWaiting, Reason: "this cluster is a standby, and its source has a lower level"}
+	}
+	return r
+}
+
+// recordRaiseConditions passes the latest obsolete use to timer, and saves it. logged holds the time
+// of the use that was last logged for each path.
+func (s *Server) recordRaiseConditions(timer *autoraise.Timer, logged map[string]time.Time) {
 	var use state.ObsoleteUse
 	s.replica.read(func(st *store) { use = st.LatestObsoleteUse() })
-	// Every user can read the cluster's status, so the path appears only in the log.
-	if use.TimeMS != 0 && timer.NoteObsoleteUse(use.What, time.UnixMilli(use.TimeMS)) {
-		s.log.Warn().Str("path", use.Path).Time("at", time.UnixMilli(use.TimeMS)).Msg("the feature level does not rise until a day after this use has ended: " + use.What)
+	if at := time.UnixMilli(use.TimeMS); use.TimeMS != 0 {
+		timer.NoteObsoleteUse(use.What, at)
+		maps.DeleteFunc(logged, func(_ string, last time.Time) bool { return at.Sub(last) >= obsoleteLogEvery })
+		// Every user can read the cluster's status, so the path appears only in the log.
+		if _, recent := logged[use.Path]; !recent {
+			logged[use.Path] = at
+			s.log.Warn().Str("path", use.Path).Time("at", at).Msg("the feature level does not rise until a day after this use has ended: " + use.What)
+		}
 	}
 	_ = s.problems.Task(uint64(s.me), "saving the conditions for raising the feature level").Run(raiseCheckEvery, timer.Save)
 }
@@ -100,6 +133,9 @@ func (s *Server) reachFloor(ctx context.Context) error {
 	}
 	return nil
 }
+
+// DataFiles returns the names of the files that a server creates in its data directory.
+func DataFiles() []string { return append(consensus.DataFiles(), autoraise.FileName) }
 
 // HoldLevel keeps the feature level from rising by itself, so that the cluster can be rolled back.
 // The hold lasts until [Server.RaiseLevel] is called.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/kubernetes"
 	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/server"
 )
 
 // oldLogPrefix is the name prefix of the Raft logs that "members recover" has replaced.
@@ -111,7 +112,7 @@ func (t *restoreTarget) moveDataBack() error {
 // serverFiles returns the names of the server's own files in a data directory. It excludes other
 // files, such as backups.
 func serverFiles() []string {
-	return append(consensus.DataFiles(), kubernetes.RemovedName, peerTLSName)
+	return append(server.DataFiles(), kubernetes.RemovedName, peerTLSName)
 }
 
 func moveServerFiles(from, to string) error {

@@ -1,16 +1,21 @@
 package servertest_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/standby/mirror"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -131,6 +136,60 @@ func TestRaiseWaitsForClientsThatRefillLimiters(t *testing.T) {
 
 		wantError(t, limiter.Wait(ctx, 1), nil) // without waiting five minutes for the old client
 		wantError(t, refill(), client.ErrUnimplemented, "rebuild this program")
+	})
+}
+
+func TestRaiseWaitsForLimitersThatOnlyOldClientsUse(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var log written
+		u, ctx := startUpgraded(t, 1), t.Context()
+		u.restart(func(int) { u.configs[0].Log = new(zerolog.New(&log)) })
+		c := u.Client(t)
+		for _, path := range []string{"/first", "/second"} {
+			_, stat, err := c.Create(ctx, path, []byte(`{"rate":10,"burst":10,"limit":0,"tokens":10,"taken":0}`))
+			wantError(t, err, nil)
+			_, err = c.Multi(ctx, client.SetOp(path, []byte(`{"rate":10,"burst":10,"limit":0,"tokens":9,"taken":1}`), client.IfMzxid(stat.Mzxid)))
+			wantError(t, err, nil)
+			u.want(22*time.Second, health.RaiseWaiting, "a client of 0.8.0 or earlier")
+			if n := strings.Count(log.String(), path); n != 1 {
+				t.Errorf("the log names %s %d times", path, n)
+			}
+		}
+	})
+}
+
+func TestStandbyRisesAfterItsSource(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		source, standby := servertest.StartVirtual(t, 1, held), startUpgraded(t, 1)
+		_, _, err := source.Client(t).Create(t.Context(), "/app", nil)
+		wantError(t, err, nil)
+		ctx, cancel := context.WithCancel(t.Context())
+		var mirroring sync.WaitGroup
+		defer mirroring.Wait()
+		defer cancel()
+		side := func(c *servertest.Cluster) mirror.Side {
+			return mirror.Side{Path: "/app", Dial: func(ctx context.Context) (*client.Client, error) {
+				return client.Dial(ctx, client.Config{Servers: c.Addrs(), DialContext: c.DialContext})
+			}}
+		}
+		m := &mirror.Mirror{Source: side(source), Target: side(standby.Cluster), Timeout: 10 * time.Second, Notify: func(mirror.Event) {}}
+		mirroring.Go(func() { _ = m.Run(ctx) }) // the standby's status shows that it runs
+		standby.want(raiseDelay+12*time.Second, health.RaiseWaiting, "its source has a lower level")
+		wantError(t, source.Server(0).RaiseLevel(ctx, newest), nil)
+		standby.wantRaiseWithin(15 * time.Second)
+	})
+}
+
+// A restore moves these files aside, so that the restored cluster inherits nothing from them.
+func TestDataFilesNamesEveryFile(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		entries, err := os.ReadDir(startUpgraded(t, 1).configs[0].DataDir)
+		wantError(t, err, nil)
+		for _, e := range entries {
+			if !slices.Contains(server.DataFiles(), e.Name()) {
+				t.Errorf("%s is not listed", e.Name())
+			}
+		}
 	})
 }
 

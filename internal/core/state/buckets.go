@@ -27,11 +27,15 @@ func (s *State) refillByClient(id session.ID, path string, index int) *znode.Err
 		return &znode.Error{Code: znode.CodeUnimplemented, Path: path, Index: index,
 			Detail: "clients can no longer refill a rate limiter themselves; rebuild this program with a current client"}
 	}
+	s.noteOlderClient(id, path)
+	return nil
+}
+
+func (s *State) noteOlderClient(id session.ID, path string) {
 	// A client that cannot write to the bucket must not be able to delay the raise.
 	if n := s.tree.Get(path); n != nil && s.caller(id).Allowed(access.Write, path, n.ACL()) {
 		s.obsolete = ObsoleteUse{s.header.TimeMS, "a rate limiter was used by a client of 0.8.0 or earlier", path}
 	}
-	return nil
 }
 
 // checkDraws applies refillByClient to the first draw in req.
@@ -66,10 +70,19 @@ func (s *State) yieldToOlderClient(id session.ID, req *wire.Request, limit resul
 		check = &req.If[0]
 	}
 	stored, proposed, drops := s.dropsClusterFields(set)
-	if !drops || check.Path != set.Path {
+	if check.Path != set.Path {
 		return nil
 	}
-	if _, compares := check.Guard.Mzxid(); !compares {
+	_, compares := check.Guard.Mzxid()
+	if !drops {
+		// Clients refill this bucket. The newest level accepts their writes only until a newer client
+		// has used it.
+		if compares && stored.Burst > 0 && proposed.Taken > stored.Taken {
+			s.noteOlderClient(id, set.Path)
+		}
+		return nil
+	}
+	if !compares {
 		if stored.Yielding && proposed.Level == 0 {
 			stored.Rate, stored.Burst = proposed.Rate, proposed.Burst
 			set.Data = stored.Encode()
@@ -88,8 +101,8 @@ func (s *State) yieldToOlderClient(id session.ID, req *wire.Request, limit resul
 }
 
 // dropsClusterFields reports whether op would overwrite a token bucket that the cluster refills
-// with one in the older format, which clients refill themselves. If so, it also returns both
-// buckets.
+// with one in the older format, which clients refill themselves. stored is zero unless op
+// sets a bucket in the older format.
 func (s *State) dropsClusterFields(op *znode.Op) (stored, proposed tokenbucket.Bucket, drops bool) {
 	proposed, valid := tokenbucket.Parse(op.Data)
 	if op.Kind != znode.OpSet || !valid || proposed.Cluster != 0 {

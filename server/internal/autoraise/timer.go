@@ -14,7 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 )
 
-const fileName = "raise.json"
+// FileName is the name of the record in a data directory.
+const FileName = "raise.json"
 
 // record is the format of the file.
 type record struct {
@@ -44,7 +45,7 @@ type Timer struct {
 // Open returns the timer for the raise to level to. starts is how often a server has been started in
 // dir, including this time.
 func Open(dir string, to, starts uint64, delay time.Duration, now time.Time) *Timer {
-	t := &Timer{file: filepath.Join(dir, fileName), delay: delay}
+	t := &Timer{file: filepath.Join(dir, FileName), delay: delay}
 	text, err := os.ReadFile(t.file)
 	if err == nil {
 		err = json.Unmarshal(text, &t.saved)
@@ -70,17 +71,13 @@ func (t *Timer) Hold() {
 	t.Held = true
 }
 
-// NoteObsoleteUse records a request that the next level would reject. It reports whether the request
-// newly delays the raise.
-func (t *Timer) NoteObsoleteUse(what string, at time.Time) (first bool) {
+// NoteObsoleteUse records a request that the next level would reject.
+func (t *Timer) NoteObsoleteUse(what string, at time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !at.After(t.ObsoleteAt) {
-		return false
+	if at.After(t.ObsoleteAt) {
+		t.Obsolete, t.ObsoleteAt = what, at
 	}
-	first = at.Sub(t.ObsoleteAt) >= t.delay
-	t.Obsolete, t.ObsoleteAt = what, at
-	return first
 }
 
 // Save writes the record if it has changed. It replaces an unreadable file only with a hold, because
@@ -118,7 +115,7 @@ func (t *Timer) Report(server uint64, now time.Time) *health.Raise {
 	case t.Held:
 		r.State = health.RaiseHeld
 	case t.unreadable != nil:
-		r.Reason = fmt.Sprintf("server %d cannot read %s in its data directory; delete that file and restart the server", server, fileName)
+		r.Reason = fmt.Sprintf("server %d cannot read %s in its data directory; delete that file and restart the server", server, FileName)
 	case unused < t.delay:
 		r.Reason = fmt.Sprintf("%s %s ago, which that level rejects; upgrade that program, whose node is named in the server log",
 			t.Obsolete, health.Lasted(unused))

@@ -83,7 +83,7 @@ func FuzzOpen(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, fileName), text, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, FileName), text, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		timer := Open(dir, 16, 2, day, epoch)
