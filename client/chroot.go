@@ -21,6 +21,9 @@ func (r chroot) in(path string) string {
 	return string(r) + path
 }
 
+// contains reports whether the service path is r or below it.
+func (r chroot) contains(path string) bool { return strings.HasPrefix(path+"/", string(r)+"/") }
+
 // path validates a view path and converts it to a service path. A valid path may become too long
 // once the root is prepended. Errors refer to the view path.
 func (r chroot) path(path string) (string, *znode.Error) {
@@ -94,6 +97,9 @@ func (r chroot) out(path string) string {
 // Chroot returns a view of c rooted at path, which need not exist. Views can be nested and share
 // c's session, connection and limits; closing any view closes them all. An invalid path returns
 // [ErrBadArguments].
+//
+// If COX_NAMESPACE has rooted c at a namespace, a path that starts with that namespace's own path,
+// such as /namespaces/pay/app, selects the same node as it does without the variable.
 func (c *Client) Chroot(path string) (*Client, error) {
 	root, err := c.root.path(path)
 	switch {
@@ -101,6 +107,8 @@ func (c *Client) Chroot(path string) (*Client, error) {
 		return nil, invalid("chroot", err)
 	case path == "/":
 		return c, nil
+	case c.cfg.namespaceRoot && c.root == c.cfg.root && c.root.contains(path):
+		root = path
 	}
 	return &Client{core: c.core, root: chroot(root), acl: c.acl}, nil
 }

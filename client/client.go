@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client/internal/conn"
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/network/reach"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -85,6 +86,9 @@ type core struct {
 // rejected, or a [DialError] wrapping [ErrBadAddress] if no address is valid.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	cfg, err := cfg.validate()
+	if err == nil && clientenv.NamespaceApplies(ctx) {
+		err = cfg.applyNamespaceVariable()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -98,6 +102,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 func dial(ctx context.Context, cfg Config, d *conn.Dialer) (*Client, error) {
 	running, cancel := context.WithCancel(context.Background())
 	c := &core{cfg: cfg, cancel: cancel, done: make(chan struct{}), closed: make(chan struct{}), dialer: d}
+	c.namespaceChosen.Store(!clientenv.NamespaceApplies(ctx))
 	c.status.changed = make(chan struct{})
 	c.timer = time.AfterFunc(time.Hour, c.tick)
 	c.timer.Stop() // deliver starts it when the session needs a tick

@@ -27,10 +27,14 @@ type Config struct {
 	//
 	// If empty, it defaults to the comma-separated COXSWAIN_SERVERS environment variable, which cox
 	// sets for child processes, or else 127.0.0.1:7181. A path suffix in the variable, as in
-	// HOST:PORT/app, applies [Client.Chroot]. The client ignores the variables COX_NAMESPACE and
-	// COXSWAIN_NAMESPACE. If Servers is set, it also ignores the path suffix in COXSWAIN_SERVERS.
-	// If an ignored setting selects a namespace and the client's first request is made outside that
-	// namespace, the client logs a warning, unless [Client.Namespace] was called.
+	// HOST:PORT/app, applies [Client.Chroot].
+	//
+	// The COX_NAMESPACE environment variable roots the client at that namespace, whether or not
+	// Servers is set. Dial fails if the path suffix is outside that namespace.
+	//
+	// The client ignores COXSWAIN_NAMESPACE. If Servers is set, it also ignores the path suffix in
+	// COXSWAIN_SERVERS. If an ignored setting selects a namespace and the client's first request is
+	// made outside that namespace, the client logs a warning, unless [Client.Namespace] was called.
 	Servers []string
 
 	// Preferred optionally lists the Servers to try first, such as those in the local zone. A
@@ -123,11 +127,12 @@ type Config struct {
 	// called while the client is connected. TLS is layered over the returned connection.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	root   chroot                // from COXSWAIN_SERVERS
+	root   chroot                // from COXSWAIN_SERVERS or COX_NAMESPACE
 	secret *rereader[Secret]     // rereads PasswordFile or TokenFile; nil without them
 	roots  func() *x509.CertPool // rereads CAFile; nil without it
 
-	ownServers bool // Servers was set explicitly rather than defaulted
+	ownServers    bool // Servers was set explicitly rather than defaulted
+	namespaceRoot bool // root is from COX_NAMESPACE alone
 }
 
 // A Trace is a W3C trace context. The zero value means no trace.

@@ -3,7 +3,9 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -44,6 +46,27 @@ func (c *Client) Namespace(ctx context.Context, name string) (*Client, error) {
 		}
 	}
 	return &Client{core: c.core, root: chroot(root), acl: c.acl}, nil
+}
+
+// applyNamespaceVariable roots the client at the namespace in COX_NAMESPACE, unless the path in
+// COXSWAIN_SERVERS is already inside it.
+func (cfg *Config) applyNamespaceVariable() error {
+	name := os.Getenv(clientenv.CoxNamespace)
+	if name == "" {
+		return nil
+	}
+	if err := access.CheckNamespaceName(name); err != nil {
+		return fmt.Errorf("environment variable %s: %w", clientenv.CoxNamespace,
+			&Error{Code: wire.CodeBadArguments, Op: "dial", Detail: err.Error()})
+	}
+	switch root := chroot(access.NamespacePath(name)); {
+	case cfg.root == "" || cfg.root == "/":
+		cfg.root, cfg.namespaceRoot = root, true
+	case !root.contains(string(cfg.root)):
+		return fmt.Errorf("path %s in %s is outside namespace %s in %s; change or unset one of them",
+			cfg.root, serversVariable, name, clientenv.CoxNamespace)
+	}
+	return nil
 }
 
 // warnOfIgnoredNamespace logs a warning if the session's first request is outside a namespace that

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/network/reach"
 )
 
@@ -110,7 +111,7 @@ func (s *shell) dial(ctx context.Context, config client.Config) (*client.Client,
 		Connected:   func(server string) { reached.Store(true); s.address.Store(server) },
 		Unreachable: func() { unreachable.Store(true); giveUp() },
 	})
-	c, err := client.Dial(ctx, config)
+	c, err := client.Dial(clientenv.WithoutNamespace(ctx), config)
 	if err != nil {
 		return nil, &openError{cause: err, reached: reached.Load(), ended: context.Cause(ctx)}
 	}

@@ -14,11 +14,9 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
-	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 )
 
 func main() {
-	clientenv.Silence() // cox prints the namespace warning itself; see shell.namespaceWarning
 	os.Exit(runCommandLine(os.Args, os.Stdin, os.Stdout, os.Stderr))
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -56,10 +57,10 @@ func tour(interrupt context.Context, binary string, stay bool) (err error) {
 	say("During the tour, the console is at http://%s/console/", ground.places[0].Admin)
 
 	g := &guide{ctx: ctx, cluster: cluster}
-	if g.a, err = client.Dial(ctx, client.Config{Servers: cluster.Addrs()[:1], Name: "client A"}); err != nil {
+	if g.a, err = client.Dial(clientenv.WithoutNamespace(ctx), client.Config{Servers: cluster.Addrs()[:1], Name: "client A"}); err != nil {
 		return err
 	}
-	if g.b, err = client.Dial(ctx, client.Config{Servers: cluster.Addrs()[1:2], Name: "client B"}); err != nil {
+	if g.b, err = client.Dial(clientenv.WithoutNamespace(ctx), client.Config{Servers: cluster.Addrs()[1:2], Name: "client B"}); err != nil {
 		return err
 	}
 	for _, step := range []func() error{g.nodes, g.watches, g.sequence, g.transactions, g.fencedLock, g.ephemerals, g.leaderDies} {

@@ -16,6 +16,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zkimport"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/network/addr"
 )
@@ -87,7 +88,7 @@ func runImport(c *cli.Context) error {
 	i := importer{ctx: ctx, out: os.Stdout, notes: os.Stderr, progress: newProgress(os.Stderr)}
 	dialing, stop := context.WithTimeout(ctx, importDialMax)
 	defer stop()
-	if i.cluster, err = client.Dial(dialing, config); err != nil {
+	if i.cluster, err = client.Dial(clientenv.WithoutNamespace(dialing), config); err != nil {
 		return err
 	}
 	defer func() {

@@ -19,7 +19,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/tracing"
 	"github.com/coxswain-io/coxswain/internal/base/buildinfo"
-	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/consensus/loglines"
 	"github.com/coxswain-io/coxswain/internal/ports/etcd"
@@ -104,9 +103,6 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	signal.Ignore(syscall.SIGPIPE)     // keep running if the log's reader exits
 	zerolog.SetGlobalLevel(o.logLevel) // set globally, so that a reload can change it
 	log := newLogger(zerolog.TraceLevel, o.logStyle, stderr)
-	// Suppress the client's warnings about namespace variables. The in-process gateways serve every
-	// namespace.
-	clientenv.Silence()
 	build := buildinfo.Read()
 	log.Info().Str("version", build.Version).Str("commit", build.Commit).Str("commit_date", build.Date).Msg("starting")
 	slog.SetDefault(slog.New(zerolog.NewSlogHandler(log))) // for libraries that use log or slog

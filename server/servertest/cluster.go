@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/memnet"
@@ -190,7 +191,7 @@ func (c *Cluster) DialContext(ctx context.Context, network, addr string) (net.Co
 }
 
 // Client returns a client connected to the cluster. The change functions, if any, modify its
-// configuration before it dials. The client is closed when t ends.
+// configuration before it dials. The client ignores COX_NAMESPACE, and is closed when t ends.
 func (c *Cluster) Client(t testing.TB, change ...func(*client.Config)) *client.Client {
 	t.Helper()
 	config := client.Config{Servers: c.Addrs(), Name: t.Name(), DialContext: c.DialContext}
@@ -199,7 +200,7 @@ func (c *Cluster) Client(t testing.TB, change ...func(*client.Config)) *client.C
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 	defer cancel()
-	cl, err := client.Dial(ctx, config)
+	cl, err := client.Dial(clientenv.WithoutNamespace(ctx), config)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 )
 
 // Partition splits the servers into groups that cannot reach each other, until [Cluster.Heal] or
@@ -195,7 +196,7 @@ func (c *Cluster) ExpireSession(id client.SessionID) {
 		}
 		return nil, errors.New("the server is stopped or cannot reach a majority")
 	}
-	operator, err := client.Dial(ctx, client.Config{Servers: c.Addrs(), Name: "servertest", DialContext: dial})
+	operator, err := client.Dial(clientenv.WithoutNamespace(ctx), client.Config{Servers: c.Addrs(), Name: "servertest", DialContext: dial})
 	if err != nil {
 		c.t.Fatal(err)
 	}

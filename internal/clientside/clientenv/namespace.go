@@ -1,6 +1,7 @@
 package clientenv
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"regexp"
@@ -11,7 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
-// Environment variables that select a namespace for some clients, but not for others.
+// Environment variables that select a namespace. Only CoxNamespace applies to every client.
 const (
 	CoxNamespace = "COX_NAMESPACE"
 	Namespace    = "COXSWAIN_NAMESPACE"
@@ -57,11 +58,20 @@ var clientWarning sync.Once
 // WarnOnce calls warn with the [IgnoredNamespace] warning for a Go client rooted at root, at most
 // once per process.
 func WarnOnce(root string, ownServers bool, warn func(string)) {
-	const remedy = "call Client.Namespace before the first request"
-	if warning := IgnoredNamespace(root, ownServers, remedy, CoxNamespace, Namespace, Servers, HTTPServers); warning != "" {
+	const remedy = "call Client.Namespace before the first request or also set " + CoxNamespace
+	if warning := IgnoredNamespace(root, ownServers, remedy, Namespace, Servers, HTTPServers); warning != "" {
 		clientWarning.Do(func() { warn(warning) })
 	}
 }
 
-// Silence disables [WarnOnce], for a program that chooses its clients' namespaces itself.
-func Silence() { clientWarning.Do(func() {}) }
+type withoutNamespaceKey struct{}
+
+// WithoutNamespace returns a context with which client.Dial neither applies [CoxNamespace] nor
+// warns about the other variables. It is for callers that serve every namespace, select one
+// themselves, or dial a cluster that the environment does not describe.
+func WithoutNamespace(ctx context.Context) context.Context {
+	return context.WithValue(ctx, withoutNamespaceKey{}, true)
+}
+
+// NamespaceApplies reports whether ctx does not derive from [WithoutNamespace].
+func NamespaceApplies(ctx context.Context) bool { return ctx.Value(withoutNamespaceKey{}) == nil }

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/network/reach"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -13,7 +14,7 @@ import (
 // because the gateway has no other server to try. It gives up only on the second rejection, because
 // the first may just be the server asking the client to reconnect.
 func dial(ctx context.Context, config client.Config) (*client.Client, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithCancelCause(clientenv.WithoutNamespace(ctx))
 	defer cancel(nil)
 	rejections := 0
 	c, err := client.Dial(reach.WithTrace(ctx, reach.Trace{Failed: func(err error) {

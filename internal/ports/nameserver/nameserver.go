@@ -17,6 +17,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/service/inprocess"
 )
@@ -170,7 +171,7 @@ func (s *Server) shutdown() error {
 // followClient keeps the catalog up to date through one client, and returns the error that stopped
 // it.
 func (s *Server) followClient(ctx context.Context, config client.Config) error {
-	c, err := client.Dial(ctx, config)
+	c, err := client.Dial(clientenv.WithoutNamespace(ctx), config)
 	if err != nil {
 		return err
 	}

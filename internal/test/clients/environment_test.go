@@ -90,15 +90,12 @@ func TestEnvironmentMatchesTheManual(t *testing.T) {
 	programs[0] = slices.Insert(programs[0], 1, "-s", cluster.Addrs()[0])
 	own := []string{"COXSWAIN_SERVERS=" + cluster.Addrs()[0] + "/namespaces/missing", "SERVER=" + cluster.Addrs()[0], "URL=" + cluster.http[0]}
 	for i, program := range programs {
-		advice := "also set COX_NAMESPACE"
-		if columns[i] == "Go" {
-			advice = "call Client.Namespace"
-		}
+		const advice = "also set COX_NAMESPACE"
 		out, err := run(program, own...)
 		if err != nil || !warnsOnce(out, "COXSWAIN_SERVERS") || !strings.Contains(out, advice) || strings.Contains(out, "HOST:PORT") {
 			t.Errorf("%s with its own servers: %v; want one warning that advises to %s:\n%s", columns[i], err, advice, out)
 		}
-		out, err = run(program, append(own, "COX_NAMESPACE=missing", "NAMESPACE=missing")...)
+		out, err = run(program, append(own, "COX_NAMESPACE=missing")...)
 		if err == nil || strings.Contains(out, "ignoring") {
 			t.Errorf("%s has followed the advice: %v; want no warning, and a missing namespace:\n%s", columns[i], err, out)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zkimport"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -106,7 +107,7 @@ func fill(ctx context.Context, s *server.Server, nodes *zkimport.Copy) error {
 	if err := s.Ready(ctx); err != nil {
 		return err
 	}
-	c, err := client.Dial(ctx, client.Config{
+	c, err := client.Dial(clientenv.WithoutNamespace(ctx), client.Config{
 		Servers:     []string{"127.0.0.1:1"}, // a placeholder that DialContext ignores
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return s.ConnectAdministrator() },
 

@@ -40,9 +40,6 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	c, err := client.Dial(context.Background(), client.Config{Renew: true, SessionTimeout: 4 * time.Second})
-	if name := os.Getenv("COX_NAMESPACE"); name != "" && err == nil {
-		c, err = c.Namespace(ctx, name)
-	}
 	if err != nil {
 		log.Fatal(err)
 	}
