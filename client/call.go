@@ -37,7 +37,8 @@ func (c *core) recycle(cl *machine.Call) {
 func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) error {
 	c.warnOfIgnoredNamespace(ctx)
 	addIdempotencyKey(ctx, cl)
-	cl.Revocable = patience.Of(ctx).Revocable
+	p := patience.Of(ctx)
+	cl.Revocable, cl.MustSend = p.Revocable, p.MustSend
 	if c.cfg.Observe == nil {
 		return c.carryOut(ctx, cl, op, path)
 	}
@@ -67,7 +68,7 @@ func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) erro
 
 // carryOut is like do but does not call [Config].Observe.
 func (c *Client) carryOut(ctx context.Context, cl *machine.Call, op, path string) error {
-	if p := patience.Of(ctx); p.RetryFor(c.cfg.RetryFor) > 0 || p.Caller != nil || p.Droppable {
+	if p := patience.Of(ctx); p.RetryFor(c.cfg.RetryFor) > 0 || p.Caller != nil {
 		return c.retry(ctx, cl, op, path, p)
 	}
 	if err := c.submit(ctx, cl, op, path); err != nil {
@@ -174,7 +175,7 @@ func (c *core) withdrawUnnumbered(ctx context.Context, cl *machine.Call, op, pat
 // never assigned a sequence number and has no effect. submitReached fails if the session ends
 // during the wait.
 func (c *core) submitReached(ctx context.Context, cl *machine.Call, op, path string, p patience.Patience) error {
-	endless := p.Endless && p.Caller == nil // apply the write even if its caller stops waiting
+	endless := p.Endless && p.Caller == nil // RetryFor does not apply, so queue the call at once
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for !endless && c.status.state != Connected && c.session.Renewals() == cl.Renewals && c.accepts(op, path) == nil && ctx.Err() == nil {
@@ -309,7 +310,9 @@ func (c *core) abandon(ctx context.Context, cl *machine.Call, op, path string) e
 		<-cl.Done // already signaled, so this does not block
 		return nil
 	}
-	if cl.Revocable && cl.Numbered() && c.conn != nil {
+	if !cl.Numbered() {
+		err = c.waitError(ctx, cl, op, path) // Abandon may have withdrawn the write
+	} else if cl.Revocable && c.conn != nil {
 		c.conn.Revoke(c.session.Numbers(cl))
 	}
 	c.deliver()

@@ -58,9 +58,9 @@
 // the session state and the last connection error. The effect depends on the call:
 //
 //   - A read's response is discarded.
-//   - A write still waiting for queue capacity is never applied; [NotApplied] reports true.
-//   - A write that was assigned a sequence number cannot be canceled and will be applied if the
-//     session survives. Its error is neither NotApplied nor [Unknown].
+//   - A write that has not been sent is never sent; [NotApplied] reports true.
+//   - A write that was sent cannot be canceled and will be applied if the session survives. Its
+//     error is neither NotApplied nor [Unknown].
 //   - [Client.Close] leaves the session to time out.
 //
 // With [Config].RetryFor, a call that has had no effect fails with cause [ErrUnreached] once

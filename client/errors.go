@@ -210,8 +210,7 @@ func (e *WaitError) Unwrap() []error {
 }
 
 // Retryable reports whether a retry may succeed without applying a write twice. It is true for
-// temporary resource shortages, abandoned reads, and abandoned writes that were never assigned a
-// sequence number.
+// temporary resource shortages, abandoned reads, and abandoned writes that were never sent.
 func Retryable(err error) bool {
 	// Check for a WaitError first, because it may wrap another call's Error.
 	if e, ok := errors.AsType[*WaitError](err); ok {

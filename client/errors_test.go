@@ -92,7 +92,7 @@ func TestCloseThatGivesUpSaysSoWhateverTheCause(t *testing.T) {
 	}
 }
 
-// A call that waited for the next session, and would have been carried out in it, failed as one of the session before.
+// A call that waited for the next session does not fail with the error of the previous one.
 func TestCallThatWaitsForTheNextSessionHasNotExpired(t *testing.T) {
 	inRenewing(t, func(t *testing.T, s *service, c *Client) {
 		s.script(func() {
@@ -117,8 +117,8 @@ func TestCallThatWaitsForTheNextSessionHasNotExpired(t *testing.T) {
 		}
 		s.script(func() { s.onHello = nil })
 		pass(time.Minute)
-		if _, there, err := c.Exists(t.Context(), "/a"); !there || err != nil {
-			t.Errorf("the write was not carried out in the next session: %v", err)
+		if _, there, err := c.Exists(t.Context(), "/a"); there || err != nil {
+			t.Errorf("the abandoned write was applied in the next session: %v", err)
 		}
 	})
 }

@@ -31,7 +31,7 @@ type WriteID struct {
 const writeFieldBytes = 8 + wire.PasswordBytes + 8 + 1
 
 // WriteOf returns the ID of the write that failed with err, for use with [Client.Outcome]. It
-// reports true only for an [Unknown] or abandoned write that was assigned a sequence number. Writes
+// reports true only for an [Unknown] write, or an abandoned one that may still be applied. Writes
 // in a [Handover.Lasting] session have no ID, because processes may reuse sequence numbers.
 func WriteOf(err error) (WriteID, bool) {
 	var write *WriteID

@@ -78,8 +78,8 @@ func TestCallsAreGivenUpWhileNoServerIsReached(t *testing.T) {
 			t.Error(err)
 		}
 		s.script(func() {
-			if n := len(s.applied); n != 1 {
-				t.Errorf("%d writes were applied; want only the one whose context had ended", n)
+			if n := len(s.applied); n != 0 {
+				t.Errorf("%d writes were applied after their callers had given up", n)
 			}
 		})
 	})
@@ -228,5 +228,39 @@ func TestAWaitingCallEndsWithItsSession(t *testing.T) {
 		if _, err := c.Set(t.Context(), "/", nil); err != nil {
 			t.Errorf("in the next session: %v", err)
 		}
+	})
+}
+
+func TestUnsentWriteIsWithdrawn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService("one:1")
+		c, reachable := connectFor(t, s, 0)
+		reachable(false)
+		limited, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		alive, stop := c.WhileAlive(limited)
+		defer stop()
+		results := make(chan error)
+		for _, ctx := range []context.Context{limited, t.Context(), alive} {
+			go func() {
+				_, err := c.Set(ctx, "/", nil)
+				results <- err
+			}()
+			synctest.Wait()
+		}
+		for range 2 {
+			if err := <-results; !errors.Is(err, context.DeadlineExceeded) || !NotApplied(err) {
+				t.Errorf("abandoned write: %v", err)
+			}
+		}
+		reachable(true)
+		if err := <-results; err != nil {
+			t.Error(err)
+		}
+		s.script(func() {
+			if n := len(s.applied); n != 1 {
+				t.Errorf("%d writes were applied; want only the one whose caller waited", n)
+			}
+		})
 	})
 }

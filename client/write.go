@@ -13,8 +13,8 @@ import (
 // suffix, and its stat.
 //
 // Like every write, it is applied exactly once and in session order, despite connection failures.
-// If ctx is done after the write is assigned a sequence number, the call returns an error, but the
-// write is still applied if the session survives.
+// If ctx is done before the write is sent, it is never sent. If ctx is done later, the call returns
+// an error, but the write is still applied if the session survives.
 //
 // Create can fail with:
 //

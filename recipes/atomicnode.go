@@ -70,7 +70,7 @@ func (x atomicNode) set(ctx context.Context, data []byte) (content, error) {
 }
 
 func (x atomicNode) write(ctx context.Context, txn client.Txn, data []byte) (now content, held bool, err error) {
-	r, err := x.c.Txn(droppable(ctx), txn)
+	r, err := x.c.Txn(ctx, txn)
 	if err != nil {
 		return content{}, false, err
 	}

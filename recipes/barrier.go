@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 )
 
 // A Barrier blocks processes until it is lifted.
@@ -32,14 +33,14 @@ func NewBarrier(c *client.Client, path string) *Barrier { return &Barrier{c: c, 
 // Raise raises the barrier if it is not already raised. It fails with ctx's cause or an error from
 // [client.Client.Create].
 func (b *Barrier) Raise(ctx context.Context) error {
-	_, _, err := b.c.Create(droppable(ctx), b.path, nil, client.IfAbsent(), client.ContainerParents())
+	_, _, err := b.c.Create(ctx, b.path, nil, client.IfAbsent(), client.ContainerParents())
 	return failed("raise", b.path, err)
 }
 
 // Lift lifts the barrier, if raised, and unblocks all waiters. It fails with ctx's cause,
 // [client.ErrSessionExpired], or [client.ErrNotEmpty] if the barrier node has children.
 func (b *Barrier) Lift(ctx context.Context) error {
-	err := b.c.Delete(ctx, b.path)
+	err := b.c.Delete(patience.MustSend(ctx), b.path)
 	if errors.Is(err, client.ErrNoNode) {
 		return nil
 	}

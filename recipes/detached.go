@@ -18,10 +18,6 @@ import (
 // detach returns a copy of ctx that is never canceled and is exempt from client.Config.RetryFor.
 func detach(ctx context.Context) context.Context { return patience.Endless(context.WithoutCancel(ctx)) }
 
-// droppable returns a context for a write that is discarded, rather than sent on reconnect, if its
-// caller gives up during an outage. Do not use it for writes that release a resource.
-func droppable(ctx context.Context) context.Context { return patience.Droppable(ctx) }
-
 type graceKey struct{}
 
 // withSharedGrace returns a context for a call that may have to withdraw several nodes in turn. The

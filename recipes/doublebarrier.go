@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 )
 
 // A DoubleBarrier synchronizes the start and end of a step across n processes. None starts until n
@@ -273,7 +274,7 @@ func (m *Attendance) release(ctx context.Context) (over bool, err error) {
 	defer cancel()
 	// One transaction creates the "in" node and moves the members into it, so this member's fencing
 	// token is also the czxid of its generation's "in" node.
-	err = m.c.Delete(alive, m.in, client.IfCzxid(m.Fence()))
+	err = m.c.Delete(patience.MustSend(alive), m.in, client.IfCzxid(m.Fence()))
 	switch {
 	case errors.Is(err, client.ErrNotEmpty):
 		return false, nil

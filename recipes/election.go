@@ -125,7 +125,7 @@ func (l *Leadership) Proclaim(ctx context.Context, value []byte) error {
 	if cause := context.Cause(l.ctx); errors.Is(cause, ErrReleased) {
 		return failed("proclaim", l.path, cause)
 	}
-	_, err := l.c.Multi(droppable(ctx), l.node.setOps(value)...)
+	_, err := l.c.Multi(ctx, l.node.setOps(value)...)
 	if err != nil && isGone(err) && !errors.Is(err, client.ErrSessionExpired) {
 		err = ErrLost
 	}

@@ -93,7 +93,7 @@ func (m *Membership) Name() string {
 // Set replaces the member's metadata in the current and future sessions. See
 // [client.Registration.Set].
 func (m *Membership) Set(ctx context.Context, metadata []byte) error {
-	return m.node.Set(droppable(ctx), metadata)
+	return m.node.Set(ctx, metadata)
 }
 
 // State returns the membership state and a channel that is closed when it changes. The state is

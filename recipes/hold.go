@@ -176,10 +176,6 @@ func (h *Hold) Checks() []client.Op {
 // context is canceled if the lock has not been reassigned. Other errors come from
 // [client.Client.Multi], with Index relative to ops.
 func (h *Hold) Commit(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
-	return h.commit(droppable(ctx), ops)
-}
-
-func (h *Hold) commit(ctx context.Context, ops []client.Op) ([]client.Result, error) {
 	if cause := context.Cause(h.ctx); errors.Is(cause, ErrReleased) {
 		return nil, &Error{Op: "commit", Path: h.path, Err: ErrReleased}
 	}
@@ -211,7 +207,7 @@ func commit(ctx context.Context, c *client.Client, path string, checks, ops []cl
 func (h *Hold) commitAndEnd(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
 	h.finalCommit.Lock()
 	defer h.finalCommit.Unlock()
-	results, err := h.commit(ctx, ops)
+	results, err := h.Commit(patience.MustSend(ctx), ops...)
 	if err == nil {
 		h.cancel(ErrReleased)
 		h.releaser.finish()

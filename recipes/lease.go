@@ -132,7 +132,7 @@ func (l *Lease) resume(ctx context.Context, fence client.Zxid) (*LeaseHold, erro
 
 // renew restarts the TTL of the lease's node.
 func (l *Lease) renew(ctx context.Context, holder []byte, fence client.Zxid) error {
-	_, err := l.c.Set(droppable(ctx), l.path, holder, client.IfCzxid(fence))
+	_, err := l.c.Set(ctx, l.path, holder, client.IfCzxid(fence))
 	if errors.Is(err, client.ErrNoNode) || errors.Is(err, client.ErrMismatch) {
 		return ErrLost
 	}

@@ -107,7 +107,7 @@ func (h *LeaseHold) Commit(ctx context.Context, ops ...client.Op) ([]client.Resu
 	if errors.Is(context.Cause(h.ctx), ErrReleased) {
 		return nil, &Error{Op: "commit", Path: h.lease.path, Err: ErrReleased}
 	}
-	return commit(droppable(ctx), h.lease.c, h.lease.path, h.Checks(), ops)
+	return commit(ctx, h.lease.c, h.lease.path, h.Checks(), ops)
 }
 
 // Renew restarts the lease's original duration. It returns the cause of the hold's context if the

@@ -21,7 +21,7 @@ func wake(ctx context.Context, c *client.Client, line string, waiters []client.C
 	for _, w := range waiters[:min(len(waiters), wire.OpsMax)] {
 		ops = append(ops, client.SetOp(nodepath.Join(line, w.Name), w.Data, client.IfCzxid(w.Stat.Czxid)))
 	}
-	ctx, cancel := context.WithCancel(droppable(ctx))
+	ctx, cancel := context.WithCancel(ctx)
 	var writing sync.WaitGroup
 	writing.Go(func() { _, _ = c.Multi(ctx, ops...) })
 	return func() {

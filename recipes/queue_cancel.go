@@ -40,7 +40,7 @@ func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string,
 		if err != nil {
 			return failed("cancel", q.path, err)
 		}
-		_, err = commit(droppable(ctx), client.CheckOp(path, guards...),
+		_, err = commit(ctx, client.CheckOp(path, guards...),
 			client.AbsentOp(nodepath.Join(path, claimName)), client.DeleteTreeOp(path))
 		if errors.Is(err, client.ErrNodeExists) {
 			err = fmt.Errorf("%w: a consumer has claimed the item %s", ErrHeld, nodepath.Name(id))

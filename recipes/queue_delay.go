@@ -30,7 +30,7 @@ func (q *Queue) PutAfter(ctx context.Context, delay time.Duration, data []byte, 
 	if err != nil {
 		return "", err
 	}
-	results, err := q.c.Multi(droppable(ctx), ops...)
+	results, err := q.c.Multi(ctx, ops...)
 	if err != nil {
 		return "", failed("put", q.path, err)
 	}

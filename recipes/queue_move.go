@@ -92,7 +92,7 @@ func (q *Queue) moveUnclaimed(ctx context.Context, path, to string) (string, err
 	if err != nil {
 		return "", err
 	}
-	results, err := q.c.Multi(droppable(ctx), append(ops, move...)...)
+	results, err := q.c.Multi(ctx, append(ops, move...)...)
 	if err == nil {
 		return queueitem.MovedID(results), nil
 	}

@@ -151,9 +151,9 @@ func (l *RateLimiter) setLimit(ctx context.Context, next tokenbucket.Bucket) err
 func (l *RateLimiter) storeLimit(ctx context.Context, next tokenbucket.Bucket) error {
 	op := client.ReserveOp(l.node.path, tokenbucket.SetLimit(next.Rate, next.Burst))
 	for {
-		_, err := l.node.c.Multi(droppable(ctx), op)
+		_, err := l.node.c.Multi(ctx, op)
 		if errors.Is(err, client.ErrNoNode) {
-			_, err = l.node.c.Multi(droppable(ctx), client.CreateOp(l.node.path, next.Encode(), client.Parents(), client.IfAbsent()), op)
+			_, err = l.node.c.Multi(ctx, client.CreateOp(l.node.path, next.Encode(), client.Parents(), client.IfAbsent()), op)
 		}
 		if !errors.Is(err, client.ErrMismatch) {
 			return err

@@ -66,7 +66,7 @@ func dismissWaiters(ctx context.Context, x atomicNode) error {
 	page, err := x.c.ChildrenPage(ctx, x.path, "", waitersPage, local, client.WithStats(), client.WithData())
 	for _, child := range page.Children {
 		if err == nil && strings.HasPrefix(child.Name, turnPrefix) && child.Stat.Version == 0 {
-			_, err = x.c.Set(droppable(ctx), nodepath.Join(x.path, child.Name), child.Data)
+			_, err = x.c.Set(ctx, nodepath.Join(x.path, child.Name), child.Data)
 		}
 	}
 	if errors.Is(err, client.ErrNoNode) {

@@ -209,7 +209,7 @@ func (v *reserver) sendCalls(ctx context.Context, requests []*tokenRequest, firs
 	if len(requests) == 0 {
 		return client.Result{}, nil
 	}
-	return v.write(droppable(ctx), append(first, client.ReserveOp(v.node.path, tokenbucket.Reserve(v.view.callsFor(requests)...)))...)
+	return v.write(ctx, append(first, client.ReserveOp(v.node.path, tokenbucket.Reserve(v.view.callsFor(requests)...)))...)
 }
 
 // schedule computes from the view when the reservation is due.

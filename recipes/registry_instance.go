@@ -144,7 +144,7 @@ func (i *Instance) Update(ctx context.Context, tags []string, metadata map[strin
 	if _, err := encodeNewInstance(path, s.record(assessment{health: HealthPassing})); err != nil {
 		return err
 	}
-	return failed("update", path, i.publish(droppable(ctx), func(next *Service, _ *assessment) { *next = s }))
+	return failed("update", path, i.publish(ctx, func(next *Service, _ *assessment) { *next = s }))
 }
 
 // Pass records a heartbeat and marks the instance passing. It does not block and usually costs only

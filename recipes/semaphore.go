@@ -107,7 +107,7 @@ func (s *Semaphore) SetPermits(ctx context.Context, n int) error {
 		return failed("semaphore", s.path, fmt.Errorf("%w: a semaphore needs at least 1 permit, not %d", client.ErrBadArguments, n))
 	}
 	data := []byte(strconv.Itoa(n))
-	_, err := s.c.Multi(droppable(ctx), client.CreateOp(s.path, data, client.Parents(), client.IfAbsent()), client.SetOp(s.path, data))
+	_, err := s.c.Multi(ctx, client.CreateOp(s.path, data, client.Parents(), client.IfAbsent()), client.SetOp(s.path, data))
 	if err == nil && s.permits.Load() > 0 {
 		s.permits.Store(int64(n))
 	}

@@ -45,7 +45,7 @@ func NewSequencer(c *client.Client, path string) *Sequencer {
 // overwrote the node, each call skips a number and returns [ErrInvalid] until it is repaired. Other
 // errors come from [client.Client.Create] or [client.Client.Set].
 func (s *Sequencer) Next(ctx context.Context) (int64, error) {
-	results, err := s.ranges.c.Multi(droppable(ctx), s.make(), client.GetOp(s.ranges.path), client.SetOp(s.next, nil))
+	results, err := s.ranges.c.Multi(ctx, s.make(), client.GetOp(s.ranges.path), client.SetOp(s.next, nil))
 	if err != nil {
 		return 0, failed("next", s.ranges.path, err)
 	}

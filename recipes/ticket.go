@@ -9,6 +9,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
@@ -228,7 +229,7 @@ func (t Ticket) Withdraw(ctx context.Context) (held bool, err error) {
 			return err == nil, failed("withdraw", t.me.line, err)
 		}
 		waiting := client.If(t.me.checkOp(), client.CheckOp(nodepath.Join(t.me.line, ahead)))
-		result, err := t.c.Txn(ctx, waiting.Then(t.me.deleteOps()...))
+		result, err := t.c.Txn(patience.MustSend(ctx), waiting.Then(t.me.deleteOps()...))
 		if err != nil || result.Held {
 			return false, failed("withdraw", t.me.line, err)
 		}
@@ -249,7 +250,7 @@ func (t Ticket) Release(ctx context.Context, commit CommitFunc) error {
 			ops = append(ops, client.DeleteOp(mark, client.IfCzxid(n.Stat.Czxid)))
 		}
 	}
-	_, err := commit(ctx, ops...)
+	_, err := commit(patience.MustSend(ctx), ops...)
 	if e, ok := errors.AsType[*client.Error](err); ok && isConflict(err) && e.Index == 0 {
 		err = ErrLost
 	}
@@ -266,7 +267,7 @@ func (t Ticket) Set(ctx context.Context, data []byte, commit CommitFunc) error {
 	if t.Purpose == PurposeLock && !t.Shared && bytes.HasPrefix(data, []byte(sharedMark)) {
 		return failed("set", t.me.line, fmt.Errorf("%w: a label that starts with %q would admit readers; choose another", client.ErrBadArguments, sharedMark))
 	}
-	_, err := commit(droppable(ctx), t.me.setOps(data)...)
+	_, err := commit(ctx, t.me.setOps(data)...)
 	if isConflict(err) {
 		err = ErrLost
 	}

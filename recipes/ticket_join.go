@@ -31,7 +31,7 @@ func (e *Election) Join(ctx context.Context, value []byte, commit CommitFunc) (T
 
 // Join is [Lock.Join] for a request of n permits. It may call commit more than once.
 func (s *Semaphore) Join(ctx context.Context, n int, commit CommitFunc) (Ticket, error) {
-	r, err := s.enter(droppable(ctx), n, commit)
+	r, err := s.enter(ctx, n, commit)
 	if err != nil {
 		return Ticket{}, failed("semaphore", s.path, err)
 	}
@@ -42,7 +42,7 @@ func (l *Lock) join(ctx context.Context, prefix string, commit CommitFunc) (Tick
 	if err := l.checkTicketable(); err != nil {
 		return Ticket{}, err
 	}
-	entry, err := createContenders(droppable(ctx), commit, l.paths, prefix, l.settings.data, l.settings.library)
+	entry, err := createContenders(ctx, commit, l.paths, prefix, l.settings.data, l.settings.library)
 	if err != nil {
 		return Ticket{}, err
 	}

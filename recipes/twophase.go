@@ -122,7 +122,7 @@ func (t *TwoPhase) Begin(ctx context.Context, id string, participants []string, 
 	for _, p := range participants {
 		ops = append(ops, client.CreateOp(vote(path, p), nil))
 	}
-	_, err = t.c.Multi(droppable(ctx), ops...)
+	_, err = t.c.Multi(ctx, ops...)
 	return failed("begin", path, err)
 }
 

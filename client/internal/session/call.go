@@ -23,6 +23,7 @@ type Call struct {
 	Trace wire.Trace // trace context; zero if there is none
 
 	Revocable bool // if the write is abandoned, an empty transaction is resent in its place
+	MustSend  bool // if the write is abandoned before it was sent, it is sent anyway
 
 	// For the caller's use; the session ignores these.
 	Done     chan struct{} // signaled once, when the call completes
@@ -50,6 +51,7 @@ type Call struct {
 	sent      bool // sent at least once
 	deferred  bool // not sent on this connection yet: see [Session.send]
 	abandoned bool // no caller waits for it
+	withdrawn bool // a write that was abandoned in flight, and will never be sent
 
 	// Used by the session's internal requests.
 	restores []WatchKey // for a SetWatches, the watches that it restores
@@ -96,14 +98,14 @@ func (cl *Call) Sendings() int { return cl.sendings }
 // it a new sequence number.
 func (cl *Call) Again() {
 	*cl = Call{
-		Kind: cl.Kind, Body: cl.Body, Keyed: cl.Keyed, Trace: cl.Trace, Revocable: cl.Revocable, Done: cl.Done,
-		Renewals: cl.Renewals, Result: cl.Result[:0], sendings: cl.sendings,
+		Kind: cl.Kind, Body: cl.Body, Keyed: cl.Keyed, Trace: cl.Trace, Revocable: cl.Revocable, MustSend: cl.MustSend,
+		Done: cl.Done, Renewals: cl.Renewals, Result: cl.Result[:0], sendings: cl.sendings,
 	}
 }
 
-// Numbered reports whether the call is a write that has been assigned a sequence number. Such a
-// write is retried for as long as the session lives.
-func (cl *Call) Numbered() bool { return cl.seq != 0 }
+// Numbered reports whether the call is a write that has been assigned a sequence number and was not
+// withdrawn. Such a write is retried for as long as the session lives.
+func (cl *Call) Numbered() bool { return cl.seq != 0 && !cl.withdrawn }
 
 // request returns an internal call, for which no caller waits.
 func request(r *wire.Request) *Call {

@@ -38,8 +38,7 @@ func (q *queue) hasRoom(cl *Call, window int64, callsMax int) bool {
 	return len(q.inFlight) == 0 || len(q.inFlight) < callsMax && q.bytes+cl.Size() <= queueBytesMax
 }
 
-// push puts cl in flight. A write is assigned its sequence number and cannot be withdrawn
-// afterward.
+// push puts cl in flight. A write is assigned its sequence number.
 func (q *queue) push(cl *Call) {
 	if cl.Kind.Write() {
 		q.lastSeq++
@@ -48,6 +47,25 @@ func (q *queue) push(cl *Call) {
 	cl.place = inFlight
 	q.bytes += cl.Size()
 	q.inFlight = append(q.inFlight, cl)
+}
+
+// withdraw cancels a write that has never been sent. Writes are sent in order, so the later ones
+// have not been sent either, and move up by one number. If one of them was abandoned, its caller
+// may have been told its number, so cl is revoked instead.
+func (q *queue) withdraw(cl *Call) {
+	cl.withdrawn = true
+	later := q.inFlight[slices.Index(q.inFlight, cl)+1:]
+	if slices.ContainsFunc(later, func(w *Call) bool { return w.abandoned && w.Numbered() }) {
+		q.revoke(cl)
+		return
+	}
+	for _, w := range later {
+		if w.seq != 0 {
+			w.seq--
+		}
+	}
+	q.lastSeq--
+	q.remove(func(w *Call) bool { return w == cl })
 }
 
 // revoke replaces an abandoned write with an empty transaction. The write cannot simply be removed,

@@ -203,6 +203,21 @@ func TestRevokedWriteKeepsItsNumber(t *testing.T) {
 	check(t, "bytes in flight", h.queue.bytes, 0)
 }
 
+func TestWithdrawnWriteKeepsReportedNumbers(t *testing.T) {
+	h := newHarness(t, Config{})
+	first, release, third := h.call(wire.Set, 100), h.submit(wire.Multi), h.call(wire.Set, 100)
+	h.submit(wire.Multi)
+	release.MustSend = true
+	for _, cl := range []*Call{release, third, first} {
+		h.Abandon(cl, h.now)
+		check(t, "may be applied", cl.Numbered(), cl == release)
+	}
+	h.connect()
+	for i, request := range h.sends(wire.Multi, wire.Multi, wire.Multi) {
+		check(t, "number", int(request.Seq), i+1)
+	}
+}
+
 func TestCloseEndsSessionOnlyIfAccepted(t *testing.T) {
 	for code, want := range map[wire.Code]State{wire.CodeOK: Closed, wire.CodeThrottled: Connected} {
 		h := connected(t)

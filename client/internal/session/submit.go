@@ -30,11 +30,13 @@ func (s *Session) Abandon(cl *Call, now time.Time) bool {
 		cl.place = outside
 		s.admit() // later calls may fit now
 	case inFlight:
-		// The call is already in flight. A write has a sequence number and must still be sent, so
-		// that the numbers have no gap. A read that was sent stays in the queue, so that its reply
-		// can be matched.
+		// A call that was sent stays in the queue, so that its reply can be matched. A write is also
+		// resent, so that the sequence numbers have no gap.
 		cl.abandoned, cl.Watch = true, nil
-		if cl.seq != 0 && cl.Revocable {
+		if cl.seq != 0 && !cl.sent && !cl.MustSend {
+			s.queue.withdraw(cl)
+			s.admit()
+		} else if cl.seq != 0 && cl.Revocable {
 			s.queue.revoke(cl)
 		}
 		if cl.seq == 0 && (!s.link.up || !cl.sent) {

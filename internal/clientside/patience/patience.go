@@ -15,9 +15,9 @@ type Patience struct {
 	// Endless makes calls wait for a server until their context is done.
 	Endless bool
 
-	// Droppable keeps writes out of the client's send queue during an outage, so a write is never
-	// sent if its context ends before a server is available.
-	Droppable bool
+	// MustSend keeps a queued write that has not been sent when its caller stops waiting. By
+	// default such a write is withdrawn. It is for writes that give something up.
+	MustSend bool
 
 	// Revocable keeps writes from being resent once their caller has stopped waiting.
 	Revocable bool
@@ -48,10 +48,10 @@ func Endless(ctx context.Context) context.Context {
 	return context.WithValue(ctx, key{}, p)
 }
 
-// Droppable returns a context whose writes are [Patience.Droppable].
-func Droppable(ctx context.Context) context.Context {
+// MustSend returns a context whose writes are [Patience.MustSend].
+func MustSend(ctx context.Context) context.Context {
 	p := Of(ctx)
-	p.Droppable = true
+	p.MustSend = true
 	return context.WithValue(ctx, key{}, p)
 }
 

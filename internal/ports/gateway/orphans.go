@@ -10,7 +10,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/network/addr"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
@@ -111,7 +110,7 @@ func (c *checks) writeOrphan(ctx context.Context, k *runningCheck, health assess
 			if err := k.checkSession(ctx, cl, func(e client.SessionEntry) bool { return !e.Attached }); err != nil {
 				return nil, err
 			}
-			return cl.Multi(patience.Droppable(ctx), ops...)
+			return cl.Multi(ctx, ops...)
 		})
 	})
 }
