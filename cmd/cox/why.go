@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -85,31 +84,7 @@ func runWhy(c *call) error {
 			return err
 		}
 	}
-	c.noteHTTPHolders(all)
 	return c.out.Flush()
-}
-
-// noteHTTPHolders warns if a lock, election or semaphore is held over HTTP, where an open stream
-// can keep the session alive even if the client is frozen. The note cannot say whether that
-// applies, because the session's renewal mode is encoded in the client's secret and the cluster
-// does not record it.
-func (c *call) noteHTTPHolders(all []recipes.Explanation) {
-	var sessions []string
-	for _, e := range all {
-		if !slices.Contains([]recipes.Purpose{recipes.PurposeLock, recipes.PurposeElection, recipes.PurposeSemaphore}, e.Purpose) {
-			continue
-		}
-		for _, h := range e.Holders() {
-			if strings.HasPrefix(h.Session.Name, layout.HTTPSessionPrefix) {
-				sessions = append(sessions, h.Session.ID.String())
-			}
-		}
-	}
-	if len(sessions) > 0 {
-		slices.Sort(sessions)
-		c.out.Note("held over HTTP by session %s: unless it was opened with renew=requests, an open stream or wait keeps it alive even if the client is frozen; see help kill-session",
-			some(slices.Compact(sessions)))
-	}
 }
 
 // explain explains the node with the given name or path, and with -r its whole subtree. An absent

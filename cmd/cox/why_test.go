@@ -51,19 +51,3 @@ func TestWhyReportsDeadlocks(t *testing.T) {
 		}
 	}
 }
-
-func TestWhyNotesHTTPHolders(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1)
-	for path, name := range map[string]string{"/locks/http": "HTTP client at 127.0.0.1", "/locks/native": "worker"} {
-		c := cluster.Client(t, func(config *client.Config) { config.Name = name })
-		if _, err := recipes.NewLock(c, path).Acquire(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		status, stdout, stderr := cox(cluster, "", "why", path)
-		noted := strings.Contains(stderr, "session "+c.Session().ID.String()+": unless it was opened with renew=requests")
-		if status != exitDone || noted != (path == "/locks/http") || strings.Contains(stdout, "renew") {
-			t.Errorf("%s: exit status %d, %q, %q", path, status, stdout, stderr)
-		}
-	}
-}

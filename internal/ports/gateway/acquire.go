@@ -82,11 +82,6 @@ func (r *request) await(path string, ticket recipes.Ticket, slot *slot, deadline
 	held, err := slot.leave(ctx, ticket, waitErr == nil)
 	switch {
 	case held:
-		if !r.caller.strict && time.Since(r.began) > yieldMax {
-			// Renew the session, because the wait has used up part of its TTL. The lock is held
-			// even if the renewal fails.
-			_ = r.renewSession(ctx)
-		}
 		return nil
 	case errors.Is(err, recipes.ErrLost):
 		if err := r.renewSession(ctx); errors.Is(err, client.ErrSessionExpired) && !errors.Is(err, wire.CodeSessionMoved) {

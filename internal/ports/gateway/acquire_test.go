@@ -97,7 +97,8 @@ func TestFrozenClientLosesItsLock(t *testing.T) {
 		s := sites[0]
 		other := s.open(t, "?ttl=10m")
 		s.expect(t, 200, "POST /v1/locks/b", "", other)
-		frozen := s.open(t, "?ttl=3s&renew=requests")
+		s.expect(t, 400, "POST /v1/sessions?renew=connection", "")
+		frozen := s.open(t, "?ttl=3s")
 		s.expect(t, 200, "POST /v1/locks/a", "", frozen)
 		s.follow(t, "/v1/watch/x", frozen)
 		s.expect(t, 410, "POST /v1/locks/b?wait=1m", "", frozen)

@@ -19,7 +19,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -41,7 +40,6 @@ type caller struct {
 
 	session client.Handover // the session named in the header; zero for the pooled one
 	token   string          // the session's token, as sent in the header
-	strict  bool            // the session was opened with renew=requests
 	pooled  bool            // the client's session belongs to the gateway's pool; set by [clients.join]
 	uploads bool            // the request has a large body; see [clients.share]
 	stale   bool            // the request is a stale read that names no session, and so needs no quorum
@@ -79,7 +77,7 @@ func callerOf(r *http.Request) (caller, error) {
 	c.token = r.Header.Get(sessionHeader)
 	if c.token != "" {
 		var err error
-		c.token, c.strict = strings.CutSuffix(c.token, strictSuffix)
+		c.token = strings.TrimSuffix(c.token, secretSuffix)
 		if c.session, err = client.ParseHandover(c.token); err != nil {
 			return c, badRequest("invalid session token in the %s header; use the one from POST /v1/sessions: %v", sessionHeader, err)
 		}
@@ -433,7 +431,7 @@ func (c *clients) configOf(who caller) client.Config {
 	if who.isReader() {
 		name = "HTTP event streams"
 	} else if !who.gateway {
-		name = layout.HTTPSessionPrefix + who.from.(*net.TCPAddr).IP.String()
+		name = "HTTP client at " + who.from.(*net.TCPAddr).IP.String()
 	}
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: name, Renew: who.session.IsZero(), Handover: who.session, Observe: observe,

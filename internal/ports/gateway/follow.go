@@ -47,7 +47,6 @@ func (r *request) follow(paths []string, serve func() error) error {
 		defer release()
 		r.shared, r.client = pooled, r.rooted(pooled)
 	}
-	defer r.keepSession()()
 	if err := r.probe(r.ctx, paths); err != nil {
 		return err
 	}

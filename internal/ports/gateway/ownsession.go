@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -62,21 +61,15 @@ type ownSessionJSON struct {
 	Lost       []string `json:"lost,omitzero"` // those of the holds in the renewal request that were lost
 }
 
-// Session renewal modes. renewRequests is safer, because an open connection does not prove that its
-// client is still running. renewConnection remains the default, because existing programs may rely
-// on an open connection to keep their locks.
+// Only the arrival of a request renews a session, because an open connection does not prove that
+// its client is running. Servers of 0.10.0 follow that rule only if the session was opened with
+// renew=requests and its secret has the suffix, so both are needed during a rolling upgrade.
 const (
-	renewConnection = "connection"
-	renewRequests   = "requests"
-
-	// strictSuffix marks the secret of a renewRequests session, so every server knows the mode.
-	strictSuffix = "~r"
+	renewRequests = "requests"
+	secretSuffix  = "~r"
 )
 
-var renewParam = param{
-	"renew", "requests (recommended): only the arrival of a request renews the session; connection (default): so does an open event stream or wait, even if the client is frozen",
-	enum(renewRequests, renewConnection),
-}
+var renewParam = param{"renew", "has no effect: only the arrival of a request renews a session", enum(renewRequests)}
 
 // sessionOptionsJSON is an alternative to the query parameters of POST /v1/sessions.
 type sessionOptionsJSON struct {
@@ -86,17 +79,17 @@ type sessionOptionsJSON struct {
 }
 
 // sessionOptions merges the body into the query and returns the validated options.
-func (r *request) sessionOptions() (ttl time.Duration, strict bool, err error) {
+func (r *request) sessionOptions() (time.Duration, error) {
 	var body sessionOptionsJSON
 	if err := r.readJSON(&body); err != nil {
-		return 0, false, err
+		return 0, err
 	}
 	for name, value := range map[string]*string{"ttl": body.TTL, "name": body.Name, "renew": body.Renew} {
 		if value == nil {
 			continue
 		}
 		if r.query.Has(name) && r.query.Get(name) != *value {
-			return 0, false, badRequest("%s differs between the query and the body", name)
+			return 0, badRequest("%s differs between the query and the body", name)
 		}
 		r.query.Set(name, *value)
 	}
@@ -104,8 +97,8 @@ func (r *request) sessionOptions() (ttl time.Duration, strict bool, err error) {
 	ttl, given, err := r.duration("ttl")
 	switch {
 	case err != nil:
-	case r.query.Has("renew") && renew != renewRequests && renew != renewConnection:
-		err = badRequest("renew: want %s or %s, not %q", renewRequests, renewConnection, renew)
+	case r.query.Has("renew") && renew != renewRequests:
+		err = badRequest("renew: %q is not supported; omit it, and send PUT /v1/session every third of the TTL", renew)
 	case len(r.query.Get("name")) > wire.NameBytesMax:
 		err = badRequest("name: the limit is %d bytes", wire.NameBytesMax)
 	case !given:
@@ -113,11 +106,11 @@ func (r *request) sessionOptions() (ttl time.Duration, strict bool, err error) {
 	case ttl < ttlMin || ttl > ttlMax:
 		err = badRequest("ttl: want a duration from %v to %v, not %v", ttlMin, ttlMax, ttl)
 	}
-	return ttl, renew == renewRequests, err
+	return ttl, err
 }
 
 func postSession(r *request) error {
-	ttl, strict, err := r.sessionOptions()
+	ttl, err := r.sessionOptions()
 	if err != nil {
 		return err
 	}
@@ -141,9 +134,7 @@ func postSession(r *request) error {
 	if err != nil {
 		return err
 	}
-	if strict {
-		secret = append(secret, strictSuffix...)
-	}
+	secret = append(secret, secretSuffix...)
 	if r.prefers(mediaText, mediaJSON) {
 		return r.replyText(http.StatusCreated, string(secret)+"\n")
 	}
@@ -207,27 +198,4 @@ func (r *request) renewSession(ctx context.Context) error {
 		return errors.Join(err, s.client.Err())
 	}
 	return nil
-}
-
-// keepSession renews the request's session periodically until stop is called. It does nothing
-// unless the session is in renewConnection mode.
-func (r *request) keepSession() (stop func()) {
-	if r.caller.session.IsZero() || r.caller.strict {
-		return func() {}
-	}
-	var running sync.WaitGroup
-	ctx, cancel := context.WithCancel(r.lifetime)
-	running.Go(func() {
-		every := time.NewTicker(r.caller.session.Timeout() / 3)
-		defer every.Stop()
-		for {
-			select {
-			case <-every.C:
-				_ = r.renewSession(ctx) // on failure, the next tick tries again
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
-	return func() { cancel(); running.Wait() }
 }

@@ -197,7 +197,7 @@ func (r *request) beginWait() (*wait, error) {
 	w.ctx, stopWaiting = context.WithTimeout(r.lifetime, duration)
 	r.ctx, stopRequest = context.WithDeadline(context.WithoutCancel(r.ctx), time.Now().Add(duration).Add(answerMax))
 	stopLingering := context.AfterFunc(r.lifetime, func() { time.AfterFunc(shutdownGrace, stopRequest) })
-	w.undo = append(w.undo, release, r.keepSession(), stopWaiting, stopRequest, func() { stopLingering() })
+	w.undo = append(w.undo, release, stopWaiting, stopRequest, func() { stopLingering() })
 	return w, nil
 }
 

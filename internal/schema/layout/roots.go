@@ -20,7 +20,3 @@ const (
 	ClaimName     = "claim"     // child of a claimed queue item
 	DelayName     = "delay"     // child of a lock that has a lock-delay
 )
-
-// HTTPSessionPrefix is the start of the name that the gateway gives to a session if its client has
-// not chosen a name.
-const HTTPSessionPrefix = "HTTP client at "

@@ -52,7 +52,7 @@ func newHTTPClient(d *Deployment, o Options) *httpClient {
 func dialHTTP(ctx context.Context, d *Deployment, o Options) (Client, error) {
 	c := newHTTPClient(d, o)
 	var opened struct{ Session string }
-	request := httpRequest{method: "POST", target: "/v1/sessions?renew=requests&ttl=" + o.TTL.String()}
+	request := httpRequest{method: "POST", target: "/v1/sessions?ttl=" + o.TTL.String()}
 	if err := c.do(ctx, request, &opened); err != nil {
 		c.http.CloseIdleConnections()
 		return nil, err

@@ -44,8 +44,9 @@ var protocolBugs = []Bug{
 	{
 		Name:   "stream-renews-session",
 		Breaks: "a frozen HTTP client loses its lock: its open stream renews the session",
-		Edits:  []overlay.Replacement{edit("internal/ports/gateway/ownsession.go", " || r.caller.strict {", " {")},
-		Suite:  contract("TestFrozenClient", `lock of a frozen client`),
+		Edits: []overlay.Replacement{edit("internal/ports/gateway/follow.go", "err := r.probe(limited, paths)",
+			"if !r.caller.session.IsZero() {\n_ = r.renewSession(limited)\n}\nerr := r.probe(limited, paths)")},
+		Suite: contract("TestFrozenClient", `lock of a frozen client`),
 	},
 	{
 		Name:   "hidden-session-shown-ended",
