@@ -2,10 +2,10 @@ package recipes
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/dgryski/go-rendezvous"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
@@ -15,14 +15,13 @@ import (
 // changes.
 //
 //	/work                                   container
-//	/work/members/a                         ephemeral: a member
+//	/work/members/a                         ephemeral: a member; holds a hash of its partitions
 //	/work/members/b
 //	/work/locks/p-orders-0/lock-0000000003  a partition's Lock, held by its owner
 //
 // Each member computes the assignment independently by rendezvous hashing and writes only locks.
-// When a member leaves, only its partitions move. When the m-th member joins, it takes 1/m of each
-// member's share. In one measurement, 10 members received 88 to 113 of 1,000 partitions each.
-// Smaller sets balance less evenly, so use several times as many partitions as members.
+// The members' shares differ by at most one partition. When a member joins or leaves, its own share
+// moves, and a few other partitions move to keep the shares even.
 //
 // A member owns a partition by holding its lock. On reassignment, [Partition.Revoked] notifies the
 // owner, which finishes its work and releases the partition to its successor. If the owner crashes,
@@ -32,10 +31,10 @@ import (
 // Ownership converges to the computed assignment once membership is stable and all members are
 // connected. A partition is unowned during a handoff, whose duration depends on the previous owner.
 //
-// All members must list the same partitions; a partition assigned to a member that does not list it
-// remains unowned. Names are arbitrary and are stored URL-escaped with the prefix "p-". A
-// membership change costs each member one event, and one write per partition gained or
-// released.
+// All members must list the same partitions. While they do not, as during a deployment, shares may
+// be uneven, and a partition assigned to a member that does not list it remains unowned. Names are
+// arbitrary and are stored URL-escaped with the prefix "p-". A membership change costs each member
+// one event, and one write per partition gained or released.
 //
 // By comparison, kazoo's SetPartitioner waits for 30 seconds of stable membership and then
 // reacquires every partition, and Kafka's consumer groups need a coordinator.
@@ -43,12 +42,15 @@ type Partitioner struct {
 	c          *client.Client
 	path       string
 	partitions []string
+	signature  string // identifies partitions and the balancing algorithm
 }
 
 // NewPartitioner returns the partitioner at path, which need not exist. It does not contact the
 // service. Duplicate partitions are ignored.
 func NewPartitioner(c *client.Client, path string, partitions []string) *Partitioner {
-	return &Partitioner{c: c, path: path, partitions: slices.Compact(slices.Sorted(slices.Values(partitions)))}
+	partitions = slices.Compact(slices.Sorted(slices.Values(partitions)))
+	signature := fmt.Sprintf("balanced %016x", xxhash.Sum64(fmt.Appendf(nil, "%q", partitions)))
+	return &Partitioner{c: c, path: path, partitions: partitions, signature: signature}
 }
 
 // Join adds this process under a unique member name and returns a stream of its partitions. It
@@ -62,11 +64,11 @@ func (p *Partitioner) Join(ctx context.Context, member string) (*Partitions, err
 		return nil, &Error{Op: "join", Path: p.path, Err: client.ErrBadArguments, Detail: "a member needs a unique name"}
 	}
 	members := p.membersPath()
-	watch, err := p.c.AddWatch(ctx, members, client.Recursive(), client.ReportHidden())
+	watch, err := p.c.AddWatch(ctx, members, client.Recursive(), client.WithNode(), client.ReportHidden())
 	if err != nil {
 		return nil, failed("join", p.path, err)
 	}
-	registration, err := p.c.Register(ctx, nodepath.Join(members, escapeName(member)), nil, client.ContainerParents())
+	registration, err := p.c.Register(ctx, nodepath.Join(members, escapeName(member)), []byte(p.signature), client.ContainerParents())
 	if err != nil {
 		watch.Close()
 		return nil, failed("join", p.path, err)
@@ -75,21 +77,3 @@ func (p *Partitioner) Join(ctx context.Context, member string) (*Partitions, err
 }
 
 func (p *Partitioner) membersPath() string { return nodepath.Join(p.path, "members") }
-
-// assigned returns the partitions assigned to member, or none if it is not in members.
-func assigned(partitions, members []string, member string) map[string]bool {
-	own := map[string]bool{}
-	if !slices.Contains(members, member) {
-		return own
-	}
-	// Sort the members so that all processes break hash ties identically. The "/" prefix keeps a
-	// partition name from equaling a member name. Equal names would yield the lowest possible hash,
-	// so that member would lose that partition to every other member.
-	table := rendezvous.New(slices.Sorted(slices.Values(members)), xxhash.Sum64String)
-	for _, partition := range partitions {
-		if table.Lookup("/"+partition) == member {
-			own[partition] = true
-		}
-	}
-	return own
-}

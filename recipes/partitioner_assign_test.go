@@ -15,12 +15,20 @@ func named(prefix string, n int) []string {
 	return names
 }
 
+func agreeing(members []string) map[string]agreement {
+	all := map[string]agreement{}
+	for _, m := range members {
+		all[m] = agrees
+	}
+	return all
+}
+
 // owners is who owns each partition by what each member computes; it fails if two would own one, or nobody.
 func owners(t *testing.T, partitions, members []string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	for _, m := range members {
-		for p := range assigned(partitions, members, m) {
+		for p := range assigned(partitions, agreeing(members), m) {
 			if other, taken := all[p]; taken {
 				t.Errorf("%s belongs to %s and to %s", p, other, m)
 			}
@@ -33,7 +41,7 @@ func owners(t *testing.T, partitions, members []string) map[string]string {
 	return all
 }
 
-func TestAssignmentMovesOnlyWhatItMust(t *testing.T) {
+func TestAssignmentMovesFewPartitions(t *testing.T) {
 	partitions := named("orders-", 1000)
 	for _, m := range []int{1, 2, 3, 10, 50} {
 		members := named("member-", m)
@@ -43,41 +51,47 @@ func TestAssignmentMovesOnlyWhatItMust(t *testing.T) {
 		for p, owner := range before {
 			if after[p] != owner {
 				moved++
-				if after[p] != "newcomer" {
-					t.Errorf("%s has moved from %s to %s when another member came", p, owner, after[p])
-				}
 			}
 		}
-		if fair := len(partitions) / (m + 1); moved < fair/2 || moved > 2*fair {
+		t.Logf("%d members and one more: %d have moved", m, moved)
+		if fair := len(partitions) / (m + 1); moved < fair || moved > fair+len(partitions)/20 {
 			t.Errorf("%d members and one more: %d of %d have moved, %d would be even", m, moved, len(partitions), fair)
 		}
 	}
 }
 
 func TestAssignmentIsBalanced(t *testing.T) {
-	partitions, members := named("orders-", 1000), named("member-", 10)
-	shares := map[string]int{}
-	for _, owner := range owners(t, partitions, members) {
-		shares[owner]++
-	}
-	sizes := slices.Sorted(maps.Values(shares))
-	t.Log(sizes)
-	if len(sizes) != 10 || sizes[0] < 70 || sizes[9] > 130 {
-		t.Errorf("shares of 1000 partitions on 10 members: %v", sizes)
+	for _, n := range []int{0, 1, 7, 24, 100} {
+		for m := 1; m <= 30; m++ {
+			members, shares := named("member-", m), make([]int, m)
+			for _, owner := range owners(t, named("orders-", n), members) {
+				shares[slices.Index(members, owner)]++
+			}
+			if slices.Max(shares)-slices.Min(shares) > 1 {
+				t.Errorf("shares of %d partitions: %v", n, shares)
+			}
+		}
 	}
 }
 
-func TestAssignmentDoesNotDependOnTheOrderOfMembers(t *testing.T) {
-	partitions, members := named("orders-", 100), named("member-", 7)
-	backwards := slices.Clone(members)
-	slices.Reverse(backwards)
-	for _, m := range members {
-		if !maps.Equal(assigned(partitions, members, m), assigned(partitions, backwards, m)) {
-			t.Error(m)
-		}
+func TestAssignmentOfNonMemberIsEmpty(t *testing.T) {
+	if own := assigned(named("orders-", 100), agreeing(named("member-", 7)), "nobody"); len(own) > 0 {
+		t.Errorf("got %v", own)
 	}
-	if own := assigned(partitions, members, "nobody"); len(own) > 0 {
-		t.Errorf("somebody who is no member has %v", own)
+}
+
+func TestAssignmentCoversBothSharesIfMemberIsUnreadable(t *testing.T) {
+	partitions, members := named("orders-", 24), agreeing(named("member-", 8))
+	for member := range members {
+		want := map[string]bool{}
+		for _, a := range []agreement{agrees, disagrees} {
+			members["member-0"] = a
+			maps.Copy(want, assigned(partitions, members, member))
+		}
+		members["member-0"] = mayAgree
+		if got := assigned(partitions, members, member); !maps.Equal(got, want) {
+			t.Errorf("%s contends for %v, want %v", member, got, want)
+		}
 	}
 }
 

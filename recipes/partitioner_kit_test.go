@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 
@@ -91,6 +92,15 @@ func (l *ledger) settled(n int, members ...string) {
 			sum += len(all[member])
 		}
 		return sum == n && len(all) == len(members)
+	})
+}
+
+// balanced waits until the members own equal shares of n partitions.
+func (l *ledger) balanced(n int, members ...string) {
+	l.t.Helper()
+	poll.Eventually(l.t, fmt.Sprintf("%v own equal shares of %d partitions", members, n), func() bool {
+		all := l.owned()
+		return !slices.ContainsFunc(members, func(member string) bool { return len(all[member]) != n/len(members) })
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -35,7 +34,7 @@ type Partitions struct {
 	assignments sync.WaitGroup
 
 	// Owned by the run goroutine.
-	members map[string]bool
+	members map[string]agreement
 	listed  client.Zxid // zxid of the latest member listing; earlier events are skipped
 	held    map[string]*assignment
 	ready   []*Partition // owned partitions that the user has not received yet
@@ -225,11 +224,11 @@ func (p *Partitions) assign(ctx context.Context) error {
 
 // readAssigned returns the partitions that belong to this member now.
 func (p *Partitions) readAssigned(ctx context.Context) (map[string]bool, error) {
-	members := map[string]bool{}
+	members := map[string]agreement{}
 	var at, listed client.Zxid
-	for child, err := range p.of.c.ChildrenSeq(ctx, p.of.membersPath(), local, client.WithZxid(&at)) {
+	for child, err := range p.of.c.ChildrenSeq(ctx, p.of.membersPath(), local, client.WithStats(), client.WithData(), client.WithZxid(&at)) {
 		if err == nil {
-			members[unescapeName(child.Name)] = true
+			members[unescapeName(child.Name)] = p.agreementOf(child)
 		} else if !errors.Is(err, client.ErrNoNode) {
 			p.readFailures.Note("assign", p.of.membersPath(), err)
 			return nil, err
@@ -248,16 +247,26 @@ func (p *Partitions) apply(e client.Event) bool {
 	case p.members == nil || e.Type == client.EventGap:
 		return false
 	case nodepath.Parent(e.Path) != p.of.membersPath():
-	case e.Type == client.EventCreated:
-		p.members[unescapeName(nodepath.Name(e.Path))] = true
+	case e.Type == client.EventCreated, e.Type == client.EventDataChanged:
+		p.members[unescapeName(nodepath.Name(e.Path))] = p.agreementOf(client.Child{Stat: e.Stat, Data: e.Data})
 	case e.Type == client.EventDeleted:
 		delete(p.members, unescapeName(nodepath.Name(e.Path)))
 	}
 	return true
 }
 
+func (p *Partitions) agreementOf(member client.Child) agreement {
+	switch {
+	case isUnreadable(member):
+		return mayAgree
+	case string(member.Data) != p.of.signature:
+		return disagrees
+	}
+	return agrees
+}
+
 func (p *Partitions) assigned() map[string]bool {
-	return assigned(p.of.partitions, slices.Collect(maps.Keys(p.members)), p.member)
+	return assigned(p.of.partitions, p.members, p.member)
 }
 
 // reconcile starts acquiring wanted partitions that are not held, and revokes held partitions that

@@ -3,10 +3,14 @@ package recipes_test
 import (
 	"context"
 	"errors"
+	"maps"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/dgryski/go-rendezvous"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
@@ -22,21 +26,24 @@ func TestPartitionerMovesWhenMembersComeAndGo(t *testing.T) {
 	works(l, view(t, root), "a", orders(n))
 	l.settled(n, "a")
 	works(l, view(t, root), "b", orders(n))
-	l.settled(n, "a", "b")
+	l.balanced(n, "a", "b")
 
 	before, fences := l.owned(), l.fences()
 	newcomer := works(l, view(t, root), "c", orders(n))
-	l.settled(n, "a", "b", "c")
-	after := l.owned()
+	l.balanced(n, "a", "b", "c")
+	after, rebalanced := l.owned(), 0
 	for _, member := range []string{"a", "b"} {
 		for _, name := range after[member] {
 			if !slices.Contains(before[member], name) {
-				t.Errorf("%s got %s because somebody else came", member, name)
-			}
-			if l.fences()[name] != fences[name] {
+				rebalanced++
+			} else if l.fences()[name] != fences[name] {
 				t.Errorf("%s had to acquire %s once more", member, name)
 			}
 		}
+	}
+
+	if rebalanced > 1 {
+		t.Errorf("%d partitions moved between the members that stayed", rebalanced)
 	}
 
 	if err := newcomer.Err(); err != nil {
@@ -46,13 +53,45 @@ func TestPartitionerMovesWhenMembersComeAndGo(t *testing.T) {
 	if err := newcomer.Err(); !errors.Is(err, client.ErrClosed) {
 		t.Error(err)
 	}
-	l.settled(n, "a", "b")
+	l.balanced(n, "a", "b")
 	again := l.owned()
 	for _, member := range []string{"a", "b"} {
 		if len(again[member]) != len(before[member]) {
 			t.Errorf("%s had %v, and then %v", member, before[member], again[member])
 		}
 	}
+}
+
+// A member of 0.10.0 has no data in its node, and takes its share by plain rendezvous hashing.
+func TestPartitionerBesideMemberThatDoesNotBalance(t *testing.T) {
+	root, l, partitions := tree(t), newLedger(t), orders(24)
+	older := view(t, root)
+	node, err := older.Register(within(t), workPath+"/members/older", nil, client.ContainerParents())
+	if err != nil {
+		t.Fatal(err)
+	}
+	table, want := rendezvous.New([]string{"a", "b", "c", "older"}, xxhash.Sum64String), map[string]string{}
+	for _, name := range partitions {
+		if owner := table.Lookup("/" + name); owner != "older" {
+			want[name] = owner
+		}
+	}
+	for _, member := range []string{"a", "b", "c"} {
+		works(l, view(t, root), member, partitions)
+	}
+	poll.Eventually(t, "the members own what the older one leaves", func() bool {
+		got := map[string]string{}
+		for member, names := range l.owned() {
+			for _, name := range names {
+				got[name] = member
+			}
+		}
+		return maps.Equal(got, want)
+	})
+	if err := node.Close(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	l.balanced(len(partitions), "a", "b", "c")
 }
 
 // What is revoked is still owned, and nobody else gets it, until it is released.
