@@ -36,8 +36,11 @@ func WithNode() WatchOption {
 // WithNodeStat includes the node's resulting stat in each event.
 func WithNodeStat() WatchOption { return func(o *watchOptions) { o.bring |= wire.WithStat } }
 
-// ReportHidden delivers an [EventGap] for a change to a node that the client may not read, provided
-// that the client may read the node's parent. By default, such changes are omitted.
+// SkipUnreadable omits changes to nodes that the client may not read. By default, such a change is
+// delivered as an [EventGap], provided that the client may read the node's parent.
+func SkipUnreadable() WatchOption { return func(o *watchOptions) { o.bring &^= wire.ReportHidden } }
+
+// ReportHidden restores the default after [SkipUnreadable].
 func ReportHidden() WatchOption { return func(o *watchOptions) { o.bring |= wire.ReportHidden } }
 
 // WithBacklog replaces the watch's default backlog limits with a single limit on the total size of
@@ -53,7 +56,7 @@ func Since(z Zxid) WatchOption { return func(o *watchOptions) { o.since, o.zxid 
 
 // A PersistentWatch delivers each change to a node, or with [Recursive] a subtree, once and in
 // transaction order. After reconnecting to any server, it resumes after the last event received.
-// Lost events are reported by an [EventGap].
+// Lost events, and changes to unreadable nodes, are reported by an [EventGap].
 type PersistentWatch struct {
 	// immutable
 	client *core
@@ -95,7 +98,7 @@ func (c *Client) AddWatch(ctx context.Context, path string, opts ...WatchOption)
 	if wrong != nil {
 		return nil, invalid(addWatch, wrong)
 	}
-	o := watchOptions{mode: wire.Persistent}
+	o := watchOptions{mode: wire.Persistent, bring: wire.ReportHidden}
 	for _, opt := range opts {
 		opt(&o)
 	}

@@ -2,6 +2,7 @@ package recipes
 
 import (
 	"context"
+	"math"
 	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -62,29 +63,32 @@ type CacheOption func(*Cache)
 // nodes. The default is 1,048,576.
 func WithMaxNodes(n int) CacheOption { return func(c *Cache) { c.maxNodes = n } }
 
-// RequireReadable makes the cache fail with client.ErrNoAuth if the client may not read a node at
-// most depth levels below the cache's path. By default a cache contains the readable nodes only, as
-// [client.Client.List] does.
+// SkipUnreadable makes the cache omit the nodes that the client may not read, as
+// [client.Client.List] does. By default, such a node stops the cache with [client.ErrNoAuth].
+func SkipUnreadable() CacheOption { return RequireReadable(0) }
+
+// RequireReadable is like [SkipUnreadable], but only for nodes more than depth levels below the
+// cache's path.
 func RequireReadable(depth int) CacheOption { return func(c *Cache) { c.readableDepth = depth } }
 
 // NewCache loads the subtree at path and returns a cache of it. The cache outlives ctx and runs
 // until it is closed or the session expires without renewal. The caller must close it in either
 // case.
 //
-// NewCache returns [client.ErrTooMany] if the subtree exceeds [WithMaxNodes]. Other errors come
-// from [client.Client.AddWatch] and [client.Client.List], excluding [client.ErrNoNode] and
-// [client.ErrCompacted].
+// NewCache returns [client.ErrTooMany] if the subtree exceeds [WithMaxNodes], and
+// [client.ErrNoAuth] if a node is unreadable. Other errors come from [client.Client.AddWatch] and
+// [client.Client.List], excluding [client.ErrNoNode] and [client.ErrCompacted].
 func NewCache(ctx context.Context, c *client.Client, path string, options ...CacheOption) (*Cache, error) {
 	cache := &Cache{
-		client: c, path: path, maxNodes: cacheNodesMax,
+		client: c, path: path, maxNodes: cacheNodesMax, readableDepth: math.MaxInt,
 		done: make(chan struct{}), look: make(chan struct{}, 1), streams: map[*Changes]struct{}{},
 	}
 	for _, o := range options {
 		o(cache)
 	}
 	watchOptions := []client.WatchOption{client.Recursive(), client.WithNode()}
-	if cache.readableDepth > 0 {
-		watchOptions = append(watchOptions, client.ReportHidden())
+	if cache.readableDepth <= 0 {
+		watchOptions = append(watchOptions, client.SkipUnreadable())
 	}
 	watch, err := c.AddWatch(ctx, path, watchOptions...)
 	if err != nil {

@@ -7,8 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // listUntilComplete lists the tree, publishes it, and applies the events received in the meantime.
@@ -93,7 +96,7 @@ func (f *follower) list(ctx context.Context) error {
 			}
 		}
 	}
-	if err := missing.check(f.cache.path, f.cache.readableDepth); err != nil {
+	if err := f.checkReadable(ctx, tree, missing); err != nil {
 		return err
 	}
 	f.replaceTree(tree, asOf)
@@ -103,6 +106,29 @@ func (f *follower) list(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// checkReadable fails if the listing that produced tree omitted a node that the cache must have.
+func (f *follower) checkReadable(ctx context.Context, tree *nodeTree, missing missingChildren) error {
+	c := f.cache
+	if c.readableDepth <= 0 {
+		return nil
+	}
+	// A listing omits an unreadable root if the client may read some of its descendants.
+	if _, listed := tree.Get(nodeAt{path: c.path}); !listed && tree.Len() > 0 {
+		return &client.Error{Code: wire.CodeNoAuth, Op: "list", Path: c.path}
+	}
+	// The service's reserved subtree is hidden from ordinary users, and holds none of their data.
+	if _, listed := tree.Get(nodeAt{path: access.ReservedRoot}); !listed && missing["/"] == 1 {
+		names, _, err := c.client.Children(ctx, "/", local)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(names, nodepath.Name(access.ReservedRoot)) {
+			delete(missing, "/")
+		}
+	}
+	return missing.check(c.path, c.readableDepth)
 }
 
 // readPages reads all pages as of the first page's zxid. A missing node yields an empty list.

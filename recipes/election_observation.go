@@ -70,7 +70,7 @@ func (e *Election) Observe(ctx context.Context, options ...ObserveOption) (*Obse
 	if err := o.start(ctx, s.last); err != nil {
 		return nil, failed("observe", e.path, err)
 	}
-	changes, err := e.c.WatchTransactions(ctx, e.path, client.Recursive(), client.WithNode(), client.ReportHidden(), client.Since(o.asOf))
+	changes, err := e.c.WatchTransactions(ctx, e.path, client.Recursive(), client.WithNode(), client.Since(o.asOf))
 	if err != nil {
 		return nil, failed("observe", e.path, err)
 	}

@@ -64,7 +64,7 @@ func (p *Partitioner) Join(ctx context.Context, member string) (*Partitions, err
 		return nil, &Error{Op: "join", Path: p.path, Err: client.ErrBadArguments, Detail: "a member needs a unique name"}
 	}
 	members := p.membersPath()
-	watch, err := p.c.AddWatch(ctx, members, client.Recursive(), client.WithNode(), client.ReportHidden())
+	watch, err := p.c.AddWatch(ctx, members, client.Recursive(), client.WithNode())
 	if err != nil {
 		return nil, failed("join", p.path, err)
 	}

@@ -167,7 +167,7 @@ func (q *Queue) await(ctx context.Context) (*Delivery, error) {
 	}
 	// Set the watch before reading so that no item is missed. It also covers the consumers' wait
 	// queue, and so detects deletion of this consumer's node.
-	changes, err := q.c.AddWatch(ctx, q.path, client.Recursive(), client.ReportHidden())
+	changes, err := q.c.AddWatch(ctx, q.path, client.Recursive())
 	if err != nil {
 		return nil, err
 	}

@@ -44,6 +44,7 @@ func TestUnreadableIsNotAbsent(t *testing.T) {
 			"Enter":          errorOf(recipes.NewLock(c, "/l").Enter(ctx, true, c.Multi)),
 			"Read":           errorOf(recipes.NewRWLock(c, "/l").Read(ctx)),
 			"Explain":        errorOf(recipes.Explain(ctx, c, "/sem")),
+			"NewCache":       errorOf(recipes.NewCache(ctx, c, "/s")),
 			"Members":        errorOf(recipes.NewGroup(c, "/g").Members(ctx)),
 			"Group.Watch":    errorOf(recipes.NewGroup(c, "/g").Watch(ctx)),
 			"Lookup":         errorOf(recipes.NewRegistry(c, "/s").Lookup(ctx, "web")),
@@ -60,6 +61,34 @@ func TestUnreadableIsNotAbsent(t *testing.T) {
 		if all, err := recipes.ExplainTree(ctx, c, "/l"); len(all) != 1 || all[0].Purpose != recipes.PurposeUnreadable {
 			t.Errorf("ExplainTree: %+v, %v", all, err)
 		}
+	})
+}
+
+func TestCacheStopsAtUnreadableNodeUnlessSkipping(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := startWithRoot(t)
+		c, ctx := cluster.Client(t), within(t)
+		strict, err := recipes.NewCache(ctx, c, "/")
+		must(t, err)
+		defer strict.Close()
+		skipping, err := recipes.NewCache(ctx, c, "/", recipes.SkipUnreadable())
+		must(t, err)
+		defer skipping.Close()
+		_, stat, err := root.Create(ctx, "/secret", nil, client.WithACL(access.Creator()))
+		must(t, err)
+		poll.Eventually(t, "the cache stops", func() bool { return errors.Is(strict.Err(), client.ErrNoAuth) })
+		must(t, skipping.Wait(ctx, stat.Czxid))
+		must(t, skipping.Err())
+	})
+}
+
+func TestCacheOfRootIgnoresReservedSubtree(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := startWithRoot(t)
+		must(t, admin.UsersOf(root).Put(within(t), "bob"))
+		cache, err := recipes.NewCache(within(t), cluster.Client(t), "/")
+		must(t, err)
+		cache.Close()
 	})
 }
 

@@ -22,6 +22,7 @@ func addWatchVerb() *verb {
 			Options: []parse.Option{
 				parse.Choice("m", "mode", "MODE", "PERSISTENT watches the node, PERSISTENT_RECURSIVE (default) its subtree", watchModes...),
 				sinceOption, valuesOption,
+				skipUnreadableOption,
 			},
 		},
 		where: inSession, group: "Watches",
@@ -105,6 +106,9 @@ func (c *call) watchOptions(recursive, data bool) ([]client.WatchOption, error) 
 	}
 	if data {
 		options = append(options, client.WithNode())
+	}
+	if c.Has(skipUnreadableOption.Long) {
+		options = append(options, client.SkipUnreadable())
 	}
 	z, ok, err := c.Zxid(sinceOption.Long)
 	if ok && err == nil {

@@ -17,6 +17,7 @@ func duVerb() *verb {
 			Options: slices.Concat([]parse.Option{
 				parse.Flag("s", "summary", "print only the total"),
 				parse.Flag("m", "memory", "also estimate the memory in each server (default on a terminal)"),
+				skipUnreadableOption,
 			}, parse.Freshness),
 		},
 		timeoutPerRequest: true, group: "Trees",

@@ -24,6 +24,7 @@ func findVerb() *verb {
 				parse.Setting("size", "size", "[+|-]BYTES", "match the data size in bytes; prefix + for larger, - for smaller"),
 				parse.Setting("newer", "newer", "ZXID", "match nodes created or set after this transaction"),
 				parse.Flag("", "values", "include the data, as in get -R"),
+				skipUnreadableOption,
 			}, parse.Freshness),
 		},
 		timeoutPerRequest: true, group: "Trees",

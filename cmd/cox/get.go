@@ -20,6 +20,7 @@ func getVerb() *verb {
 				parse.Flag("x", "hexdump", "print the data as a hexadecimal dump"),
 				parse.Flag("R", "recursive", "print the path and data of every node in the subtree"),
 				parse.AsOf,
+				skipUnreadableOption,
 			}, parse.Freshness),
 		},
 		aliases: []string{"cat"}, group: "Nodes",

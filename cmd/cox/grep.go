@@ -21,6 +21,7 @@ func grepVerb() *verb {
 				parse.Flag("i", "ignore-case", "ignore case"),
 				parse.Flag("F", "fixed", "treat PATTERN as a literal string"),
 				parse.Flag("l", "paths", "print only the paths"),
+				skipUnreadableOption,
 			}, parse.Freshness),
 		},
 		timeoutPerRequest: true, asks: true, group: "Trees",
@@ -94,7 +95,7 @@ func runGrep(c *call) error {
 		r.PrintText(c.out)
 		return nil
 	}, client.WithData())
-	if err == nil && !found {
+	if err == nil && !found && c.shell.status != exitNoAnswer {
 		c.shell.status = exitFailed
 	}
 	return err

@@ -23,6 +23,7 @@ func lsVerb() *verb {
 				parse.Flag("1", "lines", "print one name per line, even on a terminal"),
 				parse.Setting("", "page", "NUMBER", "page size; also prints the command for the next page"),
 				parse.Setting("", "after", "NAME", "start after this name"),
+				skipUnreadableOption,
 			}, parse.Freshness),
 		},
 		timeoutPerRequest: true, group: "Trees",

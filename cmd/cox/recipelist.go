@@ -107,15 +107,19 @@ func (r *configListRecord) PrintText(o *render.Output) {
 // did not write it, except for version nodes.
 func (c *call) configList(folder string) error {
 	r := &configListRecord{Configs: []configSummary{}}
-	_, err := c.subtree(folder, func(e client.Entry) error {
+	_, complete, err := c.checkedSubtree(folder, func(e client.Entry) error {
 		if e.Stat.DataLength > 0 && layout.ParseVersion(path.Base(e.Path)) == 0 {
 			name := strings.TrimPrefix(e.Path, layout.ConfigRoot+"/")
 			r.Configs = append(r.Configs, configSummary{name, e.Path, e.Stat.MtimeMS})
 		}
 		return nil
 	})
-	if err != nil && !errors.Is(err, client.ErrNoNode) {
+	absent := errors.Is(err, client.ErrNoNode)
+	if err != nil && !absent {
 		return err
 	}
-	return c.print(r)
+	if err := c.print(r); err != nil || complete || absent {
+		return err
+	}
+	return fmt.Errorf("the list may be incomplete: %s has unreadable nodes; list a folder below it", folder)
 }

@@ -19,6 +19,7 @@ func setACLVerb() *verb {
 				parse.Stat,
 				parse.Flag("R", "recursive", "apply to the whole subtree, in batches of 1000"),
 				parse.Setting("v", "version", "VERSION", "only if the ACL version (aversion in the stat) matches"),
+				skipUnreadableOption,
 			},
 		},
 		timeoutPerRequest: true, group: "Access",

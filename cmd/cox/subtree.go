@@ -12,27 +12,45 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
-// subtree is [call.listSubtree] with a warning on stderr if unreadable nodes were skipped.
+var skipUnreadableOption = parse.Flag("", "skip-unreadable", "omit the nodes that you may not read, instead of reporting them")
+
+// subtree is [call.listSubtree] with a warning on stderr if unreadable nodes were skipped. Without
+// --skip-unreadable, the command then finishes its output but exits with [exitNoAnswer].
 func (c *call) subtree(root string, visit func(client.Entry) error, with ...client.ReadOption) (client.Zxid, error) {
+	z, complete, err := c.checkedSubtree(root, visit, with...)
+	switch {
+	case err != nil || complete:
+	case c.Has(skipUnreadableOption.Long):
+		c.out.Note("skipped unreadable nodes below %s; tree shows them", parse.Quote(root))
+	default:
+		c.out.Note("the result is incomplete: %v", unreadableBelow(root))
+		c.shell.status = exitNoAnswer
+	}
+	return z, err
+}
+
+func unreadableBelow(root string) error {
+	return fmt.Errorf("%s has unreadable nodes; tree shows them, and --skip-unreadable omits them", parse.Quote(root))
+}
+
+// checkedSubtree is [call.listSubtree], and also reports whether the user may read every node.
+func (c *call) checkedSubtree(root string, visit func(client.Entry) error, with ...client.ReadOption) (_ client.Zxid, complete bool, _ error) {
 	var gaps gapFinder
 	z, err := c.listSubtree(root, func(e client.Entry) error {
 		gaps.visit(&e)
 		return visit(e)
 	}, append(with, client.WithStats())...)
 	if err != nil {
-		return z, err
+		return z, false, err
 	}
 	gaps.leave("")
-	// Warn if any node was skipped. Missing children of "/" need a closer look, because the
-	// service's own subtree is always hidden from ordinary users, which is not worth a warning.
+	// Missing children of "/" need a closer look, because the service's own subtree is always hidden
+	// from ordinary users, and does not count.
 	incomplete := slices.ContainsFunc(gaps.parents, func(parent counted) bool {
 		return parent.path != "/" || c.findUnreadable(parent, &gaps) != nil
 	})
 	maps.DeleteFunc(gaps.found, func(path string, _ bool) bool { return c.shell.reserved(path) })
-	if incomplete || len(gaps.found) > 0 {
-		c.out.Note("skipped unreadable nodes below %s; tree shows them", parse.Quote(root))
-	}
-	return z, nil
+	return z, !incomplete && len(gaps.found) == 0, nil
 }
 
 // listSubtree visits a consistent snapshot of the subtree at root and returns its zxid. It visits

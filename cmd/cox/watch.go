@@ -30,6 +30,7 @@ func watchVerb() *verb {
 				parse.Flag("", "before", "include the data before each change"),
 				parse.Flag("", "times", "include the time at which a node was created or set"),
 				parse.Setting("", "count", "NUMBER", "exit after this many events"),
+				skipUnreadableOption,
 			},
 		},
 		timeoutPerRequest: true, group: "Watches",
@@ -148,7 +149,11 @@ func createdEvent(e client.Entry, z client.Zxid) client.Event {
 // listPresent calls handle for the watched nodes that existed at zxid z.
 func (c *call) listPresent(cl *client.Client, z client.Zxid, handle func(client.Entry) error) (err error) {
 	if c.Has("recursive") {
-		_, err = c.subtree(c.Args[0], handle, client.AsOf(z), client.WithData(), client.WithStats())
+		var complete bool
+		_, complete, err = c.checkedSubtree(c.Args[0], handle, client.AsOf(z), client.WithData())
+		if err == nil && !complete && !c.Has(skipUnreadableOption.Long) {
+			err = unreadableBelow(c.Args[0])
+		}
 	} else {
 		var node client.Entry
 		if node, err = c.nodeAsOf(cl, c.Args[0], z); err == nil {

@@ -145,10 +145,10 @@ func TestWhoMayReadWhat(t *testing.T) {
 		for _, name := range []string{"", "alice", "bob", "carol", "dave"} {
 			v := visitor{name: name, c: cluster.Client(t, as(name))}
 			var err error
-			if v.all, err = v.c.AddWatch(ctx, "/p", client.Recursive(), client.WithNode()); err != nil {
+			if v.all, err = v.c.AddWatch(ctx, "/p", client.Recursive(), client.WithNode(), client.SkipUnreadable()); err != nil {
 				t.Fatal(err)
 			}
-			if v.one, err = v.c.AddWatch(ctx, "/p/n"); err != nil {
+			if v.one, err = v.c.AddWatch(ctx, "/p/n", client.SkipUnreadable()); err != nil {
 				t.Fatal(err)
 			}
 			visitors = append(visitors, v)

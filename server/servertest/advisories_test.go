@@ -189,8 +189,10 @@ func noHiddenNames(t *testing.T) {
 	created(t, root, "/p/hidden", "", client.WithACL(access.Creator()))
 	must(t, errors.Join(set(ctx, root, "/p/hidden", "x"), root.Delete(ctx, "/p/hidden")))
 	created(t, root, "/p/open", "")
-	if e := <-w.C(); e.Path != "/p/open" {
-		t.Errorf("the first event is %v of %s", e.Type, e.Path)
+	for e := <-w.C(); e.Path != "/p/open"; e = <-w.C() {
+		if e.Type != client.EventGap || e.Path != "/p" {
+			t.Fatalf("got %v of %s", e.Type, e.Path)
+		}
 	}
 }
 

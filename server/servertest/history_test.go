@@ -15,7 +15,7 @@ func TestAListAlsoProtectsWhatWasThereBeforeIt(t *testing.T) {
 		ctx := t.Context()
 		cluster, root := withUsers(t, 1, map[string]string{"bob": ""})
 		bob := cluster.Client(t, as("bob"))
-		live, err := bob.AddWatch(ctx, "/", client.Recursive(), client.WithNode())
+		live, err := bob.AddWatch(ctx, "/", client.Recursive(), client.WithNode(), client.SkipUnreadable())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +50,7 @@ func TestAListAlsoProtectsWhatWasThereBeforeIt(t *testing.T) {
 					t.Errorf("a list of the time before shows %s with %q", path, e.Data)
 				}
 			}
-			late, err := bob.AddWatch(ctx, "/", client.Recursive(), client.WithNode(), client.Since(begin))
+			late, err := bob.AddWatch(ctx, "/", client.Recursive(), client.WithNode(), client.Since(begin), client.SkipUnreadable())
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -87,7 +87,7 @@ func TestNamespaceIsOpaque(t *testing.T) {
 				}
 				return seen
 			}
-			watch, err := outsider.AddWatch(ctx, "/", client.Recursive())
+			watch, err := outsider.AddWatch(ctx, "/", client.Recursive(), client.SkipUnreadable())
 			wantError(t, err, nil)
 			before := observe()
 			for range 10 {

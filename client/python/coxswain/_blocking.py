@@ -112,8 +112,8 @@ class Cache:
     Reads never block, except that the first one in a forked child loads the subtree again.
     """
 
-    def __init__(self, client: "Client", path: str) -> None:
-        self._client, self._path = client, path
+    def __init__(self, client: "Client", path: str, skip_unreadable: bool = False) -> None:
+        self._client, self._path, self._skip_unreadable = client, path, skip_unreadable
         self._closed = False
         self._by_process: dict[int, aio.Cache] = {}
         client._runner.run(self._load())
@@ -125,7 +125,7 @@ class Cache:
     async def _load(self) -> aio.Cache:
         if self._closed:
             raise Closed("the cache is closed")
-        loaded = await self._client._inner.cache(self._path)
+        loaded = await self._client._inner.cache(self._path, skip_unreadable=self._skip_unreadable)
         chosen = self._by_process.setdefault(os.getpid(), loaded)
         if chosen is not loaded or self._closed:  # another thread was faster
             await loaded.close()
@@ -426,9 +426,12 @@ class Client:
     watch_instances = _iterating(aio.Client.watch_instances)
     watch_config = _iterating(aio.Client.watch_config)
 
-    def cache(self, path: str) -> Cache:
-        """Load a subtree, which need not exist, and keep it current in memory until the cache is closed."""
-        return Cache(self, path)
+    def cache(self, path: str, *, skip_unreadable: bool = False) -> Cache:
+        """Load a subtree, which need not exist, and keep it current in memory until the cache is closed.
+
+        An unreadable node raises NoAuth, unless skip_unreadable is set.
+        """
+        return Cache(self, path, skip_unreadable)
 
     def lock(
         self,

@@ -18,13 +18,13 @@ class Cache:
     """A subtree that a watch keeps current. It lags behind the cluster, by any time in an outage.
 
     Transactions appear whole and in order. Reads never block, and are safe in any thread. If the
-    server rejects the watch, they raise that error until the cache has loaded again.
+    server rejects the watch or a node is unreadable, they raise that error until the cache has loaded again.
     """
 
-    def __init__(self, transport: Transport) -> None:
+    def __init__(self, transport: Transport, skip_unreadable: bool = False) -> None:
         self.zxid = 0
         """The cache contains every change up to this transaction."""
-        self._transport = transport
+        self._transport, self._skip_unreadable = transport, skip_unreadable
         self._nodes: dict[str, Node | None] = {}  # None while a deletion is being applied
         self._children: dict[str, set[str]] = {}
         self._error: Exception | None = None
@@ -58,7 +58,7 @@ class Cache:
         await self.close()
 
     async def _start(self, path: str) -> Self:
-        events = changes(self._transport, path, recursive=True)
+        events = changes(self._transport, path, recursive=True, skip_unreadable=self._skip_unreadable)
         self._apply([await anext(events)])
         self._follower = self._transport.spawn(self._keep_current(path, events))
         return self
@@ -78,7 +78,7 @@ class Cache:
                 except Exception as e:
                     self._error = e
                 await asyncio.sleep(RELOAD_PAUSE)
-                events = changes(self._transport, path, recursive=True)
+                events = changes(self._transport, path, recursive=True, skip_unreadable=self._skip_unreadable)
         finally:
             self._error = Closed("the cache is closed")
 

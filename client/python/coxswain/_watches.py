@@ -1,17 +1,21 @@
 """Watches: event streams that resume on any server, and the iterator that delivers them."""
 
 import asyncio
+import posixpath
+from collections import Counter
 from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing, contextmanager, suppress
 from copy import deepcopy
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
-from ._errors import Closed, Error, NoNode, WaitTimeout
+from ._errors import Closed, Error, NoAuth, NoNode, WaitTimeout
 from ._transport import Request, Transport, node_resource
 from ._values import Event, Json, event_of, node_of
 
 T = TypeVar("T")
+
+RESERVED_ROOT = "/coxswain"  # the service's own subtree, which ordinary users may not read
 
 
 class Watch(AsyncGenerator[T, None]):
@@ -114,6 +118,26 @@ def _snapshot_event(path: str, zxid: int, *nodes: Any) -> Event:
     return Event("Snapshot", path, zxid, nodes, position=zxid)
 
 
+async def _check_readable(transport: Transport, snapshot: Event) -> None:
+    """Raise NoAuth if a node has more children than the listing, which omits unreadable ones, shows."""
+    listed = Counter(posixpath.dirname(node.path) for node in snapshot.nodes if node.path != "/")
+    for node in snapshot.nodes:
+        missing = node.stat.num_children - listed[node.path]
+        if node.path == "/" and missing == 1 and await _omits_reserved(transport, snapshot):
+            continue
+        if missing > 0:
+            error = NoAuth(f"{node.path} has unreadable children; skip_unreadable=True omits them")
+            error.code, error.path = "NoAuth", node.path
+            raise error
+
+
+async def _omits_reserved(transport: Transport, snapshot: Event) -> bool:
+    if any(node.path == RESERVED_ROOT for node in snapshot.nodes):
+        return False
+    found = await pages(transport, node_resource("children", "/"), persistent=True, names=True)
+    return any(posixpath.basename(RESERVED_ROOT) in page.get("names", ()) for page in found)
+
+
 async def _snapshot(transport: Transport, path: str, recursive: bool) -> Event:
     while True:
         try:
@@ -130,7 +154,11 @@ async def _snapshot(transport: Transport, path: str, recursive: bool) -> Event:
 
 
 async def changes(
-    transport: Transport, path: str, recursive: bool = False, since: int | None = None
+    transport: Transport,
+    path: str,
+    recursive: bool = False,
+    since: int | None = None,
+    skip_unreadable: bool = False,
 ) -> AsyncGenerator[Event, None]:
     """Yield the events of Client.watch."""
     if isinstance(since, (str, bytes)):
@@ -139,9 +167,13 @@ async def changes(
     while True:
         if position is None:
             snapshot = await _snapshot(transport, path, recursive)
+            if recursive and not skip_unreadable:
+                await _check_readable(transport, snapshot)
             yield snapshot
             position = snapshot.zxid
         query = {"recursive": recursive, "data": True, "since": hex(position)}
+        if skip_unreadable:
+            query["skip_unreadable"] = True
         pending: list[Json] = []  # of one transaction; only its end has an ID to resume from
         async with aclosing(transport.events(Request("GET", url, query, persistent=True))) as events:
             async for id, body in events:

@@ -179,17 +179,25 @@ class Client:
             self._sessions, "/v1/transactions", {"if": when, "then": then, "else": otherwise}
         )
 
-    def watch(self, path: str, *, recursive: bool = False, since: int | None = None) -> Watch[Event]:
+    def watch(
+        self, path: str, *, recursive: bool = False, since: int | None = None, skip_unreadable: bool = False
+    ) -> Watch[Event]:
         """Yield a Snapshot of a node or subtree, which need not exist, and then every change once.
 
         With since, which is the position of an event, it starts with the changes after that instead.
         It resumes on any server. If the cluster no longer has the changes, another Snapshot follows.
+        An unreadable descendant raises NoAuth, unless skip_unreadable is set.
         """
-        return self._watch(lambda transport: _watches.changes(transport, path, recursive, since))
+        return self._watch(
+            lambda transport: _watches.changes(transport, path, recursive, since, skip_unreadable)
+        )
 
-    async def cache(self, path: str) -> Cache:
-        """Load a subtree, which need not exist, and keep it current in memory until the cache is closed."""
-        return await Cache(self._transport)._start(path)
+    async def cache(self, path: str, *, skip_unreadable: bool = False) -> Cache:
+        """Load a subtree, which need not exist, and keep it current in memory until the cache is closed.
+
+        An unreadable node raises NoAuth, unless skip_unreadable is set.
+        """
+        return await Cache(self._transport, skip_unreadable)._start(path)
 
     # Locks and elections
 

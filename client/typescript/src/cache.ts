@@ -10,8 +10,8 @@ type Events = AsyncGenerator<WatchEvent, never>;
 /**
  * A subtree that a watch keeps current. It lags behind the cluster, by any time in an outage.
  *
- * Transactions appear whole and in order. If the server rejects the watch, reads throw that error
- * until the cache has loaded again.
+ * Transactions appear whole and in order. If the server rejects the watch or a node is unreadable,
+ * reads throw that error until the cache has loaded again.
  */
 export class Cache {
   readonly #nodes = new Map<string, Node>();

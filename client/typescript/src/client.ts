@@ -167,15 +167,20 @@ export class Client {
    * Yields a Snapshot of a node or subtree, which need not exist, and then every change once. With
    * `since`, which is the position of an event, it starts with the changes after that instead. It
    * resumes on any server. If the cluster no longer has the changes, another Snapshot follows.
+   * An unreadable descendant ends it with a NoAuthError, unless `skipUnreadable` is set.
    */
-  watch(path: string, options: CallOptions & { recursive?: boolean; since?: bigint } = {}): Watch<WatchEvent> {
-    return new Watch((signal) => changes(this.#transport, path, { ...checkOptions(options, "recursive since signal"), signal }), options.signal);
+  watch(path: string, options: CallOptions & { recursive?: boolean; since?: bigint; skipUnreadable?: boolean } = {}): Watch<WatchEvent> {
+    return new Watch((signal) => changes(this.#transport, path, { ...checkOptions(options, "recursive since skipUnreadable signal"), signal }), options.signal);
   }
 
-  /** Loads a subtree, which need not exist, and keeps it current in memory until it is closed or `signal` aborts. */
-  async cache(path: string, options: CallOptions = {}): Promise<Cache> {
-    const cache = new Cache(this.#transport.closed, checkOptions(options, "signal").signal);
-    return cache.start((signal) => changes(this.#transport, path, { recursive: true, signal }));
+  /**
+   * Loads a subtree, which need not exist, and keeps it current in memory until it is closed or `signal`
+   * aborts. An unreadable node causes a NoAuthError, unless `skipUnreadable` is set.
+   */
+  async cache(path: string, options: CallOptions & { skipUnreadable?: boolean } = {}): Promise<Cache> {
+    const cache = new Cache(this.#transport.closed, checkOptions(options, "skipUnreadable signal").signal);
+    const { skipUnreadable } = options;
+    return cache.start((signal) => changes(this.#transport, path, { recursive: true, skipUnreadable, signal }));
   }
 
   /**

@@ -1,7 +1,8 @@
 // Watches: event streams that resume on any server, and the iterator that delivers them.
 
+import { posix } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { ClosedError, NoNodeError, WaitTimeoutError } from "./errors.js";
+import { ClosedError, NoAuthError, NoNodeError, WaitTimeoutError } from "./errors.js";
 import { hasCode } from "./problem.js";
 import { Scope, Slots, until } from "./signals.js";
 import { type Query, type Request, type Transport, nodeResource } from "./transport.js";
@@ -113,6 +114,24 @@ function snapshotOf(path: string, zxid: bigint, nodes: Node[]): WatchEvent {
   return { type: "Snapshot", path, zxid, position: zxid, nodes };
 }
 
+const reservedRoot = "/coxswain"; // the service's own subtree, which ordinary users may not read
+
+/** Rejects if a node has more children than the listing, which omits unreadable ones, shows. */
+async function checkReadable(transport: Transport, nodes: readonly Node[], read: Read): Promise<void> {
+  const missing = new Map(nodes.map((node) => [node.path, node.stat.numChildren]));
+  for (const { path } of nodes) {
+    const parent = posix.dirname(path);
+    if (path !== "/") missing.set(parent, (missing.get(parent) ?? 0) - 1);
+  }
+  if (missing.get("/") === 1 && !missing.has(reservedRoot)) {
+    const found = await pages(transport, nodeResource("children", "/"), { ...read, query: { names: true } });
+    if (found.some((page) => page.names?.includes(posix.basename(reservedRoot)))) missing.delete("/");
+  }
+  for (const [path, count] of missing) {
+    if (count > 0) throw Object.assign(new NoAuthError(`${path} has unreadable children; { skipUnreadable: true } omits them`), { code: "NoAuth", path });
+  }
+}
+
 async function snapshot(transport: Transport, path: string, recursive: boolean | undefined, read: Read): Promise<WatchEvent> {
   for (;;) {
     try {
@@ -134,17 +153,19 @@ async function snapshot(transport: Transport, path: string, recursive: boolean |
 export async function* changes(
   transport: Transport,
   path: string,
-  { recursive, since, signal }: { recursive?: boolean; since?: bigint; signal: AbortSignal },
+  { recursive, since, skipUnreadable, signal }: { recursive?: boolean; since?: bigint; skipUnreadable?: boolean; signal: AbortSignal },
 ): AsyncGenerator<WatchEvent, never> {
   const request = { method: "GET", path: nodeResource("watch", path), persistent: true, signal };
   for (let position = since; ; ) {
     if (position === undefined) {
       const first = await snapshot(transport, path, recursive, { persistent: true, signal });
+      if (recursive && !skipUnreadable) await checkReadable(transport, first.nodes, { persistent: true, signal });
       yield first;
       position = first.zxid;
     }
     const pending: Json[] = []; // of one transaction; only its end has an ID to resume from
-    for await (const { id, body } of transport.events({ ...request, query: { recursive, data: true, since: hex(position) } })) {
+    const query = { recursive, data: true, since: hex(position), skip_unreadable: skipUnreadable || undefined };
+    for await (const { id, body } of transport.events({ ...request, query })) {
       if (body?.type === "Gap") {
         position = undefined;
         break;

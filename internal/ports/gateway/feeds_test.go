@@ -83,10 +83,29 @@ func TestResumedWatchesJoinTheLiveFeed(t *testing.T) {
 	})
 }
 
-func TestHiddenChangesCauseNoGap(t *testing.T) {
+func TestHiddenChangeCausesGap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster, sites := upToDate(t, 1)
-		s, path, owner := sites[0], "/v1/watch/n?recursive=true", cluster.Client(t)
+		s := sites[0]
+		live := s.follow(t, "/v1/watch/n?recursive=true")
+		s.expect(t, 201, "PUT /v1/nodes/n", "")
+		live.want(t, "/n")
+		acl := client.WithACL(access.List{{ID: access.Anyone, Perms: access.Write}})
+		if _, _, err := cluster.Client(t).Create(t.Context(), "/n/hidden", nil, acl); err != nil {
+			t.Fatal(err)
+		}
+		if e := live.want(t, `"Gap"`); strings.Contains(e.data, "hidden") {
+			t.Errorf("the gap reveals the node: %v", e)
+		}
+		s.expect(t, 201, "PUT /v1/nodes/n/visible", "")
+		live.want(t, "/n/visible")
+	})
+}
+
+func TestSkippedChangesCauseNoGap(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, sites := upToDate(t, 1)
+		s, path, owner := sites[0], "/v1/watch/n?recursive=true&skip_unreadable=true", cluster.Client(t)
 		acl := client.WithACL(access.List{{ID: access.Anyone, Perms: access.Write}})
 		live := s.follow(t, path)
 		s.expect(t, 201, "PUT /v1/nodes/n", "")
@@ -145,7 +164,7 @@ func TestSharedFeedsRespectEachFollowersPermissions(t *testing.T) {
 			must(err)
 		}
 		create("first")
-		const service, tree = "/v1/services/web?follow=true", "/v1/watch/services?recursive=true"
+		const service, tree = "/v1/services/web?follow=true", "/v1/watch/services?recursive=true&skip_unreadable=true"
 		anns, bobs, anonymous := s.follow(t, service, ann), s.follow(t, service, bob), s.follow(t, service)
 		annsTree, anonymousTree := s.follow(t, tree, ann), s.follow(t, tree)
 		if n := s.server.Status().Watches; n != 3 {

@@ -181,6 +181,7 @@ func (j *journal) take(c *cursor) (_ *entry, missed bool, grown <-chan struct{},
 // A journalReader is a stream's cursor in a journal, with the callbacks specific to its resource.
 type journalReader struct {
 	cursor
+	skipUnreadable bool // omit the events that are not visible, instead of reporting a gap
 	// visible returns which events of e the follower may see, or nil if it may see all. known is
 	// false if that cannot be determined, in which case e is reported to the client as missed.
 	visible func(*seat, *entry) (visible []bool, known bool, err error)
@@ -241,6 +242,11 @@ func (from *journalReader) send(s *stream, seat *seat, e *entry, missed bool) er
 		}
 		if !known {
 			return from.missed(e.zxid)
+		}
+		if !from.skipUnreadable && slices.Contains(visible, false) {
+			// Fall back on the follower's own client, for which the server decides whether the
+			// follower may learn of the change through a gap.
+			return client.ErrNoAuth
 		}
 		seat.filtered = seat.filtered || slices.Contains(visible, false)
 		last, i := max(len(e.events), 1)-1, -1

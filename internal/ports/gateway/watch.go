@@ -16,12 +16,15 @@ import (
 
 var watchRoutes = []route{{
 	method: "GET", path: "/v1/watch/{path...}", summary: "stream changes to a node, which need not exist",
-	params: []param{{"recursive", "include the whole subtree", booleanSchema}, {"data", "include the new value and stat in each event", booleanSchema}, sinceParam},
-	id:     "watch", answer: getWatch,
+	params: []param{
+		{"recursive", "include the whole subtree", booleanSchema}, {"data", "include the new value and stat in each event", booleanSchema},
+		{"skip_unreadable", "omit changes to unreadable nodes instead of sending a gap", booleanSchema}, sinceParam,
+	},
+	id: "watch", answer: getWatch,
 	returns: []response{{http.StatusOK, mediaEvents, eventJSON{}}},
 }}
 
-// eventJSON is a change to a node, or a gap, which stands for changes that are no longer available.
+// eventJSON is a change to a node, or a gap, which stands for changes that are lost or unreadable.
 type eventJSON struct {
 	Type string `json:"type"`
 	nodeJSON
@@ -47,18 +50,22 @@ func getWatch(r *request) error {
 	if err != nil {
 		return err
 	}
+	skipUnreadable, err := r.flag("skip_unreadable")
+	if err != nil {
+		return err
+	}
 	if _, _, err := r.since(); err != nil {
 		return err
 	}
-	return r.followNode(r.node(), func() error { return r.followChanges(r.node(), recursive, data) })
+	return r.followNode(r.node(), func() error { return r.followChanges(r.node(), recursive, data, skipUnreadable) })
 }
 
-func (r *request) followChanges(path string, recursive, data bool) error {
+func (r *request) followChanges(path string, recursive, data, skipUnreadable bool) error {
 	zxid, resumed, err := r.position()
 	if err != nil {
 		return err
 	}
-	from := &journalReader{cursor: cursor{zxid: zxid}, visible: visibleChanges}
+	from := &journalReader{cursor: cursor{zxid: zxid}, visible: visibleChanges, skipUnreadable: skipUnreadable}
 	from.idle = func(s *stream) { s.addID(from.zxid) }
 	from.missed = func(to client.Zxid) error {
 		gap := client.Event{Type: client.EventGap, Path: path, Zxid: to, From: from.zxid}
@@ -67,7 +74,7 @@ func (r *request) followChanges(path string, recursive, data bool) error {
 		return r.events.err
 	}
 	return subscribe(r, subscription[*journal]{
-		path: path, kind: fmt.Sprint("watch ", recursive, data), filters: true,
+		path: path, kind: fmt.Sprint("watch ", recursive, data, skipUnreadable), filters: true,
 		open: func(reader *client.Client, holder *budget.Holder) (*journal, error) {
 			options := []client.WatchOption{client.Since(from.zxid), client.WithBacklog(feedBacklogBytes)}
 			if recursive {
@@ -75,6 +82,9 @@ func (r *request) followChanges(path string, recursive, data bool) error {
 			}
 			if data {
 				options = append(options, client.WithNode())
+			}
+			if skipUnreadable {
+				options = append(options, client.SkipUnreadable())
 			}
 			if err := holder.Charge(feedBytes, r.priority()); err != nil {
 				return nil, err

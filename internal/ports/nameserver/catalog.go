@@ -74,7 +74,7 @@ func (c *catalog) mirror(ctx context.Context, cl *client.Client, root string) er
 	if err != nil {
 		return err
 	}
-	cache, err := recipes.NewCache(ctx, view, layout.ServicesRoot)
+	cache, err := recipes.NewCache(ctx, view, layout.ServicesRoot, recipes.SkipUnreadable())
 	if err != nil {
 		return err
 	}

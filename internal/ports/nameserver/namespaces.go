@@ -18,7 +18,7 @@ const namespaceLabel = "ns"
 
 // followNamespaces maintains a catalog for each published namespace until ctx is done or c fails.
 func (s *Server) followNamespaces(ctx context.Context, c *client.Client) error {
-	records, err := recipes.NewCache(ctx, c, access.NamespaceRoot)
+	records, err := recipes.NewCache(ctx, c, access.NamespaceRoot, recipes.SkipUnreadable())
 	if errors.Is(err, client.ErrNoAuth) {
 		// The connection passed to Follow has no permission to read namespaces, so serve none.
 		s.catalog.namespaces.Store(new(map[string]*catalog))

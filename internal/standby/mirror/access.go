@@ -115,7 +115,7 @@ func (l *link) followAccess(ctx context.Context) error {
 	}
 	watching, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
-	changes, err := l.source.AddWatch(watching, access.ReservedRoot, client.Recursive())
+	changes, err := l.source.AddWatch(watching, access.ReservedRoot, client.Recursive(), client.SkipUnreadable())
 	if err != nil {
 		return &SourceError{err}
 	}

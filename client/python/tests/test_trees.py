@@ -1,0 +1,37 @@
+"""Calls that cover a whole subtree."""
+
+import json
+from contextlib import closing
+from http.client import HTTPConnection
+
+import pytest
+from conftest import Cluster
+
+from coxswain import Client, NoAuth
+
+
+def hide(cluster: Cluster, path: str) -> None:
+    with closing(HTTPConnection(cluster.addresses[0])) as connection:
+        connection.request("PUT", f"/v1/acl{path}", json.dumps({"acl": ["world:anyone:w"]}))
+        assert connection.getresponse().status == 200
+
+
+def test_unreadable_is_not_absent(cluster: Cluster, client: Client) -> None:
+    client.put("/denied/secret", "", parents=True)
+    with client.cache("/") as everything:
+        assert everything.get("/denied/secret")
+    with (
+        client.watch("/denied", recursive=True) as strict,
+        client.watch("/denied", recursive=True, skip_unreadable=True) as skipping,
+    ):
+        assert next(strict).type == next(skipping).type == "Snapshot"
+        hide(cluster, "/denied/secret")
+        client.put("/denied/secret", "changed")
+        client.put("/denied/open", "")
+        with pytest.raises(NoAuth, match="/denied has unreadable children"):
+            next(strict)
+        assert next(skipping).path == "/denied/open"
+    with pytest.raises(NoAuth):
+        client.cache("/denied")
+    with client.cache("/denied", skip_unreadable=True) as cache:
+        assert cache.children("/denied") == ["open"]
