@@ -88,8 +88,8 @@ func (c *Client) Delete(ctx context.Context, path string, opts ...WriteOption) e
 // the subtree's root.
 //
 // It can fail with [ErrNoNode], [ErrBadVersion], [ErrMismatch], [ErrBadArguments] for the root or a
-// reserved node, or [ErrTooMany] if the subtree exceeds the transaction limit and must be deleted
-// in parts. See [Client.Create] for write semantics.
+// reserved node, or [ErrTooMany] if the subtree exceeds the transaction limit and needs
+// [Client.DeleteAll]. See [Client.Create] for write semantics.
 func (c *Client) DeleteTree(ctx context.Context, path string, opts ...WriteOption) (int64, error) {
 	const name = "delete tree"
 	op := DeleteTreeOp(path, opts...)

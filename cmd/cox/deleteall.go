@@ -1,16 +1,14 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/batchdelete"
 )
 
 func deleteallVerb() *verb {
@@ -66,8 +64,9 @@ func runDeleteall(c *call) error {
 	if err != nil {
 		return err
 	}
-	d := deletion{call: c, client: cl, batch: min(batch, deletesMax)}
-	n, err := d.deleteTree(path, guard...)
+	ctx, cancel := c.requestContext()
+	n, err := cl.DeleteTree(ctx, path, guard...)
+	cancel()
 	if err == nil {
 		return c.print(&deletedAllRecord{path, n, true})
 	}
@@ -79,140 +78,48 @@ func runDeleteall(c *call) error {
 		tooMany.Detail += "; deleteall does so unless --atomic or a condition is set"
 		return err
 	}
-	err = d.deleteInParts(path)
-	if d.deleted > 0 {
+	d := c.newDeletion(cl, min(batch, deletesMax))
+	err = d.InBatches(path)
+	if d.Deleted > 0 {
 		c.out.ShowProgress("")
 	}
 	if err != nil {
-		if d.deleted > 0 {
-			c.out.Note("%s deleted before the failure", render.Count(d.deleted, "node"))
+		if d.Deleted > 0 {
+			c.out.Note("%s deleted before the failure", render.Count(d.Deleted, "node"))
 		}
 		return err
 	}
-	return c.print(&deletedAllRecord{path, d.deleted, false})
+	return c.print(&deletedAllRecord{path, d.Deleted, false})
 }
 
-// A deletion deletes a subtree in batches, because it has too many nodes for one transaction.
-type deletion struct {
-	call    *call
-	client  *client.Client
-	batch   int
-	deleted int64
-}
-
-// deleteTree deletes a subtree in one transaction.
-func (d *deletion) deleteTree(path string, guard ...client.WriteOption) (int64, error) {
-	ctx, cancel := d.call.requestContext()
-	defer cancel()
-	return d.client.DeleteTree(ctx, path, guard...)
-}
-
-// deleteInParts deletes a node's descendants in batches, and then the node.
-func (d *deletion) deleteInParts(path string) error {
-	for {
-		if err := d.deleteBelow(path); err != nil {
-			return err
+// newDeletion returns a deletion that applies --timeout to each request and shows its progress.
+func (c *call) newDeletion(cl *client.Client, batch int) *batchdelete.Deletion {
+	d := &batchdelete.Deletion{}
+	d.Children = func(path string) ([]string, error) {
+		if d.Deleted > 0 {
+			c.out.ShowProgress(fmt.Sprintf("%d deleted", d.Deleted))
 		}
-		n, err := d.deleteTree(path)
-		d.deleted += n
-		if errors.Is(err, client.ErrNoNode) {
-			return nil // deleted by another session
+		ctx, cancel := c.requestContext()
+		defer cancel()
+		page, err := cl.ChildrenPage(ctx, path, "", batch, client.AtLevel(client.Linearizable))
+		names := make([]string, len(page.Children))
+		for i, child := range page.Children {
+			names[i] = child.Name
 		}
-		// ErrTooMany means that other sessions have added nodes meanwhile, so repeat the loop to
-		// delete those too.
-		if !errors.Is(err, client.ErrTooMany) {
-			return err
+		return names, err
+	}
+	d.DeleteTrees = func(paths []string) (deleted int64, _ error) {
+		ops := make([]client.Op, len(paths))
+		for i, path := range paths {
+			ops[i] = client.DeleteTreeOp(path)
 		}
-	}
-}
-
-// deleteBelow deletes a node's descendants, one page of children at a time. It needs no cursor:
-// once a page is deleted, the remaining children start at the first page again.
-func (d *deletion) deleteBelow(path string) error {
-	for {
-		page, err := d.readPage(path)
-		if errors.Is(err, client.ErrNoNode) || err == nil && len(page.Children) == 0 {
-			return nil
+		ctx, cancel := c.requestContext()
+		defer cancel()
+		results, err := cl.Multi(ctx, ops...)
+		for _, result := range results {
+			deleted += result.Count
 		}
-		if err != nil {
-			return err
-		}
-		leaves := make([]string, 0, len(page.Children))
-		for _, child := range page.Children {
-			childPath := nodepath.Join(path, child.Name)
-			if child.Stat.NumChildren == 0 {
-				leaves = append(leaves, childPath)
-			} else if err := d.deleteChild(childPath); err != nil {
-				return err
-			}
-		}
-		if err := d.deleteLeaves(leaves); err != nil {
-			return err
-		}
-		d.call.out.ShowProgress(fmt.Sprintf("%d deleted", d.deleted))
+		return deleted, err
 	}
-}
-
-// deleteChild deletes a child that has children, in one transaction if possible.
-func (d *deletion) deleteChild(path string) error {
-	n, err := d.deleteTree(path)
-	d.deleted += n
-	switch {
-	case errors.Is(err, client.ErrNoNode): // deleted by another session
-		return nil
-	case errors.Is(err, client.ErrTooMany):
-		return d.deleteInParts(path)
-	}
-	return err
-}
-
-// deleteLeaves deletes childless nodes in one transaction. If another session has deleted one of
-// them or added a child, it deletes them one by one. Nodes that have gained children reappear in
-// the next page.
-func (d *deletion) deleteLeaves(paths []string) error {
-	if len(paths) == 0 {
-		return nil
-	}
-	ctx, cancel := d.call.requestContext()
-	defer cancel()
-	ops := make([]client.Op, len(paths))
-	for i, path := range paths {
-		ops[i] = client.DeleteOp(path)
-	}
-	_, err := d.client.Multi(ctx, ops...)
-	switch {
-	case err == nil:
-		d.deleted += int64(len(paths))
-		return nil
-	case !errors.Is(err, client.ErrNoNode) && !errors.Is(err, client.ErrNotEmpty):
-		return err
-	}
-	return d.deleteOneByOne(ctx, paths)
-}
-
-// deleteOneByOne deletes each node in a transaction of its own. All requests are sent at once.
-func (d *deletion) deleteOneByOne(ctx context.Context, paths []string) error {
-	errs := make([]error, len(paths))
-	var deletes sync.WaitGroup
-	for i, path := range paths {
-		deletes.Go(func() { errs[i] = d.client.Delete(ctx, path) })
-	}
-	deletes.Wait()
-	var first error
-	for _, err := range errs {
-		switch {
-		case err == nil:
-			d.deleted++
-		case errors.Is(err, client.ErrNoNode), errors.Is(err, client.ErrNotEmpty):
-		case first == nil:
-			first = err
-		}
-	}
-	return first
-}
-
-func (d *deletion) readPage(path string) (client.Page, error) {
-	ctx, cancel := d.call.requestContext()
-	defer cancel()
-	return d.client.ChildrenPage(ctx, path, "", d.batch, client.WithStats(), client.AtLevel(client.Linearizable))
+	return d
 }

@@ -104,7 +104,7 @@ func TestDeleteallInPartsWithOthers(t *testing.T) {
 	}
 	fill(t, c, paths)
 	s := &shell{mode: oneShot, verbs: allVerbs(), servers: cluster.Addrs(), timeout: timeoutDefault, out: render.New(io.Discard, io.Discard)}
-	d := deletion{call: &call{ctx: t.Context(), shell: s, out: s.out, timeout: s.timeout}, client: c, batch: 100}
+	d := (&call{ctx: t.Context(), shell: s, out: s.out, timeout: s.timeout}).newDeletion(c, 100)
 	other := cluster.Client(t)
 	var meddling sync.WaitGroup
 	meddling.Go(func() {
@@ -114,12 +114,12 @@ func TestDeleteallInPartsWithOthers(t *testing.T) {
 			_ = other.Delete(t.Context(), fmt.Sprintf("/w/%04d", i+1))
 		}
 	})
-	err := d.deleteInParts("/w")
+	err := d.InBatches("/w")
 	meddling.Wait()
 	if _, there, err := c.Exists(t.Context(), "/w"); there || err != nil {
 		t.Errorf("/w is there: %v, %v", there, err)
 	}
-	if err != nil || d.deleted < 2_900 {
-		t.Errorf("%d deleted, %v", d.deleted, err)
+	if err != nil || d.Deleted < 2_900 {
+		t.Errorf("%d deleted, %v", d.Deleted, err)
 	}
 }

@@ -411,6 +411,7 @@ class Client:
     put = _simple(aio.Client.put)
     create = _simple(aio.Client.create)
     delete = _simple(aio.Client.delete)
+    delete_all = _simple(aio.Client.delete_all)
     incr = _simple(aio.Client.incr)
     transaction = _simple(aio.Client.transaction)
     contenders = _blocking(aio.Client.contenders)

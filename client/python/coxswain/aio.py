@@ -12,6 +12,7 @@ from typing import Any, Literal, Self, TypeVar, Unpack
 from . import _watches, op
 from ._cache import Cache
 from ._contender import Contender
+from ._deletion import Deletion
 from ._errors import Error, NoNode
 from ._holds import Hold, Item
 from ._locks import Lock
@@ -166,6 +167,13 @@ class Client:
 
     async def delete(self, path: str, *, version: int | None = None, recursive: bool = False) -> None:
         await self._apply(op.delete(path, version=version, recursive=recursive))
+
+    async def delete_all(self, path: str) -> None:
+        """Delete a subtree of any size, in batches if it is too large for one transaction.
+
+        Other clients then see a partial tree, and an error leaves the rest in place for another call.
+        """
+        await Deletion(self._transport, self.transaction).run(path)
 
     async def incr(self, path: str, by: int = 1) -> int:
         """Add to a counter, creating it if necessary, and return the sum."""

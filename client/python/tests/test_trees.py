@@ -7,7 +7,7 @@ from http.client import HTTPConnection
 import pytest
 from conftest import Cluster
 
-from coxswain import Client, NoAuth
+from coxswain import Client, Error, NoAuth, NoNode, op
 
 
 def hide(cluster: Cluster, path: str) -> None:
@@ -35,3 +35,14 @@ def test_unreadable_is_not_absent(cluster: Cluster, client: Client) -> None:
         client.cache("/denied")
     with client.cache("/denied", skip_unreadable=True) as cache:
         assert cache.children("/denied") == ["open"]
+
+
+def test_delete_all_deletes_a_tree_of_any_size(client: Client) -> None:
+    for batch in range(6):
+        paths = [f"/big/only/{batch}-{i}" + "/n" * 19 for i in range(450)]
+        client.transaction(*[op.create(path, parents=True) for path in paths])
+    with pytest.raises(Error, match="the limit is 50000"):
+        client.delete("/big", recursive=True)
+    client.delete_all("/big")
+    with pytest.raises(NoNode):
+        client.delete_all("/big")

@@ -2,6 +2,7 @@
 
 import { Cache } from "./cache.js";
 import { Contender, type Target } from "./contender.js";
+import { deleteAll } from "./deletion.js";
 import { NoNodeError, WaitTimeoutError } from "./errors.js";
 import { Hold, Item, acquire, describeLoss, transact } from "./hold.js";
 import * as op from "./op.js";
@@ -144,6 +145,15 @@ export class Client {
 
   async delete(path: string, { signal, ...options }: CallOptions & op.Guards & { recursive?: boolean } = {}): Promise<void> {
     await this.#apply(op.delete(path, options), { signal });
+  }
+
+  /**
+   * Deletes a subtree of any size, in batches if it is too large for one transaction. Other clients
+   * then see a partial tree, and an error leaves the rest in place for another call.
+   */
+  async deleteAll(path: string, options: CallOptions = {}): Promise<void> {
+    const { signal } = checkOptions(options, "signal");
+    await deleteAll(this.#transport, (ops) => this.transaction(ops, { signal }), path, signal);
   }
 
   /**

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Client, NoAuthError } from "coxswain";
+import { Client, NoAuthError, NoNodeError, op } from "coxswain";
 import { startCluster } from "./cluster.js";
 
 const [server] = [...(await startCluster(1)).keys()] as [string];
@@ -28,4 +28,14 @@ test("unreadable is not absent", async () => {
   await assert.rejects(client.cache("/denied"), NoAuthError);
   await using cache = await client.cache("/denied", { skipUnreadable: true });
   assert.deepEqual(cache.children("/denied"), ["open"]);
+});
+
+test("deleteAll deletes a tree of any size", async () => {
+  await using client = new Client({ servers: server });
+  for (let batch = 0; batch < 6; batch++) {
+    await client.transaction(Array.from({ length: 450 }, (_, i) => op.create(`/big/only/${batch}-${i}${"/n".repeat(19)}`, "", { parents: true })));
+  }
+  await assert.rejects(client.delete("/big", { recursive: true }), /the limit is 50000/);
+  await client.deleteAll("/big");
+  await assert.rejects(client.deleteAll("/big"), NoNodeError);
 });

@@ -33,7 +33,7 @@ var nodeRoutes = []route{
 	},
 	{
 		method: "DELETE", path: "/v1/nodes/{path...}", summary: "delete a node",
-		params: []param{versionParam, {"recursive", "include the whole subtree", booleanSchema}},
+		params: []param{versionParam, {"recursive", "include the whole subtree", booleanSchema}, batchesParam},
 		id:     "deleteNode", answer: deleteNode, guards: []string{holdHeader, keyHeader, ifMatch},
 		returns: []response{{http.StatusOK, mediaJSON, deletedJSON{}}},
 	},
@@ -179,6 +179,15 @@ func deleteNode(r *request) error {
 	recursive, err := r.flag("recursive")
 	if err != nil {
 		return err
+	}
+	batches, err := r.flag(batchesParam.name)
+	switch {
+	case err != nil:
+		return err
+	case batches && !recursive:
+		return badRequest("batches=true needs recursive=true")
+	case batches:
+		return r.deleteInBatches(r.node())
 	}
 	op := client.DeleteOp
 	if recursive {

@@ -1,0 +1,2 @@
+// Package batchdelete deletes subtrees that are too large for one transaction.
+package batchdelete
