@@ -311,6 +311,10 @@ class Lock(_Decorator, Generic[H]):
         """Report whether this object has a valid hold. To ask about all clients, call contenders."""
         return self._inner.locked()
 
+    def _is_owned(self) -> bool:
+        """Keep threading.Condition from probing with an acquire, whose failure would block release."""
+        return not self._inner._reentrant and bool(self._inner._entries.values())
+
     def contenders(self) -> list[Claim]:
         """List the holders and then the waiters, of all clients."""
         return self._client._runner.run(self._inner.contenders())

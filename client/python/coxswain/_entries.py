@@ -135,6 +135,13 @@ class Entries(Generic[T]):
             )
         owners = current_owner(), running_owner()
         chosen = [entry for entry in entries if entry.caller.owner in owners] or entries
+        if current_owner() is not running_owner():  # threads that share a stored method share its owner
+            own = [
+                entry
+                for entry in _of_this_context(chosen)
+                if entry.caller.owner is current_owner() and entry.caller.runner is task_or_thread()
+            ]
+            chosen = own or chosen
         if any(entry.value is not chosen[0].value for entry in chosen):
             raise RuntimeError(
                 "cannot release one of several holds without knowing which; "

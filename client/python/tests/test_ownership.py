@@ -547,3 +547,31 @@ def test_failed_acquire_keeps_no_variable_alive(client: Client) -> None:
         variable = contend()
     gc.collect()
     assert variable() is None
+
+
+def test_threads_that_share_stored_methods_end_their_own_permits(client: Client) -> None:
+    semaphore = client.semaphore("stored", 3)
+    acquire, release, all_hold = semaphore.acquire, semaphore.release, threading.Barrier(3)
+
+    def work(_: int) -> bool:
+        hold = acquire()
+        all_hold.wait(30)
+        release()
+        return hold is not None and not hold.valid
+
+    with ThreadPoolExecutor(3) as pool:
+        assert all(pool.map(work, range(3)))
+    assert not semaphore.contenders()
+
+
+def test_condition_waits_in_a_thread_that_did_not_create_it(client: Client) -> None:
+    lock: Any = client.lock("condition")
+    condition = threading.Condition(lock)
+
+    def wait() -> None:
+        condition.acquire()
+        assert not condition.wait(0)
+        condition.release()
+
+    in_thread(wait)
+    assert not lock.contenders()
