@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/client/internal/conn"
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/network/reach"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -40,6 +41,9 @@ func askAnyServer[R any](ctx context.Context, cfg Config, which wire.Capabilitie
 	cfg, err := cfg.validate()
 	if err != nil {
 		return nil, err
+	}
+	if cfg.DialContext == nil {
+		reach.AwaitNames(ctx, cfg.Servers...) // each server gets only one short attempt
 	}
 	asker := &core{cfg: cfg}
 	answers := make(chan healthAnswer[R], len(cfg.Servers))

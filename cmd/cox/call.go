@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/network/reach"
 )
 
 // A call is one execution of a command.
@@ -90,6 +91,9 @@ func (c *call) run(ctx context.Context) error {
 	c.ctx = ctx
 	if c.limited {
 		c.shell.watches.deadline = time.Now().Add(c.timeout)
+	} else if c.shell.client == nil && !c.verb.offline {
+		// The resolver's wait for a silent name server would use up the default timeout.
+		reach.AwaitNames(ctx, c.shell.servers...)
 	}
 	if !c.verb.timeoutPerRequest {
 		var cancel context.CancelFunc

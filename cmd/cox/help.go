@@ -17,6 +17,7 @@ func helpVerb() *verb {
 	return &verb{
 		Syntax:  parse.Syntax{Name: "help", Args: "[COMMAND|all]", ArgsMax: 1},
 		aliases: []string{"?"}, group: "Help",
+		offline: true,
 		summary: "list the commands, or explain one",
 		details: `help all summarizes every command, the quoting rules and the exit statuses.
 

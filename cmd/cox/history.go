@@ -9,6 +9,7 @@ func historyVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{Name: "history"},
 		where:  atPrompt, group: "Session",
+		offline: true,
 		summary: "list recent commands",
 		details: `Commands are numbered from the start of this shell; pass a number to redo. The arrow keys and Ctrl-R
 also recall commands from earlier runs. Lines that start with a space are not saved.

@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/network/reach"
 	"github.com/coxswain-io/coxswain/internal/standby/mirror"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -224,6 +225,7 @@ func (c *call) mirrorSource() (_ *shell, err error) {
 	if err != nil {
 		return nil, c.Misuse("--from options: %v", err)
 	}
+	reach.AwaitNames(c.ctx, s.servers...)
 	return s, nil
 }
 

@@ -6,6 +6,7 @@ func quitVerb() *verb {
 	return &verb{
 		Syntax:  parse.Syntax{Name: "quit"},
 		aliases: []string{"exit"}, where: inSession, group: "Session",
+		offline: true,
 		summary: "close the session and exit (Ctrl-D)",
 		details: `  quit`,
 		run: func(c *call) error {

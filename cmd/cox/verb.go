@@ -33,6 +33,7 @@ type verb struct {
 	changesAccess bool
 	// asks is set if exit status 1 means a negative result. Errors then exit with exitNoAnswer.
 	asks       bool
+	offline    bool // the verb contacts no server
 	operations bool // transaction operations follow the options; see call.words
 }
 

@@ -138,3 +138,18 @@ func TestLastGoodLookupIsKept(t *testing.T) {
 		}
 	})
 }
+
+func TestNewDialerStartsFromTheProcessLookup(t *testing.T) {
+	AwaitNames(t.Context(), "localhost:7181")
+	synctest.Test(t, func(t *testing.T) {
+		d := &Dialer{Timeout: 2 * time.Second, Lookup: func(ctx context.Context, _ string) ([]string, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}}
+		defer d.Close()
+		began := time.Now()
+		if addrs, err := d.Addresses(t.Context(), "localhost:7181"); len(addrs) == 0 || time.Since(began) > HeadStart {
+			t.Errorf("got %v, %v after %v", addrs, err, time.Since(began))
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/network/addr"
@@ -15,13 +16,56 @@ import (
 // each of two name servers, and still reach a third.
 const LookupTimeout = 12 * time.Second
 
+// lastGood holds the latest successful result of [LookupHost] for each host. A new [Dialer] starts
+// from it, so that only a process's first lookup waits for a silent name server.
+var lastGood sync.Map
+
 // LookupHost is like [net.LookupHost], but returns as soon as ctx is canceled.
 func LookupHost(ctx context.Context, host string) (ips []string, err error) {
 	found, err := net.DefaultResolver.LookupIPAddr(ctx, host)
 	for _, ip := range found {
 		ips = append(ips, ip.String())
 	}
+	if isDefinite(err) {
+		lastGood.Store(host, ips)
+	}
 	return ips, err
+}
+
+// isDefinite reports whether a lookup found addresses, or found that the name has none.
+func isDefinite(err error) bool {
+	dns, ok := errors.AsType[*net.DNSError](err)
+	return err == nil || ok && dns.IsNotFound
+}
+
+func lastGoodOf(host string) []string {
+	result, _ := lastGood.Load(host)
+	ips, _ := result.([]string)
+	return ips
+}
+
+// AwaitNames waits until an address of one of the servers is known, or their lookups have failed.
+// Call it before starting a deadline that is shorter than [LookupTimeout].
+func AwaitNames(ctx context.Context, servers ...string) {
+	var hosts []string
+	for _, server := range servers {
+		host, _, isName, _ := split(server)
+		if !isName || len(lastGoodOf(host)) > 0 {
+			return
+		}
+		hosts = append(hosts, host)
+	}
+	ctx, cancel := context.WithTimeout(ctx, LookupTimeout)
+	defer cancel()
+	var lookups sync.WaitGroup
+	for _, host := range hosts {
+		lookups.Go(func() {
+			if _, err := LookupHost(ctx, host); err == nil {
+				cancel()
+			}
+		})
+	}
+	lookups.Wait()
 }
 
 // name is what a dialer knows about a host name. It is guarded by Dialer.mu.
@@ -86,7 +130,7 @@ func (d *Dialer) refresh(host string) *name {
 	if d.names == nil {
 		d.names = map[string]*name{}
 	}
-	n := cmp.Or(d.names[host], new(name))
+	n := cmp.Or(d.names[host], &name{known: lastGoodOf(host)})
 	d.names[host] = n
 	if n.lookup != nil {
 		return n
@@ -102,7 +146,7 @@ func (d *Dialer) refresh(host string) *name {
 		ips, err := d.Lookup(ctx, host)
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if dns, ok := errors.AsType[*net.DNSError](err); err == nil || ok && dns.IsNotFound {
+		if isDefinite(err) {
 			// Store the result. If the name no longer exists, this forgets its addresses, which may
 			// be reassigned to other hosts.
 			n.known = ips

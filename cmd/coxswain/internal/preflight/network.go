@@ -42,6 +42,7 @@ func Members(ctx context.Context, members map[uint64]string, self uint64) []Find
 	var asking sync.WaitGroup
 	for i, id := range ids {
 		asking.Go(func() {
+			reach.AwaitNames(ctx, members[id])
 			dialer := reach.New(new(net.Dialer).DialContext)
 			dialer.Timeout = dialTimeout
 			defer dialer.Close()
