@@ -166,7 +166,7 @@ func TestMembersCommandLine(t *testing.T) {
 		{2, "ID=HOST:PORT", []string{"add", "4", dir}},
 		{2, "invalid server ID", []string{"remove", "two", dir}},
 		{2, "want a positive integer", []string{"level", "two", dir}},
-		{2, "usage: coxswain members level [LEVEL]", []string{"level", "2", "3", dir}},
+		{2, "usage: coxswain members level [LEVEL|hold]", []string{"level", "2", "3", dir}},
 		{1, "upgrade all servers first", []string{"level", "99", dir}},
 		{2, "not defined", []string{"list", "--frobnicate"}},
 		{2, "usage: coxswain members update ID HOST:PORT", []string{"update", "1", dir}},
