@@ -104,15 +104,11 @@ const followerPollTimeout = 200 * time.Millisecond
 // countFollowers counts the live members for the leader's response to the mntr command. A member
 // that does not report in time counts as live if it has recently sent Raft traffic.
 func (b *backend) countFollowers(f *zookeeper.Figures) {
-	if b.raft.process == nil {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), followerPollTimeout)
 	defer cancel()
 	voters := b.raft.Status().Members
-	traffic, _ := b.raft.Log.(interface{ LastHeard(uint64) time.Time })
-	for _, m := range b.raft.process.MemberLevels(ctx) {
-		heard := traffic != nil && time.Since(traffic.LastHeard(m.ID)) < session.LeaseMS*time.Millisecond
+	for _, m := range b.raft.MemberLevels(ctx) {
+		heard := time.Since(b.raft.LastHeard(m.ID)) < session.LeaseMS*time.Millisecond
 		if m.ID == uint64(b.me) || m.Err != nil && !heard {
 			continue
 		}

@@ -23,10 +23,7 @@ func (c *etcdClient) Quorum() etcd.QuorumState {
 	return etcd.Isolated
 }
 
-func (c *etcdClient) MajorityStopped() bool {
-	log, ok := c.raft.Log.(interface{ MajorityStopped() bool })
-	return ok && log.MajorityStopped()
-}
+func (c *etcdClient) MajorityStopped() bool { return c.raft.MajorityStopped() }
 
 // withQuorum calls attempt, waiting out a short outage as etcd does, because most clients do not
 // retry. It delays the call while the quorum is lost. If repeatable is set, it also retries a call

@@ -102,8 +102,7 @@ func (f *freshness) stalled() (stalled bool) {
 
 // replayed reports whether the server has applied the committed entries that it started with.
 func (f *freshness) replayed() bool {
-	log, ok := f.raft.Log.(interface{ Replayed() bool })
-	return !ok || f.upToDateAt.Load() >= 0 || log.Replayed()
+	return f.upToDateAt.Load() >= 0 || f.raft.Replayed()
 }
 
 // awaitCurrent waits until the cluster is initialized and the state contains every write that was
@@ -139,7 +138,7 @@ func (f *freshness) awaitLog(done <-chan struct{}) bool {
 
 // awaitLogWithin is like awaitLog, but first checks for progress after the given timeout.
 func (f *freshness) awaitLogWithin(done <-chan struct{}, timeout time.Duration) bool {
-	if f.raft.diskStalled() {
+	if f.raft.DiskStalled() {
 		return false
 	}
 	timer := time.NewTimer(timeout)
@@ -164,7 +163,7 @@ func (f *freshness) awaitLogWithin(done <-chan struct{}, timeout time.Duration) 
 
 // noQuorum explains why awaitLog failed.
 func (f *freshness) noQuorum() string {
-	if f.raft.diskStalled() {
+	if f.raft.DiskStalled() {
 		return diskStalledDetail
 	}
 	if leader, _, known := f.raft.Leader(); known {

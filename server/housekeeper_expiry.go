@@ -55,7 +55,7 @@ func (h *housekeeper) disconnect(id session.ID, attempt session.Attempt, code wi
 // disconnectIfUnavailable sends all clients to other servers if the disk has stalled, or if the
 // lease and its grace period have ended. covered is the result of [lease.Lease.Tick].
 func (h *housekeeper) disconnectIfUnavailable(now session.Mono, covered bool) {
-	if h.raft.diskStalled() {
+	if h.raft.DiskStalled() {
 		for _, c := range h.conns.allBound() {
 			c.disconnect(wire.CodeNoLease, diskStalledDetail)
 		}

@@ -47,6 +47,12 @@ type slowLog struct {
 func (l *slowLog) stall()  { <-l.gate }
 func (l *slowLog) resume() { l.gate <- struct{}{} }
 
+// Every entry must pass through Submit, and the real log's speed must not matter.
+func (l *slowLog) Window() consensus.Window                          { return consensus.Window{} }
+func (l *slowLog) Round() time.Duration                              { return 0 }
+func (l *slowLog) CommitTimeout() time.Duration                      { return 0 }
+func (l *slowLog) SubmitAside(ctx context.Context, cmd []byte) error { return l.Submit(ctx, cmd) }
+
 func (l *slowLog) Submit(ctx context.Context, cmd []byte) error {
 	select {
 	case <-l.gate:

@@ -83,7 +83,7 @@ func (m *monitor) run(ctx context.Context) {
 func (m *monitor) ready() bool {
 	_, _, hasLeader := m.raft.Leader()
 	return hasLeader && m.replica.hasServed() && !m.conns.unaudited.Load() && !m.conns.isDraining() &&
-		!m.stalls.stalled.Load() && !m.raft.diskStalled() && !m.replica.standby()
+		!m.stalls.stalled.Load() && !m.raft.DiskStalled() && !m.replica.standby()
 }
 
 func (m *monitor) checkCapacity(now time.Time) {
@@ -164,8 +164,7 @@ type laggards struct {
 
 // checkMembers polls the members' progress if this server is the leader.
 func (m *monitor) checkMembers(ctx context.Context, now time.Time, l *laggards) {
-	raft := m.raft.process
-	if raft == nil || !m.raft.IsLeader() {
+	if !m.raft.IsLeader() {
 		*l = laggards{}
 		m.problems.Forget(health.MemberBehind)
 		return
@@ -173,7 +172,7 @@ func (m *monitor) checkMembers(ctx context.Context, now time.Time, l *laggards) 
 	status := m.raft.Status()
 	if l.applied > 0 {
 		behind := map[uint64]time.Time{}
-		for _, peer := range raft.MemberLevels(ctx) {
+		for _, peer := range m.raft.MemberLevels(ctx) {
 			report, err := health.UnmarshalReport(peer.Report)
 			member := status.Members[peer.ID] != "" || status.Observers[peer.ID] != ""
 			over := fmt.Sprintf("server %d has caught up", peer.ID)

@@ -12,7 +12,7 @@ import (
 
 // portCredentials returns the credentials of the ports that use TLS, by port name.
 func (m *monitor) portCredentials() map[string]*tlsfiles.Credentials {
-	all := map[string]*tlsfiles.Credentials{"client port": m.ports.tls, "ZooKeeper port": m.ports.zookeeperTLS, "raft port": m.raft.credentials()}
+	all := map[string]*tlsfiles.Credentials{"client port": m.ports.tls, "ZooKeeper port": m.ports.zookeeperTLS, "raft port": m.raft.Credentials()}
 	maps.DeleteFunc(all, func(_ string, c *tlsfiles.Credentials) bool { return c == nil })
 	return all
 }

@@ -13,12 +13,6 @@ import (
 // another, and meanwhile the link looks broken.
 const linkChecks = 5
 
-// probingLog is implemented by logs that probe their peers.
-type probingLog interface {
-	timedLog
-	links.Prober
-}
-
 // linkFindings are the fields of [health.Report] that describe broken links.
 type linkFindings struct {
 	broken  []health.BrokenLink
@@ -31,15 +25,11 @@ type linkOutage struct {
 }
 
 // watchLinks finds broken links by comparing which peers each server reaches. It also checks the
-// links between other servers, which may run a release that lacks this check.
+// links between other servers.
 func (m *monitor) watchLinks(ctx context.Context) {
-	raft, ok := m.raft.Log.(probingLog)
-	if !ok {
-		return
-	}
 	var outages map[links.Link]linkOutage
 	repeat(ctx, machineClock{}, problemsEvery, func(now time.Time) {
-		view := links.NewView(now, uint64(m.me), raft)
+		view := links.NewView(now, uint64(m.me), m.raft)
 		var found linkFindings
 		current := map[links.Link]linkOutage{}
 		for _, l := range view.Failing(m.raft.Status()) {

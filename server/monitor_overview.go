@@ -54,23 +54,19 @@ func (m *monitor) pollCluster(ctx context.Context) health.Cluster {
 			servers[id].Role = "leader"
 		}
 	}
-	if m.raft.process != nil {
-		for _, peer := range m.pollMembers(ctx) {
-			server := servers[peer.ID]
-			if server == nil {
-				continue // the member has just been removed
-			}
-			server.Answers, server.Release = peer.Err == nil || peer.Report != nil, peer.Release
-			server.Starting = peer.Starting()
-			if peer.Err != nil {
-				server.Error = peer.Err.Error()
-			}
-			if report, err := health.UnmarshalReport(peer.Report); err == nil {
-				server.Report = report
-			}
+	for _, peer := range m.pollMembers(ctx) {
+		server := servers[peer.ID]
+		if server == nil {
+			continue // the member has just been removed
 		}
-	} else if self := servers[c.Asked]; self != nil {
-		self.Answers, self.Release, self.Report = true, m.config.release(), m.report()
+		server.Answers, server.Release = peer.Err == nil || peer.Report != nil, peer.Release
+		server.Starting = peer.Starting()
+		if peer.Err != nil {
+			server.Error = peer.Err.Error()
+		}
+		if report, err := health.UnmarshalReport(peer.Report); err == nil {
+			server.Report = report
+		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(servers)) {
 		c.Servers = append(c.Servers, *servers[id])
@@ -84,13 +80,9 @@ func (m *monitor) pollCluster(ctx context.Context) health.Cluster {
 // member's recent probe response along with the query's error, unless the new connection was
 // refused.
 func (m *monitor) pollMembers(ctx context.Context) []consensus.MemberLevel {
-	raft, ok := m.raft.Log.(probingLog)
-	if !ok {
-		return m.raft.process.MemberLevels(ctx)
-	}
-	before := raft.Probed(time.Now().Add(-overviewAge))
-	members := m.raft.process.MemberLevels(ctx)
-	after := raft.Probed(time.Now().Add(-overviewAge))
+	before := m.raft.Probed(time.Now().Add(-overviewAge))
+	members := m.raft.MemberLevels(ctx)
+	after := m.raft.Probed(time.Now().Add(-overviewAge))
 	for i, member := range members {
 		if member.Err == nil || errors.Is(member.Err, syscall.ECONNREFUSED) {
 			continue
@@ -114,7 +106,7 @@ func (m *monitor) report() *health.Report {
 	sessions, _, _ := m.conns.usage()
 	r := &health.Report{
 		Ready: m.ready(), Leader: raft.Leader, Applied: raft.Applied, FreeDisk: m.resources.freeDisk.Load(),
-		Sessions: sessions, Connections: m.conns.count(), Timing: m.raft.timing(), EtcdURL: m.ports.etcdURL(&m.config),
+		Sessions: sessions, Connections: m.conns.count(), Timing: m.raft.Timing(), EtcdURL: m.ports.etcdURL(&m.config),
 	}
 	r.ClientBytes = m.budget.Held(budget.Resident)
 	r.DataBytes, r.MemoryLimit = m.replica.published.footprint.Load(), m.limits.Load().MemoryLimit

@@ -45,7 +45,7 @@ func (p *progressCounter) stuck(pending bool, position uint64) bool {
 
 // checkStalls updates the stall problems. It is called every problemsEvery.
 func (m *monitor) checkStalls(now time.Time) {
-	d, disk := &m.stalls, m.raft.diskStalled()
+	d, disk := &m.stalls, m.raft.DiskStalled()
 	m.problems.Set(now, disk, health.Problem{
 		Code: health.DiskStalled, Server: uint64(m.me),
 		What: "a log write or sync is hanging, so clients are sent to other servers",

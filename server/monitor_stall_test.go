@@ -73,21 +73,24 @@ func TestStalledCommitsClearReadiness(t *testing.T) {
 	})
 }
 
-// sluggishLog reports slow commits.
-type sluggishLog struct{ timedLog }
+// timedLog reports a fixed commit timeout.
+type timedLog struct {
+	Log
+	timeout time.Duration
+}
 
-func (sluggishLog) CommitTimeout() time.Duration { return time.Minute }
+func (l timedLog) CommitTimeout() time.Duration { return l.timeout }
 
 func TestLateRenewalHoldsRequests(t *testing.T) {
 	for name, tc := range map[string]struct {
 		log             timedLog
 		renewed, served bool
 	}{
-		"slow commits, renewed":     {sluggishLog{}, true, true},
-		"slow commits, not renewed": {sluggishLog{}, false, false},
-		"fast commits":              {nil, true, false},
+		"slow commits, renewed":     {timedLog{timeout: time.Minute}, true, true},
+		"slow commits, not renewed": {timedLog{timeout: time.Minute}, false, false},
+		"fast commits":              {timedLog{}, true, false},
 	} {
-		c := &conn{caller: caller{backend: &backend{env: testEnv(Config{}), raft: &raftLog{timed: tc.log}, lease: new(lease.Lease), gate: bulk.NewGate(1, bulk.Log{})}}}
+		c := &conn{caller: caller{backend: &backend{env: testEnv(Config{}), raft: &raftLog{Log: tc.log}, lease: new(lease.Lease), gate: bulk.NewGate(1, bulk.Log{})}}}
 		synctest.Test(t, func(t *testing.T) {
 			began := c.now() - session.LeaseMS
 			c.lease.Start(1, 1, began)

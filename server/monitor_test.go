@@ -12,7 +12,6 @@ import (
 // leaderLog is the log of a leader, as far as it tells how far the members are.
 type leaderLog struct {
 	Log
-	processLog
 	applied, follower uint64
 }
 
@@ -27,7 +26,7 @@ func (l *leaderLog) MemberLevels(context.Context) []consensus.MemberLevel {
 // A member is behind if it twice lacks what the leader had ten seconds before. Server 3 has no vote yet, and is expected to be.
 func TestTheLeaderFindsMembersThatAreFarBehind(t *testing.T) {
 	raft := &leaderLog{}
-	s := &monitor{env: testEnv(Config{}), raft: &raftLog{Log: raft, process: raft}}
+	s := &monitor{env: testEnv(Config{}), raft: &raftLog{Log: raft}}
 	var l laggards
 	now := time.Now()
 	for i, step := range []struct {

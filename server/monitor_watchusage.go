@@ -20,12 +20,10 @@ type clusterWatchers = map[uint64]health.Watchers
 
 func (m *monitor) pollWatchers(ctx context.Context) clusterWatchers {
 	all := clusterWatchers{uint64(m.me): m.ownWatchers()}
-	if raft := m.raft.process; raft != nil {
-		for id, text := range raft.PeerWatchers(ctx) {
-			var w health.Watchers
-			if json.Unmarshal(text, &w) == nil {
-				all[id] = w
-			}
+	for id, text := range m.raft.PeerWatchers(ctx) {
+		var w health.Watchers
+		if json.Unmarshal(text, &w) == nil {
+			all[id] = w
 		}
 	}
 	return all

@@ -52,7 +52,7 @@ func (r *replica) savedHistoryBytes() int64 {
 // caller holds the state lock.
 func (r *replica) savesHistory() bool {
 	needed := 2*(r.treeBytes()+r.savedHistoryBytes()) + logGrowthBytes
-	return r.st.SavesHistory() && r.spareDisk() >= uint64(needed)
+	return r.spareDisk() >= uint64(needed)
 }
 
 // fitHistory trims the history to its size limit. The history may exceed that limit temporarily, so
@@ -68,7 +68,7 @@ func (r *replica) fitHistory() {
 
 // saveHistory returns the history for a snapshot, or nil. The caller holds the state lock.
 func (r *replica) saveHistory() *watch.Saver {
-	if !r.st.SavesHeads() && !r.savesHistory() {
+	if r.st.Level() < state.LevelFloor { // a lower level may have another format, or none
 		return nil
 	}
 	saver := r.st.history.Save(r.st.Zxid(), int64(r.now()))
@@ -76,9 +76,7 @@ func (r *replica) saveHistory() *watch.Saver {
 	if !r.savesHistory() {
 		saver.Limit(0)
 	}
-	if r.st.SavesHeads() {
-		saver.IncludeHeads()
-	}
+	saver.IncludeHeads()
 	saver.IncludeKeys()
 	return saver
 }
@@ -121,7 +119,7 @@ func (r *replica) readHistory(from io.Reader, st *state.State) (*watch.Loader, e
 		}
 	})
 	var block []byte
-	for more := st.SavesHistory(); more; {
+	for more := st.MayHaveHistory(); more; {
 		var size uint32
 		err := binary.Read(from, binary.BigEndian, &size)
 		if err == io.EOF && block == nil {

@@ -56,7 +56,7 @@ func TestSnapshotInstalledWhileServing(t *testing.T) {
 			t.Fatal(err)
 		}
 		snapshot.Close()
-		if err := s.Recover(&bytesAhead); err != nil {
+		if err := s.replica.Recover(&bytesAhead); err != nil {
 			t.Fatal(err)
 		}
 		moves.want("goodbye SessionMoved", "closed")
@@ -86,7 +86,7 @@ func TestSnapshotClosesConnectionWithReadBeforeWrite(t *testing.T) {
 				c.queue.push(r)
 			}
 			c.mu.Unlock()
-			if err := s.Recover(bytes.NewReader(saved(t, s))); err != nil {
+			if err := s.replica.Recover(bytes.NewReader(saved(t, s))); err != nil {
 				t.Fatal(err)
 			}
 			if closed := c.done.Load(); closed != readFirst {
@@ -108,7 +108,7 @@ func TestASessionMovesAfterASnapshot(t *testing.T) {
 		shared := wire.Hello{SessionID: opened.welcome.SessionID, Password: opened.welcome.Password}
 		first, second, third := connect(t, s), connect(t, s), connect(t, s)
 		first.hello(shared)
-		if err := s.Recover(bytes.NewReader(saved(t, s))); err != nil {
+		if err := s.replica.Recover(bytes.NewReader(saved(t, s))); err != nil {
 			t.Fatal(err)
 		}
 		second.hello(shared)
@@ -127,7 +127,7 @@ func TestDamagedSnapshotChangesNothing(t *testing.T) {
 		p.want("1 OK")
 		good := saved(t, s)
 		good[len(good)/2] ^= 1
-		if err := s.Recover(bytes.NewReader(good)); err == nil {
+		if err := s.replica.Recover(bytes.NewReader(good)); err == nil {
 			t.Fatal("a damaged snapshot was installed")
 		}
 		p.ask(get("/a", wire.Session, false))
@@ -138,7 +138,7 @@ func TestDamagedSnapshotChangesNothing(t *testing.T) {
 // saved is a snapshot of s as the log would store it.
 func saved(t *testing.T, s *Server) []byte {
 	t.Helper()
-	n, err := s.Snapshot()
+	n, err := s.replica.Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -51,7 +50,7 @@ func newServer(e *env, ports *listeners) *Server {
 		env: e, cluster: s, raft: new(raftLog), lease: new(lease.Lease), proposer: proposer.New[waiter](),
 		conns: newConnections(e), watches: newWatchTable(e.limits.Load(), &e.budget), meter: newMeter(e),
 	}
-	s.gate = bulk.NewGate(e.me, bulk.Log{Round: s.raft.round, Backlog: s.proposer.Backlog, Term: s.raft.term})
+	s.gate = bulk.NewGate(e.me, bulk.Log{Round: func() time.Duration { return s.raft.Round() }, Backlog: s.proposer.Backlog, Term: s.raft.term})
 	s.scheduler = tenant.NewScheduler(measure.Now, s.gate)
 	auth := newAuthenticator(login.Config{SuperUserFile: e.config.SuperUserFile, Log: e.log})
 	s.audit = &auditor{env: e, conns: s.conns}
@@ -100,7 +99,7 @@ func Start(config Config) (*Server, error) {
 	_, realTime := config.Clock.(machineClock)
 	s.raft.otherClock = !realTime
 	s.resources.paceGC()
-	if err := s.raft.open(config.OpenLog, s.logConfig(accept), s.replica); err != nil {
+	if s.raft.Log, err = config.OpenLog(s.logConfig(accept), s.replica); err != nil {
 		cancel()
 		ports.close()
 		s.tasks.Wait()
@@ -216,22 +215,6 @@ func (s *Server) IsReady() bool { return s.monitor.ready() }
 // once applied reaches the value of made that the call returned.
 func (s *Server) Proposals() (made, applied uint64) { return s.proposer.Progress() }
 
-// Apply applies committed entries. It implements consensus.Machine.
-func (s *Server) Apply(entries []consensus.Entry) { s.replica.Apply(entries) }
-
-// Snapshot captures the current state. It implements consensus.Machine.
-func (s *Server) Snapshot() (consensus.Snapshot, error) { return s.replica.Snapshot() }
-
-// Recover replaces the state with a snapshot. It implements consensus.Machine.
-func (s *Server) Recover(r io.Reader) error { return s.replica.Recover(r) }
-
-// NewestBoot returns the latest registered boot of a replica, or 0 if it has never run. It
-// implements consensus.Machine.
-func (s *Server) NewestBoot(replica uint64) uint64 { return s.replica.NewestBoot(replica) }
-
-// Booted reports whether a replica has run before, according to the local state.
-func (s *Server) Booted(replica uint64) bool { return s.NewestBoot(replica) != 0 }
-
 // Drain prepares for shutdown: it stops accepting connections, sends all clients to other servers
 // and transfers leadership. Call Close afterwards.
 func (s *Server) Drain(ctx context.Context) error {
@@ -281,5 +264,5 @@ func (s *Server) announce(ctx context.Context, n state.Notice, renew bool) error
 	if renew {
 		b.Beat(s.lease.Beat(s.now()), s.resources.blocksWrites())
 	}
-	return s.raft.submitAside(ctx, b.Entry(nil, s.replica.header()))
+	return s.raft.SubmitAside(ctx, b.Entry(nil, s.replica.header()))
 }

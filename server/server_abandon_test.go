@@ -71,6 +71,8 @@ type resendingLog struct {
 	revise func(cmd []byte, resend bool) []byte
 }
 
+func (resendingLog) Window() consensus.Window { return consensus.Window{} } // so that Submit is used
+
 func (l resendingLog) Submit(ctx context.Context, cmd []byte) error {
 	if revised := l.revise(cmd, true); revised != nil {
 		cmd = revised

@@ -32,12 +32,12 @@ func (s *Server) keepLevel(ctx context.Context) {
 	if s.reachFloor(ctx) != nil {
 		return
 	}
-	if s.replica.level() == state.LevelNewest || s.raft.process == nil {
+	if s.replica.level() == state.LevelNewest {
 		close(s.replica.raised)
 		return
 	}
 	delay := cmp.Or(s.config.RaiseDelay, raiseDelayDefault)
-	timer := autoraise.Open(s.config.DataDir, uint64(state.LevelNewest), s.raft.process.Starts(), delay, time.Now())
+	timer := autoraise.Open(s.config.DataDir, uint64(state.LevelNewest), s.raft.Starts(), delay, time.Now())
 	if s.config.HoldLevel {
 		timer.Hold()
 	}
@@ -113,10 +113,7 @@ func (s *Server) reachFloor(ctx context.Context) error {
 				to = state.LevelNewest
 			}
 		})
-		var err error
-		if raft := s.raft.process; raft != nil {
-			err = raft.PrepareLevelByMajority(ctx, uint64(to))
-		}
+		err := s.raft.PrepareLevelByMajority(ctx, uint64(to))
 		if err == nil {
 			err = s.proposeRaise(ctx, from, to)
 		}

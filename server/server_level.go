@@ -34,14 +34,12 @@ func (s *Server) Levels(ctx context.Context) Levels {
 	if levels.Level < uint64(state.LevelNewest) {
 		levels.Next, levels.Changes, levels.Raise = uint64(state.LevelNewest), state.LevelChanges, s.Cluster(ctx).Raise
 	}
-	if raft := s.raft.process; raft != nil {
-		for _, m := range raft.MemberLevels(ctx) {
-			member := MemberLevel{ID: m.ID, Release: m.Release, Newest: m.Newest}
-			if m.Err != nil {
-				member.Error = m.Err.Error()
-			}
-			levels.Members = append(levels.Members, member)
+	for _, m := range s.raft.MemberLevels(ctx) {
+		member := MemberLevel{ID: m.ID, Release: m.Release, Newest: m.Newest}
+		if m.Err != nil {
+			member.Error = m.Err.Error()
 		}
+		levels.Members = append(levels.Members, member)
 	}
 	return levels
 }
@@ -67,10 +65,8 @@ func (s *Server) RaiseLevel(ctx context.Context, to uint64) error {
 		if to < from {
 			return &consensus.Refusal{Reason: consensus.ReasonLevel, Detail: fmt.Sprintf("the cluster has feature level %d, which cannot be lowered", from)}
 		}
-		if raft := s.raft.process; raft != nil {
-			if err := raft.PrepareLevel(ctx, to); err != nil {
-				return err
-			}
+		if err := s.raft.PrepareLevel(ctx, to); err != nil {
+			return err
 		}
 		if err := s.proposeRaise(ctx, state.Level(from), state.Level(to)); err != nil {
 			return err

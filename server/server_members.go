@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -22,10 +21,7 @@ func (s *Server) AddMember(ctx context.Context, id uint64, raftAddr string) erro
 
 // Candidate returns the ID of the server that is waiting to join at raftAddr, or 0 if none is.
 func (s *Server) Candidate(ctx context.Context, raftAddr string) (uint64, error) {
-	if raft := s.raft.process; raft != nil {
-		return raft.Candidate(ctx, raftAddr)
-	}
-	return 0, errors.ErrUnsupported
+	return s.raft.Candidate(ctx, raftAddr)
 }
 
 // AddObserver is like AddMember for a non-voting server, which replicates all data and serves
@@ -34,26 +30,20 @@ func (s *Server) AddObserver(ctx context.Context, id uint64, raftAddr string) er
 	if err := s.Ready(ctx); err != nil {
 		return err
 	}
-	if raft := s.raft.process; raft != nil {
-		return raft.AddObserver(ctx, id, raftAddr)
-	}
-	return errors.ErrUnsupported
+	return s.raft.AddObserver(ctx, id, raftAddr)
 }
 
 // PromoteObserver starts turning an observer into a voter; [Status] shows when that is complete. It
 // returns a *consensus.Refusal if the observer is down or lagging. If the server is already a
 // voter, PromoteObserver waits until its promotion would survive the leader's failure.
 func (s *Server) PromoteObserver(ctx context.Context, id uint64) error {
-	if s.raft.process == nil {
-		return errors.ErrUnsupported
-	}
 	votes := s.raft.Status().Members[id] != ""
 	for _, p := range s.Cluster(ctx).Problems {
 		if !votes && p.Code == health.MemberBehind && p.Server == id {
 			return &consensus.Refusal{Reason: consensus.ReasonBehind, Detail: fmt.Sprintf("server %d cannot be promoted yet: %s: %s", id, p.What, p.Do)}
 		}
 	}
-	return s.raft.process.PromoteObserver(ctx, id)
+	return s.raft.PromoteObserver(ctx, id)
 }
 
 // setObserves records in the state whether a server is an observer. It waits for a quorum until ctx
@@ -96,8 +86,5 @@ func (s *Server) TransferLeader(ctx context.Context, to uint64) error {
 // UpdateMember changes the Raft address of a stopped server, which must then be started with that
 // address. It needs no quorum, and returns a *consensus.Refusal if the change is not allowed.
 func (s *Server) UpdateMember(ctx context.Context, id uint64, raftAddr string) error {
-	if raft := s.raft.process; raft != nil {
-		return raft.UpdateMember(ctx, id, raftAddr)
-	}
-	return errors.ErrUnsupported
+	return s.raft.UpdateMember(ctx, id, raftAddr)
 }

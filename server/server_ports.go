@@ -35,17 +35,14 @@ func listenAddr(l net.Listener) string {
 // ReloadTLS rereads the TLS files of all ports, even if they appear unchanged. If files are invalid
 // it returns an error and keeps the previous credentials. Open connections are unaffected.
 func (s *Server) ReloadTLS() error {
-	var clients, servers error
+	var clients error
 	if s.ports.tls != nil {
 		clients = s.ports.tls.Reload()
 	}
 	if s.ports.zookeeperTLS != nil {
 		clients = errors.Join(clients, s.ports.zookeeperTLS.Reload())
 	}
-	if raft, ok := s.raft.Log.(interface{ ReloadTLS() error }); ok {
-		servers = raft.ReloadTLS()
-	}
-	return errors.Join(clients, servers)
+	return errors.Join(clients, s.raft.ReloadTLS())
 }
 
 // ZooKeeperCommand returns the JSON response to a read-only command of ZooKeeper's AdminServer, and

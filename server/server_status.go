@@ -90,7 +90,7 @@ func (s *Server) Status() Status {
 		Members: decimalKeys(raft.Members), Joining: decimalKeys(raft.Joining), Observers: decimalKeys(raft.Observers),
 		Connections: s.conns.count(), FreeDisk: s.resources.freeDisk.Load(), LowDisk: s.resources.lowDisk.Load(),
 		WritesRefused: s.WritesRefused(), MemoryLimit: s.limits.Load().MemoryLimit, LowMemory: s.resources.full.Load(),
-		Problems: s.problems.Current(), Timing: s.raft.timing(), Migration: s.replica.migrationHealth(), UsedIDs: raft.UsedIDs,
+		Problems: s.problems.Current(), Timing: s.raft.Timing(), Migration: s.replica.migrationHealth(), UsedIDs: raft.UsedIDs,
 	}
 	v.MemoryUsed, _ = s.resources.memory.Used()
 	v.ZooKeeperConnections, v.ZooKeeperRequests, v.ZooKeeperReplies = s.zookeeper.stats()

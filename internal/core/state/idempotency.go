@@ -224,9 +224,6 @@ func keyShare(limit, others int64) int64 {
 	return min(left*7/15, max(limit/4*3-others, left/17))
 }
 
-// ExceedsKeyShare reports whether [State.KeyRefusal] returns a reason.
-func (s *State) ExceedsKeyShare(user, key string) bool { return s.KeyRefusal(user, key) != "" }
-
 // Replays reports whether a write by user with idempotency key id would be replayed or rejected
 // instead of applied, because the key is already recorded.
 func (s *State) Replays(user string, id wire.Idempotency) bool {

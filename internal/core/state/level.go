@@ -44,12 +44,8 @@ func (s *State) Level() Level { return s.level }
 // IsNew reports whether the cluster has neither reached [LevelFloor] nor applied a transaction.
 func (s *State) IsNew() bool { return s.level < LevelFloor && s.zxid == 0 }
 
-// SavesHistory reports whether the change history may follow the state in a snapshot.
-func (s *State) SavesHistory() bool { return s.has(feature.History) }
-
-// SavesHeads reports whether that history includes the revisions of etcd keyspaces, in which case
-// every snapshot has a history.
-func (s *State) SavesHeads() bool { return s.has(feature.WatchableHeads) }
+// MayHaveHistory reports whether the change history may follow the state in a snapshot.
+func (s *State) MayHaveHistory() bool { return s.has(feature.History) }
 
 // Cluster returns the identity of the cluster.
 func (s *State) Cluster() ClusterID { return s.cluster }
