@@ -128,13 +128,6 @@ func (h *Host) Hear(id ID, a Attempt, now Mono) bool {
 	return h.Covered(now)
 }
 
-// MayAnswer reports whether the reply to a write may be sent now. [Host.Hear] must have allowed the
-// write when it arrived.
-func (h *Host) MayAnswer(id ID, a Attempt, now Mono) bool {
-	s := h.sessions[id]
-	return s != nil && s.attempt == a && !s.expiring && h.Covered(now)
-}
-
 // Reconcile updates h after a snapshot with table t is installed in place of log entries. Sessions
 // still attached here by the same attempt keep their running timeouts; timeouts for the others
 // start at now.

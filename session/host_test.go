@@ -88,3 +88,10 @@ func TestRecurringLapsesAddOneTimeout(t *testing.T) {
 	}
 	t.Error("the session did not expire")
 }
+
+// MayAnswer reports whether the reply to a write may be sent now. [Host.Hear] must have allowed the
+// write when it arrived.
+func (h *Host) MayAnswer(id ID, a Attempt, now Mono) bool {
+	s := h.sessions[id]
+	return s != nil && s.attempt == a && !s.expiring && h.Covered(now)
+}

@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -116,12 +115,6 @@ func AppendFailure(dst []byte, code Code, zxid znode.Zxid, e *znode.Error) []byt
 func AppendBriefOutcome(dst []byte, code Code, zxid znode.Zxid) []byte {
 	dst = AppendInt(dst, int64(code))
 	return AppendArray(AppendUint(dst, uint64(zxid)), 0)
-}
-
-// AppendGap appends the outcome of a write that arrived out of order. last is the session's last
-// consumed sequence number; the client resends from last+1.
-func AppendGap(dst []byte, zxid znode.Zxid, last session.Seq) []byte {
-	return AppendFailure(dst, CodeGap, zxid, &znode.Error{Actual: int64(last)})
 }
 
 func appendFailureResult(dst []byte, e *znode.Error) []byte {

@@ -343,3 +343,9 @@ func gotServerFrame(b []byte) (any, error) {
 	s, err := DecodeServerFrame(b)
 	return s, err
 }
+
+// AppendGap appends the outcome of a write that arrived out of order. last is the session's last
+// consumed sequence number; the client resends from last+1.
+func AppendGap(dst []byte, zxid znode.Zxid, last session.Seq) []byte {
+	return AppendFailure(dst, CodeGap, zxid, &znode.Error{Actual: int64(last)})
+}

@@ -35,11 +35,6 @@ func (t *Tree) Edit(txn Txn, changes []Change, run func(*Editor) *Error) ([]Chan
 	return e.changes, nil
 }
 
-// Transact is like [Tree.Edit], but passes only [Editor.Do] to run.
-func (t *Tree) Transact(txn Txn, changes []Change, run func(do func(*Op) *Error) *Error) ([]Change, *Error) {
-	return t.Edit(txn, changes, func(e *Editor) *Error { return run(e.Do) })
-}
-
 // Do applies one operation.
 func (e *Editor) Do(op *Op) (err *Error) {
 	e.last = op.Path

@@ -10,10 +10,6 @@ import (
 // inconsistent, which means that the snapshot is corrupt. A Loader builds only one tree and is not
 // safe for concurrent use.
 type Loader struct {
-	*loading // a pointer, because Loader was released as a comparable type
-}
-
-type loading struct {
 	tree    *Tree
 	dirs    map[string]*dir // by the parent's path; the children are not sorted yet
 	parents []*Node         // nodes whose records have children
@@ -22,7 +18,7 @@ type loading struct {
 
 // NewLoader returns an empty loader.
 func NewLoader() *Loader {
-	return &Loader{&loading{tree: emptyTree(), dirs: map[string]*dir{"/": {}}}}
+	return &Loader{tree: emptyTree(), dirs: map[string]*dir{"/": {}}}
 }
 
 // Add adds the node that r describes, retaining r's Path and Data. It fails with the errors of
@@ -92,7 +88,7 @@ func (l *Loader) gather(p *place) {
 // node is wrong. Which of several errors it returns does not depend on the order of the records.
 func (l *Loader) Finish() (*Tree, *Error) {
 	t, dirs, parents := l.tree, l.dirs, l.parents
-	l.loading = nil
+	*l = Loader{}
 	if t.Get("/") == nil {
 		return nil, &Error{Code: CodeNoNode, Path: "/", Detail: "the snapshot has no root; restore another one"}
 	}

@@ -192,3 +192,8 @@ func TestBulkDeletesEqualSingleOnes(t *testing.T) {
 		}
 	}
 }
+
+// Transact is like [Tree.Edit], but passes only [Editor.Do] to run.
+func (t *Tree) Transact(txn Txn, changes []Change, run func(do func(*Op) *Error) *Error) ([]Change, *Error) {
+	return t.Edit(txn, changes, func(e *Editor) *Error { return run(e.Do) })
+}

@@ -96,7 +96,7 @@ func (p *adminPorts) control(s *server.Server, reload func() (admin.Reloaded, er
 		return nil
 	}
 	if err == nil {
-		p.socket.ControlWith(s, reload, takeover.ControlPath, migration)
+		p.socket.Control(s, reload, takeover.ControlPath, migration)
 	}
 	return err
 }

@@ -22,15 +22,14 @@ type DurableIndex struct {
 	db       raftio.ILogDB             // the underlying log store, for ReadEnd
 
 	background *backgroundLogDB
-	// synced is the callback set by OnSync, and may be nil. It is a pointer so that DurableIndex
-	// stays comparable.
-	synced     *func(entries []raftpb.Entry)
-	readFailed *func(error) // set by OnReadError; may be nil
+	// synced is the callback set by OnSync, and may be nil.
+	synced     func(entries []raftpb.Entry)
+	readFailed func(error) // set by OnReadError; may be nil
 }
 
 // OnSync makes the log store call f with the entries of each sync. OnSync must be called before the
 // store is created. f must neither block nor retain the entries.
-func (d *DurableIndex) OnSync(f func(entries []raftpb.Entry)) { d.synced = &f }
+func (d *DurableIndex) OnSync(f func(entries []raftpb.Entry)) { d.synced = f }
 
 // SaveInBackground sets whether Raft may continue while appended entries are synced. The log store
 // must have been created. The caller must use Await before it acts on an entry.
@@ -104,7 +103,7 @@ func (l durableIndexLogDB) SaveRaftState(updates []raftpb.Update, worker uint64)
 		if n := len(u.EntriesToSave); n > 0 {
 			l.durable.index.Store(u.EntriesToSave[n-1].Index)
 			if synced := l.durable.synced; synced != nil {
-				(*synced)(u.EntriesToSave)
+				synced(u.EntriesToSave)
 			}
 		} else if !raftpb.IsEmptySnapshot(u.Snapshot) {
 			l.durable.index.Store(u.Snapshot.Index)

@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"math"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/wire"
@@ -58,13 +57,6 @@ type Saver struct {
 	heads *headSaver // nil unless IncludeHeads was called
 	keys  *keySaver  // nil unless IncludeKeys was called and the ring retains keys
 	ended bool       // the ring has been saved; only keys remain
-}
-
-// SavesWhole reports whether [Ring.Save] would include every change. It encodes them to find out.
-func (r *Ring) SavesWhole() bool {
-	s := r.Save(r.newest, 0)
-	s.Append(nil, math.MaxInt)
-	return s.next == r.first
 }
 
 // Save returns a Saver that encodes the ring's current changes, or the newest ones that fit. zxid

@@ -2,6 +2,7 @@ package watch
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -215,4 +216,11 @@ func FuzzLoader(f *testing.F) {
 			ring.Append(h.zxid+1, nil, 0) // panics if a loaded change is later
 		}
 	})
+}
+
+// SavesWhole reports whether [Ring.Save] would include every change. It encodes them to find out.
+func (r *Ring) SavesWhole() bool {
+	s := r.Save(r.newest, 0)
+	s.Append(nil, math.MaxInt)
+	return s.next == r.first
 }

@@ -65,7 +65,7 @@ func Listen(addr string, s *server.Server) (*Listener, error) {
 const startingText = "the server is starting: a first start waits for all other members, or, with --join, until it is added; see the server log"
 
 // Waiting sets the response that explains what the starting server is waiting for. It must not be
-// called after [Listener.Started], [Listener.Control] or their variants.
+// called after [Listener.Started] or [Listener.Control].
 func (l *Listener) Waiting(what string) { l.serve.Store(handler{starting(what)}) }
 
 // Started makes l serve the status of s instead of reporting that the server is starting.

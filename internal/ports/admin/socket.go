@@ -65,14 +65,9 @@ func ListenSocket(dataDir string, s *server.Server, reload func() (Reloaded, err
 	return start(listener, controlled(s, reload)), nil
 }
 
-// Control makes l, which must come from [ListenSocket], serve [ControlHandler] from now on. reload
-// is as in ListenSocket.
-func (l *Listener) Control(s *server.Server, reload func() (Reloaded, error)) {
-	l.serve.Store(handler{controlled(s, reload)})
-}
-
-// ControlWith is like Control, and also passes the requests that match pattern to h.
-func (l *Listener) ControlWith(s *server.Server, reload func() (Reloaded, error), pattern string, h http.Handler) {
+// Control makes l, which must come from [ListenSocket], serve [ControlHandler] from now on, and pass
+// the requests that match pattern to h. reload is as in ListenSocket.
+func (l *Listener) Control(s *server.Server, reload func() (Reloaded, error), pattern string, h http.Handler) {
 	mux := controlled(s, reload)
 	mux.Handle(pattern, h)
 	l.serve.Store(handler{mux})

@@ -94,8 +94,7 @@ func (r *Rollout) plan(ctx context.Context) (int, podState, error) {
 	}
 	all, unreachable := r.observe(ctx, pods)
 	if all != nil {
-		// Only warn if this fails. An older chart lacks the ConfigMap, and that must not block its
-		// rollouts.
+		// Only warn if this fails. A missing ConfigMap must not block a rollout.
 		if err := r.set.recordFormed(ctx); err != nil && ctx.Err() == nil {
 			r.warnings.print(zerolog.WarnLevel, "cannot record that the cluster was formed, so losing all volumes may start an empty one: "+err.Error())
 		}
