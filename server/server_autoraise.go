@@ -70,7 +70,8 @@ func (m *monitor) raiseReport() *health.Raise {
 		return nil
 	}
 	r := timer.Report(uint64(m.me), time.Now())
-	// A standby gets its source's clients in a failover, so it must not reject what the source accepts.
+	// A standby gets its source's clients in a failover, so it must not reject what the source
+	// accepts.
 	var behind bool
 	m.replica.read(func(st *store) {
 		behind = slices.ContainsFunc(st.Mirrors(), func(m wire.MirrorState) bool { return m.Phase == wire.MirrorStandby && m.SourceLevel < r.To })

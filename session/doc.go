@@ -68,17 +68,17 @@
 //
 // After a connection breaks, a client resends its outstanding writes and receives the recorded
 // replies. That is impossible once the session has ended, so the table keeps a tombstone, a
-// [Tombstone], with the last write's number and the unacknowledged replies. Given the session's secret,
-// another session can call [Table.Outcomes] to learn whether a write was applied and get its reply.
-// Writes numbered after the tombstone's last write will never be applied. A session that closes
-// itself leaves a tombstone only if it has unacknowledged replies other than the reply to the
-// close.
+// [Tombstone], with the last write's number and the unacknowledged replies. Given the session's
+// secret, another session can call [Table.Outcomes] to learn whether a write was applied and get
+// its reply. Writes numbered after the tombstone's last write will never be applied. A session that
+// closes itself leaves a tombstone only if it has unacknowledged replies other than the reply to
+// the close.
 //
 // Tombstones are replicated and included in the digest and in snapshots. They are retained for
-// [TombstoneKeepMS] on the cluster clock, subject to [TombstonesMax] and [TombstoneBytesMax], and the oldest
-// are evicted first. Tombstones charged to a [Ledger] account are bounded by the ledger instead.
-// Servers do not advance the cluster clock merely to expire tombstones, so an idle cluster retains
-// them for longer in real time.
+// [TombstoneKeepMS] on the cluster clock, subject to [TombstonesMax] and [TombstoneBytesMax], and
+// the oldest are evicted first. Tombstones charged to a [Ledger] account are bounded by the ledger
+// instead. Servers do not advance the cluster clock merely to expire tombstones, so an idle cluster
+// retains them for longer in real time.
 //
 // # Cost
 //

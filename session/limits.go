@@ -57,8 +57,8 @@ const (
 	// name, host name and process ID.
 	NameBytesMax = 128
 
-	// TombstoneKeepMS is how long a tombstone is retained on the cluster clock. It gives a client time
-	// to notice that its session has expired and open a new one.
+	// TombstoneKeepMS is how long a tombstone is retained on the cluster clock. It gives a client
+	// time to notice that its session has expired and open a new one.
 	TombstoneKeepMS = 10 * 60 * 1000
 
 	// TombstonesMax is the maximum number of tombstones, which take 200 bytes each. It allows for 100

@@ -30,8 +30,8 @@ type Tomb struct {
 
 // Outcomes calls visit for each recorded reply of a live or tombstoned session, in order, starting
 // at the write numbered from, until visit returns false. It reports false, without revealing why,
-// if the session is unknown, its tombstone was removed (see [TombstoneKeepMS]) or the secret is wrong.
-// The replies are shared and immutable. visit must not modify the table.
+// if the session is unknown, its tombstone was removed (see [TombstoneKeepMS]) or the secret is
+// wrong. The replies are shared and immutable. visit must not modify the table.
 //
 // If the session has ended, writes through Last were applied or permanently rejected, and later
 // ones never will be applied.

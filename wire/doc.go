@@ -223,8 +223,9 @@
 // introduced Incr reply with Unimplemented.
 //
 // Operation 21 of a transaction, [s path, b bucket, i tokens, guard], draws from a token bucket, and
-// is rejected at feature level 16. Operation 22, [s path, b request, guard], refills a bucket and reserves tokens. Its result
-// also has a count. Package internal/schema/tokenbucket defines the request and the count.
+// is rejected at feature level 16. Operation 22, [s path, b request, guard], refills a bucket and
+// reserves tokens. Its result also has a count. Package internal/schema/tokenbucket defines the
+// request and the count.
 //
 // KillSession ends another session as if it had expired. Its ephemeral nodes are deleted before the
 // reply is sent, and its client is sent SessionExpired. If that client misses the goodbye, it

@@ -52,8 +52,9 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 				strconv.Itoa(limit) + "; split it"}
 	}
 	done, what, aclBytes := results, changes, t.aclBytes
-	// With feature.Strict, quotas apply to the net effect of the transaction. overQuota is the error of
-	// the operation that exceeded a quota, and is cleared if a later operation frees enough space.
+	// With feature.Strict, quotas apply to the net effect of the transaction. overQuota is the
+	// error of the operation that exceeded a quota, and is cleared if a later operation frees
+	// enough space.
 	var overQuota *Error
 	for i := range ops {
 		result, more, err := t.apply(txn, &ops[i], what)

@@ -21,10 +21,10 @@ type Stamps struct {
 
 // Release is the tree's part of promoting a standby. It turns the nodes that [Tree.Replicate] wrote
 // in the subtree at root into ordinary nodes, starting at the path from. Their lifetimes restart,
-// and their counters advance by gap. Since [feature.Breaks], their zxids are also set to txn.Zxid, because
-// the source cluster may have used their old zxids for other transactions.
-// If there are stamps, Release ends at stamps.To, and takes zxids and the ages of TTL nodes from
-// them. A TTL node without a stamp has then expired in the source.
+// and their counters advance by gap. Since [feature.Breaks], their zxids are also set to txn.Zxid,
+// because the source cluster may have used their old zxids for other transactions. If there are
+// stamps, Release ends at stamps.To, and takes zxids and the ages of TTL nodes from them. A TTL
+// node without a stamp has then expired in the source.
 func (t *Tree) Release(txn Txn, root, from string, gap int64, stamps Stamps) Replicated {
 	p := replicator{Tree: t, txn: txn}
 	var nodes []*Node

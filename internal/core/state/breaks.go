@@ -22,8 +22,8 @@ const (
 	shortZxidsPerMS   = 100
 	shortZxidOriginMS = 1_546_300_800_000
 
-	// Long zxids count microseconds from 1970. Below [feature.Breaks], a cluster always continues at a
-	// long zxid after a break.
+	// Long zxids count microseconds from 1970. Below [feature.Breaks], a cluster always continues
+	// at a long zxid after a break.
 	zxidsPerMS = 1000
 
 	// zxidEra is the size of an era, a range of consecutive zxids. One era is large enough for the

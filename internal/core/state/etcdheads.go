@@ -102,8 +102,8 @@ func rootAround(path string) string {
 
 // emptyRevision returns the next zxid, which the caller reports to etcd clients as a keyspace's
 // latest revision, one in which no key changed. That is needed if the servers cannot replay the
-// events of the keyspace's real latest revision. Since [feature.WatchableHeads], it also reserves that
-// zxid, so that the revision exists by the end of the command and a watch can start there.
+// events of the keyspace's real latest revision. Since [feature.WatchableHeads], it also reserves
+// that zxid, so that the revision exists by the end of the command and a watch can start there.
 func (s *State) emptyRevision() znode.Zxid {
 	// At zxid 0 nothing needs to be reserved, because etcd clients already see [kv.FirstRevision].
 	if s.has(feature.WatchableHeads) && s.zxid > 0 {

@@ -10,10 +10,10 @@ import (
 
 // OnlyQuotas reports whether req does nothing but create, read, set and delete quota records.
 //
-// Since [feature.OpenQuotas], a cluster that has no users and requires no login accepts such a request
-// from an anonymous native client, because it might have no administrator. The state cannot tell
-// whether a server is configured with a super user, so such a server must reject the request itself
-// instead of proposing it.
+// Since [feature.OpenQuotas], a cluster that has no users and requires no login accepts such a
+// request from an anonymous native client, because it might have no administrator. The state cannot
+// tell whether a server is configured with a super user, so such a server must reject the request
+// itself instead of proposing it.
 func OnlyQuotas(req *wire.Request) bool {
 	for i := range req.Ops {
 		op := &req.Ops[i]

@@ -62,10 +62,10 @@ func (w directWriter) Veto(path string) *znode.Error {
 func definesNamespace(op znode.Op) bool { return nodepath.Parent(op.Path) == access.NamespaceRoot }
 
 // readOnlyError returns the error for a write that is rejected because m's subtree is read-only. A
-// freeze or a promotion ends soon, so since feature.ReadOnly the code is then Throttled, which clients
-// may retry. Go clients retry some other codes automatically, but those are unsuitable: they leave
-// the write's sequence number unused, so a lock holder's release would queue behind the write and
-// delay the switch-over.
+// freeze or a promotion ends soon, so since feature.ReadOnly the code is then Throttled, which
+// clients may retry. Go clients retry some other codes automatically, but those are unsuitable:
+// they leave the write's sequence number unused, so a lock holder's release would queue behind the
+// write and delay the switch-over.
 func (s *State) readOnlyError(m *wire.MirrorState, path, detail string) *znode.Error {
 	e := &znode.Error{Code: znode.CodeNoAuth, Reason: znode.ReasonReadOnly, Path: path, Detail: detail}
 	switch {

@@ -209,7 +209,8 @@ func (w *countingWriter) count(status int) {
 // Unwrap is for [http.ResponseController].
 func (w *countingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// WriteMetrics writes samples in Prometheus's text format. Package internal/service/measure describes them.
+// WriteMetrics writes samples in Prometheus's text format. Package internal/service/measure
+// describes them.
 func (l *Listener) WriteMetrics(w io.Writer) {
 	for digit := 2; digit < len(l.answers); digit++ {
 		metric.HTTPAnswers.With("status", fmt.Sprintf("%dxx", digit)).WriteUint(w, l.answers[digit].Load())

@@ -27,7 +27,8 @@ func (w countedWriter) Write(p []byte) (int, error) {
 	return w.Writer.Write(p)
 }
 
-// WriteMetrics writes samples in Prometheus's text format. Package internal/service/measure describes them.
+// WriteMetrics writes samples in Prometheus's text format. Package internal/service/measure
+// describes them.
 func (s *Server) WriteMetrics(w io.Writer) {
 	for code := range s.counts {
 		if n := s.counts[code].Load(); n > 0 || code == dns.RcodeSuccess {

@@ -48,8 +48,8 @@ func (w *Work) OneByOne() bool {
 	return w != nil && (requests >= w.requestsMax.Load()/2 || bytes >= w.bytesMax.Load()/2)
 }
 
-// ConnectionRefusal returns a message that explains why new connections are rejected, or "" if they are
-// accepted.
+// ConnectionRefusal returns a message that explains why new connections are rejected, or "" if they
+// are accepted.
 func (w *Work) ConnectionRefusal() string { return w.over(3) }
 
 // Full returns a message that explains why writes are rejected, or "" if they are accepted.

@@ -13,8 +13,8 @@ import (
 // run may read the whole source, and achieves nothing if the standby is simply too small.
 const shrinkRest = 5
 
-// A noCapacityError means that a batch of a resynchronization does not fit in the standby, which still
-// holds old nodes that later batches would replace or delete.
+// A noCapacityError means that a batch of a resynchronization does not fit in the standby, which
+// still holds old nodes that later batches would replace or delete.
 type noCapacityError struct {
 	error
 	from, to wire.Checkpoint // the batch's checkpoints

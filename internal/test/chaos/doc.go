@@ -44,5 +44,6 @@
 // # What it does not do
 //
 // It does not generate load (internal/test/workload) or check histories (internal/test/history). Its power loss tears no write
-// (the tests of internal/consensus do), and it cannot repeat a run exactly (internal/test/simulation can).
+// (the tests of internal/consensus do), and it cannot repeat a run exactly
+// (internal/test/simulation can).
 package chaos

@@ -89,9 +89,9 @@ func (g *Gate) Admit(bytes int) *Permit {
 	return g.newPermit(bytes)
 }
 
-// AdmitDisconnected is like Admit, but for a write that cannot wait for a turn because its client has just
-// disconnected. It may exceed the window, as long as no more than about one large write is in
-// flight. It returns nil if the links are slow or commits are overdue.
+// AdmitDisconnected is like Admit, but for a write that cannot wait for a turn because its client
+// has just disconnected. It may exceed the window, as long as no more than about one large write is
+// in flight. It returns nil if the links are slow or commits are overdue.
 func (g *Gate) AdmitDisconnected(bytes int) *Permit {
 	g.mu.Lock()
 	defer g.mu.Unlock()
