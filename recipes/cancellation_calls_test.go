@@ -77,7 +77,7 @@ var blockingCalls = []subject{
 	{"Client/root", func(s *scene) any { return s.observed }, calls{"Namespaces": {}}},
 	{"Client/writes", func(s *scene) any { return s.c }, calls{
 		"Create": {"/new", someData}, "Set": {"/node", someData}, "Incr": {"/node/child", 1}, "Delete": {"/node/child"},
-		"DeleteTree": {"/node"}, "CopyTree": {"/node", "/new"}, "MoveTree": {"/node", "/new"}, "Multi": {someWrite},
+		"DeleteTree": {"/node"}, "DeleteAll": {"/node"}, "CopyTree": {"/node", "/new"}, "MoveTree": {"/node", "/new"}, "Multi": {someWrite},
 		"Txn": {client.If().Then(someWrite)}, "SetACL": {"/node", access.List{}}, "KillSession": {spareSession},
 		"Register": {"/registered", someData}, "ImportPart": {&wire.ImportPart{}, rejected{}},
 		"Mirror":          {wire.MirrorCommand{Action: wire.MirrorForget, Path: "/node"}, rejected{}},
