@@ -17,15 +17,16 @@ class Lock(locking.Lock):  # type: ignore[misc]
         super().__init__(name)
         self._client, self._path = client, "/tooz/" + name.hex()
         self._locks = {shared: client.lock(self._path, shared=shared) for shared in (False, True)}
-        self._held: list[coxswain.Lock[coxswain.Hold]] = []
+        self._held: list[coxswain.Hold] = []
 
     def acquire(self, blocking: bool | float = True, shared: bool = False, timeout: int | None = None) -> bool:
         waits, seconds = utils.convert_blocking(blocking)
         try:
-            self._locks[shared].acquire(timeout=(seconds or timeout) if waits else 0)
+            hold = self._locks[shared].acquire(timeout=(seconds or timeout) if waits else 0)
         except coxswain.WaitTimeout:
             return False
-        self._held.append(self._locks[shared])
+        assert hold  # a blocking acquire raises instead of returning None
+        self._held.append(hold)
         return True
 
     def release(self) -> bool:
