@@ -125,6 +125,7 @@ CALLS: dict[str, Callable[[Scene, str], object]] = {
     "put": lambda s, name: s.c.put("/" + name, "1"),
     "create": lambda s, name: s.c.create(f"/{name}-", sequential=True),
     "delete": lambda s, name: s.c.delete(s.node(name)),
+    "delete_all": lambda s, name: s.c.delete_all(s.node(name)),
     "incr": lambda s, name: s.c.incr("/" + name),
     "transaction": lambda s, name: s.c.transaction(op.incr("/" + name)),
     "watch": lambda s, name: first(s.c.watch("/" + name)),

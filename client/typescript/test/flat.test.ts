@@ -68,6 +68,7 @@ const calls: Record<string, Call> = {
   put: (name, o) => client.put(`/${name}`, "1", o),
   create: (name, o) => client.create(`/${name}-`, "", { ...o, sequential: true, ephemeral: true }),
   delete: async (name, o) => client.delete(await node(name), o),
+  deleteAll: async (name, o) => client.deleteAll(await node(name), o),
   incr: (name, o) => client.incr(`/${name}`, 1, o),
   transaction: (name, o) => client.transaction([op.incr(`/${name}`)], o),
   watch: (name, o) => first(client.watch(`/${name}`, o)),
