@@ -58,8 +58,9 @@ class Grant:
 
     def on_lost(self, callback: Callable[[], None]) -> Callable[[], None]:
         """Call callback in the loop after a loss, unless the returned function is called first."""
-        self._on_lost.append(callback)
-        return lambda: self._on_lost.remove(callback)
+        callbacks = self._on_lost
+        callbacks.append(callback)
+        return lambda: callbacks.remove(callback)
 
     def lose(self, reason: str) -> None:
         if self.reason is None:
@@ -81,6 +82,8 @@ class Grant:
     def end(self) -> None:
         self.reason = self.reason or "it was released"
         self.outer = ()  # or jobs that each start the next would form an endless chain
+        if not self.was_lost:
+            self._on_lost = []  # likewise: the callbacks lead to a worker, and on to the job before
         self.lost.set()
         self.session.forget(self)
 
