@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // generator makes random input that hits: few names, few owners, guards near the
@@ -24,6 +25,7 @@ func (g *generator) next() Txn {
 		g.txn.ClockMS += g.Int64N(200_000)
 	}
 	g.txn.Owner = g.Uint64N(4)
+	g.txn.Rules = feature.First.Rules() // the models have none of the later rules
 	return g.txn
 }
 

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // TestModel runs random histories against the tree and the model, and asks both
@@ -60,7 +58,6 @@ func TestModel(t *testing.T) {
 				stale = stale[:half]
 			default:
 				ops := g.ops()
-				txn.Rules = feature.First.Rules() // the model has none of the later rules
 				next, wantResults, wantChanges, wantErr := m.apply(txn, ops)
 				digest := tree.Digest()
 				checkHolds(t, at, tree, m, ops)
