@@ -39,17 +39,12 @@ func (a *authenticator) authenticate(attempt login.Attempt, users *login.Cluster
 	return &proof, err
 }
 
-// verify returns why l is no longer valid, or nil.
-func (a *authenticator) verify(l *login.Proof, users *login.Cluster) error {
-	return a.door.Verify(l, *users)
-}
-
 // track records l as the login of c. It fails if l was revoked since it was authenticated.
 func (a *authenticator) track(c *caller, l *login.Proof, users *login.Cluster) error {
 	a.mu.Lock()
 	a.logins[c] = l
 	a.mu.Unlock()
-	return a.verify(l, users)
+	return a.door.Verify(l, *users)
 }
 
 // preferred returns the login that c should use after it has also logged in with l. That is l,
@@ -60,7 +55,7 @@ func (a *authenticator) preferred(c *caller, l *login.Proof, users *login.Cluste
 	a.mu.Lock()
 	current := a.logins[c]
 	a.mu.Unlock()
-	if current == nil || current.User != l.User || a.verify(current, users) != nil {
+	if current == nil || current.User != l.User || a.door.Verify(current, *users) != nil {
 		return l
 	}
 	record, _ := users.User(l.User)
@@ -94,7 +89,7 @@ func (a *authenticator) forget(c *caller) {
 
 // revoked returns the connections whose login is no longer valid. It does no I/O.
 func (a *authenticator) revoked(users *login.Cluster) []revocation {
-	return a.failing(func(l *login.Proof) error { return a.verify(l, users) })
+	return a.failing(func(l *login.Proof) error { return a.door.Verify(l, *users) })
 }
 
 // changedSuperUser returns the connections whose login no longer matches the super user file.
