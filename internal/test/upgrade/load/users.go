@@ -48,7 +48,8 @@ func (u *user) begin(ctx context.Context, lock string) error {
 
 // receive fails unless the next event is that of the write that returned stat.
 func (u *user) receive(ctx context.Context, stat client.Stat) error {
-	if u.version++; stat.Version != u.version { // also across calls of startUsers
+	u.version++ // also across calls of startUsers
+	if stat.Version != u.version {
 		return fmt.Errorf("write %d made version %d", u.version, stat.Version)
 	}
 	select {
