@@ -36,6 +36,9 @@ func WithNode() WatchOption {
 // WithNodeStat includes the node's resulting stat in each event.
 func WithNodeStat() WatchOption { return func(o *watchOptions) { o.bring |= wire.WithStat } }
 
+// WithNodeData includes the node's resulting data in each event.
+func WithNodeData() WatchOption { return func(o *watchOptions) { o.bring |= wire.WithData } }
+
 // SkipUnreadable omits changes to nodes that the client may not read. By default, such a change is
 // delivered as an [EventGap], provided that the client may read the node's parent.
 func SkipUnreadable() WatchOption { return func(o *watchOptions) { o.bring &^= wire.ReportHidden } }

@@ -20,7 +20,7 @@ type Event struct {
 	// Stat requires [WithNode] or [WithNodeStat]. It is zero for EventDeleted, EventChildrenChanged
 	// and EventGap.
 	Stat Stat
-	Data []byte // requires [WithNode]; nil for those same events; owned by the caller
+	Data []byte // requires [WithNode] or [WithNodeData]; nil for those events; owned by the caller
 
 	// From is set for EventGap: events in the range (From, Zxid] were lost, although the first
 	// transaction may have been partly delivered. Reread the data after receiving a gap. Delivery

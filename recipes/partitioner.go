@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -49,7 +50,8 @@ type Partitioner struct {
 // service. Duplicate partitions are ignored.
 func NewPartitioner(c *client.Client, path string, partitions []string) *Partitioner {
 	partitions = slices.Compact(slices.Sorted(slices.Values(partitions)))
-	signature := fmt.Sprintf("balanced %016x", xxhash.Sum64(fmt.Appendf(nil, "%q", partitions)))
+	// Keep the signature short, because each join sends it to every member.
+	signature := strconv.FormatUint(xxhash.Sum64(fmt.Appendf(nil, "balanced %q", partitions)), 36)
 	return &Partitioner{c: c, path: path, partitions: partitions, signature: signature}
 }
 
@@ -64,7 +66,7 @@ func (p *Partitioner) Join(ctx context.Context, member string) (*Partitions, err
 		return nil, &Error{Op: "join", Path: p.path, Err: client.ErrBadArguments, Detail: "a member needs a unique name"}
 	}
 	members := p.membersPath()
-	watch, err := p.c.AddWatch(ctx, members, client.Recursive(), client.WithNode())
+	watch, err := p.c.AddWatch(ctx, members, client.Recursive(), client.WithNodeData())
 	if err != nil {
 		return nil, failed("join", p.path, err)
 	}

@@ -227,9 +227,12 @@ func (p *Partitions) readAssigned(ctx context.Context) (map[string]bool, error) 
 	members := map[string]agreement{}
 	var at, listed client.Zxid
 	for child, err := range p.of.c.ChildrenSeq(ctx, p.of.membersPath(), local, client.WithStats(), client.WithData(), client.WithZxid(&at)) {
-		if err == nil {
-			members[unescapeName(child.Name)] = p.agreementOf(child)
-		} else if !errors.Is(err, client.ErrNoNode) {
+		switch {
+		case err == nil && isUnreadable(child):
+			members[unescapeName(child.Name)] = mayAgree
+		case err == nil:
+			members[unescapeName(child.Name)] = p.agreementOf(child.Data)
+		case !errors.Is(err, client.ErrNoNode):
 			p.readFailures.Note("assign", p.of.membersPath(), err)
 			return nil, err
 		}
@@ -248,18 +251,15 @@ func (p *Partitions) apply(e client.Event) bool {
 		return false
 	case nodepath.Parent(e.Path) != p.of.membersPath():
 	case e.Type == client.EventCreated, e.Type == client.EventDataChanged:
-		p.members[unescapeName(nodepath.Name(e.Path))] = p.agreementOf(client.Child{Stat: e.Stat, Data: e.Data})
+		p.members[unescapeName(nodepath.Name(e.Path))] = p.agreementOf(e.Data)
 	case e.Type == client.EventDeleted:
 		delete(p.members, unescapeName(nodepath.Name(e.Path)))
 	}
 	return true
 }
 
-func (p *Partitions) agreementOf(member client.Child) agreement {
-	switch {
-	case isUnreadable(member):
-		return mayAgree
-	case string(member.Data) != p.of.signature:
+func (p *Partitions) agreementOf(signature []byte) agreement {
+	if string(signature) != p.of.signature {
 		return disagrees
 	}
 	return agrees
