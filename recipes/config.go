@@ -62,7 +62,7 @@ var (
 type Config[T any] struct {
 	c        *client.Client
 	path     string
-	keep     int
+	keep     int // 0 to use the stored number
 	validate func(T) error
 }
 
@@ -76,15 +76,14 @@ func WithValidation[T any](f func(T) error) ConfigOption[T] {
 }
 
 // WithHistory sets the number of versions to retain, including the current version, from 1 to 1000.
-// The number is not stored: each Set prunes the history to the number configured on the writer's
-// Config. The default is 50.
+// Each Set stores the number, and writers without this option use the stored one. The default is 50.
 func WithHistory[T any](n int) ConfigOption[T] {
 	return func(cf *Config[T]) { cf.keep = min(max(n, 1), historyMax) }
 }
 
 // NewConfig returns the config at path, which need not exist. It does not contact the service.
 func NewConfig[T any](c *client.Client, path string, options ...ConfigOption[T]) *Config[T] {
-	cf := &Config[T]{c: c, path: path, keep: historyDefault, validate: func(T) error { return nil }}
+	cf := &Config[T]{c: c, path: path, validate: func(T) error { return nil }}
 	for _, o := range options {
 		o(cf)
 	}
@@ -280,7 +279,11 @@ func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revi
 		if err != nil {
 			return Versioned[T]{}, err
 		}
-		stat, overtaken, err := r.replace(ctx, cf.c, cf.path, data, ch, cf.keep, guards)
+		keep, err := r.historyLength(ctx, cf.c, cf.path, cf.keep)
+		if err != nil {
+			return Versioned[T]{}, err
+		}
+		stat, overtaken, err := r.replace(ctx, cf.c, cf.path, data, ch, keep, guards)
 		if !overtaken {
 			if err != nil {
 				return Versioned[T]{}, err

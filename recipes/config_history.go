@@ -23,6 +23,7 @@ type versionRecord struct {
 	By      string          `json:"by,omitempty"` // the session that wrote it
 	User    string          `json:"user,omitempty"`
 	Comment string          `json:"comment,omitempty"`
+	Keep    int             `json:"keep,omitempty"` // see [WithHistory]; 0 for the default
 
 	// Zxid and Time are set only for a value that was written directly to the config's node.
 	Zxid client.Zxid `json:"zxid,omitempty"`
@@ -48,6 +49,8 @@ type revision struct {
 	data []byte
 	stat client.Stat // zero if the node does not exist
 	kept []int64     // the versions in the history, ascending
+
+	newestRecord []byte // the encoded versionRecord of the newest version; nil if it was not read
 
 	version  int64 // version number of data; 0 if data is empty
 	external bool  // data was written directly to the node, so it is not in the history
@@ -93,6 +96,7 @@ func readRevision(ctx context.Context, c *client.Client, path string, options ..
 			} else if err != nil {
 				return revision{}, err
 			}
+			r.newestRecord = version.Data
 			r.external = version.Stat.Czxid < r.stat.Mzxid || !holdsValue(version.Data, r.data)
 		}
 		r.version = r.newest()
@@ -119,6 +123,26 @@ func (r *revision) newest() int64 {
 
 // next returns the number of the next version.
 func (r *revision) next() int64 { return max(r.version, r.newest()) + 1 }
+
+// historyLength returns configured, or the number that the newest version stores if configured is
+// 0. It returns 0 if there is neither.
+func (r *revision) historyLength(ctx context.Context, c *client.Client, path string, configured int) (int, error) {
+	if configured > 0 || r.newest() == 0 {
+		return configured, nil
+	}
+	data := r.newestRecord
+	if data == nil {
+		version, err := c.Get(ctx, versionPath(path, r.newest()), client.AtLeast(r.zxid))
+		// A concurrent Set may have pruned the version. The caller's write then conflicts.
+		if err != nil && !errors.Is(err, client.ErrNoNode) {
+			return 0, err
+		}
+		data = version.Data
+	}
+	var record versionRecord
+	_ = json.Unmarshal(data, &record) // a damaged record must not prevent writes
+	return min(max(record.Keep, 0), historyMax), nil
+}
 
 // allowed returns an error if r does not satisfy the change's [IfCurrent] condition.
 func (ch configChange) allowed(r *revision) error {
@@ -160,12 +184,12 @@ func (r *revision) replace(ctx context.Context, c *client.Client, path string, d
 		ops = append(ops, client.CreateOp(versionPath(path, r.version), taken))
 		kept = append(kept, r.version)
 	}
-	made, err := marshal(versionRecord{Value: data, By: c.Session().ID.String(), User: ch.user, Comment: ch.comment})
+	made, err := marshal(versionRecord{Value: data, By: c.Session().ID.String(), User: ch.user, Comment: ch.comment, Keep: keep})
 	if err != nil {
 		return client.Stat{}, false, err
 	}
 	ops = append(ops, client.CreateOp(versionPath(path, r.next()), made))
-	if old := len(kept) + 1 - keep; old > 0 {
+	if old := len(kept) + 1 - cmp.Or(keep, historyDefault); old > 0 {
 		for _, number := range kept[:min(old, pruneMax)] {
 			ops = append(ops, client.DeleteTreeOp(versionPath(path, number)))
 		}

@@ -376,3 +376,25 @@ func TestConfigDeleteKeepsConcurrentNestedConfig(t *testing.T) {
 		t.Errorf("second delete: %v", err)
 	}
 }
+
+func TestConfigWritersUseStoredHistoryLength(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		c := dial(t)
+		plain := recipes.NewConfig[int](c, "/c")
+		setAndWant := func(cf *recipes.Config[int], sets, want int) {
+			t.Helper()
+			for i := range sets {
+				must(t, errorOf(cf.Set(within(t), i)))
+			}
+			if history, err := cf.History(within(t)); err != nil || len(history) != want {
+				t.Errorf("%d versions, want %d; error: %v", len(history), want, err)
+			}
+		}
+		setAndWant(recipes.NewConfig(c, "/c", recipes.WithHistory[int](60)), 70, 60)
+		setAndWant(plain, 2, 60)
+		must(t, errorOf(c.Set(within(t), "/c", []byte("7"))))
+		setAndWant(plain, 2, 60)
+		setAndWant(recipes.NewConfig(c, "/c", recipes.WithHistory[int](3)), 1, 3)
+		setAndWant(plain, 2, 3)
+	})
+}
