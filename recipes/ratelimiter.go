@@ -40,9 +40,9 @@ import (
 // The bucket does not refill while the cluster is down.
 //
 // Taking tokens costs one write, which concurrent calls share. A wait or a denial usually
-// costs a read.
+// costs a read. A wait of more than a quarter of a second also costs a watch and another read.
 //
-// A RateLimiter is safe for concurrent use, and serves its calls in order. It runs a goroutine until
+// A RateLimiter is safe for concurrent use, and serves its calls in order. It runs goroutines until
 // shortly after the last call completes or is canceled.
 type RateLimiter struct {
 	node atomicNode
@@ -57,8 +57,11 @@ type RateLimiter struct {
 	holding bool            // the serving goroutine holds a reservation
 	wake    chan struct{}
 
+	rescheduled atomic.Bool // set by watchSchedule, and cleared by the serving goroutine
+
 	// Owned by the serving goroutine.
-	reserver reserver
+	reserver     reserver
+	stopWatching context.CancelFunc // stops watchSchedule; nil if it is not running
 }
 
 // tokenRequest is a call that takes tokens.
@@ -126,11 +129,13 @@ func (l *RateLimiter) Wait(ctx context.Context, n int) error {
 	return failedWaiting(l.node.c, "wait", l.node.path, l.submit(ctx, n, true))
 }
 
-// SetLimit changes the rate and burst for all processes. A lower rate applies within a few round
-// trips. A waiting process sees a higher rate within ten seconds. The bucket keeps its tokens, up
-// to the new burst, and reserved tokens refill at the new rate. A bucket that another program
-// overwrote restarts empty. SetLimit fails with [client.ErrBadArguments] or an error from
-// [client.Client.Get], [client.Client.Set] or [client.Client.Create].
+// SetLimit changes the rate and burst for all processes. The new rate applies within a few round
+// trips, although a Wait that has no reservation yet may take ten seconds to see a higher one. The
+// bucket keeps its tokens, up to the new burst, and reserved tokens refill at the new rate. A
+// bucket that another program overwrote restarts empty.
+//
+// SetLimit fails with [client.ErrBadArguments] or an error from [client.Client.Get],
+// [client.Client.Set] or [client.Client.Create].
 func (l *RateLimiter) SetLimit(ctx context.Context, rate float64, burst int) error {
 	return failed("limit", l.node.path, l.setLimit(ctx, fullBucket(rate, burst)))
 }

@@ -83,6 +83,7 @@ func (l *RateLimiter) serve() {
 		}
 		batch := slices.Clone(l.line)
 		if len(batch) == 0 && l.reserver.held.tokens == 0 {
+			l.unwatchSchedule()
 			close(l.served)
 			l.served = nil
 			l.mu.Unlock()
@@ -108,6 +109,9 @@ func (l *RateLimiter) serve() {
 
 // serveBatch finishes the requests that can be decided now, and sleeps if the others must wait.
 func (l *RateLimiter) serveBatch(batch []*tokenRequest) {
+	if l.rescheduled.Swap(false) {
+		l.reserver.stale = true
+	}
 	pause, err := l.reserver.takeTokens(batch)
 	if errors.Is(err, client.ErrMismatch) {
 		l.reserver.forget()
@@ -123,6 +127,9 @@ func (l *RateLimiter) serveBatch(batch []*tokenRequest) {
 	l.short = pause > 0 && len(l.wake) == 0
 	l.holding = l.reserver.held.tokens > 0
 	l.mu.Unlock()
+	if pause > unwatchedPauseMax && l.reserver.held.tokens > 0 {
+		l.watchSchedule()
+	}
 	if pause > 0 {
 		l.sleep(pause)
 	}

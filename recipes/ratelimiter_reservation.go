@@ -13,6 +13,7 @@ type reservation struct {
 	tokens int
 	rate   float64
 	burst  int64
+	limit  int64     // the bucket's Limit counter when the due times were computed
 	sent   time.Time // when the request was sent
 
 	recheckAt time.Time // a delivery after this time must first check the limit

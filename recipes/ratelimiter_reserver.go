@@ -25,7 +25,16 @@ type reserver struct {
 
 	view   bucketView
 	held   reservation
+	used   usedTokens
 	scarce bool // the latest write did not grant all of its requests
+	stale  bool // the reservation may have been rescheduled since the view was read
+}
+
+// usedTokens describes the latest delivery.
+type usedTokens struct {
+	czxid client.Zxid // identifies the bucket
+	end   int64       // one past the last delivered token
+	rate  float64     // the rate by which it was scheduled
 }
 
 func newReserver(node atomicNode, full tokenbucket.Bucket, checkLimit func(float64, int64)) reserver {
@@ -102,10 +111,10 @@ func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (t
 		if err := v.read(ctx); err != nil && ctx.Err() == nil {
 			return 0, err
 		}
-	case v.held.timeUntil(1) <= 0 && time.Now().After(v.held.recheckAt):
+	case v.stale, v.held.timeUntil(1) <= 0 && time.Now().After(v.held.recheckAt):
 		v.recheckLimit(ctx, batch)
 	}
-	pause := v.held.deliver(batch)
+	pause := v.deliver(batch)
 	if pause == 0 {
 		v.refund()
 		return 0, nil
@@ -115,6 +124,34 @@ func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (t
 		return 0, nil // pause may have been computed for a rejected request
 	}
 	return pause, nil
+}
+
+// deliver is [reservation.deliver] for the held reservation.
+func (v *reserver) deliver(batch []*tokenRequest) time.Duration {
+	before := v.held.tokens
+	pause := v.held.deliver(batch)
+	if v.held.tokens < before {
+		v.used = usedTokens{czxid: v.held.czxid, end: v.held.end - int64(v.held.tokens), rate: v.held.rate}
+	}
+	return pause
+}
+
+// reportEarlyTokens asks the cluster to forgive the tokens that were delivered after the rate was
+// lowered, but before this process knew. A cluster at feature level 15 rejects the request, and the
+// tokens then refill at the new rate.
+func (v *reserver) reportEarlyTokens() {
+	used := v.used
+	if used.rate <= v.view.Rate {
+		return
+	}
+	v.used = usedTokens{}
+	if v.view.MissingBefore(used.end) <= 0 {
+		return
+	}
+	op := client.ReserveOp(v.node.path, tokenbucket.Forgive(used.end), client.IfCzxid(used.czxid))
+	if _, err := v.write(detach(context.Background()), op); err == nil {
+		v.schedule()
+	}
 }
 
 // recheckLimit rereads the bucket right before a delivery. If the rate was lowered, the bucket counts
@@ -188,6 +225,7 @@ func (v *reserver) reserve(ctx context.Context, batch, viable []*tokenRequest) (
 	if !v.view.Reserves() {
 		return 0, client.ErrMismatch
 	}
+	v.stale = false
 	v.scarce = int(result.Count) < len(viable)
 	v.held = reservation{sent: v.view.sent, czxid: result.Stat.Czxid, end: v.view.End()}
 	v.held.recheckAt = time.Now().Add(v.view.recheckInterval())
@@ -199,7 +237,8 @@ func (v *reserver) reserve(ctx context.Context, batch, viable []*tokenRequest) (
 		r.reserved = true
 		v.held.tokens += r.n
 	}
-	pause := v.held.deliver(viable)
+	v.reportEarlyTokens()
+	pause := v.deliver(viable)
 	v.reject(batch, v.view.Level)
 	return pause, nil
 }
@@ -215,7 +254,7 @@ func (v *reserver) sendCalls(ctx context.Context, requests []*tokenRequest, firs
 // schedule computes from the view when the reservation is due.
 func (v *reserver) schedule() {
 	wait := refillTime(v.view.MissingBefore(v.held.end), v.view.Rate)
-	v.held.rate, v.held.burst = v.view.Rate, v.view.Burst
+	v.held.rate, v.held.burst, v.held.limit = v.view.Rate, v.view.Burst, v.view.Limit
 	v.held.earliest = v.view.refilled().Add(wait)
 	v.held.due = v.held.earliest.Add(v.view.latency)
 }
@@ -258,9 +297,11 @@ func (v *reserver) read(ctx context.Context) error {
 		return nil
 	}
 	v.view.Bucket = b
+	v.stale = false
 	v.checkLimit(b.Rate, b.Burst)
-	if v.held.tokens > 0 && b.Rate != v.held.rate {
+	if v.held.tokens > 0 && (b.Rate != v.held.rate || b.Limit != v.held.limit) {
 		v.schedule()
 	}
+	v.reportEarlyTokens()
 	return nil
 }

@@ -225,7 +225,8 @@
 // Operation 21 of a transaction, [s path, b bucket, i tokens, guard], draws from a token bucket, and
 // is rejected at feature level 16. Operation 22, [s path, b request, guard], refills a bucket and
 // reserves tokens. Its result also has a count. Package internal/schema/tokenbucket defines the
-// request and the count.
+// request and the count. Since feature level 16, a request that reschedules reserved tokens also
+// creates and deletes a child of the bucket, which triggers the waiters' child watches.
 //
 // KillSession ends another session as if it had expired. Its ephemeral nodes are deleted before the
 // reply is sent, and its client is sent SessionExpired. If that client misses the goodbye, it

@@ -15,6 +15,7 @@ func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Ch
 	now := tokenbucket.Time{Cluster: int64(txn.Cluster) + 1, ClockMS: txn.ClockMS - slackMS, SlackMS: slackMS, WallMS: txn.TimeMS}
 	stored := tokenbucket.Node{Data: n.Data(), MtimeMS: n.mtimeMS, NeverYields: txn.Rules.Has(feature.OnlyRefills)}
 	stored.OlderWaiter = !stored.NeverYields && t.hasOlderWaiter(n)
+	stored.Forgives = txn.Rules.Has(feature.Reschedules)
 	refilled, count, err := tokenbucket.Apply(stored, op.Data, now)
 	if err != nil {
 		code := CodeBadArguments
@@ -25,8 +26,26 @@ func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Ch
 	}
 	next := n.withData(txn, &Op{Data: refilled.Encode()})
 	t.do(step{old: n, new: next})
-	return Result{Path: op.Path, Kind: OpReserve, Stat: next.Stat(), Existed: true, Data: next.Data(), Count: count},
-		append(changes, Change{Type: DataChanged, Path: n.at.path, Old: n, New: next}), nil
+	changes = append(changes, Change{Type: DataChanged, Path: n.at.path, Old: n, New: next})
+	if txn.Rules.Has(feature.Reschedules) {
+		if before, _ := tokenbucket.Parse(n.Data()); before.Limit != refilled.Limit {
+			changes = t.notifyWaiters(txn, next, changes)
+		}
+	}
+	return Result{Path: op.Path, Kind: OpReserve, Stat: next.Stat(), Existed: true, Data: next.Data(), Count: count}, changes, nil
+}
+
+// notifyWaiters triggers the child watches on a bucket, by creating and deleting a child. Waiters
+// cannot watch the bucket's data instead, because every reservation changes it.
+func (t *Tree) notifyWaiters(txn Txn, bucket *Node, changes []Change) []Change {
+	path := nodepath.Join(bucket.at.path, "rescheduled")
+	if t.Get(path) != nil {
+		return changes
+	}
+	// An empty container does not lower the transaction's rank.
+	child := newNode(txn, path, &Op{Kind: OpCreate, Mode: ModeContainer}, bucket.acl())
+	changes = append(changes, t.link(txn.Zxid, bucket, child))
+	return t.unlink(&txn, changes, child.at)
 }
 
 // waitersScanMax is how many of a bucket's children hasOlderWaiter inspects. Clients that support

@@ -70,6 +70,7 @@ const (
 
 	Reasons     Level = 16 // recorded errors include their reason
 	OnlyRefills Level = 16 // clients can no longer refill a rate limiter themselves
+	Reschedules Level = 16 // a rate limiter notifies its waiters of a new rate, and forgives a cut's debt
 )
 
 // Rules is the set of changes that are in effect at some level. The zero value has all of them.

@@ -17,8 +17,8 @@ const bytesMax = 24 << 10
 type Bucket struct {
 	Rate  float64 // tokens added per second
 	Burst int64   // the most tokens that the bucket can hold
-	// Limit is a counter, not a limit. Changing it makes older clients discard the refill that they
-	// have counted so far.
+	// Limit is a counter, not a limit. It changes whenever reserved tokens may have become due at
+	// other times. That also makes older clients discard the refill that they have counted so far.
 	Limit   int64
 	DrawsMS int64   // the timestamp of the latest Yield; older clients preserve it
 	Level   float64 // the tokens available; negative if there is debt

@@ -15,6 +15,13 @@
 // A canceled reservation frees its numbers, and a new one gets the earliest that fit. Without that,
 // callers that keep giving up would leave ever more debt, and nobody would be served.
 //
+// # Changing the rate
+//
+// Reserved tokens keep their numbers, and become due at the new rate. A caller that sleeps through a
+// raise would use its tokens late, on top of later ones. Since feature level 16, the cluster
+// therefore triggers child watches on the bucket's node whenever [Bucket].Limit changes. A caller
+// that learns of a cut too late has used its tokens early, and reports them with [Forgive].
+//
 // # Time
 //
 // The cluster clock is reliable, but moves in steps of half a second. The timestamps of log entries

@@ -37,6 +37,7 @@ const (
 	actionRefund   = 2 // arguments: From and To of the [Span]
 	actionSetLimit = 3 // arguments: the IEEE 754 bits of the rate, and the burst
 	actionYield    = 4
+	actionForgive  = 5 // argument: one past the last token that was used
 )
 
 // A Call asks for tokens that are available within PatienceMS.
@@ -61,6 +62,11 @@ func Refund(s Span) []byte { return appendPair([]byte{actionRefund}, s.From, s.T
 func SetLimit(rate float64, burst int64) []byte {
 	return appendPair([]byte{actionSetLimit}, int64(math.Float64bits(rate)), burst)
 }
+
+// Forgive returns a request that makes the tokens before end due. A caller sends it if it used them
+// on the old schedule just after the rate was lowered. Without it, everyone would wait for those
+// tokens to refill at the new rate.
+func Forgive(end int64) []byte { return binary.AppendUvarint([]byte{actionForgive}, uint64(end)) }
 
 // Yield returns a request that hands the bucket over to older clients. It stops further
 // reservations and, if the bucket has no debt, lets clients refill it from then on.
@@ -93,6 +99,7 @@ type Node struct {
 	MtimeMS     int64
 	OlderWaiter bool // an older client is waiting for tokens in a child node
 	NeverYields bool // the cluster refills the bucket even if older clients have used it recently
+	Forgives    bool // [Forgive] is a valid request
 }
 
 // Apply refills the bucket in n and runs request on it. It returns the bucket to store, and the
@@ -126,6 +133,8 @@ func Apply(n Node, request []byte, now Time) (b Bucket, count int64, err error) 
 		err = b.setLimit(math.Float64frombits(uint64(args[0])), args[1])
 	case action == actionYield && len(args) == 0:
 		b.yield(now)
+	case action == actionForgive && len(args) == 1 && n.Forgives:
+		b.forgive(args[0])
 	default:
 		err = ErrBadRequest
 	}
@@ -164,6 +173,13 @@ func (b *Bucket) setLimit(rate float64, burst int64) error {
 	b.Rate, b.Burst, b.Level = rate, burst, min(b.Level, float64(burst))
 	b.Limit++
 	return nil
+}
+
+func (b *Bucket) forgive(end int64) {
+	if 0 <= end && end <= b.Taken && b.MissingBefore(end) > 0 {
+		b.Level = float64(end - b.Taken)
+		b.Limit++
+	}
 }
 
 func (b *Bucket) yield(now Time) {

@@ -56,6 +56,9 @@ func buckets(r *run) {
 			refund := tokenbucket.Refund(tokenbucket.Span{From: end - pick[int64](r, 1, 2), To: end})
 			request := mostly(r, tokenbucket.Reserve(call(), call()), nil, tokenbucket.SetLimit(pick(r, 0, 0.7, 21), 4),
 				refund, refund, refund)
+			if r.level >= feature.Reschedules && r.oneIn(10) {
+				request = tokenbucket.Forgive(end)
+			}
 			r.guest.send(wire.Request{Kind: wire.Multi, Ops: []znode.Op{{Kind: znode.OpReserve, Path: path, Data: request}}})
 		}
 	}
