@@ -103,7 +103,8 @@ func TTL(d time.Duration) CreateOption {
 // Parents atomically creates missing parents as empty persistent nodes.
 func Parents() CreateOption { return flagged(znode.CreateParents) }
 
-// ContainerParents atomically creates missing parents as [Container] nodes.
+// ContainerParents atomically creates missing parents as [Container] nodes. Unlike other containers,
+// such a parent stays while it has data or an ACL that was set after its creation.
 func ContainerParents() CreateOption { return flagged(znode.CreateContainers) }
 
 // IfAbsent makes creating an existing node a no-op that returns its stat, leaving its data, kind

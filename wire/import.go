@@ -83,6 +83,9 @@ const recordFieldsMin = 15
 
 // RecordFields returns the number of values that [AppendRecord] appends for r.
 func RecordFields(r *znode.Record) int {
+	if r.Role != 0 {
+		return recordFieldsMin + 4
+	}
 	if r.DueZxid != 0 {
 		return recordFieldsMin + 3
 	}
@@ -120,6 +123,9 @@ func AppendRecord(dst []byte, r *znode.Record) []byte {
 	if more >= 3 {
 		dst = AppendUint(dst, uint64(r.DueZxid))
 	}
+	if more >= 4 {
+		dst = AppendUint(dst, uint64(r.Role))
+	}
 	return dst
 }
 
@@ -132,7 +138,10 @@ func (d *Decoder) Record(fields int) znode.Record {
 	if fields > fieldsWithACL+1 {
 		r.DueZxid = znode.Zxid(d.Uint())
 	}
-	for range fields - fieldsWithACL - 2 {
+	if fields > fieldsWithACL+2 {
+		r.Role = znode.Role(d.Uint8())
+	}
+	for range fields - fieldsWithACL - 3 {
 		d.Skip()
 	}
 	return r

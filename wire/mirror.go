@@ -92,7 +92,7 @@ func (c Checkpoint) Complete() bool { return c.Next == "" }
 //	batch [b16 source, s path, [b16 upstream…], u fence, from, to, s listed, t current, [delta…],
 //	       u level, [[b16 hash, u sequence]…]]
 //	delta [u op, s path, i created, b? data, i version, i aversion, i ctime, i mtime, u kind,
-//	       i ttl, acl, t private, t namespaced]
+//	       i ttl, acl, t private, t namespaced, u role]
 //	stamp [u op, s path, i age, u czxid, u mzxid, u pzxid]
 type MirrorBatch struct {
 	Source   Cluster
@@ -336,8 +336,11 @@ func AppendDelta(dst []byte, v *znode.Delta) []byte {
 		dst = AppendInt(AppendString(AppendUint(AppendArray(dst, stampFields), uint64(v.Op)), v.Path), v.AgeMS)
 		return AppendUint(AppendUint(AppendUint(dst, uint64(v.Czxid)), uint64(v.Mzxid)), uint64(v.Pzxid))
 	}
-	put := v.Op == znode.DeltaPut
-	dst = AppendArray(dst, optional(deltaFieldsMin, deltaFields-deltaFieldsMin, put))
+	put, fields := v.Op == znode.DeltaPut, deltaFieldsMin
+	if put {
+		fields = optional(deltaFields, 1, v.Role != 0)
+	}
+	dst = AppendArray(dst, fields)
 	dst = AppendInt(AppendString(AppendUint(dst, uint64(v.Op)), v.Path), v.Created)
 	if !put {
 		return dst
@@ -347,13 +350,17 @@ func AppendDelta(dst []byte, v *znode.Delta) []byte {
 		dst = AppendInt(dst, n)
 	}
 	dst = AppendACL(AppendInt(AppendUint(dst, uint64(v.Kind)), v.TTLMS), v.ACL)
-	return AppendBool(AppendBool(dst, v.Private), v.Namespaced)
+	dst = AppendBool(AppendBool(dst, v.Private), v.Namespaced)
+	if v.Role != 0 {
+		dst = AppendUint(dst, uint64(v.Role))
+	}
+	return dst
 }
 
-func decodeDelta(d *Decoder, stamps bool) (v znode.Delta) {
+func decodeDelta(d *Decoder, rules feature.Rules) (v znode.Delta) {
 	fields := d.Array(deltaFieldsMin, FieldsMax)
 	v.Op, v.Path, v.Created = znode.DeltaKind(d.Choice()), d.String(), d.Int()
-	if v.Op == znode.DeltaStamp && stamps {
+	if v.Op == znode.DeltaStamp && rules.Has(feature.Progress) {
 		if fields < stampFields {
 			d.Fail("a stamp with too few fields")
 		}
@@ -375,6 +382,10 @@ func decodeDelta(d *Decoder, stamps bool) (v znode.Delta) {
 	}
 	v.Version, v.Aversion, v.CtimeMS, v.MtimeMS = d.Int(), d.Int(), d.Int(), d.Int()
 	v.Kind, v.TTLMS, v.ACL, v.Private, v.Namespaced = znode.Kind(d.Choice()), d.Int(), d.ACL(), d.Bool(), d.Bool()
+	if fields > deltaFields && rules.Has(feature.Roles) {
+		v.Role = znode.Role(d.Uint8())
+		fields--
+	}
 	d.skipFields(fields - deltaFields)
 	return v
 }
@@ -402,13 +413,13 @@ func AppendMirrorBatch(dst []byte, b *MirrorBatch) []byte {
 // DecodeMirrorBatch decodes the result of a Changes request.
 func DecodeMirrorBatch(result []byte) (b MirrorBatch, err error) {
 	d := NewDecoder(result)
-	if err := decodeMirrorBatch(&d, &b, true, true); err != nil {
+	if err := decodeMirrorBatch(&d, &b, feature.Newest.Rules()); err != nil {
 		d.Fail(err.Error())
 	}
 	return b, d.End()
 }
 
-func decodeMirrorBatch(d *Decoder, b *MirrorBatch, extended, stamps bool) error {
+func decodeMirrorBatch(d *Decoder, b *MirrorBatch, rules feature.Rules) error {
 	fields := d.Array(batchFields, FieldsMax)
 	b.Source, b.Path, b.Upstream, b.Fence = decodeCluster(d), d.String(), decodeClusters(d), znode.Zxid(d.Uint())
 	b.From, b.To, b.Listed, b.Current = decodeCheckpoint(d), decodeCheckpoint(d), d.String(), d.Bool()
@@ -417,7 +428,7 @@ func decodeMirrorBatch(d *Decoder, b *MirrorBatch, extended, stamps bool) error 
 		return &Refusal{CodeTooMany, fmt.Sprintf("%d deltas in one batch, the limit is %d", n, MirrorDeltasMax)}
 	}
 	for range n {
-		v := decodeDelta(d, stamps)
+		v := decodeDelta(d, rules)
 		if d.Err() != nil {
 			return nil
 		}
@@ -426,7 +437,7 @@ func decodeMirrorBatch(d *Decoder, b *MirrorBatch, extended, stamps bool) error 
 		}
 		b.Deltas = append(b.Deltas, v)
 	}
-	if extended && fields >= batchFields+2 {
+	if rules.Has(feature.Breaks) && fields >= batchFields+2 {
 		b.Level, b.Keys = d.Uint(), decodeMirrorKeys(d)
 		fields -= 2
 	}
@@ -474,7 +485,7 @@ func decodeMirrorCommand(d *Decoder, r *Request) error {
 		Action: MirrorAction(d.Choice()), Path: d.String(), RequestedMS: d.Int(), Problem: cut(d.String(), DetailBytesMax),
 		Force: d.Bool(), SequenceGap: d.Int(),
 	}
-	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch, r.Rules.Has(feature.Breaks), r.Rules.Has(feature.Progress)); refusal != nil {
+	if refusal := decodeMirrorBatch(d, &r.Mirror.Batch, r.Rules); refusal != nil {
 		return refusal
 	}
 	if r.Rules.Has(feature.Switch) && fields >= mirrorCommandFields+3 {

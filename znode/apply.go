@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
@@ -12,7 +13,8 @@ import (
 // Apply runs ops in order as one atomic transaction (rules T-1 to T-6). Each operation sees the
 // effects of the preceding ones. Apply appends one Result per operation to results, appends the
 // node changes in order to changes, and returns both slices. On error it returns the slices
-// unchanged and rolls back the tree, including its sequence counters (M-3).
+// unchanged and rolls back the tree, including its sequence counters (M-3). The changes end
+// with the deletion of any spare queues that had to make space; see [Tree.IsSpare].
 //
 // A single write is a transaction with one operation. An empty transaction succeeds and changes
 // nothing. The tree retains each operation's Data, Path and To, so the caller must not modify them
@@ -73,12 +75,19 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 			overQuota, over.Index = over, i
 		}
 	}
-	if err := cmp.Or(t.checkLimits(&txn, ops, t.aclBytes-aclBytes, overQuota), txn.checkResults(done[len(results):])); err != nil {
+	own := len(what)
+	what, err := t.makeSpace(&txn, what, func() *Error {
+		if overQuota != nil && t.quotas.check("", txn.Rules.Has(feature.Accounts)) == nil {
+			overQuota = nil // an eviction has made space
+		}
+		return t.checkLimits(&txn, ops, t.aclBytes-aclBytes, overQuota)
+	})
+	if err := cmp.Or(err, txn.checkResults(done[len(results):])); err != nil {
 		t.rollBack()
 		return results, changes, err
 	}
 	if txn.Veto != nil {
-		if err := t.veto(&txn, done[len(results):], what[len(changes):]); err != nil {
+		if err := t.veto(&txn, done[len(results):], what[len(changes):own]); err != nil {
 			t.rollBack()
 			return results, changes, err
 		}
@@ -184,6 +193,9 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 	}
 	switch op.Kind {
 	case OpDelete:
+		if txn.Rules.Has(feature.Roles) && n.children() > 0 && nodepath.Parent(op.Path) == access.NamespaceParent && t.HasOnlyLeftovers(n) {
+			return result, t.unlinkAll(&txn, n.at.tree(n.at.size()), changes), nil
+		}
 		if err := checkEmpty(n); err != nil {
 			return Result{}, nil, err
 		}

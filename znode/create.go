@@ -62,14 +62,15 @@ func (t *Tree) create(txn Txn, op *Op, changes []Change) (Result, []Change, *Err
 		return fail(CodeTooMany, path, "the session has "+strconv.Itoa(MaxEphemeralsPerOwner)+
 			" ephemeral nodes, the limit; spread them over several sessions")
 	}
-	n := newNode(txn, path, op, list)
+	n := newNode(txn, path, op, list, roleExplicit)
 	if err := n.raiseCounters(&txn, op); err != nil {
 		return Result{}, nil, err
 	}
 	if err := t.bind(n, op.Lease); err != nil {
 		return Result{}, nil, err
 	}
-	changes = append(changes, t.link(txn.Zxid, t.keepPlace(&txn, parent), n))
+	parent = t.markQueue(t.keepPlace(&txn, parent), path)
+	changes = append(changes, t.link(txn.Zxid, parent, n))
 	return Result{Path: path, Kind: OpCreate, Stat: n.Stat()}, changes, nil
 }
 
@@ -119,7 +120,7 @@ func (t *Tree) makeParents(txn Txn, op *Op, above string, list *acl, changes []C
 		}
 		// Clone the path, which is a substring of op.Path. Otherwise the ancestor would keep all of
 		// op.Path in memory after the node that op creates is deleted.
-		n := newNode(txn, strings.Clone(absent[i]), &made, list)
+		n := newNode(txn, strings.Clone(absent[i]), &made, list, roleParent)
 		changes = append(changes, t.link(txn.Zxid, parent, n))
 		parent = n
 	}

@@ -31,7 +31,7 @@ var zeroByte = []byte{0}
 // metaHash hashes the path together with every field except the data.
 func (n *Node) metaHash() uint64 {
 	x := n.rare()
-	kind := uint64(x.kind)
+	kind := uint64(x.kind) | uint64(x.role)<<16
 	if x.leased {
 		kind |= 1 << 8
 	}

@@ -21,11 +21,14 @@ type Editor struct {
 func (t *Tree) Edit(txn Txn, changes []Change, run func(*Editor) *Error) ([]Change, *Error) {
 	e, aclBytes := &Editor{tree: t, txn: txn, changes: changes}, t.aclBytes
 	err := run(e)
+	own := len(e.changes)
 	if err == nil {
-		err = t.checkLimits(&txn, nil, t.aclBytes-aclBytes, t.quotas.check(e.last, txn.Rules.Has(feature.Accounts)))
+		e.changes, err = t.makeSpace(&txn, e.changes, func() *Error {
+			return t.checkLimits(&txn, nil, t.aclBytes-aclBytes, t.quotas.check(e.last, txn.Rules.Has(feature.Accounts)))
+		})
 	}
 	if err == nil && txn.Veto != nil {
-		err = t.veto(&txn, nil, e.changes[len(changes):])
+		err = t.veto(&txn, nil, e.changes[len(changes):own])
 	}
 	if err != nil {
 		t.rollBack()

@@ -107,6 +107,9 @@ func (n *Node) lastChildlessMS() (int64, bool) {
 	}
 	switch x := n.rare(); x.kind {
 	case Container:
+		if n.isKept() {
+			return 0, false
+		}
 		if n.Created() > 0 { // its last child was deleted, so it expires immediately
 			return math.MinInt64, true
 		}
@@ -205,14 +208,14 @@ func (t *Tree) ScanExpired(lane Lane, clockMS int64, from ExpiryCursor) iter.Seq
 	}
 }
 
-// Reap deletes the node that e identifies and appends the change. If the node has changed, or has
-// not expired at txn.ClockMS, Reap does nothing and reports false.
+// Reap deletes the node that e identifies and appends the change. If the node has changed, has not
+// expired at txn.ClockMS, or is a queue that is not spare, Reap does nothing and reports false.
 func (t *Tree) Reap(txn Txn, e Expiry, changes []Change) ([]Change, bool) {
 	n := t.Get(e.Path)
 	if n == nil || n.czxid != e.Czxid || n.mzxid != e.Mzxid || n.Created() != e.Created {
 		return changes, false
 	}
-	if last, mortal := lastMS(n); !mortal || last >= txn.ClockMS {
+	if last, mortal := lastMS(n); !mortal || last >= txn.ClockMS || n.IsQueue() && !t.IsSpare(n) {
 		return changes, false
 	}
 	changes = t.unlink(&txn, changes, n.at)

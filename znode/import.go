@@ -58,6 +58,7 @@ func (t *Tree) foreignNode(txn Txn, r Record) (*Node, *Error) {
 		return nil, err
 	}
 	r.ACL, r.NumChildren, r.TouchMS = nil, 0, 0
+	r.Role = txn.roleOf(r.Kind, roleExplicit|roleZooKeeper)
 	if list != nil {
 		r.ACL = list.list
 	}

@@ -13,6 +13,7 @@ type Loader struct {
 	tree    *Tree
 	dirs    map[string]*dir // by the parent's path; the children are not sorted yet
 	parents []*Node         // nodes whose records have children
+	queues  []string        // paths of the items containers
 	leaf    *extra          // the most recent extra of a childless node; see shareExtra
 }
 
@@ -48,6 +49,9 @@ func (l *Loader) Add(r Record) *Error {
 		t.deadlines.move(nil, n)
 	}
 	t.ready.move(nil, n)
+	if n.IsQueue() {
+		l.queues = append(l.queues, r.Path)
+	}
 	if r.NumChildren > 0 {
 		l.parents = append(l.parents, n)
 	}
@@ -87,7 +91,7 @@ func (l *Loader) gather(p *place) {
 // a parent is missing; CodeNoChildrenForEphemerals; CodeRuntimeInconsistency if NumChildren of a
 // node is wrong. Which of several errors it returns does not depend on the order of the records.
 func (l *Loader) Finish() (*Tree, *Error) {
-	t, dirs, parents := l.tree, l.dirs, l.parents
+	t, dirs, parents, queues := l.tree, l.dirs, l.parents, l.queues
 	*l = Loader{}
 	if t.Get("/") == nil {
 		return nil, &Error{Code: CodeNoNode, Path: "/", Detail: "the snapshot has no root; restore another one"}
@@ -123,6 +127,9 @@ func (l *Loader) Finish() (*Tree, *Error) {
 	}
 	for _, n := range parents {
 		n.at.dir.add(n.children())
+	}
+	for _, path := range queues {
+		t.reviewQueue(path)
 	}
 	return t, nil
 }

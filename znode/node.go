@@ -46,6 +46,7 @@ type extra struct {
 	touchMS  int64  // Container, TTL: cluster time when created or last set
 	aversion int64
 	kind     Kind
+	role     Role
 	leased   bool // see [Node.Lease]
 	acl      *acl // nil for a node without an access control list
 
@@ -123,9 +124,14 @@ func (n *Node) Newest() *Node { return n.at.node }
 // Kind returns the kind of the node.
 func (n *Node) Kind() Kind { return n.rare().kind }
 
-// Stat returns the node's Stat.
+// Stat returns the node's Stat. It reports a container that stays because of its data or ACL as
+// persistent, so that a client that copies the node does not make it temporary.
 func (n *Node) Stat() Stat {
 	x := n.rare()
+	kind := x.kind
+	if x.role != 0 && n.isKept() {
+		kind = Persistent
+	}
 	return Stat{
 		Czxid:       n.czxid,
 		Mzxid:       n.mzxid,
@@ -138,13 +144,14 @@ func (n *Node) Stat() Stat {
 		Owner:       x.owner,
 		DataLength:  n.data.len(),
 		NumChildren: x.children,
-		Kind:        x.kind,
+		Kind:        kind,
 		TTLMS:       x.ttlMS,
 	}
 }
 
-// newNode returns the first version of a node, with a newly allocated place.
-func newNode(txn Txn, path string, op *Op, list *acl) *Node {
+// newNode returns the first version of a node, with a newly allocated place. If it is a
+// container, origin is roleExplicit or roleParent.
+func newNode(txn Txn, path string, op *Op, list *acl, origin Role) *Node {
 	n := &Node{
 		at:      &place{path: path},
 		data:    valueOf(op.Data, op.Null),
@@ -157,7 +164,7 @@ func newNode(txn Txn, path string, op *Op, list *acl) *Node {
 	case Ephemeral:
 		n.extra = &extra{kind: kind, owner: txn.Owner}
 	case Container, TTL:
-		n.extra = &extra{kind: kind, ttlMS: op.TTLMS, touchMS: txn.ClockMS}
+		n.extra = &extra{kind: kind, role: txn.roleOf(kind, origin), ttlMS: op.TTLMS, touchMS: txn.ClockMS}
 	}
 	if list != nil {
 		x := *n.rare()
@@ -181,7 +188,7 @@ func (n *Node) copied(txn Txn, path string) *Node {
 		mtimeMS: txn.TimeMS,
 	}
 	was := n.rare()
-	x := extra{kind: was.kind, owner: was.owner, ttlMS: was.ttlMS, acl: was.acl, created: was.created - was.children}
+	x := extra{kind: was.kind, role: was.role, owner: was.owner, ttlMS: was.ttlMS, acl: was.acl, created: was.created - was.children}
 	if x.kind.Expires() {
 		x.touchMS = txn.ClockMS
 	}
@@ -212,6 +219,9 @@ func (n *Node) withACL(list *acl) *Node {
 	x := *n.rare()
 	x.acl = list
 	x.aversion++
+	if x.role != 0 {
+		x.role |= roleACLSet
+	}
 	next.extra = &x
 	next.hash = n.hash - n.metaHash() + next.metaHash()
 	return &next

@@ -23,6 +23,7 @@ type Record struct {
 	NumChildren int64       // current number of children; verified by the loader
 	ACL         access.List // nil if the node has no ACL
 	Leased      bool        // Owner is a lease; see [Node.Lease]
+	Role        Role        // Container, since feature level 16
 	DueZxid     Zxid        // when a delayed queue item became due; 0 until it is first claimed
 }
 
@@ -49,6 +50,7 @@ func (n *Node) Record() Record {
 		ACL:         n.ACL(),
 		Leased:      x.leased,
 		DueZxid:     x.dueZxid,
+		Role:        x.role,
 	}
 }
 
@@ -65,7 +67,7 @@ func nodeWithACL(r *Record, list *acl) *Node {
 	}
 	n.setExtra(extra{
 		owner: r.Owner, ttlMS: r.TTLMS, touchMS: r.TouchMS, aversion: r.Aversion, kind: r.Kind, leased: r.Leased, acl: list,
-		pzxid: r.Pzxid, created: r.Created, children: r.NumChildren, dueZxid: r.DueZxid,
+		pzxid: r.Pzxid, created: r.Created, children: r.NumChildren, dueZxid: r.DueZxid, role: r.Role,
 	})
 	n.hash = n.contentHash() + n.metaHash()
 	return n
@@ -84,6 +86,8 @@ func (r *Record) fault(dataMax int) string {
 		return "its data exceed the limit"
 	case !r.Kind.Valid():
 		return "its kind is unknown"
+	case r.Role > roleAll, r.Role != 0 && r.Kind != Container:
+		return "its role is unknown"
 	case (r.Kind == Ephemeral) != (r.Owner != 0), r.Leased && r.Owner == 0:
 		return "ephemeral nodes have an owner, others have none"
 	case r.Kind == TTL && (r.TTLMS < 1 || r.TTLMS > MaxTTLMS):

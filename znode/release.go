@@ -44,6 +44,9 @@ func (t *Tree) Release(txn Txn, root, from string, gap int64, stamps Stamps) Rep
 			x.touchMS = txn.ClockMS - stamps.ageMS(old)
 			n.extra = &x
 		}
+		if n.Kind() == Container && old.rare().role == 0 && txn.Rules.Has(feature.Roles) {
+			n.setRole(t.inferRole(old))
+		}
 		if d := stamps.ByPath[n.at.path]; d != nil {
 			n.renumber(d.Czxid)
 			n.mzxid = d.Mzxid

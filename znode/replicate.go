@@ -112,12 +112,14 @@ func (t *Tree) Replicate(txn Txn, r *Replication) (Replicated, *Error) {
 		p.count(&r.Deltas[i])
 	}
 	if err == nil {
-		overQuota := t.quotas.check(r.Root, txn.Rules.Has(feature.Accounts))
-		// The source may have used its quota headroom, so the mirror may too.
-		if overQuota != nil && txn.Headroom && t.overdrawQuotas(rankHold) {
-			overQuota = nil
-		}
-		err = cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), overQuota)
+		p.Changes, err = t.makeSpace(&txn, p.Changes, func() *Error {
+			overQuota := t.quotas.check(r.Root, txn.Rules.Has(feature.Accounts))
+			// The source may have used its quota headroom, so the mirror may too.
+			if overQuota != nil && txn.Headroom && t.overdrawQuotas(rankHold) {
+				overQuota = nil
+			}
+			return cmp.Or(t.checkSpace(&txn, t.aclBytes-aclBytes), overQuota)
+		})
 	}
 	if err != nil {
 		t.rollBack()
@@ -226,7 +228,10 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 	r.Czxid, r.Mzxid, r.Pzxid = p.txn.Zxid, p.txn.Zxid, p.txn.Zxid
 	r.Owner, r.NumChildren, r.Created, r.TouchMS, r.ACL = 0, 0, 0, 0, nil
 	if p.pinned(r.Path) {
-		r.Kind, r.TTLMS = Persistent, 0
+		r.Kind, r.TTLMS, r.Role = Persistent, 0, 0
+	}
+	if r.Role == 0 && old != nil && old.Kind() == r.Kind { // the source or the mirror predates roles
+		r.Role = old.rare().role
 	}
 	if r.Kind.Expires() {
 		r.TouchMS = replicatedMS
@@ -293,6 +298,9 @@ func (p *replicator) insert(root string, n *Node) (err *Error) {
 	if path == root && p.Get(above).Kind() != Ephemeral { // the parent's counter is local
 		p.Changes = append(p.Changes, p.link(p.txn.Zxid, p.Get(above), n))
 		return nil
+	}
+	if parent := p.Get(above); parent != nil {
+		p.markQueue(parent, path) // the source sends only the counter of a parent that gets a child
 	}
 	change, err := p.linkForeign(p.txn.Zxid, n)
 	p.Changes = append(p.Changes, change)

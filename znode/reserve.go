@@ -43,7 +43,7 @@ func (t *Tree) notifyWaiters(txn Txn, bucket *Node, changes []Change) []Change {
 		return changes
 	}
 	// An empty container does not lower the transaction's rank.
-	child := newNode(txn, path, &Op{Kind: OpCreate, Mode: ModeContainer}, bucket.acl())
+	child := newNode(txn, path, &Op{Kind: OpCreate, Mode: ModeContainer}, bucket.acl(), roleExplicit)
 	changes = append(changes, t.link(txn.Zxid, bucket, child))
 	return t.unlink(&txn, changes, child.at)
 }

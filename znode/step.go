@@ -50,6 +50,7 @@ func (t *Tree) put(s step) {
 		}
 	}
 	t.ready.move(s.old, s.new)
+	t.followQueues(s)
 	t.aclBytes += t.acls.move(s.old, s.new)
 	nodes, bytes := int64(0), int64(0)
 	if s.old != nil {

@@ -121,7 +121,8 @@ func (t *Tree) planCopy(txn Txn, op *Op, top *Node) ([]*place, *Error) {
 		}
 		data += p.node.data.len()
 	}
-	if op.Kind == OpCopyTree && (txn.Full || t.exceedsCapacity(&txn, data+count*nodeOverheadBytes)) {
+	growthMin := data + count*nodeOverheadBytes - t.evictable.bytesMax
+	if op.Kind == OpCopyTree && growthMin > 0 && (txn.Full || t.exceedsCapacity(&txn, growthMin)) {
 		return nil, txn.noSpace() // before the copy is allocated
 	}
 	if op.Kind == OpCopyTree && (t.Len()+count > t.maxNodes || t.dataBytes+data > t.maxData) {

@@ -27,6 +27,7 @@ type Tree struct {
 
 	contenders contenders // the holders and waiters of locks
 	ready      readyItems // the ready items of all queues
+	evictable  evictable  // the empty queues that a write may evict
 
 	itemTick int64 // see [Tree.ItemTick]
 
@@ -51,7 +52,7 @@ func NewTree() *Tree {
 func emptyTree() *Tree {
 	return &Tree{
 		index: newIndex(), owners: map[uint64]*places{}, leased: map[string]*places{}, overdrafts: map[overdraftKey]int64{},
-		deadlines: newDeadlines(), contenders: newContenders(), ready: newReadyItems(),
+		deadlines: newDeadlines(), contenders: newContenders(), ready: newReadyItems(), evictable: newEvictable(),
 		acls: acls{}, maxNodes: MaxNodesWithCopies, maxData: MaxDataWithCopies,
 	}
 }

@@ -376,6 +376,7 @@ func (s *State) EphemeralCount(id session.ID) int { return int(s.tree.EphemeralC
 
 func (s *State) reap(e znode.Expiry, timed bool) {
 	if e.Created < 0 {
+		s.tree.MarkWatched(e.Path)
 		s.effects = append(s.effects, Effect{Kind: Watched, Detail: e.Path})
 		return
 	}

@@ -70,6 +70,9 @@ func (s *State) raise(from, to Level, cluster ClusterID) {
 	if to >= feature.ExactDeletes {
 		s.reapedQueues = reapedQueues{}
 	}
+	if from < feature.Roles && to >= feature.Roles {
+		s.tree.AssignRoles()
+	}
 	if from < feature.Identity {
 		s.cluster = cluster
 	}

@@ -131,8 +131,13 @@ func (s *State) usesOf(n access.Namespace) (steps []string) {
 		}
 		steps = append(steps, "remove its roles from "+strings.Join(users, ", "))
 	}
-	if root := s.tree.Get(access.NamespacePath(n.Name)); root != nil && (root.Stat().NumChildren > 0 || len(root.Data()) > 0) {
+	if root := s.tree.Get(access.NamespacePath(n.Name)); root != nil && (s.hasOwnNodes(root) || len(root.Data()) > 0) {
 		steps = append(steps, "delete its nodes")
 	}
 	return steps
+}
+
+// hasOwnNodes reports whether a namespace's root has children that deleting it would not remove.
+func (s *State) hasOwnNodes(root *znode.Node) bool {
+	return root.Stat().NumChildren > 0 && !(s.has(feature.Roles) && s.tree.HasOnlyLeftovers(root))
 }

@@ -11,7 +11,8 @@ const (
 )
 
 // Changes tells operators what [Newest] changes.
-const Changes = "errors carry a reason code, and rate limiters reject the clients of 0.8.0 and earlier"
+const Changes = "a recipe's parent keeps its data and ACL, idle queues give way to any write, " +
+	"errors carry a reason code, and rate limiters reject the clients of 0.8.0 and earlier"
 
 // The changes to Apply, and the level at which each takes effect.
 const (
@@ -69,6 +70,7 @@ const (
 	ExactDeletes Level = 15 // deleting a missing node fails, even if it belonged to a removed queue
 
 	Reasons     Level = 16 // recorded errors include their reason
+	Roles       Level = 16 // containers have roles, and a write that needs space evicts idle queues
 	OnlyRefills Level = 16 // clients can no longer refill a rate limiter themselves
 	Reschedules Level = 16 // a rate limiter notifies its waiters of a new rate, and forgives a cut's debt
 )

@@ -38,6 +38,12 @@ func (r *Reaper) Observe(st *state.State, effects []state.Effect) {
 		switch e := &effects[i]; e.Kind {
 		case state.Imported, state.Promoted:
 			r.Restored(st)
+		case state.Raised:
+			if st.Level() > state.LevelFloor {
+				r.mu.Lock()
+				r.guesses = guesses{}
+				r.mu.Unlock()
+			}
 		case state.Watched:
 			r.Watch(st.Tree().Get(e.Detail))
 		case state.Changed:
@@ -63,8 +69,6 @@ func (r *Reaper) changed(st *state.State, change *znode.Change, foreign bool) {
 	case change.New == nil && change.Old.Kind() == znode.Container:
 		r.mu.Lock()
 		delete(r.uses, change.Path)
-		delete(r.contents, change.Path)
-		delete(r.anchors, change.Path)
 		r.spares.remove(change.Path)
 		r.mu.Unlock()
 	case !foreign || change.Old != nil:
@@ -106,8 +110,8 @@ func (r *Reaper) Restored(st *state.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.restored, r.marks = st.Zxid(), nil
-	r.spares, r.anchors = spares{}, nil
-	maps.DeleteFunc(r.contents, func(path string, _ contents) bool { return st.Tree().Get(path) == nil })
+	r.spares = spares{}
+	r.guesses.restored(st.Tree())
 	maps.DeleteFunc(r.uses, func(path string, _ use) bool {
 		n := st.Tree().Get(path)
 		return n == nil || n.Kind() != znode.Container

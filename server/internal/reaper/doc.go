@@ -19,20 +19,10 @@
 //
 // # Queues
 //
-// Programs rely on an idle queue's nodes, so they stay until their space is needed. The first row
-// that matches decides what happens to the empty container of a queue's items:
-//
-//	The feature level is below 14                        stays; its counter issues the item IDs
-//	It or the queue's node has data or an ACL            stays
-//	The queue has a consumer                             stays
-//	It anchors a container that has data or an ACL       stays, so that the container does
-//	It was emptied less than a grace period ago          stays
-//	Only containers keep an expired TTL node above it    is deleted
-//	Otherwise                                            is a spare queue
-//
-// Spare queues are deleted, longest idle first, while their namespace has more than 1,000, or while
-// they take more of a quota or of the cluster's capacity than is free in it.
-//
-// Apply ignores a proposed deletion if the container was written or given a child meanwhile. It
-// cannot see that a consumer or an ACL was added during that one commit.
+// Programs rely on an idle queue's nodes, so a spare queue (see [znode.Tree.IsSpare]) stays until its
+// space is needed. Apply evicts such queues when it would otherwise reject a write. The leader deletes
+// them earlier, so that they neither fill a quota's gauge nor cross its soft limit: longest idle first,
+// while their namespace has more than 1,000, or while they take more of a quota or of the cluster's
+// capacity than is free in it. It also deletes those that keep a TTL node from expiring. Either way, it
+// first waits for a grace period.
 package reaper

@@ -42,8 +42,8 @@ func userID(user int) access.ID {
 	return access.ID{Scheme: "digest", Name: fmt.Sprint("user", user, ":hash")}
 }
 
-func newSite(t *testing.T) *site {
-	s := &site{leader: newLeader(t, state.LevelNewest)}
+func newSite(t *testing.T, level state.Level) *site {
+	s := &site{leader: newLeader(t, level)}
 	for user := range s.sessions {
 		var b state.Batch
 		b.Beat(1, false)
@@ -64,14 +64,20 @@ type action struct {
 
 // do returns the outcome of a, followed by the events that a recursive watch gets.
 func (s *site) do(a action) (wire.Code, []string) {
-	s.seqs[a.user]++
-	seq := s.seqs[a.user]
-	op := a.op(s.st.Tree())
-	request := wire.Request{Kind: wire.Multi, Seq: seq, Ack: seq - 1, Ops: []znode.Op{op}}
+	return s.multi(a.user, a.op(s.st.Tree())), s.takeEvents()
+}
+
+func (s *site) multi(user int, ops ...znode.Op) wire.Code {
+	return s.send(user, wire.Request{Kind: wire.Multi, Ops: ops})
+}
+
+func (s *site) send(user int, request wire.Request) wire.Code {
+	s.seqs[user]++
+	request.Seq, request.Ack = s.seqs[user], s.seqs[user]-1
 	var b state.Batch
-	b.Write(s.sessions[a.user], 0, wire.CodeOK, wire.AppendRequest(nil, &request)[4:])
+	b.Write(s.sessions[user], 0, wire.CodeOK, wire.AppendRequest(nil, &request)[4:])
 	s.apply(&b)
-	return s.code, s.takeEvents()
+	return s.code
 }
 
 func (s *site) takeEvents() (events []string) {
@@ -133,7 +139,7 @@ func oldestChild(tree *znode.Tree, parent string) string {
 	return path
 }
 
-func randomAction(random *rand.Rand) action {
+func randomAction(random *rand.Rand, level state.Level) action {
 	a := action{user: random.IntN(oracleUsers)}
 	queue := oracleQueues[random.IntN(len(oracleQueues))]
 	items, consumers := queue+"/items", queue+"/consumers"
@@ -142,7 +148,10 @@ func randomAction(random *rand.Rand) action {
 	op := znode.Op{Path: node}
 	switch n := random.IntN(100); {
 	case n < 25:
-		prefix := []string{"/500-", "/500-", "/job-"}[random.IntN(3)]
+		prefix := "/500-"
+		if level == state.LevelFloor && random.IntN(3) == 0 {
+			prefix = "/job-" // such a name makes a queue only at this level
+		}
 		op = znode.Op{Kind: znode.OpCreate, Path: items + prefix, Mode: znode.ModePersistentSequential, Flags: znode.CreateContainers}
 		if n == 0 {
 			op.ACL = private
@@ -171,9 +180,10 @@ func randomAction(random *rand.Rand) action {
 }
 
 func TestQueuesWithCapacityMatchOracle(t *testing.T) {
-	for seed := range uint64(oracleSeeds) {
+	for seed := range uint64(2 * oracleSeeds) {
 		random := rand.New(rand.NewPCG(seed, 13))
-		oracle, newest := newSite(t), newSite(t)
+		level := []state.Level{state.LevelFloor, state.LevelNewest}[seed%2]
+		oracle, newest := newSite(t, level), newSite(t, level)
 		for step := range oracleSteps {
 			if random.IntN(8) == 0 {
 				oracle.reapAllButQueues()
@@ -182,7 +192,7 @@ func TestQueuesWithCapacityMatchOracle(t *testing.T) {
 					t.Fatalf("seed %d, step %d: events while idle are %q, want %q", seed, step, got, want)
 				}
 			}
-			a := randomAction(random)
+			a := randomAction(random, level)
 			wantCode, wantEvents := oracle.do(a)
 			if code, events := newest.do(a); code != wantCode || !slices.Equal(events, wantEvents) {
 				t.Fatalf("seed %d, step %d: got %v %q, want %v %q", seed, step, code, events, wantCode, wantEvents)
@@ -221,11 +231,11 @@ func (s *site) forgetReaped(path string, other *site) {
 }
 
 // The oracle repeats each action that succeeds without capacity, so its tree also has the reaped queues.
-func TestQueuesWithoutCapacityLoseNothing(t *testing.T) {
+func TestQueuesWithoutCapacityLoseNothingAtLevel15(t *testing.T) {
 	reaped := 0
 	for seed := range uint64(oracleSeeds) {
 		random := rand.New(rand.NewPCG(seed, 15))
-		oracle, newest := newSite(t), newSite(t)
+		oracle, newest := newSite(t, state.LevelFloor), newSite(t, state.LevelFloor)
 		newest.freeBytes = 0
 		for step := range oracleSteps {
 			if random.IntN(8) == 0 {
@@ -233,7 +243,7 @@ func TestQueuesWithoutCapacityLoseNothing(t *testing.T) {
 				newest.idle(step)
 				reaped += len(oracle.queuesBelow("/")) - len(newest.queuesBelow("/"))
 			}
-			a := randomAction(random)
+			a := randomAction(random, state.LevelFloor)
 			if code, _ := newest.do(a); code == wire.CodeOK {
 				op := a.op(oracle.st.Tree())
 				if code, _ := oracle.do(a); code != wire.CodeOK {

@@ -75,7 +75,7 @@ func TestQueueIsRecognizedByItsItems(t *testing.T) {
 			}
 			for _, when := range []string{"before", "after"} {
 				l.run(3000)
-				if l.exists("/q") != test.kept || !test.kept && len(l.contents) > 0 {
+				if l.exists("/q") != test.kept || !test.kept && len(l.guesses.contents) > 0 {
 					t.Errorf("level %d, %s, %s a restart: want kept = %t", level, test.children[0].Path, when, test.kept)
 				}
 				l.restart()
@@ -84,7 +84,7 @@ func TestQueueIsRecognizedByItsItems(t *testing.T) {
 	}
 }
 
-func TestForeignItemsMakeQueue(t *testing.T) {
+func TestForeignItemsMakeQueueOnlyAtLevel15(t *testing.T) {
 	for _, level := range []state.Level{state.LevelFloor, state.LevelNewest} {
 		for _, acl := range []access.List{nil, readOnly} {
 			l := newLeader(t, level)
@@ -92,8 +92,8 @@ func TestForeignItemsMakeQueue(t *testing.T) {
 			put.ACL = acl
 			l.write(0, put, remove(put.Path))
 			l.run(3000)
-			if !l.exists("/q") {
-				t.Errorf("level %d, ACL %v: the queue is gone", level, acl)
+			if l.exists("/q") != (level == state.LevelFloor) {
+				t.Errorf("level %d, ACL %v: the container exists: %t", level, acl, l.exists("/q"))
 			}
 		}
 	}
@@ -113,7 +113,7 @@ func TestTTLNodeExpiresBelowConfiguredContainer(t *testing.T) {
 
 func TestStrayChildAfterRestartLosesNoSettings(t *testing.T) {
 	for _, configured := range []bool{false, true} {
-		l := newLeader(t, state.LevelNewest)
+		l := newLeader(t, state.LevelFloor)
 		l.finish("/q")
 		if configured {
 			l.write(0, znode.Op{Kind: znode.OpSetACL, Path: "/q/items", ACL: readOnly})
@@ -191,7 +191,7 @@ func TestDeletedAndPermanentQueuesDisplaceNoOthers(t *testing.T) {
 
 func TestFinishedQueuesGoBelowConfiguredContainer(t *testing.T) {
 	const queues = 4 * scanMax
-	l := newLeader(t, state.LevelNewest)
+	l := newLeader(t, state.LevelFloor)
 	l.write(0, znode.Op{Kind: znode.OpCreate, Path: "/app/replies", Mode: znode.ModeContainer, Flags: znode.CreateContainers, ACL: readOnly})
 	l.finishQueues("/app/replies", queues)
 	l.run(4000)

@@ -37,13 +37,11 @@ type Reaper struct {
 	mu       sync.Mutex
 	uses     map[string]use // keyed by container path; omits those with only native clients
 	restored znode.Zxid     // containers up to this czxid were loaded in bulk, so their clients are unknown
-
-	contents map[string]contents // what the containers named "items" have held, keyed by path
+	guesses  guesses
 
 	// The remaining fields are used only on the leader.
 	lanes   map[znode.Lane]*lane // the lanes that have expired nodes
 	spares  spares
-	anchors map[string]string // maps a container's path to its anchor's; see claimAnchor
 	marks   marks
 	sweptAt session.Mono
 	ranAt   session.Mono // time of the latest tick or round
@@ -123,7 +121,7 @@ func (r *Reaper) StepDown() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lanes, r.marks = nil, nil
-	r.spares, r.anchors = spares{}, nil
+	r.spares, r.guesses.anchors = spares{}, nil
 }
 
 // horizon returns the cluster time up to which a lane is scanned for expired nodes. For TTL nodes

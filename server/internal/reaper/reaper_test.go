@@ -29,6 +29,9 @@ type leader struct {
 	freeBytes int64     // of the cluster's capacity
 	code      wire.Code // of the latest reply
 	events    []string  // the changes that log entries have made
+
+	capacity int64   // that log entries carry
+	follower *leader // applies the same entries; may be nil
 }
 
 func newLeader(t *testing.T, level state.Level) *leader {
@@ -43,6 +46,11 @@ func newLeader(t *testing.T, level state.Level) *leader {
 
 func (l *leader) apply(b *state.Batch) {
 	l.entries++
+	b.SetCapacity(l.capacity)
+	if l.follower != nil {
+		l.follower.capacity = l.capacity
+		l.follower.apply(b)
+	}
 	_, commands := l.st.Begin(b.Entry(nil, state.Header{Server: 1, Boot: 1, Number: l.entries}))
 	for range commands {
 		effects := l.st.Step()
@@ -71,7 +79,7 @@ func (l *leader) write(clockMS int64, ops ...znode.Op) {
 
 // commit applies ops to the tree, bypassing the log.
 func (l *leader) commit(txn znode.Txn, ops ...znode.Op) {
-	txn.Zxid, txn.Owner = max(1, l.st.Zxid(), l.zxid), 1
+	txn.Zxid, txn.Owner, txn.Rules = max(1, l.st.Zxid(), l.zxid), 1, l.st.Level().Rules()
 	for ops := range slices.Chunk(ops, znode.MaxOps) {
 		_, changes, err := l.st.Tree().Apply(txn, ops, nil, nil)
 		if err != nil {

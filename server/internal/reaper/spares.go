@@ -61,7 +61,7 @@ type spares struct {
 func newSpareQueue(tree *znode.Tree, items *znode.Node) *spareQueue {
 	queue := tree.Get(nodepath.Parent(items.Path()))
 	q := &spareQueue{path: items.Path(), lane: items.Lane()}
-	q.idleSince = max(items.Stat().Pzxid, queue.Stat().Pzxid) // when an item or consumer last came or went
+	q.idleSince = tree.IdleSince(items)
 	q.belowTTL = ancestorWhere(tree, items, isTTL) != nil
 
 	// Deleting the queue also deletes the containers above it that have no other child.
@@ -135,19 +135,25 @@ func (s *spares) remove(path string) {
 // it is deleted, so calling evict again does not mark more.
 func (s *spares) evict(tree *znode.Tree, freeBytes int64) map[znode.Lane]bool {
 	lanes := map[znode.Lane]bool{}
+	var kept []string
 	for l, p := range s.pools {
 		excess := l.excess(tree, p.taken, freeBytes)
 		if excess <= 0 {
 			continue
 		}
 		sorted.Ascend(p.queues, &spareQueue{}, func(q *spareQueue) bool {
-			if !q.evicted {
+			if items := tree.Get(q.path); items == nil || !tree.IsSpare(items) {
+				kept = append(kept, q.path) // no scan visits a container that has become permanent
+			} else if !q.evicted {
 				q.evicted = true
 				lanes[q.lane] = true
 			}
 			excess -= q.cost[l.resource]
 			return excess > 0
 		})
+	}
+	for _, path := range kept {
+		s.remove(path)
 	}
 	return lanes
 }

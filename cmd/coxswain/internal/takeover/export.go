@@ -41,6 +41,7 @@ func writeSnapshot(w io.Writer, st *state.State) error {
 		var out datadir.Node
 		for n := range exported(st) {
 			convert(n.Record(), &out)
+			out.Kind = n.Stat().Kind // ZooKeeper would delete a container with its data
 			if !yield(&out) {
 				return
 			}

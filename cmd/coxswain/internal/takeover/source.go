@@ -94,7 +94,7 @@ func (s *source) differences(from io.Reader) (paths []string, _ error) {
 			paths = append(paths, r.Path)
 			continue
 		}
-		r.TouchMS, r.NumChildren = 0, 0
+		r.TouchMS, r.NumChildren, r.Role = 0, 0, 0
 		got, want = wire.AppendRecord(got[:0], &r), wire.AppendRecord(want[:0], new(asStored(n)))
 		equal[n] = bytes.Equal(got, want)
 	}
