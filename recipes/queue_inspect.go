@@ -135,13 +135,13 @@ func (q *Queue) itemPath(op, name string) (string, error) {
 }
 
 const (
-	queueSearchMax  = 20_000 // nodes, not counting items
+	queueSearchMax  = 20_000 // nodes, not counting items or containers without data
 	queueSearchPage = 100    // small, because any items on a page are fetched only to be skipped
 )
 
 // FindQueues returns the paths of the queues at or below root that have items or waiting consumers.
 // complete is false if nodes were unreadable, or if the search stopped after 20,000 nodes other
-// than items. It fails like [client.Client.List], except that root need not exist.
+// than items and idle queues. It fails like [client.Client.List], except that root need not exist.
 func FindQueues(ctx context.Context, c *client.Client, root string) (paths []string, complete bool, err error) {
 	found, missing := map[string]bool{}, missingChildren{}
 	var asOf client.Zxid
@@ -155,7 +155,9 @@ func FindQueues(ctx context.Context, c *client.Client, root string) (paths []str
 			if nodepath.Compare(n.Path, after) <= 0 {
 				continue
 			}
-			searched++
+			if n.Stat.Kind != client.KindContainer || n.Stat.DataLength > 0 {
+				searched++
+			}
 			after = n.Path
 			part := nodepath.Parent(n.Path)
 			inQueue := nodepath.Name(part) == consumersName && strings.HasPrefix(nodepath.Name(n.Path), takePrefix)
