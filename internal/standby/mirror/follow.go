@@ -69,6 +69,7 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 			continue
 		}
 		checked = time.Now()
+		l.reportLevels(ctx, b.Level)
 		now, err := l.standby(ctx)
 		if err != nil {
 			return err
@@ -78,6 +79,23 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 		}
 	}
 	return fetcher.Wait()
+}
+
+// reportLevels warns once if the source's feature level stores something that the target's cannot.
+func (l *link) reportLevels(ctx context.Context, sourceLevel uint64) {
+	if sourceLevel == l.comparedLevel {
+		return
+	}
+	back := &link{Mirror: l.Reversed(), source: l.target}
+	target, err := back.fetch(ctx, wire.Cluster{}, wire.Checkpoint{Zxid: l.target.LastZxid()})
+	if err != nil {
+		return // the next check tries again
+	}
+	l.comparedLevel = sourceLevel
+	if target.Level < sourceLevel {
+		l.Notify(Event{"level", fmt.Sprintf("the standby has feature level %d and its source %d; after a promotion at that level, "+
+			"a recipe's parent would be deleted with its data and ACL once it is empty; see coxswain members level", target.Level, sourceLevel)})
+	}
 }
 
 // fetchAll sends consecutive batches to out. It merges empty batches into the next one.

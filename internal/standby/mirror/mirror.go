@@ -53,6 +53,8 @@ type Mirror struct {
 	last     Event // latest state event, to suppress repeats
 	rejected int64 // number of rejected writes to the standby that have been reported
 
+	comparedLevel uint64 // the source's feature level when it was last compared with the target's
+
 	nextShrink time.Time       // earliest time at which [link.shrink] may run again
 	shrunkAt   wire.Checkpoint // where the batch that caused the last complete shrink started
 }

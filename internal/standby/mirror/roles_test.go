@@ -1,0 +1,41 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/servertest"
+)
+
+func TestStandbyCopiesContainerRoles(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.start(t)
+		create(t, p.from, root+"/parent/child", client.ContainerParents())
+		create(t, p.from, root+"/explicit", client.Container())
+		create(t, p.from, root+"/explicit/child")
+		want := map[string]client.Kind{root + "/parent": client.KindPersistent, root + "/explicit": client.KindContainer}
+		for path := range want {
+			_, err := p.from.Set(t.Context(), path, []byte("data"))
+			must(t, err)
+		}
+		awaitNode(t, p.to, create(t, p.from, root+"/last"), true)
+		for path, kind := range want {
+			if stat, _, err := p.to.Exists(t.Context(), path); err != nil || stat.Kind != kind {
+				t.Errorf("%s is %v, want %v: %v", path, stat.Kind, kind, err)
+			}
+		}
+	})
+}
+
+func TestMirrorReportsWhatLevel15StandbyLacks(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		source := servertest.StartVirtual(t, 1)
+		target := servertest.StartVirtual(t, 1, func(c *server.Config) { c.HoldLevel = true })
+		path := create(t, source.Client(t), root+"/parent/child", client.ContainerParents())
+		start(t, sideOf(configOf(source)), sideOf(configOf(target))).await(t, "level: the standby has feature level 15 and its source 16")
+		awaitNode(t, target.Client(t), path, true)
+	})
+}
