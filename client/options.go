@@ -58,6 +58,8 @@ type createOptions struct {
 	lifetime time.Duration
 	acl      access.List
 
+	provisional bool
+
 	existed *bool
 	zxid    *Zxid
 }
@@ -107,6 +109,14 @@ func Parents() CreateOption { return flagged(znode.CreateParents) }
 // such a parent stays while it has data or an ACL that was set after its creation.
 func ContainerParents() CreateOption { return flagged(znode.CreateContainers) }
 
+// Provisional makes the persistent nodes that the call creates, including [Parents], last only
+// while they have children. Unlike a [Container], such a node stays once someone sets its data or
+// ACL. Its [Stat].Kind is [KindContainer] until then. Below feature level 16, the option has no
+// effect.
+func Provisional() CreateOption {
+	return createOption(func(o *createOptions) { o.provisional = true })
+}
+
 // IfAbsent makes creating an existing node a no-op that returns its stat, leaving its data, kind
 // and owner unchanged. [Existed] distinguishes the cases. It cannot be combined with Sequential.
 func IfAbsent() CreateOption { return flagged(znode.CreateIfAbsent) }
@@ -139,7 +149,7 @@ func (o *createOptions) op(path string, data []byte) Op {
 	case o.shape&shapeTTL != 0:
 		op.op.TTLMS = o.lifetime.Milliseconds()
 	}
-	op.op.Mode = mode
+	op.op.Mode, op.op.Provisional = mode, o.provisional
 	return op
 }
 

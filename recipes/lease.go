@@ -53,8 +53,8 @@ func (e *HeldError) Error() string { return fmt.Sprintf("%v: %q", ErrHeld, e.Hol
 // Is reports whether target is [ErrHeld].
 func (e *HeldError) Is(target error) bool { return target == ErrHeld }
 
-// NewLease returns the lease at path, whose missing parents are created as persistent nodes. It
-// does not contact the service.
+// NewLease returns the lease at path, whose missing parents are [client.Provisional]. It does not
+// contact the service.
 func NewLease(c *client.Client, path string) *Lease { return &Lease{c, path} }
 
 // TryAcquire acquires the lease for d, at millisecond resolution, and publishes holder (at most
@@ -74,7 +74,7 @@ func (l *Lease) tryAcquire(ctx context.Context, holder []byte, d time.Duration) 
 	for {
 		began := time.Now()
 		fence, err := acquireOrUndo(ctx, func(ctx context.Context) (client.Zxid, error) {
-			_, stat, err := l.c.Create(ctx, l.path, holder, client.TTL(d), client.Parents())
+			_, stat, err := l.c.Create(ctx, l.path, holder, client.TTL(d), client.Parents(), client.Provisional())
 			return stat.Czxid, err
 		}, func(ctx context.Context, fence client.Zxid) error {
 			return retryDuringExport(ctx, l.c, func(ctx context.Context) error { return l.deleteNode(ctx, fence) })

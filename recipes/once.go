@@ -119,7 +119,8 @@ func (o *Once) run(ctx context.Context, path string, lock *Lock, step Step) (res
 	if err != nil {
 		return nil, false, err
 	}
-	ops = append(ops[:len(ops):len(ops)], client.CreateOp(path, bytes.Clone(result), client.TTL(o.remember), client.Parents()))
+	store := client.CreateOp(path, bytes.Clone(result), client.TTL(o.remember), client.Parents(), client.Provisional())
+	ops = append(ops[:len(ops):len(ops)], store)
 	if _, err = h.Commit(ctx, ops...); atLimit(err) {
 		release = false
 		stored := make(chan error, 1)

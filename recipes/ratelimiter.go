@@ -18,8 +18,12 @@ import (
 // tokens are taken. For this bound, a token counts as taken at some instant during the Allow or
 // Wait call that obtains it.
 //
-// The bucket is a persistent node, created with its parents. The first process stores its limit with
-// a full bucket, and only [RateLimiter.SetLimit] changes it. A process that was given another limit
+// The bucket is a node, created full and with its parents. The limit passed to [NewRateLimiter]
+// applies only while it is used, and the node is deleted a minute after the bucket has refilled. If
+// processes pass different limits, each call is subject to its own burst and to the lowest rate
+// with which tokens were requested in the last 15 seconds.
+//
+// [RateLimiter.SetLimit] stores a limit permanently. A process that was given another limit then
 // uses the stored one, and logs a warning to [log/slog.Default].
 //
 // The cluster refills the bucket. A caller that must wait reserves its tokens and sleeps until they
@@ -129,10 +133,10 @@ func (l *RateLimiter) Wait(ctx context.Context, n int) error {
 	return failedWaiting(l.node.c, "wait", l.node.path, l.submit(ctx, n, true))
 }
 
-// SetLimit changes the rate and burst for all processes. The new rate applies within a few round
-// trips, although a Wait that has no reservation yet may take ten seconds to see a higher one. The
-// bucket keeps its tokens, up to the new burst, and reserved tokens refill at the new rate. A
-// bucket that another program overwrote restarts empty.
+// SetLimit stores a rate and burst permanently, for all processes. The new rate applies within a
+// few round trips, although a Wait that has no reservation yet may take ten seconds to see a higher
+// one. The bucket keeps its tokens, up to the new burst, and reserved tokens refill at the new
+// rate. A bucket that another program overwrote restarts empty.
 //
 // SetLimit fails with [client.ErrBadArguments] or an error from [client.Client.Get],
 // [client.Client.Set] or [client.Client.Create].

@@ -217,7 +217,8 @@ func (v *reserver) reserve(ctx context.Context, batch, viable []*tokenRequest) (
 	if errors.Is(err, client.ErrNoNode) {
 		v.forget()
 		viable = v.reject(batch, v.view.Level)
-		result, err = v.sendCalls(ctx, viable, client.CreateOp(v.node.path, v.new.Encode(), client.Parents(), client.IfAbsent()))
+		create := client.CreateOp(v.node.path, v.new.Encode(), client.Parents(), client.Provisional(), client.IfAbsent())
+		result, err = v.sendCalls(ctx, viable, create)
 	}
 	if err != nil || len(viable) == 0 {
 		return 0, err
@@ -248,7 +249,8 @@ func (v *reserver) sendCalls(ctx context.Context, requests []*tokenRequest, firs
 	if len(requests) == 0 {
 		return client.Result{}, nil
 	}
-	return v.write(ctx, append(first, client.ReserveOp(v.node.path, tokenbucket.Reserve(v.view.callsFor(requests)...)))...)
+	request := tokenbucket.WithLimit(tokenbucket.Reserve(v.view.callsFor(requests)...), v.new.Rate, v.new.Burst)
+	return v.write(ctx, append(first, client.ReserveOp(v.node.path, request))...)
 }
 
 // schedule computes from the view when the reservation is due.
@@ -280,9 +282,20 @@ func (v *reserver) write(ctx context.Context, ops ...client.Op) (client.Result, 
 	if !valid {
 		return client.Result{}, ErrInvalid
 	}
-	v.view = bucketView{Bucket: b, czxid: result.Stat.Czxid, sent: sent, sentMS: b.RefilledMS, latency: time.Since(sent)}
-	v.checkLimit(b.Rate, b.Burst)
+	v.view = bucketView{czxid: result.Stat.Czxid, sent: sent, sentMS: b.RefilledMS, latency: time.Since(sent)}
+	v.setBucket(b, result.Stat.Kind)
 	return result, nil
+}
+
+// setBucket updates the view from a node of the given kind, which is a container until SetLimit
+// stores a limit.
+func (v *reserver) setBucket(b tokenbucket.Bucket, kind client.Kind) {
+	if kind == client.KindContainer {
+		b.Burst = v.new.Burst // the cluster applies each caller's own burst
+	} else {
+		v.checkLimit(b.Rate, b.Burst)
+	}
+	v.view.Bucket = b
 }
 
 // read updates the view and the reservation, or forgets them if the bucket was replaced.
@@ -296,9 +309,8 @@ func (v *reserver) read(ctx context.Context) error {
 		v.forget()
 		return nil
 	}
-	v.view.Bucket = b
+	v.setBucket(b, now.kind)
 	v.stale = false
-	v.checkLimit(b.Rate, b.Burst)
 	if v.held.tokens > 0 && (b.Rate != v.held.rate || b.Limit != v.held.limit) {
 		v.schedule()
 	}

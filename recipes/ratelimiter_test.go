@@ -92,6 +92,7 @@ func TestRateLimiterHasTheLimitOfTheNode(t *testing.T) {
 		c := dial(t)
 		path := tree(t)
 		first, other := recipes.NewRateLimiter(c, path, seldom, 3), recipes.NewRateLimiter(dial(t), path, 1000, 1000)
+		must(t, first.SetLimit(within(t), seldom, 3))
 		if ok, err := first.Allow(within(t), 1); !ok || err != nil {
 			t.Fatal(ok, err)
 		}

@@ -147,7 +147,7 @@ func (b *bucketView) pauseBefore(r *tokenRequest) time.Duration {
 // the remaining requests ask only for tokens that are available immediately.
 func (b *bucketView) callsFor(requests []*tokenRequest) []tokenbucket.Call {
 	share := min(max(b.latency+shareOverflows*b.overflow(0), shareMin), shareMax)
-	calls := make([]tokenbucket.Call, min(len(requests), tokenbucket.CallsMax))
+	calls := make([]tokenbucket.Call, min(len(requests), tokenbucket.CallsMax-2)) // see WithLimit
 	ahead := 0.0
 	for i, r := range requests[:len(calls)] {
 		patience := min(max(r.timeLeft()-b.latency, 0), r.horizon()+refillTime(float64(r.n), b.Rate))

@@ -23,7 +23,7 @@ const (
 // granted beyond the limit. A request is granted only if there are also enough permits for all
 // requests queued before it, so small requests cannot starve large ones.
 //
-//	/pool                            persistent; data "5" is the limit
+//	/pool                            data "5" is the limit
 //	/pool/queue/wait-0000000007      first waiter; data "2" requests two permits
 //	/pool/queue/wait-0000000008      waiting for its predecessor
 //	/pool/permits/permit-0000000003  holder; data is its permit count
@@ -33,8 +33,9 @@ const (
 // and takes its permits in one transaction, which fails if the limit has changed. A release wakes
 // only the first waiter, which then wakes the waiters behind it that can also be granted.
 //
-// The first user stores the limit in the service. A process configured with a different limit gets
-// a [PermitsError]. [Semaphore.SetPermits] can change the limit at any time.
+// The first user's limit applies while the semaphore has holders or waiters, and the semaphore's
+// nodes are then deleted. [Semaphore.SetPermits] stores a limit permanently, and can change it at
+// any time. A process configured with a limit other than the one in effect gets a [PermitsError].
 //
 // See [Hold] for the holder's guarantees. A crashed process's permits are freed when its session
 // expires. Fencing tokens increase with each grant, but cannot identify stale holders because
@@ -70,7 +71,7 @@ func (e *PermitsError) Error() string {
 }
 
 // NewSemaphore returns the semaphore at path, which need not exist. It does not contact the
-// service. permits must be positive, or 0 to use the stored limit.
+// service. permits must be positive, or 0 to use the limit that [Semaphore.SetPermits] stored.
 func NewSemaphore(c *client.Client, path string, permits int) *Semaphore {
 	s := &Semaphore{c: c, path: path}
 	s.permits.Store(int64(permits))
@@ -98,7 +99,7 @@ func (s *Semaphore) TryAcquire(ctx context.Context, n int) (*Hold, error) {
 	return h, failedWaiting(s.c, "semaphore", s.path, err)
 }
 
-// SetPermits sets the limit to n, which must be positive, and may be called before first use.
+// SetPermits stores the limit n permanently. n must be positive. It may be called before first use.
 // Holders keep their permits; if usage exceeds n, grants pause until enough are released. s adopts
 // the new limit, while Semaphores configured with the old limit get a [PermitsError] from their
 // next Acquire.
@@ -151,7 +152,8 @@ func (s *Semaphore) enter(ctx context.Context, n int, commit CommitFunc) (*permi
 		var ops []client.Op
 		if asked > 0 {
 			data := []byte(strconv.Itoa(asked))
-			ops = append(ops, client.CreateOp(s.path, data, client.Parents(), client.IfAbsent()), client.CheckOp(s.path, client.IfData(data)))
+			create := client.CreateOp(s.path, data, client.Parents(), client.Provisional(), client.IfAbsent())
+			ops = append(ops, create, client.CheckOp(s.path, client.IfData(data)))
 		} else {
 			ops = append(ops, client.CheckOp(s.path))
 		}
@@ -178,8 +180,8 @@ func (s *Semaphore) enter(ctx context.Context, n int, commit CommitFunc) (*permi
 
 // reconcilePermits is called when enter's guard has failed: the stored limit differs from asked, or
 // asked is 0 and the semaphore's node does not exist. It returns nil if enter should retry. That is
-// the case if the node was empty and reconcilePermits stored the limit in it, or if another process
-// has just changed the node.
+// the case if the node was empty and reconcilePermits stored the limit in it, if the limit's last
+// user has left, or if another process has just changed the node.
 func (s *Semaphore) reconcilePermits(ctx context.Context, asked int) error {
 	n, err := s.c.Get(ctx, s.path, linearizable)
 	if errors.Is(err, client.ErrNoNode) && asked == 0 {
@@ -190,6 +192,12 @@ func (s *Semaphore) reconcilePermits(ctx context.Context, asked int) error {
 	switch set := permitsOf(n.Data); {
 	case err != nil || asked == 0 || set == asked:
 		return nil // the node was just deleted or set, so retry
+	case set > 0 && n.Stat.Kind == client.KindContainer:
+		err := s.deleteIdle(ctx, n.Stat.Mzxid)
+		if errors.Is(err, client.ErrNotEmpty) || errors.Is(err, client.ErrNoAuth) {
+			return &PermitsError{Asked: asked, Set: set}
+		}
+		return err
 	case len(n.Data) > 0:
 		return &PermitsError{Asked: asked, Set: set}
 	}
@@ -198,6 +206,21 @@ func (s *Semaphore) reconcilePermits(ctx context.Context, asked int) error {
 		return nil
 	}
 	return err
+}
+
+// deleteIdle deletes a semaphore whose limit is not stored, which the cluster would do only a few
+// seconds after the last release. It fails with [client.ErrNotEmpty] if the semaphore is in use, and
+// keeps the semaphore's node if it has changed since mzxid.
+func (s *Semaphore) deleteIdle(ctx context.Context, mzxid client.Zxid) error {
+	for _, name := range []string{permitsName, queueName} {
+		if err := s.c.Delete(ctx, nodepath.Join(s.path, name)); err != nil && !errors.Is(err, client.ErrNoNode) {
+			return err
+		}
+	}
+	if err := s.c.Delete(ctx, s.path, client.IfMzxid(mzxid)); !isGone(err) {
+		return err
+	}
+	return nil
 }
 
 // checkAvailable fails if n permits are not immediately available. It does not join the queue.

@@ -40,7 +40,7 @@ func TestSemaphorePermits(t *testing.T) {
 	}
 	_, err := follower.Acquire(within(t), 1)
 	mismatch(err, 0, 0)
-	release(t, permits(t, recipes.NewSemaphore(c, path, 5), 5))
+	held := permits(t, recipes.NewSemaphore(c, path, 5), 5)
 	_, err = recipes.NewSemaphore(c, path, 7).Acquire(within(t), 1)
 	mismatch(err, 7, 5)
 	for _, s := range []*recipes.Semaphore{follower, recipes.NewSemaphore(c, path, 5)} {
@@ -51,6 +51,7 @@ func TestSemaphorePermits(t *testing.T) {
 			t.Errorf("0 of 5: %v", err)
 		}
 	}
+	release(t, held)
 	if err := follower.SetPermits(within(t), 0); !errors.Is(err, client.ErrBadArguments) {
 		t.Errorf("set 0: %v", err)
 	}

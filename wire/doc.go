@@ -102,7 +102,8 @@
 // may be omitted if all its fields are zero. trace is used by servers that record traces; see
 // Trace.
 //
-//	 1 Create       [s path, b data, u mode, i ttl ms, acl, u flags, i sequence, i version]
+//	 1 Create       [s path, b data, u mode, i ttl ms, acl, u flags, i sequence, i version,
+//	                 t provisional]
 //	 2 Delete       [s path, guard]
 //	 3 Set          [s path, b data, guard, i sequence, i version]
 //	 5 Multi        [[u op, op body]…]
@@ -155,6 +156,10 @@
 //	2  container parents  likewise, but as containers; cannot be combined with 1
 //	4  if absent          if a node of any kind exists, change nothing and report that in the
 //	                      result; cannot be combined with a sequential mode
+//
+// Since feature level 16, provisional creates containers in place of persistent nodes, both for the
+// node and for its missing parents. Each becomes permanent once its data or ACL is set. Lower levels
+// ignore the field.
 //
 // acl is the access control list of the new node and of any parents created with it. It is nil for
 // none, or an array of [u permissions, s scheme, s name] as defined by package access. SetACL

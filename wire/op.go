@@ -24,8 +24,12 @@ func appendOps(dst []byte, ops []znode.Op) []byte {
 func appendOp(dst []byte, op *znode.Op) []byte {
 	switch op.Kind {
 	case znode.OpCreate:
-		hasFlags := op.Flags != 0 || op.Counters != nil
-		dst = AppendArray(dst, optional(optional(5, 1, hasFlags), 2, op.Counters != nil))
+		counters := op.Counters
+		if op.Provisional && counters == nil {
+			counters = &znode.Counters{} // the fields must be present, and zeros have no effect
+		}
+		hasFlags := op.Flags != 0 || counters != nil
+		dst = AppendArray(dst, optional(optional(optional(5, 1, hasFlags), 2, counters != nil), 1, op.Provisional))
 		dst = AppendString(dst, op.Path)
 		dst = appendData(dst, op.Data, op.Null)
 		dst = AppendUint(dst, uint64(op.Mode))
@@ -34,7 +38,11 @@ func appendOp(dst []byte, op *znode.Op) []byte {
 		if hasFlags {
 			dst = AppendUint(dst, uint64(op.Flags))
 		}
-		return appendCounters(dst, op.Counters)
+		dst = appendCounters(dst, counters)
+		if op.Provisional {
+			dst = AppendBool(dst, true)
+		}
+		return dst
 	case znode.OpSet:
 		dst = AppendArray(dst, optional(3, 2, op.Counters != nil))
 		dst = AppendString(dst, op.Path)
@@ -302,6 +310,9 @@ func decodeOp(d *Decoder, r *Request, op *znode.Op) (hasACL bool) {
 		if f.Next() {
 			op.Counters.Version = d.Int()
 		}
+	}
+	if op.Kind == znode.OpCreate && r.Rules.Has(feature.Provisional) && f.Next() {
+		op.Provisional = d.Bool()
 	}
 	f.End()
 	return hasACL

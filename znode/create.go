@@ -62,7 +62,8 @@ func (t *Tree) create(txn Txn, op *Op, changes []Change) (Result, []Change, *Err
 		return fail(CodeTooMany, path, "the session has "+strconv.Itoa(MaxEphemeralsPerOwner)+
 			" ephemeral nodes, the limit; spread them over several sessions")
 	}
-	n := newNode(txn, path, op, list, roleExplicit)
+	op, origin := txn.applyProvisional(op)
+	n := newNode(txn, path, op, list, origin)
 	if err := n.raiseCounters(&txn, op); err != nil {
 		return Result{}, nil, err
 	}
@@ -110,7 +111,7 @@ func (t *Tree) makeParents(txn Txn, op *Op, above string, list *acl, changes []C
 		return nil, nil, err
 	}
 	made := Op{Kind: OpCreate, Mode: ModePersistent}
-	if op.Flags&CreateContainers != 0 {
+	if op.Flags&CreateContainers != 0 || txn.isProvisional(op) {
 		made.Mode = ModeContainer
 	}
 	for i := len(absent) - 1; i >= 0; i-- {

@@ -207,6 +207,7 @@ func (n *Node) withData(txn Txn, op *Op) *Node {
 	if n.Kind().Expires() { // a set restarts the lifetime (rule M-9)
 		x := *n.extra
 		x.touchMS = txn.ClockMS
+		x.role &^= roleProvisional
 		next.extra = &x
 	}
 	next.hash = next.contentHash() + next.metaHash()

@@ -108,6 +108,10 @@ func (tr *traits) rank(s step) rank {
 	switch kind := n.Kind(); {
 	case n.isHold(), kind == Container && empty && isParent, created && tr.marksHold(n):
 		return rankHold
+	case created && n.isProvisional() && n.data.len() <= provisionalBytes && tr.acquires && isParent:
+		return rankHold // a semaphore
+	case created && n.isProvisional() && n.data.len() <= provisionalBytes && tr.conditional:
+		return rankOutcome // a token bucket
 	case kind == Container && empty, n.isSessionLease():
 		return rankPrelude
 	case !created && tr.conditional && s.growth() <= smallUpdateBytes:

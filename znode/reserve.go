@@ -16,6 +16,7 @@ func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Ch
 	stored := tokenbucket.Node{Data: n.Data(), MtimeMS: n.mtimeMS, NeverYields: txn.Rules.Has(feature.OnlyRefills)}
 	stored.OlderWaiter = !stored.NeverYields && t.hasOlderWaiter(n)
 	stored.Forgives = txn.Rules.Has(feature.Reschedules)
+	stored.Provisional = txn.Rules.Has(feature.Provisional) && n.Kind() == Container && !n.isKept()
 	refilled, count, err := tokenbucket.Apply(stored, op.Data, now)
 	if err != nil {
 		code := CodeBadArguments
@@ -25,6 +26,9 @@ func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Ch
 		return Result{}, nil, &Error{Code: code, Path: op.Path, Detail: err.Error()}
 	}
 	next := n.withData(txn, &Op{Data: refilled.Encode()})
+	if stored.Provisional {
+		next.setBucketRole(!tokenbucket.IsSetLimit(op.Data))
+	}
 	t.do(step{old: n, new: next})
 	changes = append(changes, Change{Type: DataChanged, Path: n.at.path, Old: n, New: next})
 	if txn.Rules.Has(feature.Reschedules) {

@@ -11,6 +11,7 @@ import (
 //	Role      Deleted
 //	explicit  at once, as in ZooKeeper
 //	parent    at once, unless it has data or an ACL that someone has set
+//	          (the initial data of a provisional node does not count)
 //	queue     when its space is needed, unless it is permanent or has a consumer; see [Tree.IsSpare]
 //
 // Other nodes, and all nodes below feature level 16, have role 0. The values are part of the
@@ -18,13 +19,14 @@ import (
 type Role uint8
 
 const (
-	roleExplicit  Role = 1 << iota // a client asked for a container at this path
-	roleParent                     // it was created as a missing parent
-	roleQueue                      // it has held a queue's item; this overrides the other two
-	roleACLSet                     // its ACL was set after its creation
-	roleZooKeeper                  // a ZooKeeper client created it or watched its children
+	roleExplicit    Role = 1 << iota // a client asked for a container at this path
+	roleParent                       // it was created as a missing parent
+	roleQueue                        // it has held a queue's item; this overrides the other two
+	roleACLSet                       // its ACL was set after its creation
+	roleZooKeeper                    // a ZooKeeper client created it or watched its children
+	roleProvisional                  // a parent whose data nobody has set; see [Node.isProvisional]
 
-	roleAll = roleZooKeeper<<1 - 1
+	roleAll = roleProvisional<<1 - 1
 )
 
 func (n *Node) hasRole(flags Role) bool { return n.rare().role&flags != 0 }
@@ -45,7 +47,8 @@ func (n *Node) isKept() bool {
 	if n.IsQueue() {
 		return n.HasSettings()
 	}
-	return n.hasRole(roleParent) && (n.data.len() > 0 || n.acl() != nil && n.hasRole(roleACLSet))
+	hasData := n.data.len() > 0 && !n.hasRole(roleProvisional)
+	return n.hasRole(roleParent) && (hasData || n.acl() != nil && n.hasRole(roleACLSet))
 }
 
 // roleOf returns the role of a node that txn creates. A container is explicit or a parent.

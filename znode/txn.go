@@ -199,6 +199,11 @@ type Op struct {
 	// Counters, if not nil, makes an OpCreate or OpSet raise the node's counters to at least these
 	// values.
 	Counters *Counters
+
+	// Provisional makes an OpCreate use containers in place of persistent nodes, for the node itself
+	// and for missing parents. It is ignored below feature level 16, where a container would lose
+	// whatever someone stores in it. See [Node.isProvisional].
+	Provisional bool
 }
 
 // Result is the outcome of one operation of a transaction that was applied.

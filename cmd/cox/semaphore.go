@@ -22,20 +22,20 @@ func semaphoreVerb() *verb {
 			Options: []parse.Option{
 				parse.Setting("n", "permits", "PERMITS", "total number of permits (default: the existing total)"),
 				parse.Setting("", "take", "NUMBER", "number of permits to acquire (default 1)"),
-				parse.Setting("", "set", "PERMITS", "change the total without acquiring a permit"),
+				parse.Setting("", "set", "PERMITS", "store the total without acquiring a permit"),
 				tryOption, waitOption, leaseOption, conflictOption, sessionOption,
 			},
 		},
 		timeoutPerRequest: true, group: "Coordination",
 		summary: "hold a semaphore permit while a program runs",
-		details: `Requests that must wait for permits get them in order. The first client sets the total, and a
-different total is rejected until you change it with --set. Lowering the total revokes nothing; new
-requests wait until enough permits are released. A relative NAME is resolved under /semaphores. See
-help lock for how PROGRAM is run and terminated. Each grant has a unique COXSWAIN_FENCE, but several
-are valid at once.
+		details: `Requests that must wait for permits get them in order. The total from -n applies while the
+semaphore is in use, and --set stores one permanently. A different total is rejected. Lowering the
+total revokes nothing; new requests wait until enough permits are released. A relative NAME is
+resolved under /semaphores. See help lock for how PROGRAM is run and terminated. Each grant has a
+unique COXSWAIN_FENCE, but several are valid at once.
 
   cox semaphore -n 3 backups -- ./backup.sh
-  cox semaphore --try backups -- ./backup.sh
+  cox semaphore -n 3 --try backups -- ./backup.sh
   semaphore --set 5 backups
   why backups                show holders and waiters`,
 		run: runSemaphore,

@@ -463,7 +463,7 @@ class Client:
     def semaphore(
         self, name: str, permits: int | None = None, *, take: int = 1, timeout: float | None = None
     ) -> Lock[Hold]:
-        """Like lock, for take of a semaphore's permits. The first user stores their number."""
+        """Like lock, for take of a semaphore's permits. Its users must agree on the total."""
         return Lock(self, self._inner.semaphore(name, permits, take=take, timeout=timeout), Hold)
 
     def campaign(

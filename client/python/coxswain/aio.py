@@ -237,7 +237,7 @@ class Client:
     def semaphore(
         self, name: str, permits: int | None = None, *, take: int = 1, timeout: float | None = None
     ) -> Lock[Hold]:
-        """Like lock, for take of a semaphore's permits. The first user stores their number."""
+        """Like lock, for take of a semaphore's permits. Its users must agree on the total."""
         query = {"permits": permits, "take": take}
         contender = self._contenders(recipe_resource("semaphores", name), query)
         return Lock(contender, Hold, timeout, lambda: self._claims("semaphores", name))

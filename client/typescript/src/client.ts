@@ -228,7 +228,7 @@ export class Client {
     }
   }
 
-  /** Like {@link lock}, for `take` of a semaphore's permits. The first user stores their number. */
+  /** Like {@link lock}, for `take` of a semaphore's permits. Its users must agree on the total. */
   async semaphore<T>(name: string, work: Work<Hold, T>, options: SemaphoreOptions = {}): Promise<T> {
     return (await this.acquirePermits(name, options)).run(work);
   }

@@ -23,7 +23,7 @@ var semaphoreRoutes = []route{
 	{
 		method: "POST", path: semaphorePath, summary: "acquire permits for the session; without a ticket, adds a contender", session: true,
 		params: []param{
-			{"permits", "the total, which the first request stores; by default the stored total", integerSchema},
+			{"permits", "the total, which applies while the semaphore is in use; by default the stored total", integerSchema},
 			{"take", "permits to acquire (default 1)", integerSchema}, waitParam, ticketParam,
 		},
 		id: "acquirePermits", waitMayVary: true, answer: postSemaphore, guards: []string{keyHeader},

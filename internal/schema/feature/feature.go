@@ -73,6 +73,7 @@ const (
 	Roles       Level = 16 // containers have roles, and a write that needs space evicts idle queues
 	OnlyRefills Level = 16 // clients can no longer refill a rate limiter themselves
 	Reschedules Level = 16 // a rate limiter notifies its waiters of a new rate, and forgives a cut's debt
+	Provisional Level = 16 // a recipe's nodes and limits can last only while they are used
 )
 
 // Rules is the set of changes that are in effect at some level. The zero value has all of them.

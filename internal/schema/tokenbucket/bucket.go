@@ -19,8 +19,10 @@ type Bucket struct {
 	Burst int64   // the most tokens that the bucket can hold
 	// Limit is a counter, not a limit. It changes whenever reserved tokens may have become due at
 	// other times. That also makes older clients discard the refill that they have counted so far.
-	Limit   int64
-	DrawsMS int64   // the timestamp of the latest Yield; older clients preserve it
+	Limit int64
+	// DrawsMS is the timestamp of the latest Yield; older clients preserve it. A provisional bucket
+	// never yields, and stores here when a caller last asked for its rate.
+	DrawsMS int64
 	Level   float64 // the tokens available; negative if there is debt
 	Taken   int64   // the total number of tokens ever reserved
 	WallMS  int64   // the timestamp of the latest refill

@@ -22,6 +22,12 @@
 // therefore triggers child watches on the bucket's node whenever [Bucket].Limit changes. A caller
 // that learns of a cut too late has used its tokens early, and reports them with [Forgive].
 //
+// # Provisional buckets
+//
+// Since feature level 16, a bucket is provisional until [SetLimit] stores a limit in it. Each
+// reservation then carries its caller's limit. The caller's burst always applies. Its rate applies
+// if it is lower, or if nobody has asked for the current rate for 15 seconds.
+//
 // # Time
 //
 // The cluster clock is reliable, but moves in steps of half a second. The timestamps of log entries

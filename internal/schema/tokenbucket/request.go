@@ -16,6 +16,10 @@ const (
 	// before the cluster may take over again.
 	yieldMS = 5 * 60 * 1000
 
+	// rateInUseMS is how long a caller's rate keeps a provisional bucket from adopting a higher one.
+	// It exceeds the ten seconds for which a client may deny calls without sending a request.
+	rateInUseMS = 15_000
+
 	// takenMax is the token number above which numbering restarts at 0. In practice it is reached
 	// only if the bucket is edited by hand.
 	takenMax = 1 << 62
@@ -55,6 +59,12 @@ func Reserve(calls ...Call) []byte {
 	return request
 }
 
+// WithLimit appends the caller's own limit to a request from [Reserve], in place of two calls. Only
+// a provisional bucket uses it. To any other, it looks like a call for 0 tokens, which ends the list.
+func WithLimit(reserve []byte, rate float64, burst int64) []byte {
+	return appendPair(appendPair(reserve, 0, 0), int64(math.Float64bits(rate)), burst)
+}
+
 // Refund returns a request that cancels reserved tokens.
 func Refund(s Span) []byte { return appendPair([]byte{actionRefund}, s.From, s.To) }
 
@@ -62,6 +72,9 @@ func Refund(s Span) []byte { return appendPair([]byte{actionRefund}, s.From, s.T
 func SetLimit(rate float64, burst int64) []byte {
 	return appendPair([]byte{actionSetLimit}, int64(math.Float64bits(rate)), burst)
 }
+
+// IsSetLimit reports whether request comes from [SetLimit].
+func IsSetLimit(request []byte) bool { return len(request) > 0 && request[0] == actionSetLimit }
 
 // Forgive returns a request that makes the tokens before end due. A caller sends it if it used them
 // on the old schedule just after the rate was lowered. Without it, everyone would wait for those
@@ -100,6 +113,7 @@ type Node struct {
 	OlderWaiter bool // an older client is waiting for tokens in a child node
 	NeverYields bool // the cluster refills the bucket even if older clients have used it recently
 	Forgives    bool // [Forgive] is a valid request
+	Provisional bool // nobody has stored a limit, so the bucket follows [WithLimit]
 }
 
 // Apply refills the bucket in n and runs request on it. It returns the bucket to store, and the
@@ -126,6 +140,9 @@ func Apply(n Node, request []byte, now Time) (b Bucket, count int64, err error) 
 	case action == actionReserve && n.OlderWaiter:
 		b.yield(now)
 	case action == actionReserve && len(args)%2 == 0:
+		if n.Provisional {
+			b.followCaller(args, now)
+		}
 		count = b.reserve(args)
 	case action == actionRefund && len(args) == 2:
 		b.refund(Span{args[0], args[1]})
@@ -173,6 +190,26 @@ func (b *Bucket) setLimit(rate float64, burst int64) error {
 	b.Rate, b.Burst, b.Level = rate, burst, min(b.Level, float64(burst))
 	b.Limit++
 	return nil
+}
+
+// followCaller adopts the limit that [WithLimit] has appended to args, if any. It keeps a lower rate
+// that another caller still uses, so that the rate does not alternate during a rolling deployment.
+func (b *Bucket) followCaller(args []int64, now Time) {
+	if len(args) < 4 || args[len(args)-4] != 0 {
+		return
+	}
+	rate, burst := math.Float64frombits(uint64(args[len(args)-2])), args[len(args)-1]
+	if !isLimit(rate, burst) {
+		return
+	}
+	b.Burst, b.Level = burst, min(b.Level, float64(burst))
+	if rate > b.Rate && abs(now.WallMS-b.DrawsMS) < rateInUseMS {
+		return
+	}
+	if rate != b.Rate {
+		b.Limit++
+	}
+	b.Rate, b.DrawsMS = rate, now.WallMS
 }
 
 func (b *Bucket) forgive(end int64) {

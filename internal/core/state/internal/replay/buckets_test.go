@@ -62,4 +62,29 @@ func buckets(r *run) {
 			r.guest.send(wire.Request{Kind: wire.Multi, Ops: []znode.Op{{Kind: znode.OpReserve, Path: path, Data: request}}})
 		}
 	}
+	if r.level >= feature.Provisional {
+		provisionalBuckets(r, nowMS)
+	}
+}
+
+// provisionalBuckets reserves tokens for callers with different limits, until one stores a limit.
+func provisionalBuckets(r *run, nowMS int64) {
+	const path = "/limiters/provisional"
+	full := tokenbucket.Bucket{Rate: 2, Burst: 3, Level: 3, DrawsMS: 1}
+	create := znode.Op{
+		Kind: znode.OpCreate, Path: path, Data: full.Encode(), Flags: znode.CreateParents | znode.CreateIfAbsent, Provisional: true,
+	}
+	for i := range 60 {
+		nowMS += pick[int64](r, 100, 14_999, 15_000)
+		r.header.TimeMS = nowMS
+		request := tokenbucket.Reserve(tokenbucket.Call{Tokens: 1, PatienceMS: 5000})
+		request = tokenbucket.WithLimit(request, pick(r, 0, 0.5, 2, 9), pick[int64](r, 1, 3))
+		if i == 50 {
+			request = tokenbucket.SetLimit(4, 4)
+		}
+		r.guest.do(create, znode.Op{Kind: znode.OpReserve, Path: path, Data: request})
+		if r.oneIn(10) {
+			r.restart()
+		}
+	}
 }
