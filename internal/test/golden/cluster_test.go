@@ -120,6 +120,7 @@ func (s *site) resume(servers ...int) {
 	}
 	for _, i := range servers {
 		s.dial(i)
+		s.must(s.cluster.WaitReady(s.Context(), i)) // the client port serves before the admin port does
 		s.checkLevel(i, floorLevel)
 	}
 }
