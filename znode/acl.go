@@ -130,6 +130,17 @@ func (t *Tree) mayChange(c *access.Caller, op *Op, n *Node) *Error {
 	return nil
 }
 
+// waivesPermission reports whether op deletes an ephemeral node of the writing session, which needs
+// no permission. Closing the session would delete the node too, and a contender that cannot leave
+// would hold its lock for nobody. ZooKeeper clients keep ZooKeeper's rule.
+func (t *Tree) waivesPermission(txn *Txn, op *Op) bool {
+	if op.Kind != OpDelete || txn.ZooKeeper || txn.Caller.Administrator() || !txn.Rules.Has(feature.OwnDeletes) {
+		return false
+	}
+	n := t.Get(op.Path)
+	return n != nil && n.Kind() == Ephemeral && n.Lease() == 0 && n.extra.owner == txn.Owner
+}
+
 // checkNamespace enforces namespace boundaries without looking at the tree, so that its errors
 // reveal nothing about the nodes.
 func checkNamespace(c *access.Caller, op *Op) *Error {

@@ -163,6 +163,9 @@ func checkEmpty(n *Node) *Error {
 // apply runs one operation and appends its effects to changes. On error the tree may be partially
 // modified, and the caller must roll it back.
 func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Error) {
+	if t.waivesPermission(&txn, op) {
+		txn.Caller = nil
+	}
 	if err := txn.admit(op); err != nil {
 		return Result{}, nil, err
 	}

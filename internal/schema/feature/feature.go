@@ -12,6 +12,7 @@ const (
 
 // Changes tells operators what [Newest] changes.
 const Changes = "a recipe's parent keeps its data and ACL, idle queues give way to any write, " +
+	"a session may always delete its own ephemeral nodes, " +
 	"errors carry a reason code, and rate limiters reject the clients of 0.8.0 and earlier"
 
 // The changes to Apply, and the level at which each takes effect.
@@ -74,6 +75,7 @@ const (
 	OnlyRefills Level = 16 // clients can no longer refill a rate limiter themselves
 	Reschedules Level = 16 // a rate limiter notifies its waiters of a new rate, and forgives a cut's debt
 	Provisional Level = 16 // a recipe's nodes and limits can last only while they are used
+	OwnDeletes  Level = 16 // a session needs no permission to delete its own ephemeral nodes
 )
 
 // Rules is the set of changes that are in effect at some level. The zero value has all of them.
