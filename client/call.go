@@ -21,6 +21,7 @@ func (c *core) newCall(r *wire.Request) *machine.Call {
 		cl = &machine.Call{Done: make(chan struct{}, 1)}
 	}
 	*cl = machine.Call{Kind: r.Kind, Body: wire.AppendRequestBody(cl.Body[:0], r), Result: cl.Result[:0], Done: cl.Done}
+	cl.Ownership = machine.OwnershipOf(r)
 	return cl
 }
 
@@ -39,6 +40,12 @@ func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) erro
 	addIdempotencyKey(ctx, cl)
 	p := patience.Of(ctx)
 	cl.Revocable, cl.MustSend = p.Revocable, p.MustSend
+	if p.Restored {
+		cl.Ownership.Creates = false
+	}
+	if p.MovedFrom != "" {
+		cl.Ownership.Path = c.root.in(p.MovedFrom)
+	}
 	if c.cfg.Observe == nil {
 		return c.carryOut(ctx, cl, op, path)
 	}

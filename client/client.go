@@ -107,7 +107,7 @@ func dial(ctx context.Context, cfg Config, d *conn.Dialer) (*Client, error) {
 	c.timer = time.AfterFunc(time.Hour, c.tick)
 	c.timer.Stop() // deliver starts it when the session needs a tick
 	c.session = machine.New(machine.Config{
-		Timeout: cfg.SessionTimeout, Name: cfg.Name, Renew: cfg.Renew, Stale: cfg.Level == Stale, Takeover: cfg.Handover.takeover(time.Now()),
+		Timeout: cfg.SessionTimeout, Name: cfg.Name, Renewal: cfg.renewal(), Stale: cfg.Level == Stale, Takeover: cfg.Handover.takeover(time.Now()),
 	}, time.Now())
 	d.Progress = c.reportFailures
 	go c.run(running)

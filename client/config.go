@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	machine "github.com/coxswain-io/coxswain/client/internal/session"
 	"github.com/coxswain-io/coxswain/internal/network/addr"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -69,12 +70,21 @@ type Config struct {
 	// read-only and has no session.
 	Level Level
 
-	// Renew opens a new session when the current session expires. Calls wait for the new session,
-	// and registrations ([Client.Register]) and persistent watches carry over. The old session's
-	// ephemeral nodes are deleted, and its one-shot watches and [Client.SessionContext] terminate
-	// with [ErrSessionExpired]. [SessionInfo].Renewals counts expirations. If false, expiry
-	// terminates the client.
+	// Renew opens a new session whenever the current session expires, in whichever cluster responds.
+	// Calls wait for the new session, and registrations ([Client.Register]) and persistent watches
+	// carry over. The old session's ephemeral nodes are deleted, and its one-shot watches and
+	// [Client.SessionContext] terminate with [ErrSessionExpired]. [SessionInfo].Renewals counts
+	// expirations.
+	//
+	// Without Renew, the client renews its session only when that is safe: in the same cluster, and
+	// if the session owned nothing but registrations and the places of idle queue workers. Any other
+	// ephemeral node, such as a lock, counts from when its create is sent until the client deletes
+	// it. A session from Handover is assumed to own such nodes. If renewal is not safe, the client
+	// logs a warning and terminates, so that writes that relied on the lost nodes keep failing.
 	Renew bool
+
+	// DisableRenewal makes every expiry terminate the client. It has no effect with Renew.
+	DisableRenewal bool
 
 	// RetryFor limits how long a call waits for an available server before failing, without effect,
 	// with [ErrUnreached]. Writes rejected with [ErrThrottled] are retried with backoff for the
@@ -207,6 +217,16 @@ func (cfg Config) validate() (Config, error) {
 		return cfg, err
 	}
 	return cfg.login()
+}
+
+func (cfg *Config) renewal() machine.Renewal {
+	switch {
+	case cfg.Renew:
+		return machine.RenewAlways
+	case cfg.DisableRenewal:
+		return machine.RenewNever
+	}
+	return machine.RenewIfSafe
 }
 
 // ownName returns a name that identifies this process to operators. It omits the host name if that

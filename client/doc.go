@@ -20,7 +20,7 @@
 //	Connecting ──▶ Connected ◀──▶ Suspended
 //	    │             │ ▲             │
 //	    │             ▼ │             ▼
-//	    ├──────────▶ Renewing ◀───────┤     with Config.Renew
+//	    ├──────────▶ Renewing ◀───────┤     if safe, or with Config.Renew
 //	    └──────┬───────┴──────┬───────┘
 //	           ▼              ▼
 //	        Closed         Expired          both final
@@ -32,8 +32,8 @@
 //     session is guaranteed to remain alive for [SessionInfo.ValidFor], after which
 //     [Client.SessionContext] is canceled.
 //   - Expired: the service terminated the session and deleted its ephemeral nodes.
-//   - Renewing: the session expired and, because [Config].Renew is set, the client is opening
-//     another. [SessionInfo].Renewals counts expirations so that none goes unnoticed.
+//   - Renewing: the session expired, and the client is opening another; [Config].Renew says when
+//     it does. [SessionInfo].Renewals counts expirations so that none goes unnoticed.
 //   - Closed: the client was closed by [Client.Close], or [Client.Export] transferred its session
 //     for use as [Config].Handover.
 //

@@ -190,16 +190,17 @@ func TestCancelledWriteThatWasNumberedWithoutAConnectionLeavesNoGap(t *testing.T
 	inBubble(t, func(t *testing.T, s *service, c *Client) {
 		s.script(func() { s.onDial = func(string) error { return errRefused } })
 		s.cut()
+		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, _, err := c.Create(ctx, "/first", nil); !errors.Is(err, context.DeadlineExceeded) || NotApplied(err) {
+		if _, _, err := c.Create(ctx, "/first", nil); !errors.Is(err, context.DeadlineExceeded) || !NotApplied(err) {
 			t.Errorf("got %v, not applied %v", err, NotApplied(err))
 		}
 		s.script(func() { s.onDial = nil })
 		if _, _, err := c.Create(t.Context(), "/second", nil); err != nil {
 			t.Error(err)
 		}
-		if want := []string{"/first", "/second"}; !reflect.DeepEqual(s.applied, want) {
+		if want := []string{"/second"}; !reflect.DeepEqual(s.applied, want) {
 			t.Errorf("carried out: %q", s.applied)
 		}
 	})

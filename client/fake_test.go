@@ -95,7 +95,7 @@ func newService(servers ...string) *service {
 
 // config is for a client of all servers.
 func (s *service) config() Config {
-	cfg := Config{Name: "test", DialContext: s.dial}
+	cfg := Config{Name: "test", DialContext: s.dial, DisableRenewal: true}
 	for addr := range s.servers {
 		cfg.Servers = append(cfg.Servers, addr)
 	}

@@ -100,3 +100,41 @@ func TestASuccessorEndsTheSessionAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func byDefault(cfg *Config) { cfg.DisableRenewal = false }
+
+func TestDefaultRenewalStaysInItsCluster(t *testing.T) {
+	for name, test := range map[string]struct {
+		next     wire.Cluster
+		renewing bool // the cluster changes only after the session has expired
+	}{
+		"another":                  {another, false},
+		"successor":                {successor, false},
+		"another while renewing":   {another, true},
+		"successor while renewing": {successor, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newService("one:1")
+				s.script(func() { s.cluster = own })
+				c := connectWith(t, s, byDefault)
+				replace := func() { s.others = map[string]wire.Cluster{"one:1": test.next} }
+				dials := 0
+				s.script(func() {
+					s.onDial = func(string) error {
+						dials++
+						if dials > 1 || !test.renewing {
+							replace()
+						}
+						return nil
+					}
+				})
+				expireNow(s, c)
+				pass(time.Minute)
+				if state, _ := c.State(); state != Expired || !errors.Is(c.Err(), ErrSessionExpired) {
+					t.Errorf("the client is %v: %v", state, c.Err())
+				}
+			})
+		})
+	}
+}

@@ -60,9 +60,9 @@ type Registration struct {
 	changed    chan struct{} // closed when state changes
 }
 
-// Register creates an ephemeral node and returns once it exists. With [Config].Renew, the client
-// recreates it in each new session with the latest data from [Registration.Set]. A [Sequential]
-// node gets a new name each time. If another client deletes the node, the registration becomes
+// Register creates an ephemeral node and returns once it exists. When the session is renewed, the
+// client recreates the node with the latest data from [Registration.Set]. A [Sequential] node gets
+// a new name each time. If another client deletes the node, the registration becomes
 // [RegistrationLost] instead.
 //
 // If a node already exists at path and this session owns it, as it may after [Config].Handover,

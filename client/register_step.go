@@ -52,6 +52,7 @@ func (r *Registration) begin() *registerCall {
 		s.examine(c)
 	} else {
 		s.cl = c.newCall(&wire.Request{Kind: wire.Kind(op.Kind), Ops: []znode.Op{c.root.inOp(op)}})
+		s.cl.Ownership.Creates = false // the next session restores the node
 	}
 	s.err = c.submit(context.Background(), s.cl, s.name, s.path)
 	// Record which session the request was submitted in; the session may have been renewed since r

@@ -244,3 +244,19 @@ func TestRandomEndsOfSessionsNeitherLoseNorRepeatWrites(t *testing.T) {
 		})
 	}
 }
+
+func TestDefaultRenewalRulesOutUnknownNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService("one:1")
+		h, err := connectWith(t, s, byDefault).Export(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		heir := connectWith(t, s, func(cfg *Config) { cfg.DisableRenewal, cfg.Handover = false, h })
+		expireNow(s, heir)
+		pass(time.Minute)
+		if state, _ := heir.State(); state != Expired {
+			t.Errorf("the heir of a session is %v", state)
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"sync"
 	"time"
@@ -23,14 +24,15 @@ var errMoveRejected = errors.New("the server rejected the session's watches")
 func (c *core) run(ctx context.Context) {
 	defer close(c.done)
 	defer c.dialer.Close()
+	defer c.logUnrenewed()
 	var rejections retrylog.Streak
 	for ctx.Err() == nil {
 		link, err := c.dialer.Connect(ctx, c.attach)
 		c.endMove()
 		switch {
 		case errors.Is(err, wire.CodeSessionExpired):
-			c.expire(err)
-			continue // the server is healthy; with Config.Renew, open a new session right away
+			c.expire(c.session.Expire, err)
+			continue // the server is healthy, so open any new session right away
 		case errors.Is(err, wire.CodeAuthFailed):
 			c.loginFailed(err)
 			continue
@@ -55,7 +57,7 @@ func (c *core) run(ctx context.Context) {
 			// The cached addresses now belong to another cluster. Discard them, so that
 			// Config.Renew does not open the next session in that cluster.
 			c.dialer.ForgetNames()
-			c.expire(err)
+			c.expire(c.session.Displace, err)
 			continue
 		}
 		c.unreached()
@@ -85,11 +87,23 @@ func (c *core) lastingRejection() error {
 	return nil
 }
 
-// expire expires the session with err, without counting it as a server failure.
-func (c *core) expire(err error) {
+// logUnrenewed warns if the client has ended because its session could not be renewed safely. The
+// program may otherwise run on without noticing.
+func (c *core) logUnrenewed() {
+	c.mu.Lock()
+	obstacle, established := c.session.Obstacle(), !c.status.lostAt.IsZero()
+	c.mu.Unlock()
+	if obstacle != "" && established { // otherwise Dial returns the error
+		slog.Warn("coxswain: the session expired and cannot be renewed safely; all calls fail until the program dials again",
+			"reason", obstacle)
+	}
+}
+
+// expire ends the session by calling end with err, without counting it as a server failure.
+func (c *core) expire(end func(error), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.session.Expire(err)
+	end(err)
 	c.deliver()
 	c.dialer.Forgive()
 }

@@ -30,7 +30,7 @@ type lease struct {
 //
 //   - [ErrSuspect]: no response has arrived for nearly the session timeout. If the session
 //     recovers, SessionContext returns a new context and the old context stays canceled.
-//   - [ErrSessionExpired]: the session expired, even if [Config].Renew replaces it.
+//   - [ErrSessionExpired]: the session expired, even if the client has replaced it.
 //   - [ErrClosed] or [ErrHandedOver]: [Client.Close] was called or the session was transferred.
 //
 // If the session may have expired, the returned context is already canceled. Callers share one

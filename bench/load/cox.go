@@ -32,6 +32,7 @@ func (t *Cox) Dial(ctx context.Context, _ int) (Client, error) {
 
 func (t *Cox) dial(ctx context.Context, cfg client.Config) (Client, error) {
 	cfg.Name = "coxbench"
+	cfg.DisableRenewal = true // a lost session must not go unnoticed
 	c, err := client.Dial(ctx, cfg)
 	if tried, ok := errors.AsType[*client.DialError](err); ok {
 		return nil, tried // more useful than the deadline

@@ -125,6 +125,8 @@ func (s *shell) config() client.Config {
 		User: s.login.user, Password: s.login.password, Token: s.login.token, InsecureLogin: s.login.insecure,
 		PasswordFile: s.login.passwordFile, TokenFile: s.login.tokenFile, CAFile: s.caFile,
 		RetryFor: math.MaxInt64, // retry busy servers until --timeout ends the call
+
+		DisableRenewal: true, // commands that can continue in a new session set Renew
 	}
 }
 

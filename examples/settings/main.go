@@ -23,7 +23,7 @@ type Limits struct {
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	c, err := client.Dial(ctx, client.Config{Renew: true}) // go on watching when a session has expired
+	c, err := client.Dial(ctx, client.Config{})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	c, err := client.Dial(ctx, client.Config{Renew: true}) // register again when a session has expired
+	c, err := client.Dial(ctx, client.Config{})
 	if err != nil {
 		log.Fatal(err)
 	}

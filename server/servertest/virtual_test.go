@@ -50,7 +50,7 @@ func TestExpireSessionNeedsNoLogin(t *testing.T) {
 		cluster, root := withUsers(t, 3, map[string]string{"worker": "admin"})
 		must(t, admin.Require(t.Context(), root, true))
 		cluster.Pause(0)
-		worker := cluster.Client(t, as("worker"), on(cluster, 1, 2))
+		worker := cluster.Client(t, as("worker"), on(cluster, 1, 2), func(c *client.Config) { c.DisableRenewal = true })
 		cluster.ExpireSession(worker.Session().ID)
 		awaitState(t, worker, client.Expired)
 	})

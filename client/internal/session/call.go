@@ -25,6 +25,8 @@ type Call struct {
 	Revocable bool // if the write is abandoned, an empty transaction is resent in its place
 	MustSend  bool // if the write is abandoned before it was sent, it is sent anyway
 
+	Ownership Ownership // see [OwnershipOf]
+
 	// For the caller's use; the session ignores these.
 	Done     chan struct{} // signaled once, when the call completes
 	Renewals int           // value of [Session.Renewals] when the call was submitted
@@ -99,7 +101,7 @@ func (cl *Call) Sendings() int { return cl.sendings }
 func (cl *Call) Again() {
 	*cl = Call{
 		Kind: cl.Kind, Body: cl.Body, Keyed: cl.Keyed, Trace: cl.Trace, Revocable: cl.Revocable, MustSend: cl.MustSend,
-		Done: cl.Done, Renewals: cl.Renewals, Result: cl.Result[:0], sendings: cl.sendings,
+		Ownership: cl.Ownership, Done: cl.Done, Renewals: cl.Renewals, Result: cl.Result[:0], sendings: cl.sendings,
 	}
 }
 

@@ -55,17 +55,30 @@ func (s *Session) BeginClose(cause error) { s.closing = cause }
 // handover token.
 func (s *Session) SetExporting(yes bool) { s.exporting = yes }
 
-// Expire handles termination of the session by the service. If [Config].Renew is set a new session
-// follows; otherwise the state is final.
+// Expire handles termination of the session by the service. If [Config].Renewal allows it, a new
+// session follows; otherwise the state is final.
 func (s *Session) Expire(err error) {
-	switch {
-	case s.state.Final() || s.id == 0:
-	case s.config.Renew && s.closing == nil:
-		s.renewSession(err)
-	default:
-		s.End(Expired, err)
+	if s.state.Final() || s.id == 0 && !s.displaced {
+		return
 	}
+	if s.config.Renewal == RenewIfSafe && s.closing == nil {
+		s.obstacle = s.renewalObstacle()
+	}
+	if s.config.Renewal == RenewNever || s.closing != nil || s.obstacle != "" {
+		s.End(Expired, err)
+		return
+	}
+	s.renewSession(err)
 }
+
+// Displace is like Expire for a session whose servers' addresses now belong to another cluster.
+func (s *Session) Displace(err error) {
+	s.displaced = s.config.Renewal == RenewIfSafe
+	s.Expire(err)
+}
+
+// Obstacle returns why [RenewIfSafe] did not replace the expired session, or "".
+func (s *Session) Obstacle() string { return s.obstacle }
 
 // renewSession discards the ended session's state and prepares for the next session, which will
 // query the outcomes of writes already sent.
@@ -73,6 +86,7 @@ func (s *Session) renewSession(err error) {
 	s.link.end()
 	s.ended = err
 	s.renewals++
+	s.home, s.displaced = s.cluster, false
 	s.queryLater()
 	s.endCalls(Expired, err)
 	s.watches.endAll(&s.ready, err)

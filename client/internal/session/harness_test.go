@@ -39,7 +39,7 @@ func newHarness(t *testing.T, config Config) *harness {
 // connected returns a session that a server has just opened.
 func connected(t *testing.T) *harness {
 	t.Helper()
-	h := newHarness(t, Config{Timeout: time.Minute, Renew: true})
+	h := newHarness(t, Config{Timeout: time.Minute, Renewal: RenewAlways})
 	h.connect()
 	return h
 }

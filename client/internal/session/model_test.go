@@ -45,7 +45,11 @@ func newModel(seed uint64) *model {
 		readers: map[*Call]*reader{},
 		rate:    1 - rng.Float64()/session.ClockMarginDivisor,
 	}
-	m.s = New(Config{Timeout: 4 * time.Second, Renew: seed%4 != 0}, m.now())
+	renewal := RenewAlways
+	if seed%4 == 0 {
+		renewal = RenewNever
+	}
+	m.s = New(Config{Timeout: 4 * time.Second, Renewal: renewal}, m.now())
 	return m
 }
 

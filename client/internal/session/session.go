@@ -13,12 +13,21 @@ import (
 type Config struct {
 	Timeout time.Duration // requested session timeout
 	Name    string        // client name, shown to operators
-	Renew   bool          // open a new session when the service ends the current one
+	Renewal Renewal       // whether to open a new session when the service ends the current one
 	Stale   bool          // read without a session; ID is 0 and State reflects the connection
 
 	// Takeover is the session of another process to continue. The zero value opens a new session.
 	Takeover Takeover
 }
+
+// A Renewal says when an expired session is replaced.
+type Renewal uint8
+
+const (
+	RenewNever  Renewal = iota
+	RenewIfSafe         // only in the same cluster, and if the session owned nothing that is lost
+	RenewAlways
+)
 
 // A Takeover holds what a process needs to continue another process's session.
 type Takeover struct {
@@ -35,7 +44,7 @@ type Takeover struct {
 	Lasting bool
 }
 
-// A Session is the client side of a session and, with [Config].Renew, of its successors.
+// A Session is the client side of a session and, with [Config].Renewal, of its successors.
 type Session struct {
 	config Config
 	now    time.Time // time of the current step; never decreases
@@ -46,6 +55,11 @@ type Session struct {
 	closing   error // the reason to report once the user has called Close; otherwise nil
 	exporting bool  // the session is being handed over to another process
 	renewals  int   // number of earlier sessions
+
+	// For RenewIfSafe.
+	home      wire.Cluster // the previous session's cluster; zero if unknown
+	displaced bool         // another cluster has taken the place of the session's
+	obstacle  string       // see [Session.Obstacle]
 
 	identity
 	belief session.Belief
@@ -72,6 +86,7 @@ type identity struct {
 	server   session.Server
 	cluster  wire.Cluster // the session's cluster; zero if unknown
 	limits   wire.Limits
+	owned    owned
 
 	// attemptBase is added to the number of each connection attempt. It is nonzero after this
 	// process has taken over the session, because its attempt numbers must then exceed those of the
@@ -180,13 +195,16 @@ func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 	switch {
 	case s.state.Final():
 		return s.ended
-	case s.id != 0 && !w.Cluster.Related(s.cluster) && w.Cluster != (wire.Cluster{}) && s.cluster != (wire.Cluster{}):
+	case s.id != 0 && differ(s.cluster, w.Cluster) && !w.Cluster.Related(s.cluster):
 		return &OtherCluster{Own: s.cluster, Reached: w.Cluster}
+	case s.id == 0 && s.config.Renewal == RenewIfSafe && differ(s.home, w.Cluster):
+		return &OtherCluster{Own: s.home, Reached: w.Cluster}
 	case w.Code.EndsSession() && s.id == 0:
 		return fmt.Errorf("the server rejected a new session: %v", w.Code)
 	case s.isOutdated(w):
 		return ErrOldServer
 	case w.Code != wire.CodeOK:
+		s.displaced = w.Code.EndsSession() && differ(s.cluster, w.Cluster) // by a restore
 		if w.Code == wire.CodeLateAttempt {
 			// The service has seen a higher connection attempt number than this process has sent.
 			// If this process took over the session, that attempt came from another process, which
@@ -227,6 +245,9 @@ func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 	s.tickIn(quietLimit(s.timeout) / 2)
 	return nil
 }
+
+// differ reports whether two clusters are known to be different.
+func differ(a, b wire.Cluster) bool { return a != b && a != wire.Cluster{} && b != wire.Cluster{} }
 
 // Disconnected records that the connection closed with err. Pending calls are kept for the next
 // connection.

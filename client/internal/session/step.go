@@ -143,6 +143,7 @@ func (s *Session) complete(cl *Call, f *wire.ServerFrame) {
 		s.outcomesReceived(cl.query, f)
 	}
 	s.answered(cl.firstXid, f.Zxid)
+	s.trackOwnership(cl, f)
 
 	s.queue.pop()
 	if cl.seq != 0 {

@@ -22,6 +22,13 @@ type Patience struct {
 	// Revocable keeps writes from being resent once their caller has stopped waiting.
 	Revocable bool
 
+	// Restored means that the caller creates its ephemeral nodes again in the next session, and
+	// guards nothing with them. They do not keep the client from renewing its session.
+	Restored bool
+
+	// MovedFrom is the path at which the session created the ephemeral node that it now deletes.
+	MovedFrom string
+
 	// Caller, if set, is the caller's original context. It cancels a write only until the write has
 	// been given a sequence number, after which it may take effect. See [Committed].
 	Caller context.Context
@@ -62,12 +69,35 @@ func Revocable(ctx context.Context) context.Context {
 	return context.WithValue(ctx, key{}, p)
 }
 
+// Restored returns a context whose ephemeral nodes are [Patience.Restored].
+func Restored(ctx context.Context) context.Context {
+	p := Of(ctx)
+	p.Restored = true
+	return context.WithValue(ctx, key{}, p)
+}
+
+// MovedFrom returns a context for deleting a node that was moved from path, if that is not empty.
+func MovedFrom(ctx context.Context, path string) context.Context {
+	if path == "" {
+		return ctx
+	}
+	p := Of(ctx)
+	p.MovedFrom = path
+	return context.WithValue(ctx, key{}, p)
+}
+
 // Committed returns a context for a write whose result must not be lost. Canceling ctx withdraws
 // the write only while it is certain to have had no effect; after that the call runs to completion.
 func Committed(ctx context.Context) context.Context {
+	return UnlessLeft(context.WithoutCancel(ctx), ctx)
+}
+
+// UnlessLeft returns a copy of ctx whose [Patience.Caller] is caller, which must be done no later
+// than ctx.
+func UnlessLeft(ctx, caller context.Context) context.Context {
 	p := Of(ctx)
-	p.Caller = ctx
-	return context.WithValue(context.WithoutCancel(ctx), key{}, p)
+	p.Caller = caller
+	return context.WithValue(ctx, key{}, p)
 }
 
 // RetryFor returns how long calls retry. usual is the client's own RetryFor setting.

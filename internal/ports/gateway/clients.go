@@ -438,6 +438,7 @@ func (c *clients) configOf(who caller) client.Config {
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return c.connect(who) },
 
 		DisableRelocation: true, // ignore any relocation setting in the environment
+		DisableRenewal:    true, // an HTTP client's session must end for it
 	}
 	if who.stale {
 		config.Level = client.Stale

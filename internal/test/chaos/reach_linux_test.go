@@ -124,7 +124,7 @@ func (s scenario) locks(servers []string, fault func(scenario)) {
 	defer cancel()
 	var holds []*recipes.Hold
 	for i := range reachCount {
-		c, err := client.Dial(ctx, client.Config{Servers: servers, SessionTimeout: reachSession})
+		c, err := client.Dial(ctx, client.Config{DisableRenewal: true, Servers: servers, SessionTimeout: reachSession})
 		s.must(err)
 		defer c.Close(ctx)
 		hold, err := recipes.NewLock(c, fmt.Sprint("/lock-", i)).Acquire(ctx)

@@ -76,7 +76,8 @@ func (g *residents) node(n int) string { return g.root + "/nodes/" + strconv.Ito
 func (r *run) dialAs(ctx context.Context, user string, i int) (*client.Client, error) {
 	addrs := r.site.cluster.Addrs()
 	return client.Dial(ctx, client.Config{
-		Servers: addrs, Preferred: []string{addrs[i%len(addrs)]}, Token: r.deployment.Tokens[user], SessionTimeout: residentTimeout,
+		DisableRenewal: true,
+		Servers:        addrs, Preferred: []string{addrs[i%len(addrs)]}, Token: r.deployment.Tokens[user], SessionTimeout: residentTimeout,
 	})
 }
 

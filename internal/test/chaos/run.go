@@ -205,6 +205,7 @@ func (r *run) dial(ctx context.Context, cfg client.Config) (*client.Client, erro
 		return r.deployment.DialAdministrator(ctx, cfg)
 	}
 	cfg.Servers = r.site.cluster.Addrs()
+	cfg.DisableRenewal = true // a lost session must not go unnoticed
 	return client.Dial(ctx, cfg)
 }
 

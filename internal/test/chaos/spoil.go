@@ -71,7 +71,7 @@ func (r *run) spoil(ctx context.Context, n int, f fault, summary *DiskSummary) e
 		return err
 	}
 	for range diskSetters {
-		c, err := client.Dial(ctx, client.Config{Servers: r.site.cluster.Addrs(), Name: "setter", SessionTimeout: setterTimeout})
+		c, err := client.Dial(ctx, client.Config{DisableRenewal: true, Servers: r.site.cluster.Addrs(), Name: "setter", SessionTimeout: setterTimeout})
 		if err != nil {
 			return errors.Join(err, closeClients())
 		}

@@ -164,6 +164,7 @@ func (d *Deployment) Secure(ctx context.Context, cluster *process.Cluster) (err 
 // DialAdministrator opens a native session as Administrator.
 func (d *Deployment) DialAdministrator(ctx context.Context, config client.Config) (*client.Client, error) {
 	config.Servers, config.TLS, config.Token = nativeAddrs(d.Endpoints), d.tls, d.Tokens[Administrator]
+	config.DisableRenewal = true // a lost session must not go unnoticed
 	return client.Dial(ctx, config)
 }
 

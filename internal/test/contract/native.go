@@ -17,7 +17,8 @@ type nativeClient struct {
 func dialNative(ctx context.Context, d *Deployment, o Options) (Client, error) {
 	addrs := nativeAddrs(o.Endpoints)
 	c, err := client.Dial(ctx, client.Config{
-		Servers: addrs, Preferred: addrs[:1], TLS: d.tls, Token: o.Token, SessionTimeout: o.TTL,
+		DisableRenewal: true,
+		Servers:        addrs, Preferred: addrs[:1], TLS: d.tls, Token: o.Token, SessionTimeout: o.TTL,
 	})
 	if err != nil {
 		return nil, nativeError(err)

@@ -92,7 +92,7 @@ func startFanOut(t *testing.T, flags ...string) *fanOut {
 		}
 		require(t, f.cluster.Close())
 	})
-	f.c, err = client.Dial(ctx, client.Config{Servers: f.cluster.Addrs(), SessionTimeout: time.Minute})
+	f.c, err = client.Dial(ctx, client.Config{DisableRenewal: true, Servers: f.cluster.Addrs(), SessionTimeout: time.Minute})
 	require(t, err)
 	t.Cleanup(func() { f.c.Detach() })
 	_, _, err = f.c.Create(ctx, "/value", nil)

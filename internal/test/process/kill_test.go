@@ -44,7 +44,7 @@ func dial(t *testing.T, servers ...string) *client.Client {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	c, err := client.Dial(ctx, client.Config{Servers: servers, Name: t.Name()})
+	c, err := client.Dial(ctx, client.Config{DisableRenewal: true, Servers: servers, Name: t.Name()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,7 +43,7 @@ func TestMemoryLimitHoldsInEveryPhase(t *testing.T) {
 	cluster, err := process.StartAt(ctx, binaries.Path(t, "coxswain"), t.TempDir(), places, "--memory-limit", strconv.Itoa(limit))
 	must(err)
 	defer func() { must(cluster.Close()) }()
-	c, err := client.Dial(ctx, client.Config{Servers: cluster.Addrs()[:2], SessionTimeout: time.Minute})
+	c, err := client.Dial(ctx, client.Config{DisableRenewal: true, Servers: cluster.Addrs()[:2], SessionTimeout: time.Minute})
 	must(err)
 	defer c.Close(ctx)
 
@@ -99,7 +99,7 @@ func TestMemoryLimitHoldsInEveryPhase(t *testing.T) {
 
 	var clients []*client.Client
 	for range 200 {
-		writer, err := client.Dial(ctx, client.Config{Servers: cluster.Addrs()[1:2], SessionTimeout: time.Minute})
+		writer, err := client.Dial(ctx, client.Config{DisableRenewal: true, Servers: cluster.Addrs()[1:2], SessionTimeout: time.Minute})
 		must(err)
 		clients = append(clients, writer)
 	}

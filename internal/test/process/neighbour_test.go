@@ -84,7 +84,7 @@ func median(values []float64) float64 { return slices.Sorted(slices.Values(value
 // createTeams creates a namespace and a user for each name, and returns their tokens.
 func createTeams(b *testing.B, servers []string, names ...string) map[string]client.Secret {
 	ctx, tokens := b.Context(), map[string]client.Secret{}
-	root, err := client.Dial(ctx, client.Config{Servers: servers, User: "root", Password: client.NewSecret("secret")})
+	root, err := client.Dial(ctx, client.Config{DisableRenewal: true, Servers: servers, User: "root", Password: client.NewSecret("secret")})
 	require(b, err)
 	defer root.Close(ctx)
 	for _, name := range names {
@@ -118,7 +118,7 @@ type team struct {
 }
 
 func (t team) dial(ctx context.Context) (*client.Client, error) {
-	c, err := client.Dial(ctx, client.Config{Servers: []string{t.Server}, Token: client.NewSecret(t.Token), SessionTimeout: 2 * time.Second})
+	c, err := client.Dial(ctx, client.Config{DisableRenewal: true, Servers: []string{t.Server}, Token: client.NewSecret(t.Token), SessionTimeout: 2 * time.Second})
 	if err != nil {
 		return nil, err
 	}

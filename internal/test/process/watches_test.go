@@ -126,7 +126,7 @@ func TestGapIsExact(t *testing.T) {
 		down  bool
 		conns []net.Conn
 	}
-	observer, err := client.Dial(ctx, client.Config{Servers: cluster.Addrs(), SessionTimeout: time.Minute,
+	observer, err := client.Dial(ctx, client.Config{DisableRenewal: true, Servers: cluster.Addrs(), SessionTimeout: time.Minute,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			link.Lock()
 			defer link.Unlock()

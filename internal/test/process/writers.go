@@ -39,6 +39,7 @@ func StartWritersWith(ctx context.Context, config client.Config, root string, n 
 	w := &Writers{errs: make([]error, n), acked: make([]int64, n)}
 	for i := range n {
 		config.Name = fmt.Sprintf("writer %d", i)
+		config.DisableRenewal = true // a lost session must not go unnoticed
 		c, err := client.Dial(ctx, config)
 		if err != nil {
 			return nil, errors.Join(err, w.close(ctx))

@@ -157,7 +157,8 @@ func (s *servers) readStale(ctx context.Context) {
 // dialStale connects to n without a session. The token is optional.
 func (s *servers) dialStale(ctx context.Context, host string, n *node, token client.Secret) (*client.Client, error) {
 	return client.Dial(ctx, client.Config{
-		Servers: []string{s.clientAddr(n.slot)}, Level: client.Stale, Token: token, InsecureLogin: true, DialContext: s.clients.Host(host).Dial,
+		DisableRenewal: true,
+		Servers:        []string{s.clientAddr(n.slot)}, Level: client.Stale, Token: token, InsecureLogin: true, DialContext: s.clients.Host(host).Dial,
 	})
 }
 

@@ -49,7 +49,8 @@ func (r *catchUpRun) resumeAt(ctx context.Context, n *node, path string, since c
 func (r *catchUpRun) tearEvents(ctx context.Context, n *node, root string) error {
 	tear := false
 	c, err := client.Dial(ctx, client.Config{
-		Servers: []string{r.clientAddr(n.slot)}, SessionTimeout: sessionTimeout,
+		DisableRenewal: true,
+		Servers:        []string{r.clientAddr(n.slot)}, SessionTimeout: sessionTimeout,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := r.clients.Host("client").Dial(ctx, network, addr)
 			if err != nil {

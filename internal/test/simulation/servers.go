@@ -134,6 +134,7 @@ func (s *servers) dial(ctx context.Context, host string, cfg client.Config) (*cl
 		}
 		return s.order.Wrap(conn), nil
 	}
+	cfg.DisableRenewal = true // a lost session must not go unnoticed
 	c, err := client.Dial(ctx, cfg)
 	if err != nil {
 		return nil, err

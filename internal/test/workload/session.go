@@ -55,6 +55,7 @@ func (w *worker) ready(ctx context.Context) error {
 // dial opens a client, or returns nil; it then has taken as long as a session timeout, or the handover is of no use.
 func (w *worker) dial(ctx context.Context, cfg client.Config) *client.Client {
 	cfg.SessionTimeout = w.run.cfg.Timeout
+	cfg.DisableRenewal = true // the history attributes each client's calls to one session
 	cfg.Name = fmt.Sprintf("workload-%d", w.index)
 	limited, cancel := context.WithTimeout(ctx, w.run.cfg.Timeout)
 	defer cancel()
