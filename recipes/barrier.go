@@ -15,7 +15,7 @@ import (
 // Wait returns only if the barrier was down at some point after the call, and it observes a lift
 // even if the barrier is immediately raised again. Only callers of Wait are blocked. A barrier has
 // no owner: it outlives the process that raised it, and any process may lift it. Waits survive
-// reconnects and, with [client.Config].Renew, session expiry.
+// reconnects and session renewal ([client.Config].Renew).
 //
 // Raise and Lift cost one write each; Wait costs a read and a watch. A lift wakes all waiters.
 //
@@ -48,7 +48,7 @@ func (b *Barrier) Lift(ctx context.Context) error {
 }
 
 // Wait blocks until the barrier is down. It fails with ctx's cause if ctx is done first. It also
-// fails if the session expires and [client.Config].Renew is not set.
+// fails if the session expires and is not renewed.
 func (b *Barrier) Wait(ctx context.Context) error {
 	return failedWaiting(b.c, "wait", b.path, awaitAbsence(ctx, b.c, b.path, 0))
 }

@@ -140,7 +140,7 @@ func TestBarrierUnderFaults(t *testing.T) {
 		b := recipes.NewBarrier(cluster.Client(t), "/b")
 		raiser := cluster.Client(t)
 		raise(t, recipes.NewBarrier(raiser, "/b"))
-		mortal, immortal := cluster.Client(t), cluster.Client(t, renewing)
+		mortal, immortal := cluster.Client(t, unrenewed), cluster.Client(t, renewing)
 		of := func(c *client.Client) <-chan error {
 			return background(func() error { return recipes.NewBarrier(c, "/b").Wait(within(t)) })
 		}

@@ -19,8 +19,8 @@ import (
 //
 //   - Each [View] is a consistent snapshot at a transaction boundary. Views never move backward.
 //   - The first view includes every write that returned before [NewCache] was called.
-//   - No change is missed. The cache's persistent watch survives reconnects and, with
-//     [client.Config].Renew, session expiry. If the watch reports a gap, because history was
+//   - No change is missed. The cache's persistent watch survives reconnects and session renewal
+//     ([client.Config].Renew). If the watch reports a gap, because history was
 //     compacted or events were consumed too slowly, the cache reloads the subtree and reports the
 //     differences. It serves the previous view in the meantime.
 //   - Once [Cache.Wait] returns for the zxid of a write by any process, the view includes that

@@ -281,7 +281,7 @@ func TestCacheIsFilledAlthoughItsSessionEnds(t *testing.T) {
 func TestCacheEndsWithItsSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1)
-		c := cluster.Client(t)
+		c := cluster.Client(t, unrenewed)
 		_, _, err := c.Create(within(t), "/t", nil)
 		must(t, err)
 		cache := cached(t, c, "/t")

@@ -9,8 +9,8 @@ import (
 )
 
 // A ConfigWatch tracks the latest valid value of a [Config] and signals changes. It runs a
-// goroutine until [ConfigWatch.Close] or, without [client.Config].Renew, session expiry. It is safe
-// for concurrent use.
+// goroutine until [ConfigWatch.Close] or until its client terminates. It is safe for concurrent
+// use.
 type ConfigWatch[T any] struct {
 	config *Config[T]
 	events *client.PersistentWatch

@@ -99,7 +99,7 @@ func TestConfigWatchGoesOnThroughFaults(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3)
 		follower := cluster.Client(t, func(c *client.Config) { c.Renew = true })
-		final := cluster.Client(t)
+		final := cluster.Client(t, unrenewed)
 		cf := recipes.NewConfig(cluster.Client(t), "/c", recipes.WithValidation(positive))
 		w, err := recipes.NewConfig(follower, "/c", recipes.WithValidation(positive)).Watch(within(t))
 		if err != nil {

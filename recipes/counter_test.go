@@ -174,7 +174,7 @@ func TestCounterComparesWithWhatIsThere(t *testing.T) {
 func TestCounterOfCallersWhoGiveUp(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1)
-		c := cluster.Client(t)
+		c := cluster.Client(t, unrenewed)
 		n := recipes.NewCounter(c, "/n")
 		if _, err := n.Add(within(t), 1); err != nil {
 			t.Fatal(err)

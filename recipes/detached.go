@@ -219,5 +219,5 @@ func retryDuringExport(ctx context.Context, c *client.Client, f func(context.Con
 
 // withdrawNodes deletes nodes whose caller has stopped waiting.
 func withdrawNodes(ctx context.Context, c *client.Client, nodes []node) error {
-	return retryDuringExport(ctx, c, func(ctx context.Context) error { return deleteNodes(ctx, c, nodes) })
+	return ensureRemoved(ctx, c, nodes, func(ctx context.Context) error { return deleteNodes(ctx, c, nodes) })
 }

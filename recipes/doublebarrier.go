@@ -113,14 +113,17 @@ type barrierMember struct {
 // active generation. Nodes never move the other way, so trying the waiting path first cannot miss a
 // node that is moved concurrently.
 func (b *DoubleBarrier) withdraw(ctx context.Context, me barrierMember) error {
-	err := b.c.Delete(ctx, me.path)
-	if errors.Is(err, client.ErrNoNode) {
-		err = b.c.Delete(ctx, b.in(me.name))
-	}
-	if isGone(err) {
-		return nil
-	}
-	return err
+	moved := node{path: b.in(me.name)}
+	return ensureRemoved(ctx, b.c, []node{me.node, moved}, func(ctx context.Context) error {
+		err := b.c.Delete(ctx, me.path)
+		if errors.Is(err, client.ErrNoNode) {
+			err = b.c.Delete(ctx, moved.path)
+		}
+		if isGone(err) {
+			return nil
+		}
+		return err
+	})
 }
 
 // wait blocks until the member has been moved into the active generation.
@@ -228,6 +231,7 @@ func (b *DoubleBarrier) inside(ctx context.Context, me contender) (*Hold, error)
 	if !there {
 		return nil, me.lossError(b.c)
 	}
+	me.movedFrom = me.path
 	me.line, me.path, me.czxid = b.in(""), b.in(me.name), stat.Czxid
 	return confirmHold(ctx, b.c, "enter", b.path, []contender{me})
 }

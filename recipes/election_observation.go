@@ -33,7 +33,7 @@ func ObserveAfter(last Term) ObserveOption {
 // election. State is evaluated at transaction boundaries, so a successor removed in the same
 // transaction as the leader is never reported.
 //
-// Its persistent watch survives reconnects and, with [client.Config].Renew, session expiry. Terms
+// Its persistent watch survives reconnects and session renewal ([client.Config].Renew). Terms
 // are skipped only if the required history was compacted or the reader falls behind by 4096 events
 // or 4 MiB. The observation then reloads the current leader and sets [Term].Missed.
 //

@@ -17,7 +17,7 @@ import (
 //	/groups/web/member-0000000012  member with an assigned name
 //
 // Names are unique among current members. A member is listed from Join until it leaves or its
-// session ends. With [client.Config].Renew it automatically rejoins in the new session with its
+// session ends. If the session is renewed ([client.Config].Renew), the member rejoins with its
 // latest metadata.
 //
 // A hung, disconnected or crashed process remains listed until its session expires. Membership is

@@ -145,7 +145,7 @@ func TestGroupNameBelongsToOneMember(t *testing.T) {
 func TestGroupMembersComeAndGoWithTheirSessions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1)
-		mortal, observer := cluster.Client(t), cluster.Client(t)
+		mortal, observer := cluster.Client(t, unrenewed), cluster.Client(t)
 		lasting := cluster.Client(t, func(c *client.Config) { c.Renew = true })
 		members, err := recipes.NewGroup(observer, "/g").Watch(within(t))
 		must(t, err)

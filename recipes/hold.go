@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
@@ -12,8 +13,9 @@ import (
 
 // A Hold represents ownership of a lock, semaphore permits, leadership or a partition. It becomes
 // permanently invalid when it is released, its node is deleted, or its session has ended or may
-// have expired. Always call [Hold.Release], because an invalid hold may still block other
-// processes. Release it before [client.Client.Export], or adopt it in the successor with
+// have expired. If the session survives the loss, the holder has one session timeout from the
+// reconnection to stop and call [Hold.Release]. The hold's node is then deleted, so that it blocks
+// nobody. Release a hold before [client.Client.Export], or adopt it in the successor with
 // [Lock.Resume].
 //
 // Until [Hold.Context] is canceled, the service grants the lock to no other process, provided that
@@ -35,7 +37,9 @@ type Hold struct {
 	watchers sync.WaitGroup  // the goroutines that watch the nodes
 	watches  []*client.Watch // per node, the watch that Release must close, or nil
 
-	releaser releaser
+	releaser     releaser
+	removing     atomic.Bool        // remove has been called
+	markReleased context.CancelFunc // stops removeIfLost
 
 	// Held during commitAndEnd, so that its deletion of the node is not reported as a loss.
 	finalCommit sync.Mutex
@@ -61,7 +65,21 @@ func newHold(ctx context.Context, c *client.Client, op, path string, nodes []nod
 	for i, n := range nodes {
 		h.watchers.Go(func() { h.watches[i] = h.watch(n) })
 	}
+	var unreleased context.Context
+	unreleased, h.markReleased = context.WithCancel(context.Background())
+	context.AfterFunc(h.ended, func() { h.removeIfLost(unreleased.Done()) })
 	return h, nil
+}
+
+// removeIfLost deletes the nodes of a hold that has ended, unless its holder releases it in time.
+// It leaves any [LockDelay] marker, because the holder may still be running.
+func (h *Hold) removeIfLost(released <-chan struct{}) {
+	if errors.Is(context.Cause(h.ended), ErrReleased) {
+		return
+	}
+	if waitConnected(h.c, h.nodes[0], h.c.Session().Timeout, released) {
+		_ = withdrawNodes(detach(h.ctx), h.c, h.nodes) // it retries by itself
+	}
 }
 
 // withValues is a context that also carries the values of a second context.
@@ -210,6 +228,7 @@ func (h *Hold) commitAndEnd(ctx context.Context, ops ...client.Op) ([]client.Res
 	results, err := h.Commit(patience.MustSend(ctx), ops...)
 	if err == nil {
 		h.cancel(ErrReleased)
+		h.markReleased()
 		h.releaser.finish()
 	}
 	return results, err
@@ -223,7 +242,8 @@ func (h *Hold) commitAndEnd(ctx context.Context, ops ...client.Op) ([]client.Res
 // reachable before the session may have expired. Either way the node is deleted on reconnect or
 // session expiry. Release therefore returns within the session timeout. If the client has already
 // been disconnected for longer than the timeout, Release returns in about two seconds. If ctx is
-// the hold's own context, which Release itself cancels, Release waits up to half a second.
+// the hold's own context, which Release itself cancels, Release waits up to half a second. If the
+// service rejects the deletion, Release returns that error and keeps trying in the background.
 //
 // While [client.Client.Export] is in progress, Release waits for the export to succeed or fail.
 // After [client.ErrHandedOver] or [client.ErrClosed], the node remains until the session ends.
@@ -235,6 +255,7 @@ func (h *Hold) Release(ctx context.Context) error {
 
 // cancelHold cancels the hold's context and returns the context to use for the release.
 func (h *Hold) cancelHold(ctx context.Context) (context.Context, context.CancelFunc) {
+	h.markReleased()
 	return contextForRelease(ctx, h.cancel)
 }
 
@@ -255,10 +276,14 @@ func (h *Hold) remove(ctx context.Context) error {
 			closeWatch(w)
 		}
 	}()
-	return retryDuringExport(ctx, h.c, func(ctx context.Context) error {
+	remove := func(ctx context.Context) error {
 		if h.marked != nil {
 			return deleteMarked(ctx, h.c, h.marked)
 		}
 		return deleteNodes(ctx, h.c, h.nodes)
-	})
+	}
+	if h.removing.Swap(true) { // an earlier call failed, and is still being retried
+		return retryDuringExport(ctx, h.c, remove)
+	}
+	return ensureRemoved(ctx, h.c, h.nodes, remove)
 }

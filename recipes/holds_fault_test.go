@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -152,8 +153,13 @@ func TestGrantInSuspectSessionIsConfirmed(t *testing.T) {
 	})
 }
 
+// From level 16, a release needs no permission.
 func TestRefusedReleaseCanBeRetried(t *testing.T) {
-	ctx, c := within(t), view(t, tree(t))
+	bubble.Test(t, retryRefusedRelease)
+}
+
+func retryRefusedRelease(t *testing.T) {
+	ctx, c := within(t), servertest.StartVirtual(t, 1, func(c *server.Config) { c.HoldLevel = true }).Client(t)
 	allow := func(perms access.Perms) {
 		must(t, errorOf(c.SetACL(ctx, "/l", access.List{{Perms: perms, ID: access.Anyone}})))
 	}

@@ -8,6 +8,10 @@ const (
 	// server is reached or the session ends.
 	withdrawGrace = 500 * time.Millisecond
 
+	// removalPauseMax is the longest delay between attempts to delete a node, if the service rejects
+	// them. It bounds how long the node blocks others once the cause is gone.
+	removalPauseMax = 5 * time.Second
+
 	// exportRetryPause is the delay between delete attempts while the client is being exported.
 	exportRetryPause = 50 * time.Millisecond
 

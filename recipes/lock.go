@@ -189,7 +189,7 @@ func (l *Lock) leaveLines(ctx context.Context, contenders []contender) error {
 	if l.settings.delay == 0 {
 		return withdrawNodes(ctx, l.c, nodesOf(contenders))
 	}
-	return retryDuringExport(ctx, l.c, func(ctx context.Context) error { return deleteMarked(ctx, l.c, contenders) })
+	return ensureRemoved(ctx, l.c, nodesOf(contenders), func(ctx context.Context) error { return deleteMarked(ctx, l.c, contenders) })
 }
 
 // checkFree fails if any of the lock's queues has a contender. It does not join them.

@@ -117,7 +117,8 @@ func deleteMarked(ctx context.Context, c *client.Client, contenders []contender)
 		mark := nodepath.Join(me.line, markName)
 		result, err := c.Txn(ctx, client.If(me.checkOp(), client.CheckOp(mark, client.IfData(me.mark()))).
 			Then(client.DeleteOp(mark), me.deleteOp()))
-		if err == nil && (!result.Held || me.alias != "") {
+		// Without permission the marker stays, which only makes the next holder wait out the delay.
+		if errors.Is(err, client.ErrNoAuth) || err == nil && (!result.Held || me.alias != "") {
 			err = deleteNodes(ctx, c, []node{me.node})
 		}
 		if err != nil && !isGone(err) && first == nil {

@@ -15,6 +15,7 @@ import (
 )
 
 func shortSession(c *client.Config) { c.SessionTimeout = time.Second }
+func unrenewed(c *client.Config)    { c.DisableRenewal = true }
 func renewing(c *client.Config)     { c.Renew = true }
 
 // TestLockUnderFaults: what each fault means for who holds a lock and for who waits.

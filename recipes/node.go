@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 )
 
 // node is an ephemeral node that represents something this session holds or is waiting for.
@@ -13,6 +14,8 @@ type node struct {
 	czxid client.Zxid
 	owner client.SessionID
 	alias string // path of the second node that CompatibleWith creates, or empty
+
+	movedFrom string // the path at which the node was created, if it has been moved
 
 	// watch is a watch on the node that has not fired since the node was last known to exist, or
 	// nil. A [Hold] created for the node reuses this watch instead of setting its own.
@@ -65,7 +68,8 @@ func deleteNodes(ctx context.Context, c *client.Client, nodes []node) error {
 	}
 	var first error
 	for _, n := range slices.Backward(nodes) {
-		if err := c.Delete(ctx, n.path, client.IfCzxid(n.czxid)); err != nil && !isGone(err) && first == nil {
+		err := c.Delete(patience.MovedFrom(ctx, n.movedFrom), n.path, client.IfCzxid(n.czxid))
+		if err != nil && !isGone(err) && first == nil {
 			first = err
 		}
 	}

@@ -154,7 +154,7 @@ func (q *Queue) next(ctx context.Context, wait bool) (*Delivery, error) {
 
 // await joins the consumers' wait queue and blocks until it claims an item.
 func (q *Queue) await(ctx context.Context) (*Delivery, error) {
-	entered, err := joinLines(ctx, q.c, []string{nodepath.Join(q.path, consumersName)}, takePrefix, nil, "")
+	entered, err := q.joinLine(ctx, nodepath.Join(q.path, consumersName), takePrefix)
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ func (q *Queue) take(ctx context.Context) (*Delivery, error) {
 			return d, err
 		}
 	}
-	entered, err := joinLines(ctx, q.c, []string{tickets}, ticketPrefix, nil, "")
+	entered, err := q.joinLine(ctx, tickets, ticketPrefix)
 	if errors.Is(err, client.ErrNoAuth) {
 		return q.takeWithoutTicket(ctx)
 	} else if err != nil {
@@ -61,6 +61,14 @@ func (q *Queue) take(ctx context.Context) (*Delivery, error) {
 		}
 	}
 	return d, err
+}
+
+// joinLine adds a consumer or a ticket to line.
+func (q *Queue) joinLine(ctx context.Context, line, prefix string) (lineEntry, error) {
+	if q.savesAttempts { // a worker joins again in the next session
+		ctx = patience.Restored(ctx)
+	}
+	return joinLines(ctx, q.c, []string{line}, prefix, nil, "")
 }
 
 // takeWithoutTicket is like take for a consumer that lacks permission to create tickets.

@@ -92,7 +92,8 @@ func (o WorkerOptions) delayAfter(attempt int64) time.Duration {
 //
 // If Consume cannot take jobs, for example because it lacks permission or the client has
 // terminated, it also stops, and returns the error. Jobs that it then cancels keep their place and
-// use an attempt. It survives outages and, with [client.Config.Renew], session expiry.
+// use an attempt. It survives outages and session renewal. If the session expires during a job,
+// the client renews it only with [client.Config.Renew].
 func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Delivery) error, options WorkerOptions) error {
 	options, err := options.withDefaults(q)
 	if err != nil {

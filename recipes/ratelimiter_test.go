@@ -254,7 +254,7 @@ func TestRateLimiterEndsWithItsClient(t *testing.T) {
 func TestRateLimiterEndsWithItsSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1)
-		c := cluster.Client(t)
+		c := cluster.Client(t, unrenewed)
 		l := recipes.NewRateLimiter(c, "/l", 100, 1)
 		if err := l.Wait(within(t), 1); err != nil {
 			t.Fatal(err)

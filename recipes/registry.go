@@ -32,7 +32,7 @@ import (
 //     stays alive but stops calling [Instance.Pass], the instance becomes critical after its TTL
 //     ([WithTTL]).
 //   - Heartbeats ([Instance.Pass]) are tracked locally; only health changes are written.
-//   - With [client.Config].Renew an instance is restored in the new session with its current
+//   - If the session is renewed ([client.Config].Renew), an instance is restored with its current
 //     health.
 //   - A [Discovery] misses no change and serves lookups from memory.
 //

@@ -336,7 +336,7 @@ func TestInstanceThroughTheEndOfItsSession(t *testing.T) {
 func TestInstanceEndsWithItsClient(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1)
-		c := cluster.Client(t)
+		c := cluster.Client(t, unrenewed)
 		i := register(t, recipes.NewRegistry(c, "/s"), "a", recipes.WithTTL(time.Minute))
 		cluster.ExpireSession(c.Session().ID)
 		poll.Eventually(t, "lost", func() bool { state, _ := i.State(); return state == client.RegistrationLost })

@@ -264,7 +264,7 @@ func TestTwoPhaseOfAsManyAsThereMayBe(t *testing.T) {
 func TestTwoPhaseUnderFaults(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3)
-		coordinator, immortal := cluster.Client(t), cluster.Client(t, renewing)
+		coordinator, immortal := cluster.Client(t, unrenewed), cluster.Client(t, renewing)
 		begun(t, recipes.NewTwoPhase(coordinator, twoPhasePath), "1")
 		dies := background(func() error {
 			_, err := recipes.NewTwoPhase(coordinator, twoPhasePath).Decide(within(t), "1")

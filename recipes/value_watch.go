@@ -6,8 +6,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
-// A ValueWatch tracks a [Value] and signals changes. It survives reconnects and, with
-// [client.Config].Renew, session expiry. It runs a goroutine until it is closed or its client
+// A ValueWatch tracks a [Value] and signals changes. It survives reconnects and session renewal
+// ([client.Config].Renew). It runs a goroutine until it is closed or its client
 // terminates.
 //
 // Updates arrive shortly after the write, in increasing version order. Rapid changes may be

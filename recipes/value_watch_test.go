@@ -77,7 +77,7 @@ func TestValueWatchGoesOnInTheNextSession(t *testing.T) {
 		other := dial(t)
 		v := recipes.NewValue[int](other, path)
 		lasting := dial(t, func(c *client.Config) { c.Renew = true })
-		mortal := dial(t)
+		mortal := dial(t, unrenewed)
 		goesOn, err := recipes.NewValue[int](lasting, path).Watch(within(t))
 		if err != nil {
 			t.Fatal(err)

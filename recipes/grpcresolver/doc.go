@@ -12,7 +12,7 @@
 // against the service name unless grpc.WithAuthority is set.
 //
 // While the cluster is unreachable or the service is unreadable, the last known instances remain in
-// use. Without grpc.WithIdleTimeout(0), gRPC forgets them after 30 minutes without a call. Set
-// client.Config.Renew, or updates stop when the session expires. If no instance matches, the resolver
-// logs a warning to slog.Default, and calls fail with Unavailable, or wait with grpc.WaitForReady.
+// use. Without grpc.WithIdleTimeout(0), gRPC forgets them after 30 minutes without a call. If no
+// instance matches, the resolver logs a warning to slog.Default, and calls fail with Unavailable, or
+// wait with grpc.WaitForReady.
 package grpcresolver
