@@ -43,9 +43,10 @@ func (r *request) acquire(path string, enter enterFunc) (hold, error) {
 	slot, done := r.gateway.slots.get(r.inSession(path))
 	defer done()
 
-	// Finish joining the queue even if the HTTP client disconnects. Otherwise the ticket could be
-	// created without this request learning of it, and would never be withdrawn.
+	// Wait for a join that was sent even if the HTTP client disconnects. Otherwise the ticket could
+	// be created without this request learning of it, and would never be withdrawn.
 	var cancel context.CancelFunc
+	r.outlivesCaller = true
 	r.ctx, cancel = context.WithDeadline(context.WithoutCancel(r.ctx), r.deadline())
 	defer cancel()
 	var ticket recipes.Ticket
@@ -79,7 +80,7 @@ func (r *request) await(path string, ticket recipes.Ticket, slot *slot, deadline
 
 	ctx, cancel := r.cleanupContext()
 	defer cancel()
-	held, err := slot.leave(ctx, ticket, waitErr == nil)
+	held, err := slot.leave(ctx, ticket, waitErr == nil, r.withdraw)
 	switch {
 	case held:
 		return nil
@@ -94,12 +95,26 @@ func (r *request) await(path string, ticket recipes.Ticket, slot *slot, deadline
 			p.Status = http.StatusGatewayTimeout
 		}
 		p.Path, p.Outcome = path, outcomeUnknown
-		p.Detail = fmt.Sprintf("the session may still be queued for %s and acquire it later; repeat the request or send DELETE: %v", path, err)
+		p.Detail = fmt.Sprintf("the session may still be queued for %s and acquire it later; repeat the request, or send DELETE with ?ticket=%s: %v",
+			path, ticketText(ticket, path), err)
 		return p
 	case timedOut:
 		return r.heldProblem(path)
 	}
 	return r.problem(waitErr)
+}
+
+// withdraw is [recipes.Ticket.Withdraw] for a caller that may have lost its permissions.
+func (r *request) withdraw(ctx context.Context, ticket recipes.Ticket) (held bool, err error) {
+	held, err = ticket.Withdraw(ctx)
+	if !errors.Is(err, client.ErrNoAuth) {
+		return held, err
+	}
+	err = r.asGateway(func(ctx context.Context, c *client.Client) (err error) {
+		held, err = ticket.Via(c).Withdraw(ctx)
+		return err
+	})
+	return held, err
 }
 
 // cleanupContext returns a context for cleanup that must run even if the request was canceled. Its
@@ -156,7 +171,17 @@ func (r *request) release(path string, purpose recipes.Purpose) error {
 	if r.query.Has(leaveParam.name) {
 		return r.leave(path, purpose)
 	}
-	return r.withTicket(path, purpose, func(t recipes.Ticket, commit recipes.CommitFunc) error {
-		return t.Release(r.ctx, commit)
+	err := r.withTicket(path, purpose, func(t recipes.Ticket, commit recipes.CommitFunc) error {
+		if r.hold != (hold{}) || r.Header.Get(keyHeader) != "" {
+			return t.Release(r.ctx, commit)
+		}
+		// Nothing ties this request to one acquisition. It may be a delayed release of an earlier
+		// hold, so it must not end the current one.
+		held, err := t.Withdraw(r.ctx)
+		if held {
+			return badRequest("nothing was released; pass the hold that POST %s returned in the header %s", r.URL.Path, holdHeader)
+		}
+		return err
 	})
+	return r.releaseDenied(err, path, r.hold.fence, r.hold.lost())
 }

@@ -84,7 +84,7 @@ func TestShortWaitKeepsTicketOfLongerWait(t *testing.T) {
 		long := s.start(t, "POST /v1/locks/a?wait=1m", waiter)
 		s.awaitBody(t, "/v1/locks/a", "waits_for")
 		s.expect(t, 409, "POST /v1/locks/a", "", waiter)
-		s.expect(t, 200, "DELETE /v1/locks/a", "", holder)
+		s.release(t, "/v1/locks/a", holder)
 		if a := <-long; a.status != 200 {
 			t.Error(a)
 		}

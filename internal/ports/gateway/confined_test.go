@@ -32,9 +32,10 @@ func TestConfinedUserUntilRevocation(t *testing.T) {
 
 		session := "Coxswain-Session: " + s.expect(t, 201, "POST /v1/sessions?ttl=10m", "", bob).field(t, "session")
 		stream := s.follow(t, "/v1/watch/locks/team/a", bob, session)
-		for _, request := range []string{"PUT /v1/session", "POST /v1/locks/team/a", "GET /v1/session", "GET /v1/locks/team/a", "DELETE /v1/locks/team/a"} {
+		for _, request := range []string{"PUT /v1/session", "POST /v1/locks/team/a", "GET /v1/session", "GET /v1/locks/team/a"} {
 			s.expect(t, 200, request, "", bob, session)
 		}
+		s.release(t, "/v1/locks/team/a", bob, session)
 		s.expect(t, 404, "DELETE /v1/locks/team/a", "", bob, session, "Idempotency-Key: k")
 		if e := stream.next(); !strings.Contains(e.data, "Created") {
 			t.Errorf("event: %+v", e)

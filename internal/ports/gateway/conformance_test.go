@@ -186,7 +186,11 @@ func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
 			"GET /v1/session", "PUT /v1/session", "DELETE /v1/session",
 		} {
 			parts := append(strings.Fields(line), "")
-			if a := s.ask(t, parts[0]+" "+parts[1], parts[2], session); a.status >= 300 {
+			headers := []string{session}
+			if line == "DELETE /v1/locks/l" || line == "DELETE /v1/elections/e" {
+				headers = append(headers, "Idempotency-Key: "+line)
+			}
+			if a := s.ask(t, parts[0]+" "+parts[1], parts[2], headers...); a.status >= 300 {
 				t.Errorf("%s: %v", line, a)
 			}
 			cover(parts[0], parts[1])

@@ -84,7 +84,7 @@ func TestElections(t *testing.T) {
 			{"PUT /v1/elections/jobs", "new", one, 204, ""},
 			{"PUT /v1/elections/jobs", "new", two, 404, "no candidate"},
 			{"PUT /v1/nodes/report", "1", hold, 201, ""},
-			{"DELETE /v1/elections/jobs", "", one, 200, `"released":true`},
+			{"DELETE /v1/elections/jobs", "", one + "\n" + hold, 200, `"released":true`},
 			{"PUT /v1/nodes/report", "2", hold, 412, `"code":"HoldLost"`},
 			{"GET /v1/elections/jobs?since=0x1", "", "", 400, "follow=true"},
 			{"POST /v1/elections/", "", one, 400, "no name"},

@@ -102,7 +102,7 @@ func (s *site) ask(t testing.TB, request, body string, headers ...string) answer
 // step is a request and what its answer must have.
 type step struct {
 	request, body string
-	header        string // "Name: value", or empty
+	header        string // lines of "Name: value", or empty
 	status        int
 	want          string // in the body
 }
@@ -113,7 +113,7 @@ func (s *site) run(t *testing.T, steps []step) {
 	for _, step := range steps {
 		var headers []string
 		if step.header != "" {
-			headers = []string{step.header}
+			headers = strings.Split(step.header, "\n")
 		}
 		a := s.ask(t, step.request, step.body, headers...)
 		if a.status != step.status || !strings.Contains(a.body, step.want) {

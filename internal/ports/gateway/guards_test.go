@@ -132,12 +132,12 @@ func TestLateDuplicateOfRejectedRequestDoesNotApply(t *testing.T) {
 			s.expect(t, 404, "DELETE /v1/locks/a", "", other, "Idempotency-Key: release")
 			s.expect(t, 200, "POST /v1/locks/a", "", holder, "Idempotency-Key: resume")
 		}
-		s.expect(t, 200, "DELETE /v1/locks/a", "", holder)
+		s.release(t, "/v1/locks/a", holder)
 		s.expect(t, 409, "POST /v1/locks/a", "", other, "Idempotency-Key: acquire")
 		s.expect(t, 409, "POST /v1/locks/a", "", holder, "Idempotency-Key: resume")
 		s.expect(t, 200, "POST /v1/locks/a", "", other)
 		s.expect(t, 409, "DELETE /v1/locks/a", "", other, "Idempotency-Key: release")
 		s.expect(t, 422, "POST /v1/locks/a", "", other, "Idempotency-Key: release")
-		s.expect(t, 200, "DELETE /v1/locks/a", "", other)
+		s.release(t, "/v1/locks/a", other)
 	})
 }

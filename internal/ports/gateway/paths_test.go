@@ -9,7 +9,7 @@ func TestNameWithLeadingSlashIsAPath(t *testing.T) {
 	session := s.open(t, "?ttl=10m")
 	s.run(t, []step{
 		{"POST /v1/locks/%2Fapp%2Flock", "", session, 200, `"hold":"/app/lock/`},
-		{"DELETE /v1/locks/%2Fapp%2Flock", "", session, 200, `"lock":"/app/lock"`},
+		{"DELETE /v1/locks/%2Fapp%2Flock", "", session + "\nIdempotency-Key: k", 200, `"lock":"/app/lock"`},
 		{"POST /v1/elections/%2Fapp%2Fleader", "", session, 200, `"hold":"/app/leader/`},
 		{"POST /v1/semaphores/%2Fapp%2Fpool?permits=2", "", session, 200, `"hold":"/app/pool/`},
 		{"POST /v1/queues/%2Fapp%2Fjobs", "a", "", 201, `"/app/jobs/items/`},

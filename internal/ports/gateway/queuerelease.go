@@ -38,6 +38,7 @@ func postRelease(r *request) error {
 		_, err = r.replaceItem(func(item queueitem.Item) ([]client.Op, error) { return item.RetryOps(delay), nil })
 	default:
 		_, err = r.writeOne(client.DeleteOp(r.hold.path))
+		err = r.releaseDenied(err, r.hold.path, r.hold.fence, r.hold.lost())
 	}
 	if err != nil {
 		return err

@@ -181,6 +181,8 @@ func postTake(r *request) error {
 		return r.replyEmpty(http.StatusNoContent)
 	case errors.Is(err, recipes.ErrLost):
 		return lostProblem(path, "the claim or the place among the consumers was lost; retry with a new key")
+	case err != nil && replayed:
+		return r.failAfterCreate(path, r.zxid, err)
 	case err != nil:
 		return err
 	}

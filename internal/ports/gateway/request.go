@@ -42,6 +42,8 @@ type request struct {
 
 	scope namespace.Scope
 
+	outlivesCaller bool // ctx is not canceled when the client disconnects; see [request.transact]
+
 	holder    *budget.Holder // nil until [request.memory] is called
 	expecting bool           // memory is reserved for the response; see [request.expect]
 	events    *stream        // nil until the response has begun as an event stream
@@ -64,6 +66,9 @@ func (r *request) excludeFromDeadline(start time.Time) {
 	if deadline, ok := r.ctx.Deadline(); ok {
 		ctx, cancel := context.WithDeadline(context.WithoutCancel(r.ctx), deadline.Add(waited))
 		context.AfterFunc(r.Context(), cancel)
+		if r.Context().Err() != nil { // AfterFunc would cancel too late to stop the next write
+			cancel()
+		}
 		r.ctx = ctx
 	}
 }

@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -100,6 +101,9 @@ func (step walkStep) send(t *testing.T, s *site, c *decoy.Cluster, query, token,
 	r.Header.Set("Authorization", "Bearer "+token)
 	if session != "" {
 		r.Header.Set("Coxswain-Session", session)
+	}
+	if step.operation == "releaseLock" || step.operation == "resign" { // in place of the hold
+		r.Header.Set("Idempotency-Key", rand.Text())
 	}
 	response, err := (&http.Client{Transport: s.transport}).Do(r)
 	if err != nil {

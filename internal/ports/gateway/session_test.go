@@ -127,7 +127,7 @@ func TestALockOfASessionThatMoves(t *testing.T) {
 		for e := changes.next(); !strings.Contains(e.data, "ChildrenChanged"); e = changes.next() {
 		}
 		renew()
-		sites[2].run(t, []step{{"DELETE /v1/locks/a", "", one, 200, ""}})
+		sites[2].release(t, "/v1/locks/a", one)
 		granted := <-waiting
 		if granted.status != http.StatusOK {
 			t.Fatal(granted)
@@ -137,7 +137,8 @@ func TestALockOfASessionThatMoves(t *testing.T) {
 				t.Errorf("%+v, want %+v", a, granted)
 			}
 		}
-		sites[1].run(t, []step{{"DELETE /v1/locks/a", "", two, 200, ""}, {"POST /v1/locks/a", "", one, 200, ""}})
+		sites[1].release(t, "/v1/locks/a", two)
+		sites[1].run(t, []step{{"POST /v1/locks/a", "", one, 200, ""}})
 		go func() { waiting <- sites[0].ask(t, "POST /v1/locks/a?wait=300ms", "", two) }()
 		for e := changes.next(); strings.Count(e.data, "ChildrenChanged") < 1; e = changes.next() {
 		}
@@ -189,7 +190,7 @@ func TestALockThatWasReleasedIsNotHeldAnyMore(t *testing.T) {
 				if hold == "" || hold == last {
 					t.Fatalf("%s: %q, and before %q", path, hold, last)
 				}
-				if a := s.ask(t, "DELETE "+path, "", session); a.status != 200 {
+				if a := s.ask(t, "DELETE "+path, "", session, "Coxswain-Hold: "+hold); a.status != 200 {
 					t.Fatal(a)
 				}
 				last = hold
@@ -220,7 +221,7 @@ func TestLocks(t *testing.T) {
 		})
 		waiting := make(chan answer, 1)
 		go func() { waiting <- s.ask(t, "POST /v1/locks/jobs/nightly?wait=30s", "", two) }()
-		if a := s.ask(t, "DELETE /v1/locks/jobs/nightly", "", one); a.status != 200 {
+		if a := s.ask(t, "DELETE /v1/locks/jobs/nightly", "", one, "Idempotency-Key: k"); a.status != 200 {
 			t.Error(a)
 		}
 		if a := <-waiting; a.status != 200 || a.field(t, "hold") == first.field(t, "hold") {

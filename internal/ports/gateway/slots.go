@@ -68,7 +68,9 @@ func (s *slot) join(ctx context.Context, enter func() error) error {
 
 // leave ends a request's wait and reports whether the session holds the lock. If ticket was not
 // granted and no other request is waiting for it, leave withdraws it.
-func (s *slot) leave(ctx context.Context, ticket recipes.Ticket, granted bool) (held bool, err error) {
+func (s *slot) leave(
+	ctx context.Context, ticket recipes.Ticket, granted bool, withdraw func(context.Context, recipes.Ticket) (bool, error),
+) (held bool, err error) {
 	if granted {
 		s.waiters.Add(-1)
 		return true, nil
@@ -81,5 +83,5 @@ func (s *slot) leave(ctx context.Context, ticket recipes.Ticket, granted bool) (
 	if s.waiters.Add(-1) > 0 {
 		return ticket.Held(ctx)
 	}
-	return ticket.Withdraw(ctx)
+	return withdraw(ctx, ticket)
 }

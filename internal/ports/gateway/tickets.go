@@ -64,11 +64,15 @@ func (r *request) contend(path string, purpose recipes.Purpose, join joinFunc, g
 		ticket, err = r.findTicket(path, purpose)
 	}
 	// When a semaphore grants permits, it replaces the waiter's ticket with a holder's ticket. A
-	// missing ticket may therefore mean that an earlier attempt of this request succeeded. Continue
-	// in that case, so that the call of r.once below can find out.
+	// missing or unreadable ticket may therefore mean that an earlier attempt of this request
+	// succeeded. Continue in that case, so that the call of r.once below can find out.
 	exchanges := purpose == recipes.PurposeSemaphore
-	if err != nil && !(exchanges && errors.Is(err, recipes.ErrLost)) {
+	if err != nil && !(exchanges && (errors.Is(err, recipes.ErrLost) || !joins && errors.Is(err, client.ErrNoAuth))) {
 		return r.ticketError(path, err)
+	}
+	var unnamed client.Zxid // created a node that no response has named yet
+	if joins {
+		unnamed = ticket.Fence()
 	}
 	await := func(commit recipes.CommitFunc) error {
 		if err != nil {
@@ -83,26 +87,29 @@ func (r *request) contend(path string, purpose recipes.Purpose, join joinFunc, g
 	if !exchanges {
 		err = await(nil)
 	} else if replayed, failed := r.once(await); replayed {
+		unnamed = r.zxid
 		ticket, err = r.ticketCreatedAt(path, r.zxid)
 	} else {
 		err = failed
 	}
 
-	body := contenderJSON{Ticket: nodepath.Relative(ticket.Path(), path) + "@" + ticket.Fence().String()}
+	body := contenderJSON{Ticket: ticketText(ticket, path)}
 	switch {
 	case err == nil:
 		body.Hold, body.Fence = holdOf(ticket).String(), uint64(ticket.Fence())
 		return r.reply(http.StatusOK, granted(body))
 	case errors.Is(err, recipes.ErrHeld), errors.Is(err, errCompleted):
 		return r.reply(http.StatusAccepted, body)
-	case joins && ticket.Path() != "" && r.conclusive(err) && !errors.Is(err, client.ErrKeyReused):
-		// Delete the ticket that was just created. The error is final, so the client will not
-		// retry, and the response does not tell it the ticket.
-		if err := r.deleteTicket(ticket.Via(r.client)); err != nil && !errors.Is(err, recipes.ErrLost) {
-			return err
-		}
+	case errors.Is(err, recipes.ErrLost), errors.Is(err, client.ErrKeyReused):
+	case unnamed != 0:
+		return r.failAfterCreate(path, unnamed, err)
 	}
 	return r.ticketError(path, err)
+}
+
+// ticketText returns the value of ?ticket= for t, a ticket of the recipe at path.
+func ticketText(t recipes.Ticket, path string) string {
+	return nodepath.Relative(t.Path(), path) + "@" + t.Fence().String()
 }
 
 func (r *request) ticketError(path string, err error) error {
@@ -112,14 +119,22 @@ func (r *request) ticketError(path string, err error) error {
 	return err
 }
 
+// parseTicket returns the parts of the ticket in the query. fence is 0 if it is malformed.
+func (r *request) parseTicket() (name string, fence client.Zxid) {
+	name, text, _ := strings.Cut(r.query.Get(ticketParam.name), "@")
+	if n, err := usertext.Uint(text); err == nil {
+		fence = client.Zxid(n)
+	}
+	return name, fence
+}
+
 // findTicket returns the ticket that the query names.
 func (r *request) findTicket(path string, purpose recipes.Purpose) (recipes.Ticket, error) {
-	name, text, _ := strings.Cut(r.query.Get(ticketParam.name), "@")
-	fence, err := usertext.Uint(text)
-	if err != nil || fence == 0 {
+	name, fence := r.parseTicket()
+	if fence == 0 {
 		return recipes.Ticket{}, badRequest("ticket: want one that a POST returned, such as lock-0000000001@0x1f")
 	}
-	t, err := recipes.FindTicket(r.ctx, r.client, path, path+"/"+name, client.Zxid(fence))
+	t, err := recipes.FindTicket(r.ctx, r.client, path, path+"/"+name, fence)
 	if err == nil && t.Purpose != purpose {
 		return t, badRequest("ticket: %q belongs to another kind of resource", name)
 	}
@@ -155,6 +170,8 @@ func (r *request) leave(path string, purpose recipes.Purpose) error {
 	if err == nil {
 		err = r.deleteTicket(t)
 	}
+	_, fence := r.parseTicket()
+	err = r.releaseDenied(err, path, fence, recipes.ErrLost)
 	if errors.Is(err, recipes.ErrLost) {
 		return &problem{Status: http.StatusNotFound, Code: "NotHeld", Path: path, Detail: "this session has no such ticket in " + path}
 	}
@@ -194,6 +211,7 @@ func (r *request) beginWait() (*wait, error) {
 		return nil, err
 	}
 	var stopWaiting, stopRequest context.CancelFunc
+	r.outlivesCaller = true
 	w.ctx, stopWaiting = context.WithTimeout(r.lifetime, duration)
 	r.ctx, stopRequest = context.WithDeadline(context.WithoutCancel(r.ctx), time.Now().Add(duration).Add(answerMax))
 	stopLingering := context.AfterFunc(r.lifetime, func() { time.AfterFunc(shutdownGrace, stopRequest) })

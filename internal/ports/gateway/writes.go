@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -15,8 +16,14 @@ func (r *request) write(conditions, then, other []client.Op) (client.TxnResult, 
 }
 
 // transact runs a transaction that applies then if the conditions are true, and other if not. If
-// the request has a Coxswain-Hold header, either branch fails unless that lock is still held.
+// the request has a Coxswain-Hold header, either branch fails unless that lock is still held. If
+// the client disconnects before the transaction is sent, it is never sent.
 func (r *request) transact(ctx context.Context, conditions, then, other []client.Op) (client.TxnResult, error) {
+	if deadline, _ := r.ctx.Deadline(); r.outlivesCaller {
+		caller, cancel := context.WithDeadline(r.lifetime, deadline)
+		defer cancel()
+		ctx = patience.UnlessLeft(ctx, caller)
+	}
 	checks := r.hold.checks()
 	done, err := r.client.Txn(ctx, client.If(conditions...).Then(checks...).Then(then...).Else(checks...).Else(other...))
 	r.zxid = done.Zxid
