@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Self, Ty
 
 from . import aio
 from ._blocks import Block, adopt_block, block_exit
+from ._contender import Contender
 from ._entries import Caller, Entry
 from ._errors import Closed, Error, WaitTimeout
 from ._owners import bind_caller
@@ -320,9 +321,7 @@ class Lock(_Decorator, Generic[H]):
         return self._client._runner.run(self._inner.contenders())
 
     def __enter__(self) -> H:
-        hold = self._enter(self._inner._timeout, in_block=True, block=adopt_block(self))
-        enter_block(hold._inner._grant)
-        return hold
+        return self._enter(self._inner._timeout, in_block=True, block=adopt_block(self))
 
     def _end_block(self, block: Block, error: BaseException | None) -> None:
         hold = self._inner._entries.end_block(block).value
@@ -332,32 +331,45 @@ class Lock(_Decorator, Generic[H]):
     __exit__ = block_exit(_end_block)
 
     def _enter(self, timeout: float | None, in_block: bool, block: Block | None = None) -> H:
-        caller = Caller()
-        with self._inner._entries.attempt(caller):
-            hold = self._inner._reenter(caller, blocks_thread=True) or self._wait(caller, timeout)
-        self._inner._add(Entry(caller, hold, in_block, block))
-        return self._wrap(self._client, hold)
+        """Acquire. A signal handler can raise between any two statements, so one try covers them all."""
+        caller, contender = Caller(), self._inner._contender()
+        try:
+            with self._inner._entries.attempt(caller):
+                hold = self._inner._reenter(caller, blocks_thread=True)
+                hold = hold or self._wait(caller, contender, timeout)
+            self._inner._add(Entry(caller, hold, in_block, block))
+            if block:
+                block.undo = functools.partial(self._undo_block, caller, hold)
+            if in_block:
+                enter_block(hold._grant)
+            return self._wrap(self._client, hold)
+        except BaseException:
+            self._inner._entries.discard(caller)
+            with suppress(Closed):
+                self._client._runner.run(contender.release())
+            raise
 
-    def _wait(self, caller: Caller, timeout: float | None) -> Any:
-        runner, contender = self._client._runner, self._inner._contender()
+    def _undo_block(self, caller: Caller, hold: aio.Hold) -> None:
+        self._inner._entries.discard(caller)
+        if self._inner._is_unused(hold) and not hold._grant.session.transport.inherited:
+            with suppress(Closed):
+                self._client._runner.start_soon(hold._contender.release())
+
+    def _wait(self, caller: Caller, contender: Contender, timeout: float | None) -> Any:
+        runner = self._client._runner
         if self._inner._reentrant and timeout in (None, math.inf):
             for hold in self._inner._entries.blocked_by(caller):
                 if hold.valid and contender.query["shared"]:
                     with suppress(WaitTimeout):
-                        return self._wait(caller, 0)
+                        return self._wait(caller, contender, 0)
+                    runner.run(contender.release())
                     return hold  # the writer ahead waits for it
                 if hold.valid:
                     raise RuntimeError(
                         f"deadlock: {hold.node} was acquired on this thread, which cannot release it while "
                         "it waits; pass the hold, or use coxswain.aio.Client for independent tasks"
                     )
-        try:
-            grant = runner.run(contender.acquire(timeout))
-            return self._inner._kind(contender, grant)
-        except BaseException:
-            with suppress(Closed):
-                runner.run(contender.release())
-            raise
+        return self._inner._kind(contender, runner.run(contender.acquire(timeout)))
 
 
 class Client:

@@ -20,6 +20,7 @@ R = TypeVar("R")
 class Block:
     def __init__(self, manager: object) -> None:
         self.manager = manager  # None if __exit__ was looked up on the class
+        self.undo: Callable[[], None] | None = None  # finishes an __exit__ that a signal has interrupted
 
 
 def adopt_block(manager: object) -> Block | None:
@@ -39,8 +40,15 @@ class _BlockExit:
     def __call__(
         self, manager: object, _type: object = None, error: Any = None, _traceback: object = None
     ) -> object:
-        running_owner().unadopted = None
-        return self.end(manager, self.block, error)
+        try:
+            running_owner().unadopted = None
+            return self.end(manager, self.block, error)
+        except BaseException:
+            if self.block.undo:
+                self.block.undo()
+            raise
+        finally:
+            self.block.undo = None
 
 
 class _Exit:

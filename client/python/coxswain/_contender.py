@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from . import op
-from ._errors import Error, SessionExpired, Unavailable, WaitTimeout
+from ._errors import AuthFailed, Error, HoldLost, SessionExpired, Unavailable, WaitTimeout
 from ._session import POLL, VALID_SHARE, Grant, Session, Sessions
 from ._state import log
 from ._transport import Request
@@ -20,6 +20,7 @@ RELEASE_WAIT = 5.0  # after which a release continues in the background
 STEP_MIN = 0.25  # between requests, when a server at its limit does not let them wait
 LAST_ATTEMPT = 5.0  # beyond a timeout, for the response that says whether the wait succeeded
 LONG_WAIT = POLL - 1  # a waiter looks for a deadlock when its first full poll returns
+RETRY_MIN, RETRY_MAX = 0.2, 5.0  # between attempts to remove a node, while the cluster rejects them
 GONE = ("NotHeld", "HoldLost", "SessionExpired")  # the codes of a release that finds no node
 
 
@@ -38,7 +39,8 @@ class Contender:
     grant: Grant | None = None
     _session: Session | None = None
     _unsettled: tuple[Request, Callable[[], None]] | None = None  # sent, with an unknown outcome
-    _removal: asyncio.Task[None] | None = None
+    _removal: asyncio.Task[None] | None = None  # the first attempt
+    _gave_back: bool = False
 
     async def acquire(self, timeout: float | None, grace: float | None = LAST_ATTEMPT) -> Grant:
         """Wait up to timeout for the hold, and grace seconds more for a response. None means no limit."""
@@ -119,7 +121,9 @@ class Contender:
         request.wait, request.persistent = wait, True
         self._unsettled = request, self.sessions.transport.number(request)
         try:
-            await self._settle(self._session, request)
+            if not await self._settle(self._session, request):
+                await self._session.call(Request("PUT", "/v1/session", persistent=True))  # has it expired?
+                raise self._lost()
             return (
                 await self._session.grant(self.state["hold"]) if self.state and "hold" in self.state else None
             )
@@ -127,7 +131,13 @@ class Contender:
             self._session = None  # queue again in a new one
             return None
 
-    async def _settle(self, session: Session, request: Request) -> None:
+    def _lost(self) -> HoldLost:
+        error = HoldLost(f"stopped waiting for {self.path}: the waiter's node was deleted")
+        error.code = "Lost"
+        return error
+
+    async def _settle(self, session: Session, request: Request) -> bool:
+        """Send request and store its result. Report False if the contender's node was deleted."""
         try:
             self.state = await session.call(request)
         except SessionExpired:
@@ -137,7 +147,10 @@ class Contender:
             if e.code != "Lost":  # release repeats the request, in case an attempt was applied
                 raise
             self.state = None
+            self._settled()
+            return False
         self._settled()
+        return True
 
     def _settled(self) -> None:
         if self._unsettled:
@@ -201,28 +214,54 @@ class Contender:
             raise
 
     async def _remove(self, session: Session) -> None:
+        if error := await self._try_removing(session):
+            log.warning("cannot release %s yet, and will keep trying: %s", self.path, error)
+            session.spawn(self._keep_removing(session))
+
+    async def _keep_removing(self, session: Session) -> None:
+        """Retry while the session lives, because a forgotten node would hold its lock for nobody."""
+        pause = RETRY_MIN
+        await asyncio.sleep(pause)
+        while await self._try_removing(session):
+            pause = min(2 * pause, RETRY_MAX)
+            await asyncio.sleep(pause)
+
+    async def _try_removing(self, session: Session) -> Error | None:
+        """Return None if the cluster confirms that no node is left, and otherwise the obstacle."""
+        obstacle = None
         try:
             await self._resolve(session)
+        except Error as e:  # a ticket that is already known can still be deleted
+            obstacle = e
+        try:
             await self._delete_node(session)
         except Error as e:
             if e.code not in GONE:
-                log.warning("abandoning the session, because %s cannot be released: %s", self.path, e)
-                session.end("the session was abandoned after a failed release")
+                obstacle = e
+        return None if session.ended.is_set() or session.transport.closed else obstacle
 
     async def _delete_node(self, session: Session) -> None:
-        rejected = self.grant and await self._give_back(session, self.grant)
+        # Only the first attempt can tell a lost hold from one that an earlier attempt has released.
+        grant = None if self._gave_back else self.grant
+        self._gave_back = True
+        rejected = grant and await self._give_back(session, grant)
         if self.state:
             await self._leave(session, self.grant if rejected else None)
 
     async def _resolve(self, session: Session) -> None:
-        """Learn what an interrupted request did. If the server rejects it, it did nothing."""
-        if self.takes_item and self._unsettled and not self._unsettled[0].may_have_applied:
-            self._settled()  # a replay would claim an item, and so use up one of its attempts
+        """Learn what an interrupted request did, or raise an error that leaves that open."""
+        if self._unsettled is None:
+            return
+        request = self._unsettled[0]
+        # A replay would claim an item, and so use up one of its attempts.
+        if not (request.may_have_applied if self.takes_item else request.was_sent):
+            self._settled()
+            return
+        replay = replace(request, wait=0, replays_wait=True, releases=True)
         try:
-            if self._unsettled:
-                replay = replace(self._unsettled[0], wait=0, replays_wait=True, releases=True)
-                await self._settle(session, replay)
+            await self._settle(session, replay)
         except Error as e:
-            if isinstance(e, SessionExpired) or e.code == "AuthFailed":
+            request.uncertain = replay.uncertain
+            if replay.uncertain or isinstance(e, AuthFailed | SessionExpired):
                 raise
             self._settled()

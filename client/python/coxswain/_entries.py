@@ -8,7 +8,7 @@ that leaves a choice, or if the caller has no hold and its last acquisition fail
 import asyncio
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Generic, TypeVar
@@ -160,6 +160,11 @@ class Entries(Generic[T]):
         """Remove the latest entry that acquire has made for value."""
         own = [entry for entry in self._all[::-1] if entry.value is value and not entry.in_block]
         self.remove_first(own)
+
+    def discard(self, caller: Caller) -> None:
+        """Remove the entry of caller, if there is one."""
+        with suppress(RuntimeError):
+            self.remove_first([entry for entry in self._all[:] if entry.caller is caller])
 
     def remove_first(self, entries: list[Entry[T]]) -> Entry[T]:
         for entry in entries:

@@ -97,6 +97,11 @@ class Exchange:
         return self.complete or self.failure is not None
 
     @property
+    def unwanted(self) -> bool:
+        """Whether it must not be sent. A cancelled task fails it only in a later iteration of the loop."""
+        return self.ended or (self._waiter is not None and self._waiter.cancelled())
+
+    @property
     def streaming(self) -> bool:
         return self.stream and self.status > 0
 

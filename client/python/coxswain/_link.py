@@ -170,7 +170,7 @@ class Link:
 
     def _dispatch(self, exchange: Exchange) -> None:
         lane = exchange.lane
-        if exchange.ended:
+        if exchange.unwanted:
             return
         if self._busy[lane] < CONNECTIONS[lane] or self._has_connection_for_wait(exchange):
             self._dedicate(exchange)
@@ -257,7 +257,7 @@ class Link:
                 self._shed()
             return
         self.direct = self.direct or Direct(self.dialer.authority, self._connect_blocking)
-        if exchange.ended or not connection.usable:
+        if exchange.unwanted or not connection.usable:
             exchange.fail(Failure("broken", "the connection was closed"))
             connection.close()
         else:

@@ -13,6 +13,7 @@ Cause = Literal[
     "aborted",  # by a failover, the call's timeout or close
 ]
 Action = Literal["retry", "switch", "reload", "fail"]
+ABOUT_REQUEST = (413, 414, 429, 431)  # a proxy that works has found the request too large or too frequent
 
 
 class Verdict(NamedTuple):
@@ -28,9 +29,12 @@ def after_failure(cause: Cause, sent: bool, uncertain: bool) -> Verdict:
     return Verdict(action, uncertain or (sent and cause != "untrusted"))
 
 
-def after_response(status: int, code: str, outcome: str | None, uncertain: bool) -> Verdict:
-    """Judge an error response. Its code is empty if it came from a proxy."""
-    proxy_failed = not code and status >= 500
+def after_response(status: int, code: str, outcome: str | None, uncertain: bool, reached: bool) -> Verdict:
+    """Judge an error response. Its code is empty if it came from a proxy.
+
+    Once a server has been reached, the address is known to be right, so a proxy's response means an outage.
+    """
+    proxy_failed = not code and (status >= 500 or (reached and status not in ABOUT_REQUEST))
     unknown = outcome == "unknown" or code in ("AlreadyApplied", "Forgotten") or proxy_failed
     # NotReached comes from an up-to-date server, so the others would report it too.
     if proxy_failed or (status in (502, 503, 504) and code != "NotReached"):

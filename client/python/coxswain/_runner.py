@@ -6,8 +6,10 @@ import os
 import sys
 import threading
 import types
+import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Generator
 from contextlib import suppress
+from contextvars import ContextVar
 from typing import Any, TypeVar
 
 from ._errors import Closed
@@ -57,9 +59,27 @@ class _Call:
     task: "asyncio.Task[None] | None" = None
     result: Any = None
     error: BaseException | None = None
+    interrupted = False  # set by the calling thread
+    cancelled = False  # set by the loop
 
     def __init__(self, work: Coroutine[Any, Any, Any]) -> None:
         self.work, self.done = work, _new_signal()
+
+    def cancel(self) -> None:
+        self.cancelled = True
+        if self.task:
+            self.task.cancel()
+
+
+# It is weak, because connections and timers keep a copy of the context in which they were created.
+_running_call: ContextVar[weakref.ref[_Call] | None] = ContextVar("running_call", default=None)
+
+
+def cancellation_pending() -> bool:
+    """Report whether the thread that waited for the running task has given up, before its cancellation."""
+    reference = _running_call.get()
+    call = reference() if reference else None
+    return call is not None and call.interrupted and not call.cancelled
 
 
 async def _resume(work: Coroutine[Any, Any, T]) -> T:
@@ -105,6 +125,7 @@ class Runner:
         except BaseException:  # such as KeyboardInterrupt or gevent.Timeout
             with suppress(RuntimeError):  # the loop is closed
                 self._loop.call_soon_threadsafe(self._cancel, call)
+                call.interrupted = True
             raise
         if call.error:
             raise call.error
@@ -115,6 +136,10 @@ class Runner:
         """Like run, but only start work if the garbage collector has called this in the loop's thread."""
         if asyncio._get_running_loop() is not self._loop:
             return self.run(work)
+        self.start_soon(work)
+
+    def start_soon(self, work: Coroutine[Any, Any, None]) -> None:
+        """Run work in the loop without waiting for it."""
         call = _Call(work)
         self._calls.add(call)
         self._submit(call)
@@ -184,12 +209,13 @@ class Runner:
 
     def _cancel(self, call: _Call) -> None:
         if call.task:
-            self._loop.call_soon(call.task.cancel)  # after its first step, so that it can clean up
+            self._loop.call_soon(call.cancel)  # after its first step, so that it can clean up
         else:
             self._calls.discard(call)
             call.work.close()
 
     async def _complete(self, call: _Call) -> None:
+        _running_call.set(weakref.ref(call))
         try:
             call.result = await call.work
         except (Exception, asyncio.CancelledError) as e:

@@ -30,6 +30,7 @@ from ._link import Link
 from ._nearest import PATIENCE, TRIAL_MIN, Rotation, Survey
 from ._outcomes import after_failure, after_response
 from ._resolver import Resolver
+from ._runner import cancellation_pending
 from ._runtime import Pacer, in_thread, now
 from ._settings import Settings
 from ._state import States, log
@@ -74,6 +75,8 @@ class Request:
     """Fail on status 429 instead of retrying."""
     outlasts_throttling: bool = False
     """Count the timeout from the latest throttled attempt, and not while it waits for other requests."""
+    was_sent: bool = False
+    """Set by the transport: a server may have received an attempt."""
     was_uncertain: bool = False
     """Set by the transport: an attempt may have been applied, whatever later ones reported."""
     uncertain: bool = False
@@ -368,6 +371,8 @@ class Transport:
 
     async def _attempt(self, request: Request, stream: bool, timeouts: int, extra: bool = False) -> _Attempt:
         """Send request once, and wait for its response or failure."""
+        while cancellation_pending():  # noqa: ASYNC110 - it arrives within two iterations of the loop
+            await asyncio.sleep(0)
         if self.closed:
             raise _final(request, Closed("the client is closed"))
         self.check_loop()
@@ -384,6 +389,8 @@ class Transport:
             link.finish(exchange)
             request.uncertain |= exchange.sent
             raise
+        finally:
+            request.was_sent |= exchange.sent
         if not exchange.streaming:
             link.finish(exchange)
         if exchange.status:
@@ -441,7 +448,8 @@ class Transport:
         link, exchange, credentials, _ = attempt
         error = from_problem(exchange.status, problem)
         error.zxid = int(exchange.headers.get("coxswain-zxid", "0"), 16)
-        verdict = after_response(exchange.status, error.code, problem.get("outcome"), request.uncertain)
+        outcome = problem.get("outcome")
+        verdict = after_response(exchange.status, error.code, outcome, request.uncertain, self._reached)
         request.uncertain = verdict.uncertain
         request.was_uncertain |= request.uncertain
         throttled_write = error.code == "Throttled" and "sequence" in request.query
@@ -458,6 +466,8 @@ class Transport:
                 self._after_success(link, request)
             raise _final(request, error)
         self.last_failure = f"{link.url}: {error}"
+        if exchange.status == 401 and verdict.action == "switch":  # a proxy may check the login too
+            self._reloader.start(login=True)
         # A switch-over waits for claims, so their holders must not wait for the switch-over.
         if exchange.status == 429 and request.outlasts_throttling and problem.get("reason") != "read-only":
             request.created = time.monotonic()
@@ -631,9 +641,12 @@ class Transport:
                     return
                 request = Request("GET", "/v1/nodes/")
                 link, exchange, _, _ = await self._attempt(request, stream=False, timeouts=0)
-                if exchange.complete and exchange.status in (200, 403, 404):  # the root may be unreadable
+                rejected = exchange.complete and exchange.status >= 300
+                foreign = rejected and not _problem_of(exchange.status, exchange.content())["code"]
+                # The root may be unreadable.
+                if exchange.complete and exchange.status in (200, 403, 404) and not foreign:
                     self._after_success(link, request)
-                elif exchange.status >= 500:
+                elif exchange.status >= 500 or foreign:
                     self._fail_over(link, silent=False)
                 elif exchange.failure and link.idle:  # otherwise the other requests judge the server
                     self._fail_over(link, silent=True)
@@ -704,7 +717,7 @@ def _problem_of(status: int, body: bytes) -> Mapping[str, Any]:
         problem = json.loads(body)
     except ValueError:
         problem = None
-    if isinstance(problem, dict) and isinstance(problem.get("code"), str):
+    if isinstance(problem, dict) and all(isinstance(problem.get(key), str) for key in ("code", "detail")):
         return problem
     text = body[:200].decode(errors="replace").strip()
     return {"code": "", "detail": f"HTTP {status}, not from coxswain's HTTP port: {text!r}"}

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import cast
 
 from ._contender import GONE, Contender
-from ._errors import Error, WaitTimeout
+from ._errors import Error, HoldLost, WaitTimeout
 from ._holds import Item
 from ._policy import WorkerOptions, policy_of, queue_resource
 from ._session import Grant, Session, Sessions
@@ -239,14 +239,17 @@ class Taker(Contender):
         try:
             async with asyncio.timeout(None) as self._waiting:
                 return await super().acquire(None if may_wait else 0, grace=None)
-        except WaitTimeout:
+        except (WaitTimeout, HoldLost):  # the worker waits again, even if the queue was deleted
             return None
         except TimeoutError:
             pass
         finally:
             self._waiting = None
         while True:
-            grant = await self.collect()
+            try:
+                grant = await self.collect()
+            except Error:  # the release keeps trying
+                return None
             is_alive = self._session and not self._session.ended.is_set()
             throttled = is_alive and self._unsettled and self.sessions.transport.states.current == "connected"
             if not throttled or self._worker.aborted:

@@ -17,7 +17,8 @@ def test_failures() -> None:
 
 def test_responses() -> None:
     for case in CASES["responses"]:
-        verdict = after_response(case["status"], case["code"], case.get("outcome"), case["wasUncertain"])
+        history = case["wasUncertain"], case.get("reached", False)
+        verdict = after_response(case["status"], case["code"], case.get("outcome"), *history)
         assert verdict == (case["action"], case["uncertain"]), case
 
 

@@ -1,15 +1,16 @@
 // Waiting for a lock, leadership, permits or a queue item, and giving it up.
 
-import { AuthFailedError, SessionExpiredError, UnavailableError, WaitTimeoutError } from "./errors.js";
+import { AuthFailedError, CoxswainError, HoldLostError, SessionExpiredError, UnavailableError, WaitTimeoutError } from "./errors.js";
 import * as op from "./op.js";
 import { hasCode } from "./problem.js";
 import { type Grant, type Session, type Sessions, poll, releaseWait, validShare } from "./session.js";
 import { Scope, atMost, onAbort, sleep, until } from "./signals.js";
-import type { Query, Request } from "./transport.js";
+import type { History, Query, Request } from "./transport.js";
 import type { Json } from "./values.js";
 
 const stepMin = 250; // between requests, when a server at its limit does not let them wait
 const lastAttempt = 5000; // beyond a timeout, for the response that says whether the wait succeeded
+const [retryMin, retryMax] = [200, 5000]; // between attempts to remove a node, while the cluster rejects them
 export const timing = { longWait: poll - 1000 }; // a waiter looks for a deadlock when its first full poll returns
 
 export interface Target {
@@ -27,8 +28,9 @@ export class Contender {
   /** The release of its item is to use no attempt. */
   refunds = false;
   #session?: Session;
-  #unsettled?: { request: Request; done: () => void; mayHaveApplied: boolean }; // sent, with an unknown outcome
-  #removal?: Promise<void>;
+  #unsettled?: { request: Request; history: History; done: () => void; mayHaveApplied: boolean }; // with an unknown outcome
+  #removal?: Promise<void>; // the first attempt
+  #gaveBack = false;
 
   constructor(
     readonly sessions: Sessions,
@@ -74,7 +76,7 @@ export class Contender {
       await until(this.#resolve(session), scope.signal);
       return this.state?.hold ? this.#keep(await session.grant(this.state.hold, scope.signal)) : undefined;
     } catch (error) {
-      if (scope.signal.aborted || error instanceof SessionExpiredError) return undefined;
+      if (scope.signal.aborted || error instanceof CoxswainError) return undefined; // release keeps trying
       throw error;
     } finally {
       clearInterval(check);
@@ -120,10 +122,15 @@ export class Contender {
     const { path, query, body, takesItem } = this.target;
     const request: Request = { method: "POST", path: takesItem ? path + "/take" : path, persistent: true };
     if (!takesItem) Object.assign(request, this.state ? { query: { ticket: this.state.ticket } } : { query: { ...query, ticket: "new" }, body });
-    const unsettled = { request, done: this.sessions.transport.number(request), mayHaveApplied: false };
+    const history = { sent: false, uncertain: false };
+    const unsettled = { request, history, done: this.sessions.transport.number(request), mayHaveApplied: false };
     this.#unsettled = unsettled;
     try {
-      await this.#settle(this.#session, { ...request, waitMs, signal, onUncertain: () => (unsettled.mayHaveApplied = true) });
+      const onUncertain = () => (unsettled.mayHaveApplied = true);
+      if (!(await this.#settle(this.#session, { ...request, history, waitMs, signal, onUncertain }))) {
+        await this.#session.call({ method: "PUT", path: "/v1/session", persistent: true, signal }); // has it expired?
+        throw Object.assign(new HoldLostError(`stopped waiting for ${path}: the waiter's node was deleted`), { code: "Lost" });
+      }
       return this.state?.hold ? await this.#session.grant(this.state.hold, signal) : undefined;
     } catch (error) {
       if (!(error instanceof SessionExpiredError)) throw error;
@@ -132,15 +139,19 @@ export class Contender {
     }
   }
 
-  async #settle(session: Session, request: Request): Promise<void> {
+  /** Sends request and stores its result. Reports false if the contender's node was deleted. */
+  async #settle(session: Session, request: Request): Promise<boolean> {
     try {
       this.state = (await session.call(request)).body;
     } catch (error) {
       if (error instanceof SessionExpiredError) this.#settled();
       if (!hasCode(error, "Lost")) throw error; // release repeats the request, in case an attempt was applied
       this.state = undefined;
+      this.#settled();
+      return false;
     }
     this.#settled();
+    return true;
   }
 
   #settled(): void {
@@ -158,17 +169,39 @@ export class Contender {
   }
 
   async #remove(session: Session): Promise<void> {
-    const { path } = this.target;
+    const obstacle = await this.#tryRemoving(session);
+    if (!obstacle) return;
+    session.transport.settings.warn(`cannot release ${this.target.path} yet, and will keep trying: ${obstacle}`);
+    this.#keepRemoving(session).catch(() => {}); // it throws when the session ends
+  }
+
+  /** Retries while the session lives, because a forgotten node would hold its lock for nobody. */
+  async #keepRemoving(session: Session): Promise<void> {
+    let pause = retryMin;
+    do {
+      await sleep(pause, session.ended);
+      pause = Math.min(2 * pause, retryMax);
+    } while (await this.#tryRemoving(session));
+  }
+
+  /** Returns undefined if the cluster confirms that no node is left, and otherwise the obstacle. */
+  async #tryRemoving(session: Session): Promise<unknown> {
+    let obstacle = await this.#resolve(session).catch((error: unknown) => error);
     try {
-      await this.#resolve(session);
-      if (this.refunds && this.state && (await this.#refund(session))) return;
-      const rejected = this.grant && (await this.#giveBack(session, this.grant));
-      if (this.state) await this.#leave(session, rejected ? this.grant : undefined);
+      await this.#deleteNode(session); // a ticket that is already known can be deleted in any case
     } catch (error) {
-      if (session.ended.aborted || hasCode(error, "NotHeld", "HoldLost")) return;
-      session.transport.settings.warn(`abandoning the session, because ${path} cannot be released: ${error}`);
-      session.end("the session was abandoned after a failed release");
+      if (!hasCode(error, "NotHeld", "HoldLost")) obstacle = error;
     }
+    return session.ended.aborted ? undefined : obstacle;
+  }
+
+  async #deleteNode(session: Session): Promise<void> {
+    // Only the first attempt can tell a lost hold from one that an earlier attempt has released.
+    const grant = this.#gaveBack ? undefined : this.grant;
+    this.#gaveBack = true;
+    if (this.refunds && this.state && (await this.#refund(session))) return;
+    const rejected = grant && (await this.#giveBack(session, grant));
+    if (this.state) await this.#leave(session, rejected ? grant : undefined);
   }
 
   /** Returns the item without counting its delivery, and reports whether that succeeded. */
@@ -230,14 +263,16 @@ export class Contender {
     }
   }
 
-  /** Learns what an interrupted request did. If the server rejects it, it did nothing. */
+  /** Learns what an interrupted request did, or throws an error that leaves that open. */
   async #resolve(session: Session): Promise<void> {
+    if (!this.#unsettled) return;
+    const { request, history, mayHaveApplied } = this.#unsettled;
     // A replay would claim an item, and so use up one of its attempts.
-    if (this.target.takesItem && !this.#unsettled?.mayHaveApplied) this.#settled();
+    if (!(this.target.takesItem ? mayHaveApplied : history.sent)) return this.#settled();
     try {
-      if (this.#unsettled) await this.#settle(session, { ...this.#unsettled.request, replaysWait: true, releases: true });
+      await this.#settle(session, { ...request, history, replaysWait: true, releases: true });
     } catch (error) {
-      if (error instanceof SessionExpiredError || error instanceof AuthFailedError) throw error;
+      if (history.uncertain || error instanceof SessionExpiredError || error instanceof AuthFailedError) throw error;
       this.#settled();
     }
   }

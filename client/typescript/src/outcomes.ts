@@ -24,9 +24,14 @@ export function afterFailure(cause: Cause, sent: boolean, uncertain: boolean): V
   return { action, uncertain: uncertain || (sent && cause !== "untrusted") };
 }
 
-/** Judges an error response. Its code is empty if it came from a proxy. */
-export function afterResponse(status: number, code: string, outcome: string | undefined, uncertain: boolean): Verdict {
-  const proxyFailed = code === "" && status >= 500;
+const aboutRequest = [413, 414, 429, 431]; // a proxy that works has found the request too large or too frequent
+
+/**
+ * Judges an error response. Its code is empty if it came from a proxy. Once a server has been reached,
+ * the address is known to be right, so a proxy's response means an outage.
+ */
+export function afterResponse(status: number, code: string, outcome: string | undefined, uncertain: boolean, reached: boolean): Verdict {
+  const proxyFailed = code === "" && (status >= 500 || (reached && !aboutRequest.includes(status)));
   const unknown = outcome === "unknown" || ["AlreadyApplied", "Forgotten"].includes(code) || proxyFailed;
   // NotReached comes from an up-to-date server, so the others would report it too.
   const serverFailed = [502, 503, 504].includes(status) && code !== "NotReached";

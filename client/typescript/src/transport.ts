@@ -60,11 +60,21 @@ export interface Request {
   hasFallback?: boolean;
   /** Count the timeout from the latest throttled attempt, and not while it waits for other requests. */
   outlastsThrottling?: boolean;
+  /** Updated after each attempt. A replay passes it again, so that the earlier attempts count. */
+  history?: History;
   /** Called after a failed attempt that may have been applied. */
   onUncertain?: () => void;
   /** Replaces `JSON.parse` for the response. */
   parse?: (text: string) => Json;
   signal?: AbortSignal;
+}
+
+/** What the attempts of a request have done so far. */
+export interface History {
+  /** A server may have received an attempt. */
+  sent: boolean;
+  /** An attempt may have been applied, and no response has settled that. */
+  uncertain: boolean;
 }
 
 export interface Reply {
@@ -73,15 +83,14 @@ export interface Reply {
   sent: Instant;
 }
 
-/** A request's history. */
+/** A request in progress. */
 interface Call {
   readonly request: Request;
   readonly stream: boolean;
+  readonly history: History;
   giveUp: number;
   failures: number;
   timeouts: number;
-  /** An attempt may have been applied, and no response has settled that. */
-  uncertain: boolean;
 }
 
 interface Attempt {
@@ -216,7 +225,8 @@ export class Transport {
   }
 
   #newCall(request: Request, stream: boolean): Call {
-    return { request, stream, giveUp: performance.now() + this.#allowed(request), failures: 0, timeouts: 0, uncertain: false };
+    const history = request.history ?? { sent: false, uncertain: false };
+    return { request, stream, history, giveUp: performance.now() + this.#allowed(request), failures: 0, timeouts: 0 };
   }
 
   /** Repeats a request until it succeeds. The caller must finish the exchange of a stream. */
@@ -289,6 +299,7 @@ export class Transport {
       await exchange.response();
     } finally {
       forget();
+      call.history.sent ||= exchange.sent;
       if (!exchange.streaming) attempt.link.finish(exchange);
     }
     if (exchange.status) this.#rejections.clear();
@@ -310,8 +321,8 @@ export class Transport {
   async #afterFailure(call: Call, { link, exchange, credentials }: Attempt, failure: Failure): Promise<void> {
     const slow = failure.cause === "silent" && link.quiet < responsive && call.timeouts === 0;
     const cause = slow ? "slow" : failure.cause;
-    const { action, uncertain } = afterFailure(cause, exchange.sent, call.uncertain);
-    call.uncertain = uncertain;
+    const { action, uncertain } = afterFailure(cause, exchange.sent, call.history.uncertain);
+    call.history.uncertain = uncertain;
     if (uncertain) call.request.onUncertain?.();
     if (failure.cause === "silent") call.timeouts++;
     if (cause !== "aborted") this.lastFailure = `${link.url}: ${failure.message}`;
@@ -331,8 +342,8 @@ export class Transport {
     const problem = parseProblem(exchange.status, exchange.take().toString());
     const error = errorOf(exchange.status, problem);
     error.zxid = BigInt(String(exchange.headers["coxswain-zxid"] ?? 0));
-    const { action, uncertain } = afterResponse(exchange.status, problem.code, problem.outcome, call.uncertain);
-    call.uncertain = uncertain;
+    const { action, uncertain } = afterResponse(exchange.status, problem.code, problem.outcome, call.history.uncertain, this.#reached);
+    call.history.uncertain = uncertain;
     if (uncertain) call.request.onUncertain?.();
     const throttledWrite = problem.code === "Throttled" && call.request.query?.sequence !== undefined;
     if ([401, 429].includes(exchange.status) && !throttledWrite && performance.now() < link.trialEnd) return this.#leave(link);
@@ -343,6 +354,7 @@ export class Transport {
       throw final(call, error);
     }
     this.lastFailure = `${link.url}: ${error.message}`;
+    if (exchange.status === 401 && action === "switch") this.#reloader.start(true); // a proxy may check the login too
     const { persistent, outlastsThrottling } = call.request;
     // A switch-over waits for claims, so their holders must not wait for the switch-over.
     const frozen = problem.reason === "read-only";
@@ -534,9 +546,10 @@ export class Transport {
       if (this.states.current !== "suspended") return;
       const request: Request = { method: "GET", path: "/v1/nodes/" };
       const { link, exchange } = await this.#attempt(this.#newCall(request, false));
+      const foreign = !exchange.failure && exchange.status >= 300 && !parseProblem(exchange.status, exchange.take().toString()).code;
       // The root may be unreadable.
-      if (!exchange.failure && [200, 403, 404].includes(exchange.status)) this.#afterSuccess(link, request);
-      else if (exchange.status >= 500) this.#failOver(link, false);
+      if (!exchange.failure && [200, 403, 404].includes(exchange.status) && !foreign) this.#afterSuccess(link, request);
+      else if (exchange.status >= 500 || foreign) this.#failOver(link, false);
       else if (exchange.failure && link.idle) this.#failOver(link, true); // otherwise the other requests judge the server
     }
   }
@@ -576,7 +589,7 @@ export class Transport {
  * the reason of a hold's signal. Persistent writes belong to a contender or a registration, which
  * settles them itself.
  */
-function final({ request, uncertain }: Call, error: unknown): unknown {
+function final({ request, history: { uncertain } }: Call, error: unknown): unknown {
   const reportsOutcome = request.query?.sequence !== undefined && !request.persistent;
   if (!(uncertain && reportsOutcome && error instanceof CoxswainError)) return error;
   return new OutcomeUnknownError(`the write may have been applied: ${error.message}`, { cause: error });

@@ -7,6 +7,7 @@ import { HoldLostError, WaitTimeoutError } from "./errors.js";
 import { Gate, suspectPause } from "./gate.js";
 import { Item, describeLoss } from "./hold.js";
 import { Policy, type WorkerOptions, queueResource } from "./policy.js";
+import { hasCode } from "./problem.js";
 import type { Sessions } from "./session.js";
 import { Scope, atMost, onAbort, sleep, until } from "./signals.js";
 
@@ -109,7 +110,7 @@ export class Worker {
     const [stopping, aborted] = [this.#stopping.signal, this.#aborted.signal];
     try {
       const grant = await contender.acquire(mayWait ? Infinity : 0, stopping, Infinity).catch((error: unknown) => {
-        if (error instanceof WaitTimeoutError) return undefined;
+        if (error instanceof WaitTimeoutError || hasCode(error, "Lost")) return undefined; // it waits again, even if the queue was deleted
         if (!stopping.aborted || aborted.aborted) throw error;
         return contender.collect(aborted);
       });

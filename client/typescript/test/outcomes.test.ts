@@ -15,7 +15,8 @@ test("failures", () => {
 
 test("responses", () => {
   for (const c of cases.responses) {
-    assert.deepEqual(afterResponse(c.status, c.code, c.outcome, c.wasUncertain), { action: c.action, uncertain: c.uncertain }, JSON.stringify(c));
+    const verdict = afterResponse(c.status, c.code, c.outcome, c.wasUncertain, c.reached ?? false);
+    assert.deepEqual(verdict, { action: c.action, uncertain: c.uncertain }, JSON.stringify(c));
   }
 });
 
