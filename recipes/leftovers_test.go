@@ -178,3 +178,15 @@ func TestRateLimiterKeepsStoredLimit(t *testing.T) {
 		wantAfterIdling(t, c, "/r", true)
 	})
 }
+
+// A standby at the floor level gets such a node from a source at the newest level.
+func TestRateLimiterObeysBurstOfContainerAtFloorLevel(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := servertest.StartVirtual(t, 1, func(c *server.Config) { c.HoldLevel = true }).Client(t)
+		bucket := []byte(`{"rate":1,"burst":1,"draws_ms":1}`)
+		must(t, errorOf(c.Multi(within(t), client.CreateOp("/r", bucket, client.Container()))))
+		if err := recipes.NewRateLimiter(c, "/r", 1, 5).Wait(within(t), 5); !errors.Is(err, client.ErrBadArguments) {
+			t.Errorf("got %v, want the stored burst to apply", err)
+		}
+	})
+}

@@ -28,6 +28,10 @@ type reserver struct {
 	used   usedTokens
 	scarce bool // the latest write did not grant all of its requests
 	stale  bool // the reservation may have been rescheduled since the view was read
+
+	// ownBurst is set if the latest reservation was subject to this process's burst. A standby at
+	// feature level 15 may have a provisional bucket's node, but ignores the callers' limits.
+	ownBurst bool
 }
 
 // usedTokens describes the latest delivery.
@@ -250,7 +254,10 @@ func (v *reserver) sendCalls(ctx context.Context, requests []*tokenRequest, firs
 		return client.Result{}, nil
 	}
 	request := tokenbucket.WithLimit(tokenbucket.Reserve(v.view.callsFor(requests)...), v.new.Rate, v.new.Burst)
-	return v.write(ctx, append(first, client.ReserveOp(v.node.path, request))...)
+	v.ownBurst = false
+	result, err := v.write(ctx, append(first, client.ReserveOp(v.node.path, request))...)
+	v.ownBurst = err == nil && v.view.Burst == v.new.Burst
+	return result, err
 }
 
 // schedule computes from the view when the reservation is due.
@@ -290,10 +297,11 @@ func (v *reserver) write(ctx context.Context, ops ...client.Op) (client.Result, 
 // setBucket updates the view from a node of the given kind, which is a container until SetLimit
 // stores a limit.
 func (v *reserver) setBucket(b tokenbucket.Bucket, kind client.Kind) {
-	if kind == client.KindContainer {
-		b.Burst = v.new.Burst // the cluster applies each caller's own burst
-	} else {
+	switch {
+	case kind != client.KindContainer:
 		v.checkLimit(b.Rate, b.Burst)
+	case v.ownBurst:
+		b.Burst = v.new.Burst // b has the burst of whichever process reserved last
 	}
 	v.view.Bucket = b
 }
