@@ -111,8 +111,8 @@ func ContainerParents() CreateOption { return flagged(znode.CreateContainers) }
 
 // Provisional makes the persistent nodes that the call creates, including [Parents], last only
 // while they have children. Unlike a [Container], such a node stays once someone sets its data or
-// ACL. Its [Stat].Kind is [KindContainer] until then. Below feature level 16, the option has no
-// effect.
+// ACL. Its [Stat].Kind is [KindContainer] until then. With [Container], it changes only that node,
+// and not its parents. Below feature level 16, the option has no effect.
 func Provisional() CreateOption {
 	return createOption(func(o *createOptions) { o.provisional = true })
 }

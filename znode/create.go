@@ -111,8 +111,12 @@ func (t *Tree) makeParents(txn Txn, op *Op, above string, list *acl, changes []C
 		return nil, nil, err
 	}
 	made := Op{Kind: OpCreate, Mode: ModePersistent}
-	if op.Flags&CreateContainers != 0 || txn.isProvisional(op) {
+	origin := roleParent
+	switch {
+	case op.Flags&CreateContainers != 0:
 		made.Mode = ModeContainer
+	case txn.isProvisional(op) && op.Mode != ModeContainer:
+		made.Mode, origin = ModeContainer, roleParent|roleStandIn
 	}
 	for i := len(absent) - 1; i >= 0; i-- {
 		list := list
@@ -121,7 +125,7 @@ func (t *Tree) makeParents(txn Txn, op *Op, above string, list *acl, changes []C
 		}
 		// Clone the path, which is a substring of op.Path. Otherwise the ancestor would keep all of
 		// op.Path in memory after the node that op creates is deleted.
-		n := newNode(txn, strings.Clone(absent[i]), &made, list, roleParent)
+		n := newNode(txn, strings.Clone(absent[i]), &made, list, origin)
 		changes = append(changes, t.link(txn.Zxid, parent, n))
 		parent = n
 	}

@@ -110,8 +110,8 @@ func (n *Node) lastChildlessMS() (int64, bool) {
 		if n.isKept() {
 			return 0, false
 		}
-		if n.isProvisional() {
-			return later(x.touchMS, n.lingerMS()), true
+		if ms := n.lingerMS(); ms > 0 {
+			return later(x.touchMS, ms), true
 		}
 		if n.Created() > 0 { // its last child was deleted, so it expires immediately
 			return math.MinInt64, true

@@ -27,17 +27,51 @@ func (txn *Txn) isProvisional(op *Op) bool {
 
 // applyProvisional returns the create that op stands for, and the role that it gives a container.
 func (txn *Txn) applyProvisional(op *Op) (*Op, Role) {
-	if !txn.isProvisional(op) || op.Mode != ModePersistent {
-		return op, roleExplicit
+	switch {
+	case txn.isProvisional(op) && op.Mode == ModeContainer:
+		return op, roleParent | roleProvisional
+	case txn.isProvisional(op) && op.Mode == ModePersistent:
+		container := *op
+		container.Mode = ModeContainer
+		return &container, roleParent | roleProvisional | roleStandIn
 	}
-	container := *op
-	container.Mode = ModeContainer
-	return &container, roleParent | roleProvisional
+	return op, roleExplicit
 }
 
-// lingerMS returns how long after its last write the provisional node n stays without children. A
-// token bucket must stay until it is full, because it would be recreated full.
+// Mirrored returns the record that a mirror copies for n. A container that stands in for a
+// persistent node is sent as one, because a standby at level 15 ignores the role, and after a
+// promotion would delete a container with whatever is stored in it.
+func (n *Node) Mirrored() Record {
+	r := n.Record()
+	if n.hasRole(roleStandIn) {
+		r.Kind = Persistent
+	}
+	return r
+}
+
+// restoreKind undoes [Node.Mirrored] for the delta d. A copy that already exists keeps its kind,
+// even if the standby or its mirror has been upgraded or rolled back since, because replacing the
+// copy would delete its descendants.
+func (t *Tree) restoreKind(d *Delta) {
+	if d.Op != DeltaPut || d.Kind != Persistent {
+		return
+	}
+	old := t.Get(d.Path)
+	isCopy := old != nil && old.ctimeMS == d.CtimeMS
+	switch {
+	case isCopy && old.Kind() == Persistent:
+		d.Role = 0
+	case d.Role != 0, isCopy && old.hasRole(roleStandIn):
+		d.Kind = Container
+	}
+}
+
+// lingerMS returns how long after its last write n stays if it is a provisional token bucket, and
+// otherwise 0. A bucket must stay until it is full, because it would be recreated full.
 func (n *Node) lingerMS() int64 {
+	if !n.isProvisional() {
+		return 0
+	}
 	b, valid := tokenbucket.Parse(n.Data())
 	if !valid {
 		return 0

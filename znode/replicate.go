@@ -98,6 +98,9 @@ type replicator struct {
 func (t *Tree) Replicate(txn Txn, r *Replication) (Replicated, *Error) {
 	p := replicator{Tree: t, txn: txn, pinned: r.Pinned, deletes: replicateDeletesMax}
 	aclBytes := t.aclBytes
+	for i := range r.Deltas {
+		t.restoreKind(&r.Deltas[i])
+	}
 	err := p.prune(r)
 	for i := 0; i < len(r.Deltas) && err == nil && p.Unfinished == ""; i++ {
 		switch d := &r.Deltas[i]; {

@@ -25,8 +25,9 @@ const (
 	roleACLSet                       // its ACL was set after its creation
 	roleZooKeeper                    // a ZooKeeper client created it or watched its children
 	roleProvisional                  // a parent whose data nobody has set; see [Node.isProvisional]
+	roleStandIn                      // level 15 would have created a persistent node; see [Node.Mirrored]
 
-	roleAll = roleProvisional<<1 - 1
+	roleAll = roleStandIn<<1 - 1
 )
 
 func (n *Node) hasRole(flags Role) bool { return n.rare().role&flags != 0 }

@@ -113,7 +113,9 @@ func (p *importPlan) operations(s *importStep) ([]client.Op, error) {
 	}
 	switch n.Kind {
 	case client.KindContainer:
-		options = append(options, client.Container())
+		// An export does not say who asked for a container. Provisional keeps what is stored in it
+		// later, as a recipe's parent would.
+		options = append(options, client.Container(), client.Provisional())
 	case client.KindTTL:
 		options = append(options, client.TTL(time.Duration(n.TTLMS)*time.Millisecond))
 	}

@@ -358,7 +358,7 @@ func (b *batcher) put(n *znode.Node) znode.Delta {
 		return d
 	}
 	return znode.Delta{
-		Op: znode.DeltaPut, Record: n.Record(),
+		Op: znode.DeltaPut, Record: n.Mirrored(),
 		Private: !b.anonymous.Allowed(access.Read, n.Path(), n.ACL()), Namespaced: b.State.Access().NamespaceAt(n.Path()) != "",
 	}
 }

@@ -39,3 +39,26 @@ func TestMirrorReportsWhatLevel15StandbyLacks(t *testing.T) {
 		awaitNode(t, target.Client(t), path, true)
 	})
 }
+
+// The standby has the semaphore from before its raise, and gets later changes to it.
+func TestLevel15StandbyKeepsProvisionalNodesPersistent(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		source := servertest.StartVirtual(t, 1)
+		target := servertest.StartVirtual(t, 1, func(c *server.Config) { c.HoldLevel = true })
+		from, to := source.Client(t), target.Client(t)
+		create(t, from, root)
+		start(t, sideOf(configOf(source)), sideOf(configOf(target)))
+		for _, path := range []string{root + "/before", root + "/after"} {
+			awaitNode(t, to, create(t, from, path+"/child", client.Parents(), client.Provisional()), true)
+			must(t, target.Server(0).RaiseLevel(t.Context(), 16))
+		}
+		_, err := from.Set(t.Context(), root+"/before", nil)
+		must(t, err)
+		awaitNode(t, to, create(t, from, root+"/last"), true)
+		for path, kind := range map[string]client.Kind{root + "/before": client.KindPersistent, root + "/after": client.KindContainer} {
+			if stat, _, err := to.Exists(t.Context(), path); err != nil || stat.Kind != kind || stat.NumChildren != 1 {
+				t.Errorf("%s is %+v, want %v with its child: %v", path, stat, kind, err)
+			}
+		}
+	})
+}

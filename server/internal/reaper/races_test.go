@@ -71,7 +71,7 @@ func (s *site) failOver(withRoles bool) *site {
 		Listed: "/", Current: true, Level: uint64(state.LevelNewest),
 	}
 	s.st.Tree().WalkFrom("/", "/", func(n *znode.Node) bool {
-		d := znode.Delta{Op: znode.DeltaPut, Record: n.Record()}
+		d := znode.Delta{Op: znode.DeltaPut, Record: n.Mirrored()}
 		if !withRoles {
 			d.Role = 0
 		}

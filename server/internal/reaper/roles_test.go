@@ -26,6 +26,8 @@ func TestRoleDecidesRemoval(t *testing.T) {
 	protected := child
 	protected.ACL = readOnly
 	explicit := znode.Op{Kind: znode.OpCreate, Path: "/c", Mode: znode.ModeContainer, Data: []byte("mine")}
+	imported := explicit
+	imported.Provisional = true
 	touch := znode.Op{Kind: znode.OpCreate, Path: "/c/child", Mode: znode.ModePersistentTTL, TTLMS: 60_000}
 	move := func(from, to string) znode.Op { return znode.Op{Kind: znode.OpMoveTree, Path: from, To: to} }
 	for name, test := range map[string]struct {
@@ -38,6 +40,8 @@ func TestRoleDecidesRemoval(t *testing.T) {
 		"parent with data again": {ops: []znode.Op{child, set("/c", "x"), set("/c", "")}},
 		"parent with an ACL":     {ops: []znode.Op{child, setACL("/c", readOnly)}, stays: true},
 		"protected parent":       {ops: []znode.Op{protected}},
+		"imported":               {ops: []znode.Op{imported, child}},
+		"imported and updated":   {ops: []znode.Op{imported, child, set("/c", "x")}, stays: true},
 		"explicit":               {ops: []znode.Op{explicit, child}},
 		"explicit and updated":   {ops: []znode.Op{explicit, child, set("/c", "x")}, doubt: true},
 		"PersistentTtlNode":      {ops: []znode.Op{explicit, touch, set("/c", "x")}},
