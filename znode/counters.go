@@ -45,6 +45,9 @@ func (n *Node) raiseCounters(txn *Txn, op *Op) *Error {
 	}
 	n.version = max(n.version, c.Version)
 	n.setChildren(n.pzxid(), max(n.Created(), c.Sequence), n.children())
+	if n.Kind() == Container && n.rare().role != 0 && c.Sequence > 0 && layout.MayHoldItems(n.at.path) {
+		n.setRole(n.extra.role | roleQueue) // an empty queue is imported with its counter, but no item
+	}
 	n.hash = n.contentHash() + n.metaHash()
 	return nil
 }

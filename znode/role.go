@@ -107,8 +107,9 @@ func (t *Tree) AssignRoles() {
 func (t *Tree) inferRole(n *Node) Role {
 	role := roleParent
 	// A parent is created without data, so data at version 0 shows an explicit container. Curator's
-	// PersistentTtlNode also updates its container, which has a TTL node as its only child.
-	if n.data.len() > 0 && (n.version == 0 || t.hasOnlyTTLChild(n)) {
+	// PersistentTtlNode also updates its container, which has a TTL node as its only child. Level 15
+	// keeps a container with data for as long as it has queues, so the raise must not endanger that.
+	if n.data.len() > 0 && (n.version == 0 || t.hasOnlyTTLChild(n)) && !t.hasQueueBelow(n) {
 		role = roleExplicit
 	}
 	if n.rare().aversion > 0 {
@@ -118,6 +119,15 @@ func (t *Tree) inferRole(n *Node) Role {
 		role |= roleQueue
 	}
 	return role
+}
+
+// hasQueueBelow reports whether a chain of containers leads from n to what may be a queue's items.
+func (t *Tree) hasQueueBelow(n *Node) (found bool) {
+	t.Children(n.at.path, "", func(_ string, child *Node) bool {
+		found = child.Kind() == Container && (layout.MayHoldItems(child.at.path) || t.hasQueueBelow(child))
+		return !found
+	})
+	return found
 }
 
 func (t *Tree) hasOnlyTTLChild(n *Node) (only bool) {

@@ -191,3 +191,28 @@ func TestEtcdAndMirrorWritesEvictQueues(t *testing.T) {
 		}
 	}
 }
+
+func TestImportedEmptyQueueStays(t *testing.T) {
+	s := newSite(t, state.LevelNewest)
+	items := znode.Op{Kind: znode.OpCreate, Path: "/items", Mode: znode.ModeContainer, Provisional: true}
+	s.must(s.multi(0, items, znode.Op{Kind: znode.OpSet, Path: items.Path, Counters: &znode.Counters{Sequence: 7}}))
+	s.run(3000)
+	if !s.exists(items.Path) {
+		t.Error("the queue is gone")
+	}
+}
+
+// Level 15 keeps the container's last queue, and thereby the container.
+func TestRaiseKeepsContainerWithDataAboveQueues(t *testing.T) {
+	s := newSite(t, state.LevelFloor)
+	s.must(s.multi(0, znode.Op{Kind: znode.OpCreate, Path: "/app", Mode: znode.ModeContainer, Data: []byte("settings")}))
+	s.finish("/app", 1)
+	var b state.Batch
+	b.Raise(state.LevelFloor, state.LevelNewest, state.ClusterID{1})
+	s.apply(&b)
+	s.freeBytes = 0
+	s.run(3000)
+	if !s.exists("/app") || s.exists("/app/0") {
+		t.Errorf("the nodes are %q, want only the container", s.export())
+	}
+}
