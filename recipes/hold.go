@@ -13,9 +13,8 @@ import (
 
 // A Hold represents ownership of a lock, semaphore permits, leadership or a partition. It becomes
 // permanently invalid when it is released, its node is deleted, or its session has ended or may
-// have expired. If the session survives the loss, the holder has one session timeout from the
-// reconnection to stop and call [Hold.Release]. The hold's node is then deleted, so that it blocks
-// nobody. Release a hold before [client.Client.Export], or adopt it in the successor with
+// have expired. Always call [Hold.Release], because an invalid hold may still block other
+// processes. Release it before [client.Client.Export], or adopt it in the successor with
 // [Lock.Resume].
 //
 // Until [Hold.Context] is canceled, the service grants the lock to no other process, provided that
@@ -37,9 +36,8 @@ type Hold struct {
 	watchers sync.WaitGroup  // the goroutines that watch the nodes
 	watches  []*client.Watch // per node, the watch that Release must close, or nil
 
-	releaser     releaser
-	removing     atomic.Bool        // remove has been called
-	markReleased context.CancelFunc // stops removeIfLost
+	releaser releaser
+	removing atomic.Bool // remove has been called
 
 	// Held during commitAndEnd, so that its deletion of the node is not reported as a loss.
 	finalCommit sync.Mutex
@@ -65,21 +63,7 @@ func newHold(ctx context.Context, c *client.Client, op, path string, nodes []nod
 	for i, n := range nodes {
 		h.watchers.Go(func() { h.watches[i] = h.watch(n) })
 	}
-	var unreleased context.Context
-	unreleased, h.markReleased = context.WithCancel(context.Background())
-	context.AfterFunc(h.ended, func() { h.removeIfLost(unreleased.Done()) })
 	return h, nil
-}
-
-// removeIfLost deletes the nodes of a hold that has ended, unless its holder releases it in time.
-// It leaves any [LockDelay] marker, because the holder may still be running.
-func (h *Hold) removeIfLost(released <-chan struct{}) {
-	if errors.Is(context.Cause(h.ended), ErrReleased) {
-		return
-	}
-	if waitConnected(h.c, h.nodes[0], h.c.Session().Timeout, released) {
-		_ = withdrawNodes(detach(h.ctx), h.c, h.nodes) // it retries by itself
-	}
 }
 
 // withValues is a context that also carries the values of a second context.
@@ -228,7 +212,6 @@ func (h *Hold) commitAndEnd(ctx context.Context, ops ...client.Op) ([]client.Res
 	results, err := h.Commit(patience.MustSend(ctx), ops...)
 	if err == nil {
 		h.cancel(ErrReleased)
-		h.markReleased()
 		h.releaser.finish()
 	}
 	return results, err
@@ -255,7 +238,6 @@ func (h *Hold) Release(ctx context.Context) error {
 
 // cancelHold cancels the hold's context and returns the context to use for the release.
 func (h *Hold) cancelHold(ctx context.Context) (context.Context, context.CancelFunc) {
-	h.markReleased()
 	return contextForRelease(ctx, h.cancel)
 }
 

@@ -23,7 +23,7 @@ func ensureRemoved(ctx context.Context, c *client.Client, nodes []node, remove f
 
 func keepRemoving(ctx context.Context, c *client.Client, nodes []node, remove func(context.Context) error) {
 	var failures retrylog.Streak
-	for pause := rereadPause; waitConnected(c, nodes[0], pause, nil); pause = min(2*pause, removalPauseMax) {
+	for pause := rereadPause; waitConnected(c, nodes[0], pause); pause = min(2*pause, removalPauseMax) {
 		err := remove(ctx)
 		// The denial may concern another session's node that has reused the name.
 		if err == nil || errors.Is(err, client.ErrNoAuth) && !mayOwnAny(ctx, c, nodes) {
@@ -49,8 +49,8 @@ func ownerAlive(c *client.Client, n node) bool {
 }
 
 // waitConnected waits until c has been connected for d without interruption. It reports false as
-// soon as n's session ends or stop is closed.
-func waitConnected(c *client.Client, n node, d time.Duration, stop <-chan struct{}) bool {
+// soon as n's session ends.
+func waitConnected(c *client.Client, n node, d time.Duration) bool {
 	for {
 		state, changed := c.State()
 		if !ownerAlive(c, n) {
@@ -63,8 +63,6 @@ func waitConnected(c *client.Client, n node, d time.Duration, stop <-chan struct
 		select {
 		case <-passed:
 			return true
-		case <-stop:
-			return false
 		case <-changed:
 		}
 	}

@@ -206,20 +206,22 @@ func TestFailedRequestsLeaveNoNode(t *testing.T) {
 	}
 }
 
-func TestLostHoldBlocksNobody(t *testing.T) {
+// The session survives the outage, so the holder's unguarded writes still succeed.
+func TestLostHoldKeepsLockUntilReleased(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1)
 		c, other := cluster.Client(t), cluster.Client(t)
 		lost := acquire(t, recipes.NewLock(c, "/lock"))
 		cluster.Stop(0)
 		done(t, "the loss", lost.Context().Done())
-		time.Sleep(time.Minute)
 		cluster.Run(0)
-		if _, err := lost.Commit(within(t), client.CreateOp("/result", nil)); err != nil {
-			t.Errorf("the holder had no time to finish: %v", err)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*c.Session().Timeout)
+		defer cancel()
+		if _, err := recipes.NewLock(other, "/lock").Acquire(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("Acquire before the release: %v, want a timeout", err)
 		}
-		release(t, acquire(t, recipes.NewLock(other, "/lock")))
 		release(t, lost)
+		release(t, acquire(t, recipes.NewLock(other, "/lock")))
 	})
 }
 
