@@ -260,7 +260,8 @@ class Client:
                     finished = hold.valid  # otherwise the loss may be why it returned
                     return result
             except Error as e:
-                if finished or not (hold and hold._explains(e)):
+                lost = hold._explains(e) if hold else e.code == "Lost"  # the waiter was deleted
+                if finished or not lost:
                     raise
                 log.warning("campaigning again: %s", e)
 

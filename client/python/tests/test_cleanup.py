@@ -212,6 +212,27 @@ async def test_deleted_waiter_gets_an_error(server: str, recipe: str) -> None:
             await waiting
 
 
+@pytest.mark.parametrize("blocking", [False, True])
+@in_loop
+async def test_lead_outlasts_its_deleted_node(server: str, blocking: bool) -> None:
+    path = next(paths)
+
+    async def work(_: aio.Hold) -> str:
+        return "led"
+
+    def lead_blocking() -> str:
+        with coxswain.Client(server) as client:
+            return client.lead(path, lambda _: "led")
+
+    async with aio.Client(server) as admin, aio.Client(server) as client:
+        async with admin.campaign(path) as leader:
+            standby = asyncio.create_task(
+                asyncio.to_thread(lead_blocking) if blocking else client.lead(path, work)
+            )
+            await delete_waiter(admin, path, leader.node)
+        assert await standby == "led"
+
+
 @in_loop
 async def test_worker_outlasts_its_deleted_node(server: str) -> None:
     path, handled = next(paths), asyncio.Event()

@@ -7,6 +7,7 @@ import { NoNodeError, WaitTimeoutError } from "./errors.js";
 import { Hold, Item, acquire, describeLoss, transact } from "./hold.js";
 import * as op from "./op.js";
 import type { WorkerOptions } from "./policy.js";
+import { hasCode } from "./problem.js";
 import { Reentry } from "./reentry.js";
 import { type InstanceOptions, Registration } from "./registration.js";
 import { Sessions } from "./session.js";
@@ -264,7 +265,8 @@ export class Client {
       try {
         return await this.campaign(name, term, options);
       } catch (error) {
-        if (finished || !held?.lostWith(error)) throw error;
+        const lost = held ? held.lostWith(error) : hasCode(error, "Lost"); // the waiter was deleted
+        if (finished || !lost) throw error;
         this.#transport.settings.warn(`campaigning again: ${describeLoss(error)}`);
       }
     }

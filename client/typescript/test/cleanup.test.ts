@@ -148,6 +148,17 @@ for (const recipe of Object.keys(recipes)) {
   });
 }
 
+test("lead outlasts its deleted node", async () => {
+  await using admin = new Client({ servers: server });
+  await using client = new Client({ servers: server });
+  const path = newPath();
+  const leader = await admin.acquireLeadership(path);
+  const standby = client.lead(path, () => "led");
+  await deleteWaiter(admin, path, leader.node);
+  await leader.release();
+  assert.equal(await standby, "led");
+});
+
 test("a worker outlasts its deleted node", async () => {
   await using client = new Client({ servers: server });
   const [path, stop] = [newPath(), new AbortController()];
