@@ -118,12 +118,21 @@ def _snapshot_event(path: str, zxid: int, *nodes: Any) -> Event:
     return Event("Snapshot", path, zxid, nodes, position=zxid)
 
 
-async def _check_readable(transport: Transport, snapshot: Event) -> None:
+async def readable_tree(transport: Transport, path: str) -> Event:
+    """Like tree, but raise NoAuth if a node is unreadable."""
+    snapshot = await tree(transport, path)
+    if not snapshot.nodes or snapshot.nodes[0].path != path:  # a listing omits an unreadable root too
+        await transport.call(Request("GET", node_resource("nodes", path)))
+    await _check_readable(transport, snapshot, persistent=False)
+    return snapshot
+
+
+async def _check_readable(transport: Transport, snapshot: Event, persistent: bool) -> None:
     """Raise NoAuth if a node has more children than the listing, which omits unreadable ones, shows."""
     listed = Counter(posixpath.dirname(node.path) for node in snapshot.nodes if node.path != "/")
     for node in snapshot.nodes:
         missing = node.stat.num_children - listed[node.path]
-        if node.path == "/" and missing == 1 and await _omits_reserved(transport, snapshot):
+        if node.path == "/" and missing == 1 and await _omits_reserved(transport, snapshot, persistent):
             continue
         if missing > 0:
             error = NoAuth(f"{node.path} has unreadable children; skip_unreadable=True omits them")
@@ -131,10 +140,10 @@ async def _check_readable(transport: Transport, snapshot: Event) -> None:
             raise error
 
 
-async def _omits_reserved(transport: Transport, snapshot: Event) -> bool:
+async def _omits_reserved(transport: Transport, snapshot: Event, persistent: bool) -> bool:
     if any(node.path == RESERVED_ROOT for node in snapshot.nodes):
         return False
-    found = await pages(transport, node_resource("children", "/"), persistent=True, names=True)
+    found = await pages(transport, node_resource("children", "/"), persistent, names=True)
     return any(posixpath.basename(RESERVED_ROOT) in page.get("names", ()) for page in found)
 
 
@@ -168,7 +177,7 @@ async def changes(
         if position is None:
             snapshot = await _snapshot(transport, path, recursive)
             if recursive and not skip_unreadable:
-                await _check_readable(transport, snapshot)
+                await _check_readable(transport, snapshot, persistent=True)
             yield snapshot
             position = snapshot.zxid
         query = {"recursive": recursive, "data": True, "since": hex(position)}

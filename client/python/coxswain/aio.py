@@ -140,9 +140,13 @@ class Client:
         pages = await _watches.pages(self._transport, node_resource("children", path), names=True)
         return [name for page in pages for name in page.get("names", ())]
 
-    async def tree(self, path: str) -> list[Node]:
-        """Read a consistent snapshot of a subtree's readable nodes."""
-        return list((await _watches.tree(self._transport, path)).nodes)
+    async def tree(self, path: str, *, skip_unreadable: bool = False) -> list[Node]:
+        """Read a consistent snapshot of a subtree.
+
+        An unreadable node raises NoAuth, unless skip_unreadable is set.
+        """
+        read = _watches.tree if skip_unreadable else _watches.readable_tree
+        return list((await read(self._transport, path)).nodes)
 
     async def put(self, path: str, data: Data, *, version: int | None = None, parents: bool = False) -> Stat:
         """Create a node or replace its data. With a version, the node must exist and have it."""

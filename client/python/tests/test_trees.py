@@ -37,6 +37,16 @@ def test_unreadable_is_not_absent(cluster: Cluster, client: Client) -> None:
         assert cache.children("/denied") == ["open"]
 
 
+def test_tree_reports_unreadable_nodes(cluster: Cluster, client: Client) -> None:
+    client.put("/partial/secret/open", "", parents=True)
+    hide(cluster, "/partial/secret")
+    for path in "/partial", "/partial/secret":
+        with pytest.raises(NoAuth):
+            client.tree(path)
+    nodes = client.tree("/partial", skip_unreadable=True)
+    assert [node.path for node in nodes] == ["/partial", "/partial/secret/open"]
+
+
 def test_delete_all_deletes_a_tree_of_any_size(client: Client) -> None:
     for batch in range(6):
         paths = [f"/big/only/{batch}-{i}" + "/n" * 19 for i in range(450)]

@@ -16,7 +16,7 @@ import type { State } from "./state.js";
 import { Transport, nodeResource, recipeResource, resource } from "./transport.js";
 import { checkOptions, hex, instancesOf, leaderOf, nodeOf, parseClaims, statOf, toBytes } from "./values.js";
 import type { Claim, Config, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
-import { type Read, Watch, changes, follow, pages, tree } from "./watch.js";
+import { type Read, Watch, changes, follow, pages, readableTree, tree } from "./watch.js";
 import { Worker } from "./worker.js";
 
 export interface CallOptions {
@@ -127,9 +127,11 @@ export class Client {
     return (await pages(this.#transport, nodeResource("children", path), { query: { names: true }, signal })).flatMap((page) => page.names ?? []);
   }
 
-  /** Reads a consistent snapshot of a subtree's readable nodes. */
-  async tree(path: string, { signal }: CallOptions = {}): Promise<Node[]> {
-    return (await tree(this.#transport, path, { signal })).nodes;
+  /** Reads a consistent snapshot of a subtree. An unreadable node causes a NoAuthError, unless `skipUnreadable` is set. */
+  async tree(path: string, options: CallOptions & { skipUnreadable?: boolean } = {}): Promise<Node[]> {
+    const { skipUnreadable, signal } = checkOptions(options, "skipUnreadable signal");
+    const read = skipUnreadable ? tree : readableTree;
+    return (await read(this.#transport, path, { signal })).nodes;
   }
 
   /** Creates a node or replaces its data. With a version, the node must exist and have it. */

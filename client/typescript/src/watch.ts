@@ -110,6 +110,15 @@ export async function tree(transport: Transport, path: string, read: Read): Prom
   return snapshotOf(path, BigInt(found[0].zxid), found.flatMap((page) => page.nodes.map(nodeOf)));
 }
 
+/** Like tree, but rejects if a node is unreadable. */
+export async function readableTree(transport: Transport, path: string, read: Read): Promise<WatchEvent> {
+  const found = await tree(transport, path, read);
+  // A listing omits an unreadable root too.
+  if (found.nodes[0]?.path !== path) await transport.call({ method: "GET", path: nodeResource("nodes", path), ...read });
+  await checkReadable(transport, found.nodes, read);
+  return found;
+}
+
 function snapshotOf(path: string, zxid: bigint, nodes: Node[]): WatchEvent {
   return { type: "Snapshot", path, zxid, position: zxid, nodes };
 }

@@ -30,6 +30,15 @@ test("unreadable is not absent", async () => {
   assert.deepEqual(cache.children("/denied"), ["open"]);
 });
 
+test("tree reports unreadable nodes", async () => {
+  await using client = new Client({ servers: server });
+  await client.put("/partial/secret/open", "", { parents: true });
+  await hide("/partial/secret");
+  for (const path of ["/partial", "/partial/secret"]) await assert.rejects(client.tree(path), NoAuthError);
+  const nodes = await client.tree("/partial", { skipUnreadable: true });
+  assert.deepEqual(nodes.map((node) => node.path), ["/partial", "/partial/secret/open"]);
+});
+
 test("deleteAll deletes a tree of any size", async () => {
   await using client = new Client({ servers: server });
   for (let batch = 0; batch < 6; batch++) {
