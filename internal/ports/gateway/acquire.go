@@ -179,7 +179,8 @@ func (r *request) release(path string, purpose recipes.Purpose) error {
 		// hold, so it must not end the current one.
 		held, err := t.Withdraw(r.ctx)
 		if held {
-			return badRequest("nothing was released; pass the hold that POST %s returned in the header %s", r.URL.Path, holdHeader)
+			return badRequest("nothing was released; pass the hold that POST %s returned in the header %s, "+
+				"or a new %s if you do not know the hold", r.URL.Path, holdHeader, keyHeader)
 		}
 		return err
 	})

@@ -238,3 +238,14 @@ func TestLocks(t *testing.T) {
 		})
 	})
 }
+
+func TestReleaseWithoutHoldNamesBothRemedies(t *testing.T) {
+	_, sites := upToDate(t, 1)
+	s := sites[0]
+	session := s.open(t, "?ttl=10m")
+	s.run(t, []step{
+		{"POST /v1/locks/a", "", session, 200, `"hold"`},
+		{"DELETE /v1/locks/a", "", session, 400, "Coxswain-Hold, or a new Idempotency-Key"},
+		{"DELETE /v1/locks/a", "", session + "\nIdempotency-Key: k", 200, `"released":true`},
+	})
+}
