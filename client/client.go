@@ -96,7 +96,14 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	dialer.TLS, dialer.Roots, dialer.Trace = cfg.TLS, cfg.roots, reach.TraceOf(ctx)
 	dialer.Nearest = cfg.Relocate
 	dialer.Prefer(cfg.Preferred)
-	return dial(ctx, cfg, dialer)
+	c, err := dial(ctx, cfg, dialer)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.checkNamespaceVariable(ctx); err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
 func dial(ctx context.Context, cfg Config, d *conn.Dialer) (*Client, error) {

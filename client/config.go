@@ -31,7 +31,8 @@ type Config struct {
 	// HOST:PORT/app, applies [Client.Chroot].
 	//
 	// The COX_NAMESPACE environment variable roots the client at that namespace, whether or not
-	// Servers is set. Dial fails if the path suffix is outside that namespace.
+	// Servers is set. Dial fails if the path suffix is outside that namespace, and in the cases in
+	// which [Client.Namespace] fails.
 	//
 	// The client ignores COXSWAIN_NAMESPACE. If Servers is set, it also ignores the path suffix in
 	// COXSWAIN_SERVERS. If an ignored setting selects a namespace and the client's first request is
@@ -141,8 +142,9 @@ type Config struct {
 	secret *rereader[Secret]     // rereads PasswordFile or TokenFile; nil without them
 	roots  func() *x509.CertPool // rereads CAFile; nil without it
 
-	ownServers    bool // Servers was set explicitly rather than defaulted
-	namespaceRoot bool // root is from COX_NAMESPACE alone
+	ownServers    bool   // Servers was set explicitly rather than defaulted
+	namespace     string // from COX_NAMESPACE
+	namespaceRoot bool   // root is from COX_NAMESPACE alone
 }
 
 // A Trace is a W3C trace context. The zero value means no trace.

@@ -25,6 +25,14 @@ func (c *Client) Namespace(ctx context.Context, name string) (*Client, error) {
 	if err := access.CheckNamespaceName(name); err != nil {
 		return nil, &Error{Code: wire.CodeBadArguments, Op: "namespace", Detail: err.Error()}
 	}
+	if err := c.checkNamespace(ctx, name); err != nil {
+		return nil, err
+	}
+	return &Client{core: c.core, root: chroot(access.NamespacePath(name)), acl: c.acl}, nil
+}
+
+// checkNamespace fails if the namespace does not exist or the client has no access to it.
+func (c *Client) checkNamespace(ctx context.Context, name string) error {
 	root, cluster := access.NamespacePath(name), &Client{core: c.core}
 	var local []ReadOption
 	if c.Level() != Stale {
@@ -40,12 +48,31 @@ func (c *Client) Namespace(ctx context.Context, name string) (*Client, error) {
 		}
 		return err
 	}
-	if check(local) != nil {
-		if err := check(nil); err != nil { // the server may not have applied the namespace yet
-			return nil, err
-		}
+	if check(local) == nil {
+		return nil
 	}
-	return &Client{core: c.core, root: chroot(root), acl: c.acl}, nil
+	return check(nil) // the server may not have applied the namespace yet
+}
+
+// checkNamespaceVariable checks the namespace in COX_NAMESPACE, if any, before Dial returns c.
+// Otherwise a misspelled name would become a tree of ordinary nodes. It closes c on failure.
+func (c *Client) checkNamespaceVariable(ctx context.Context) error {
+	name := c.cfg.namespace
+	if name == "" {
+		return nil
+	}
+	// The warning about ignored variables is for the program's first request, not for this one.
+	c.namespaceChosen.Store(true)
+	defer c.namespaceChosen.Store(false)
+	if err := c.checkNamespace(ctx, name); err != nil {
+		if c.cfg.Handover.IsZero() {
+			_ = c.Close(ctx) // if this fails, the session expires
+		} else {
+			c.stop() // as after any failed Dial, a handed-over session keeps its nodes until it expires
+		}
+		return fmt.Errorf("environment variable %s=%s: %w", clientenv.CoxNamespace, name, err)
+	}
+	return nil
 }
 
 // applyNamespaceVariable roots the client at the namespace in COX_NAMESPACE, unless the path in
@@ -59,6 +86,7 @@ func (cfg *Config) applyNamespaceVariable() error {
 		return fmt.Errorf("environment variable %s: %w", clientenv.CoxNamespace,
 			&Error{Code: wire.CodeBadArguments, Op: "dial", Detail: err.Error()})
 	}
+	cfg.namespace = name
 	switch root := chroot(access.NamespacePath(name)); {
 	case cfg.root == "" || cfg.root == "/":
 		cfg.root, cfg.namespaceRoot = root, true

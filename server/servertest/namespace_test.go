@@ -557,3 +557,28 @@ func TestQuotasShowANamespacesOverhead(t *testing.T) {
 		}
 	})
 }
+
+func TestDialChecksNamespaceVariable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // not bubble.Test, because Setenv forbids parallel tests
+		cluster, root, _ := withNamespaces(t, 1)
+		for name, want := range map[string]error{"pay": nil, "ads": client.ErrNoAuth, "typo": client.ErrNoNode} {
+			t.Setenv("COX_NAMESPACE", name)
+			for _, level := range []client.Level{client.Linearizable, client.Stale} {
+				config := client.Config{Servers: cluster.Addrs(), DialContext: cluster.DialContext, Level: level}
+				as("pay")(&config)
+				config.Name = "checked"
+				c, err := client.Dial(t.Context(), config)
+				wantError(t, err, want)
+				if err == nil {
+					wantError(t, c.Close(t.Context()), nil)
+				}
+			}
+		}
+		for s, err := range root.Sessions(t.Context()) {
+			wantError(t, err, nil)
+			if s.Name == "checked" {
+				t.Errorf("session left open: %+v", s)
+			}
+		}
+	})
+}
