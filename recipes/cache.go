@@ -164,7 +164,8 @@ func (c *Cache) Changes() *Changes {
 
 // Err returns nil while the cache is running. Afterward it returns an error wrapping
 // [client.ErrClosed] (the cache or client was closed), [client.ErrHandedOver],
-// [client.ErrSessionExpired] or [client.ErrTooMany]. The last view remains available.
+// [client.ErrSessionExpired], [client.ErrNoAuth] or [client.ErrTooMany]. The last view remains
+// available.
 func (c *Cache) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -79,6 +79,12 @@ func TestCacheStopsAtUnreadableNodeUnlessSkipping(t *testing.T) {
 		poll.Eventually(t, "the cache stops", func() bool { return errors.Is(strict.Err(), client.ErrNoAuth) })
 		must(t, skipping.Wait(ctx, stat.Czxid))
 		must(t, skipping.Err())
+
+		must(t, root.Delete(ctx, "/secret"))
+		replacement, err := recipes.NewCache(ctx, c, "/")
+		must(t, err)
+		replacement.Close()
+		wantError(t, "the stopped cache", strict.Err(), client.ErrNoAuth)
 	})
 }
 
