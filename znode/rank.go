@@ -85,7 +85,7 @@ func (t *Tree) rank(txn *Txn, ops []Op) rank {
 	tr, lowest := t.traits(txn, ops), rankHold
 	for _, s := range t.undo {
 		if s.growth() > 0 {
-			lowest = min(lowest, tr.rank(s))
+			lowest = min(lowest, tr.rank(s, txn.Zxid))
 		}
 	}
 	switch {
@@ -97,20 +97,22 @@ func (t *Tree) rank(txn *Txn, ops []Op) rank {
 	return lowest
 }
 
-// rank ranks a step that creates or enlarges a node.
-func (tr *traits) rank(s step) rank {
+// rank ranks a step of transaction zxid that creates or enlarges a node.
+func (tr *traits) rank(s step, zxid Zxid) rank {
 	n := s.new
 	if n.data.len()+n.metadata() > smallNodeBytes {
 		return rankData
 	}
 	created, empty := s.old == nil, n.data.len() == 0
 	isParent := created && n.Newest().children() > 0
+	// A bucket is created and then updated in one transaction, so this covers both steps.
+	newProvisional := n.czxid == zxid && n.isProvisional() && n.data.len() <= provisionalBytes
 	switch kind := n.Kind(); {
 	case n.isHold(), kind == Container && empty && isParent, created && tr.marksHold(n):
 		return rankHold
-	case created && n.isProvisional() && n.data.len() <= provisionalBytes && tr.acquires && isParent:
+	case newProvisional && tr.acquires && n.Newest().children() > 0:
 		return rankHold // a semaphore
-	case created && n.isProvisional() && n.data.len() <= provisionalBytes && tr.conditional:
+	case newProvisional && tr.conditional:
 		return rankOutcome // a token bucket
 	case kind == Container && empty, n.isSessionLease():
 		return rankPrelude
