@@ -9,7 +9,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
@@ -20,6 +19,8 @@ import (
 
 // idleTime is long enough for the cluster to delete every unused node in these tests.
 const idleTime = 2 * time.Minute
+
+var openACL = access.List{{Perms: access.All, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
 
 // briefUses has one use of each recipe that creates provisional nodes, at or below path.
 var briefUses = map[string]func(t *testing.T, c *client.Client, path string){
@@ -75,8 +76,7 @@ func TestRecipesKeepNodesAtFloorLevel(t *testing.T) {
 }
 
 func TestRecipesKeepWhatSomeoneSet(t *testing.T) {
-	open := access.List{{Perms: access.All, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
-	changes := map[string]client.Op{"data": client.SetOp("/a/b", []byte("3")), "ACL": client.SetACLOp("/a/b", open)}
+	changes := map[string]client.Op{"data": client.SetOp("/a/b", []byte("3")), "ACL": client.SetACLOp("/a/b", openACL)}
 	for name, use := range briefUses {
 		for what, change := range changes {
 			bubble.Run(t, name+"/"+what, func(t *testing.T) {
@@ -91,13 +91,16 @@ func TestRecipesKeepWhatSomeoneSet(t *testing.T) {
 }
 
 func TestRecipesResumeAtFullQuota(t *testing.T) {
-	for _, name := range []string{"released semaphore", "released lease", "limiter"} {
-		bubble.Run(t, name, func(t *testing.T) {
-			team := newLimitedTeam(t, 1)
-			c := team.cluster.Client(t, func(c *client.Config) { c.Token = team.token })
-			must(t, errorOf(c.Multi(within(t), client.CreateOp(teamRoot+"/data", []byte("full")))))
-			team.limit(admin.NamespaceSpec{Nodes: 1, Bytes: 1})
-			briefUses[name](t, c, teamRoot+"/a/b")
+	for _, limit := range []string{"nodes", "lowered quota", "memory"} {
+		bubble.Run(t, limit, func(t *testing.T) {
+			team, column := newLimitedTeam(t, 1), limitColumns[limit]
+			time.Sleep(20 * time.Minute) // a bucket's size depends on the cluster clock
+			team.limit(column.spec)
+			must(t, team.cluster.Server(0).SetLimits(column.server))
+			column.fill(team)
+			for _, name := range []string{"released semaphore", "released lease", "once", "limiter"} {
+				briefUses[name](t, team.producer, teamRoot+"/"+name+"/a")
+			}
 		})
 	}
 }
@@ -165,6 +168,38 @@ func TestRateLimiterFollowsDeployments(t *testing.T) {
 		defer deploy(5, 1)()
 		time.Sleep(time.Second)
 		wantServed(t, &served, 20, time.Second, 28, 32)
+	})
+}
+
+func TestRateLimiterRaisesRateDuringWait(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		must(t, recipes.NewRateLimiter(dial(t), "/r", 0.001, 1).Wait(within(t), 1))
+		var served atomic.Int64
+		defer keepWaiting(t, recipes.NewRateLimiter(dial(t), "/r", 10, 1), 1, &served)()
+		wantServed(t, &served, 1, 14*time.Second, 0, 0)
+		time.Sleep(2 * time.Second)
+		wantServed(t, &served, 3, time.Second, 9, 11)
+	})
+}
+
+func TestRateLimiterFollowsCallersAfterSetACL(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		c := dial(t)
+		must(t, recipes.NewRateLimiter(c, "/r", 50, 1).Wait(within(t), 1))
+		must(t, errorOf(c.Multi(within(t), client.SetACLOp("/r", openACL))))
+		wantAfterIdling(t, c, "/r", true)
+		must(t, recipes.NewRateLimiter(c, "/r", 0.001, 1).Wait(within(t), 1))
+
+		var served atomic.Int64
+		l := recipes.NewRateLimiter(c, "/r", 10, 1)
+		defer keepWaiting(t, l, 1, &served)()
+		wantServed(t, &served, 1, 14*time.Second, 0, 0)
+		time.Sleep(2 * time.Second)
+		wantServed(t, &served, 3, time.Second, 9, 11)
+
+		must(t, l.SetLimit(within(t), 5, 1))
+		time.Sleep(time.Second)
+		wantServed(t, &served, 20, time.Second, 4, 6)
 	})
 }
 

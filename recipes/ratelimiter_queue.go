@@ -130,6 +130,9 @@ func (l *RateLimiter) serveBatch(batch []*tokenRequest) {
 	if pause > unwatchedPauseMax && l.reserver.held.tokens > 0 {
 		l.watchSchedule()
 	}
+	if raise := l.reserver.untilRaise(); raise > 0 && l.reserver.held.tokens > 0 {
+		pause = min(pause, raise)
+	}
 	if pause > 0 {
 		l.sleep(pause)
 	}

@@ -29,9 +29,9 @@ type reserver struct {
 	scarce bool // the latest write did not grant all of its requests
 	stale  bool // the reservation may have been rescheduled since the view was read
 
-	// ownBurst is set if the latest reservation was subject to this process's burst. A standby at
-	// feature level 15 may have a provisional bucket's node, but ignores the callers' limits.
-	ownBurst bool
+	// provisional is set if the bucket follows its callers' limits. The node's kind does not show
+	// this: an ACL makes the node persistent, and feature level 15 ignores the callers' limits.
+	provisional bool
 }
 
 // usedTokens describes the latest delivery.
@@ -52,6 +52,7 @@ func newReserver(node atomicNode, full tokenbucket.Bucket, checkLimit func(float
 func (v *reserver) forget() {
 	v.view = bucketView{Bucket: v.new}
 	v.held = reservation{}
+	v.provisional = false
 }
 
 // takeTokens finishes the requests that can be decided now, and returns how long to sleep before
@@ -115,6 +116,9 @@ func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (t
 		if err := v.read(ctx); err != nil && ctx.Err() == nil {
 			return 0, err
 		}
+		if v.untilRaise() <= 0 {
+			v.raiseRate(ctx)
+		}
 	case v.stale, v.held.timeUntil(1) <= 0 && time.Now().After(v.held.recheckAt):
 		v.recheckLimit(ctx, batch)
 	}
@@ -128,6 +132,24 @@ func (v *reserver) useReservation(ctx context.Context, batch []*tokenRequest) (t
 		return 0, nil // pause may have been computed for a rejected request
 	}
 	return pause, nil
+}
+
+// untilRaise returns how long it takes until the bucket would adopt this process's higher rate.
+func (v *reserver) untilRaise() time.Duration {
+	if !v.provisional || v.view.Rate >= v.new.Rate {
+		return forever
+	}
+	inUse := time.Duration(v.view.RateInUseMS()) * time.Millisecond
+	return time.Until(v.view.refilled().Add(inUse + v.view.latency))
+}
+
+// raiseRate sends this process's limit without reserving tokens. Otherwise the higher rate would
+// apply only after the reservation is due at the lower one. A failure is retried at the next reread.
+func (v *reserver) raiseRate(ctx context.Context) {
+	request := tokenbucket.WithLimit(tokenbucket.Reserve(), v.new.Rate, v.new.Burst)
+	if _, err := v.write(ctx, true, client.ReserveOp(v.node.path, request, client.IfCzxid(v.held.czxid))); err == nil {
+		v.schedule()
+	}
 }
 
 // deliver is [reservation.deliver] for the held reservation.
@@ -153,7 +175,7 @@ func (v *reserver) reportEarlyTokens() {
 		return
 	}
 	op := client.ReserveOp(v.node.path, tokenbucket.Forgive(used.end), client.IfCzxid(used.czxid))
-	if _, err := v.write(detach(context.Background()), op); err == nil {
+	if _, err := v.write(detach(context.Background()), false, op); err == nil {
 		v.schedule()
 	}
 }
@@ -254,10 +276,7 @@ func (v *reserver) sendCalls(ctx context.Context, requests []*tokenRequest, firs
 		return client.Result{}, nil
 	}
 	request := tokenbucket.WithLimit(tokenbucket.Reserve(v.view.callsFor(requests)...), v.new.Rate, v.new.Burst)
-	v.ownBurst = false
-	result, err := v.write(ctx, append(first, client.ReserveOp(v.node.path, request))...)
-	v.ownBurst = err == nil && v.view.Burst == v.new.Burst
-	return result, err
+	return v.write(ctx, true, append(first, client.ReserveOp(v.node.path, request))...)
 }
 
 // schedule computes from the view when the reservation is due.
@@ -272,13 +291,14 @@ func (v *reserver) schedule() {
 func (v *reserver) refund() {
 	if v.held.tokens > 0 {
 		request := tokenbucket.Refund(tokenbucket.Span{From: v.held.end - int64(v.held.tokens), To: v.held.end})
-		_, _ = v.write(detach(context.Background()), client.ReserveOp(v.node.path, request, client.IfCzxid(v.held.czxid)))
+		_, _ = v.write(detach(context.Background()), false, client.ReserveOp(v.node.path, request, client.IfCzxid(v.held.czxid)))
 		v.held = reservation{}
 	}
 }
 
 // write applies ops, the last of which is a ReserveOp, and updates the view from its result.
-func (v *reserver) write(ctx context.Context, ops ...client.Op) (client.Result, error) {
+// withLimit says whether that request carries this process's limit.
+func (v *reserver) write(ctx context.Context, withLimit bool, ops ...client.Op) (client.Result, error) {
 	sent := time.Now()
 	results, err := v.node.c.Multi(ctx, ops...)
 	if err != nil {
@@ -290,18 +310,22 @@ func (v *reserver) write(ctx context.Context, ops ...client.Op) (client.Result, 
 		return client.Result{}, ErrInvalid
 	}
 	v.view = bucketView{czxid: result.Stat.Czxid, sent: sent, sentMS: b.RefilledMS, latency: time.Since(sent)}
-	v.setBucket(b, result.Stat.Kind)
+	if withLimit {
+		v.provisional = b.RateInUseMS() > 0 && b.Burst == v.new.Burst
+	}
+	v.setBucket(b)
 	return result, nil
 }
 
-// setBucket updates the view from a node of the given kind, which is a container until SetLimit
-// stores a limit.
-func (v *reserver) setBucket(b tokenbucket.Bucket, kind client.Kind) {
-	switch {
-	case kind != client.KindContainer:
-		v.checkLimit(b.Rate, b.Burst)
-	case v.ownBurst:
+// setBucket updates the view from the stored bucket b.
+func (v *reserver) setBucket(b tokenbucket.Bucket) {
+	if b.DrawsMS <= 1 { // SetLimit has stored a limit
+		v.provisional = false
+	}
+	if v.provisional {
 		b.Burst = v.new.Burst // b has the burst of whichever process reserved last
+	} else {
+		v.checkLimit(b.Rate, b.Burst)
 	}
 	v.view.Bucket = b
 }
@@ -317,7 +341,7 @@ func (v *reserver) read(ctx context.Context) error {
 		v.forget()
 		return nil
 	}
-	v.setBucket(b, now.kind)
+	v.setBucket(b)
 	v.stale = false
 	if v.held.tokens > 0 && (b.Rate != v.held.rate || b.Limit != v.held.limit) {
 		v.schedule()

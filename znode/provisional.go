@@ -21,6 +21,12 @@ const (
 // does not keep the node. Setting the node's data or ACL does.
 func (n *Node) isProvisional() bool { return n.hasRole(roleProvisional) && !n.isKept() }
 
+// followsCallers reports whether nobody has stored a limit in the token bucket n. Setting the ACL
+// keeps the node, but does not store its limit.
+func (n *Node) followsCallers() bool {
+	return n.Kind() == Container && (n.hasRole(roleProvisional) || !n.isKept())
+}
+
 func (txn *Txn) isProvisional(op *Op) bool {
 	return op.Provisional && txn.Rules.Has(feature.Provisional)
 }

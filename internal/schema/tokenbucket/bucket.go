@@ -21,7 +21,7 @@ type Bucket struct {
 	// other times. That also makes older clients discard the refill that they have counted so far.
 	Limit int64
 	// DrawsMS is the timestamp of the latest Yield; older clients preserve it. A provisional bucket
-	// never yields, and stores here when a caller last asked for its rate.
+	// never yields, and stores here when a caller last asked for its rate. SetLimit resets it to 1.
 	DrawsMS int64
 	Level   float64 // the tokens available; negative if there is debt
 	Taken   int64   // the total number of tokens ever reserved

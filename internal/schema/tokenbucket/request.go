@@ -148,6 +148,9 @@ func Apply(n Node, request []byte, now Time) (b Bucket, count int64, err error) 
 		b.refund(Span{args[0], args[1]})
 	case action == actionSetLimit && len(args) == 2:
 		err = b.setLimit(math.Float64frombits(uint64(args[0])), args[1])
+		if n.Provisional {
+			b.DrawsMS = 1 // long ago, so that clients see that the limit is stored
+		}
 	case action == actionYield && len(args) == 0:
 		b.yield(now)
 	case action == actionForgive && len(args) == 1 && n.Forgives:
@@ -210,6 +213,15 @@ func (b *Bucket) followCaller(args []int64, now Time) {
 		b.Limit++
 	}
 	b.Rate, b.DrawsMS = rate, now.WallMS
+}
+
+// RateInUseMS returns for how long after its latest refill a provisional bucket rejects a higher
+// rate. Right after a request from [WithLimit], it is positive if the bucket is provisional.
+func (b Bucket) RateInUseMS() int64 {
+	if age := b.WallMS - b.DrawsMS; abs(age) < rateInUseMS {
+		return rateInUseMS - age
+	}
+	return 0
 }
 
 func (b *Bucket) forgive(end int64) {
