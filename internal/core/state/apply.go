@@ -157,7 +157,12 @@ func (s *State) Step() []Effect {
 	case commandRaise:
 		want = 4
 		from, to, cluster := Level(d.Uint()), Level(d.Uint()), decodeCluster(d)
-		if d.Err() == nil {
+		if fields > want && to >= feature.SecuredStart {
+			want++
+			if admin := d.String(); d.Err() == nil {
+				s.raiseSecured(from, to, cluster, admin)
+			}
+		} else if d.Err() == nil {
 			s.raise(from, to, cluster)
 		}
 	case commandWriteBrief:

@@ -223,7 +223,19 @@ func (b *Batch) Watching(path string) { b.Reap(znode.Expiry{Path: path, Created:
 // Raise adds a command that raises the feature level. It has no effect unless the level still
 // equals from. If the cluster has no ID yet, cluster becomes its ID.
 func (b *Batch) Raise(from, to Level, cluster ClusterID) {
-	b.begin(commandRaise, 3)
+	b.raise(3, from, to, cluster)
+}
+
+// RaiseSecured is like Raise. If the cluster is new ([State.IsNew]) and to is at least
+// [feature.SecuredStart], the command also makes logins required, and creates the administrator
+// admin, without a password, unless that name is empty.
+func (b *Batch) RaiseSecured(from, to Level, cluster ClusterID, admin string) {
+	b.raise(4, from, to, cluster)
+	b.commands = wire.AppendString(b.commands, admin)
+}
+
+func (b *Batch) raise(fields int, from, to Level, cluster ClusterID) {
+	b.begin(commandRaise, fields)
 	b.commands = wire.AppendUint(b.commands, uint64(from))
 	b.commands = wire.AppendUint(b.commands, uint64(to))
 	b.commands = wire.AppendBytes(b.commands, cluster[:])

@@ -76,6 +76,8 @@ const (
 	Reschedules Level = 16 // a rate limiter notifies its waiters of a new rate, and forgives a cut's debt
 	Provisional Level = 16 // a recipe's nodes and limits can last only while they are used
 	OwnDeletes  Level = 16 // a session needs no permission to delete its own ephemeral nodes
+
+	SecuredStart Level = 16 // a new cluster can require logins from its first transaction
 )
 
 // Rules is the set of changes that are in effect at some level. The zero value has all of them.
