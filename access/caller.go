@@ -53,7 +53,7 @@ func (c *Caller) MayAsk(path string) bool {
 }
 
 // LacksLogin reports whether c must log in before doing anything. It can be true only for a caller
-// that [Table.StrictCaller] returned.
+// that [Table.StrictCaller] or [Table.LockedOut] returned.
 func (c *Caller) LacksLogin() bool { return !c.Administrator() && c.users != nil && c.turnedAway() }
 
 // GrantCreates reports whether one of c's roles lets it create the node at path, whatever the

@@ -156,6 +156,9 @@ func (t *Table) Replace(before *Table) { t.version += before.version + 1 }
 // and nodes without an ACL are not open to all.
 func (t *Table) Required() bool { return t.required }
 
+// HasUsers reports whether the cluster has a user. The super user does not count.
+func (t *Table) HasUsers() bool { return len(t.users) > 0 }
+
 // Unrestricted reports whether the cluster is open, and has neither users nor namespaces.
 func (t *Table) Unrestricted() bool {
 	return !t.required && len(t.users) == 0 && len(t.namespaces) == 0
@@ -187,12 +190,15 @@ func (t *Table) Caller(i Identity) *Caller {
 // ACL, "auth" does not expand to the digest identity that a user's login produces.
 func (t *Table) StrictCaller(i Identity) *Caller {
 	if i.Credential != "" && !t.users[i.User].HasCredential(i.Credential) {
-		return &Caller{users: t}
+		return t.LockedOut()
 	}
 	c := t.Caller(i)
 	c.users = t
 	return c
 }
+
+// LockedOut returns a caller that is denied everything, even in an open cluster.
+func (t *Table) LockedOut() *Caller { return &Caller{users: t} }
 
 // CheckStrict is like [Check], and also rejects a role pattern such as /pay-*, which looks like a
 // glob but would only match that literal name.

@@ -12,17 +12,18 @@
 #  2: b.example.org:7182
 #  3: c.example.org:7182
 
-# Beyond loopback a server needs certificates. "coxswain tls init" makes these files; they must be readable for the user coxswain.
-# For clients, who then show certificates, too:
+# "coxswain tls init" creates these files, which the user coxswain must be able to read.
+# For clients, which then need certificates too:
 #tls-cert: /etc/coxswain/server-1.pem
 #tls-key: /etc/coxswain/server-1.key
 #tls-client-ca: /etc/coxswain/ca.pem
-# For the other servers:
+# For the other servers; required beyond loopback:
 #raft-cert: /etc/coxswain/raft-1.pem
 #raft-key: /etc/coxswain/raft-1.key
 #raft-ca: /etc/coxswain/raft-ca.pem
 
-# The first administrator: one line NAME:PASSWORD, readable for the user coxswain only.
+# The first administrator: one line NAME:PASSWORD, readable only by the user coxswain. A new cluster
+# then requires logins. To admit anonymous clients beyond loopback instead, see allow-anonymous below.
 #super-user-file: /etc/coxswain/super-user
 
 # All settings of coxswain serve with their defaults, as "coxswain config" prints them.
@@ -108,8 +109,16 @@
 #tls-allow-plaintext: false
 
 # FILE containing NAME:PASSWORD for an administrator login on this server; must
-# be readable only by its owner
+# be readable only by its owner; a new cluster then requires logins
 #super-user-file: ""
+
+# in a new cluster, require logins and create the administrator NAME, who logs
+# in with a client certificate
+#initial-admin: ""
+
+# serve a cluster that does not require logins beyond loopback, and start a new
+# cluster open; any client can then modify all data without an ACL
+#allow-anonymous: false
 
 # log every login and client write to FILE, omitting data and secrets
 #audit-log: ""

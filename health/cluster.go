@@ -80,6 +80,10 @@ type Report struct {
 	// problem as a failure.
 	Notices []Problem `json:"notices,omitempty"`
 
+	// OpenToAll warns that the server listens beyond loopback although the cluster does not require
+	// logins, and says what to do. It is empty otherwise.
+	OpenToAll string `json:"open_to_all,omitempty"`
+
 	// Raise is this server's view of the automatic raise. It is nil at the newest feature level that
 	// the server supports.
 	Raise *Raise `json:"raise,omitempty"`

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	"github.com/coxswain-io/coxswain/internal/core/state"
@@ -45,8 +46,10 @@ type Config struct {
 	// ZooKeeperAddr enables the ZooKeeper protocol on this address. ClientTLS applies by default.
 	ZooKeeperAddr string
 	// HTTPAddr is the IP address and port of an HTTP gateway in this process, if any. The server
-	// does not listen on it, but includes it in [Status].OpenToAll.
+	// does not listen on it, but applies AllowAnonymous to it.
 	HTTPAddr string
+	// ConsoleAddr is like HTTPAddr, for a console that demands a login or a client certificate.
+	ConsoleAddr string
 	// EtcdAddr opens a port for etcd clients on this address, and the serve command serves that
 	// port through [Server.Etcd]. ClientTLS applies.
 	EtcdAddr string
@@ -96,8 +99,17 @@ type Config struct {
 	// ClientPlaintext also accepts clients without TLS, for a rolling migration.
 	ClientPlaintext bool
 	// SuperUserFile contains one line, NAME:PASSWORD, that grants administrator access on this
-	// server. Its mode must be 0600. It may be missing, and may change at any time.
+	// server. Its mode must be 0600. It may be missing, and may change at any time. A new cluster
+	// with a super user requires logins, unless AllowAnonymous, HoldLevel or TakeOver is set.
 	SuperUserFile string
+	// InitialAdmin makes a new cluster require logins like SuperUserFile, and creates an
+	// administrator with this name, who logs in with a client certificate.
+	InitialAdmin string
+	// AllowAnonymous lets clients beyond loopback use a cluster that does not require logins.
+	// Without it, they need a client certificate or SASL, and if the cluster has users, they must
+	// be administrators. If a port would accept other clients, Start or [Server.Ready] returns
+	// [ErrAnonymousNotAllowed].
+	AllowAnonymous bool
 	// AuditLog names a file that records each login and write, without data or secrets. It is
 	// rotated at AuditLogSize bytes (default 100 MiB), and five old files are kept.
 	AuditLog     string
@@ -268,6 +280,9 @@ func (c *Config) validate() error {
 	if c.ClientCertOptional && c.ClientTLS.CA == "" {
 		return errors.New("verifying client certificates requires --tls-client-ca")
 	}
+	if err := c.validateInitialAdmin(); err != nil {
+		return err
+	}
 	if err := c.ZooKeeper.validate(c.ClientTLS); err != nil {
 		return err
 	}
@@ -283,6 +298,19 @@ func (c *Config) validate() error {
 	}
 	if _, ok := c.Members[c.ID]; !ok && !c.Join {
 		return fmt.Errorf("server %d is not among the members: give every server the same list, including its own id", c.ID)
+	}
+	return nil
+}
+
+func (c *Config) validateInitialAdmin() error {
+	if c.InitialAdmin == "" {
+		return nil
+	}
+	if c.ClientTLS.CA == "" {
+		return errors.New("--initial-admin logs in with a client certificate, so it requires --tls-client-ca")
+	}
+	if err := access.CheckName(c.InitialAdmin); err != nil {
+		return fmt.Errorf("--initial-admin: %w", err)
 	}
 	return nil
 }

@@ -220,7 +220,7 @@ func TestConnectionsAndSessionsPerUser(t *testing.T) {
 		if err := os.WriteFile(file, []byte("root:rootpass\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s := startOne(t, func(c *Config) { c.SuperUserFile, c.ConnectionsPerUserMax, c.SessionsPerUserMax = file, 2, 3 })
+		s := startOne(t, func(c *Config) { c.SuperUserFile, c.AllowAnonymous, c.ConnectionsPerUserMax, c.SessionsPerUserMax = file, true, 2, 3 })
 		login := wire.Hello{TimeoutMS: 60_000, Attempt: 1, User: "root", Secret: "rootpass"}
 		try := func(h wire.Hello, code wire.Code, detail string) *peer {
 			t.Helper()

@@ -23,6 +23,7 @@ func (c *conn) identify(purpose loginPurpose) bool {
 	case c.principal.Fixed != nil, c.protocol.traits().authAfterAttach:
 		purpose = c.optionalLogin()
 	}
+	c.classify()
 	who, err := c.logIn(c.hello.SessionID, login.Attempt{User: c.hello.User, Secret: c.hello.Secret}, purpose)
 	c.hello.Secret = ""
 	if err != nil {

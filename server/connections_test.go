@@ -193,7 +193,7 @@ func TestSessionReturnsAtEveryConnectionLimit(t *testing.T) {
 				t.Fatal(err)
 			}
 			s := startOne(t, limit, func(c *Config) {
-				c.SuperUserFile = file
+				c.SuperUserFile, c.AllowAnonymous = file, true
 				listen := c.Listen
 				c.Listen = func(network, addr string) (net.Listener, error) {
 					l, err := listen(network, addr)

@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/internal/service/overload"
 	"github.com/coxswain-io/coxswain/internal/service/problem"
+	"github.com/coxswain-io/coxswain/server/internal/admit"
 	"github.com/coxswain-io/coxswain/session"
 )
 
@@ -34,6 +35,7 @@ type env struct {
 	refusals *problem.Refusals
 
 	certificates *clientcerts.Tracker
+	exposure     admit.Exposure // set once the ports are open
 }
 
 // newEnv returns the environment for a validated configuration.

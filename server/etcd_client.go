@@ -41,6 +41,7 @@ type etcdClient struct {
 // start logs the client in. The login needs no quorum, because each request is authorized against
 // the state that serves it.
 func (c *etcdClient) start(attempt login.Attempt, priority budget.Priority) error {
+	c.classify()
 	who, err := c.logIn(0, attempt, forOptionalStaleLogin)
 	if err != nil {
 		return etcdError(state.RefusalOf(err))
@@ -87,12 +88,16 @@ func (c *etcdClient) view(read readFunc, f func(*store, *kv.View) *znode.Error) 
 }
 
 func (c *etcdClient) LockedOut() bool {
-	return c.replica.published.loginRequired.Load() && c.principal.Who().User == ""
+	who := c.principal.Who()
+	return c.replica.mode().LoginRequired && who.User == "" || c.excluded(who)
 }
 
 func (c *etcdClient) loginError() error {
 	if c.principal.Who().User == "" {
 		return etcd.ErrNoLogin
+	}
+	if c.principal.Restricted && !c.replica.mode().LoginRequired {
+		return etcdError(wire.CodeNoAuth, notAdmittedDetail)
 	}
 	return etcdError(wire.CodeAuthFailed, "the login was revoked")
 }
@@ -225,7 +230,7 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 		return nil, err
 	}
 	if c.LockedOut() {
-		return nil, etcd.ErrNoLogin
+		return nil, c.loginError()
 	}
 	if op.Kind == kv.Grant {
 		if err := c.admitLease(); err != nil {

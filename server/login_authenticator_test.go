@@ -97,7 +97,7 @@ func TestZooKeeperLoginLeaksNothing(t *testing.T) {
 func TestOpenAccessWarningIncludesHTTP(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const addr = "[::]:7184"
-		s := startOne(t, func(c *Config) { c.HTTPAddr = addr })
+		s := startOne(t, func(c *Config) { c.HTTPAddr, c.AllowAnonymous = addr, true })
 		if got := s.Status().OpenToAll; !strings.Contains(got, addr) {
 			t.Errorf("OpenToAll = %q", got)
 		}

@@ -30,6 +30,11 @@ const (
 	forHealth
 )
 
+var (
+	errStarting    = &wire.Refusal{Code: wire.CodeNoQuorum, Detail: "this server is starting; try another server"}
+	errNotAdmitted = &wire.Refusal{Code: wire.CodeAuthFailed, Detail: notAdmittedDetail}
+)
+
 // loginPolicy runs the authenticator against state that is current enough for each login.
 type loginPolicy struct {
 	*env
@@ -43,7 +48,7 @@ type loginPolicy struct {
 // holds no lock.
 func (p *loginPolicy) logIn(id session.ID, from net.Addr, attempt login.Attempt, purpose loginPurpose) (*login.Proof, error) {
 	attempt.Addr = remoteAddr(from)
-	l, err := p.decideLogin(attempt, purpose)
+	l, err := p.decideLogin(attempt, purpose, p.restricts(from))
 	if err != nil {
 		code, _ := state.RefusalOf(err)
 		p.audit.loginFailed(id, from, attempt.User, code)
@@ -53,14 +58,22 @@ func (p *loginPolicy) logIn(id session.ID, from net.Addr, attempt login.Attempt,
 
 // decideLogin accepts or rejects a login. It rejects credentials only after a read barrier has
 // confirmed that the state is current. It accepts them without a barrier only if mayAcceptLocally
-// allows it.
-func (p *loginPolicy) decideLogin(attempt login.Attempt, purpose loginPurpose) (*login.Proof, error) {
+// allows it. restricted is the result of [env.restricts].
+func (p *loginPolicy) decideLogin(attempt login.Attempt, purpose loginPurpose, restricted bool) (*login.Proof, error) {
 	decide := func() (*login.Proof, error) {
-		users := p.replica.users()
-		if purpose == forOptionalLogin || purpose == forOptionalStaleLogin {
-			users.Required = false
+		if restricted && !p.replica.hasServed() && p.exposure.Check(p.replica.mode()) != nil {
+			// The server is about to refuse to start. Clients give up after AuthFailed, so send them
+			// to the other servers instead.
+			return nil, errStarting
 		}
-		return p.auth.authenticate(attempt, users)
+		users := p.replica.users()
+		optional := purpose == forOptionalLogin || purpose == forOptionalStaleLogin
+		users.Required = users.Required && !optional
+		l, err := p.auth.authenticate(attempt, users)
+		if err == nil && restricted && !optional && !p.replica.admits(l.Identity, attempt.Certificate != nil) {
+			return nil, errNotAdmitted
+		}
+		return l, err
 	}
 	if p.mayAcceptLocally(attempt, purpose, p.freshness.stalled) {
 		if l, err := decide(); !errors.Is(err, wire.CodeAuthFailed) {

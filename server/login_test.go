@@ -2,11 +2,9 @@ package server
 
 import (
 	"crypto/tls"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/rs/zerolog"
@@ -31,7 +29,7 @@ func withSuperUser(t *testing.T) func(*Config) {
 	if err := os.WriteFile(super, []byte("root:first\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return func(c *Config) { c.SuperUserFile = super }
+	return func(c *Config) { c.SuperUserFile, c.AllowAnonymous = super, true }
 }
 
 // loginAs connects as a user, and returns the answer with the client.
@@ -154,45 +152,25 @@ func TestCertificatesLogIn(t *testing.T) {
 	})
 }
 
-// publicListener listens on loopback. While public is set, it says that every machine reaches it.
-type publicListener struct {
-	net.Listener
-	public *atomic.Bool
-}
-
-func (l publicListener) Addr() net.Addr {
-	if l.public.Load() {
-		return &net.TCPAddr{IP: net.IPv4zero, Port: 7181}
-	}
-	return l.Listener.Addr()
-}
-
 // A cluster that everybody can use says so, with the command that ends it. When it is given, the log tells how many clients are left
 // outside.
 func TestAnOpenClusterSaysSo(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var public atomic.Bool
 		var log logged
 		s := startWithUsers(t, func(c *Config) {
 			logger := zerolog.New(&log)
 			c.Log = &logger
-			listen := c.Listen
-			c.Listen = func(network, addr string) (net.Listener, error) {
-				l, err := listen(network, addr)
-				return publicListener{l, &public}, err
-			}
+			withPublicHTTP(c)
 		})
 		says := func(want string) {
 			t.Helper()
-			public.Store(true)
 			got := s.Status().OpenToAll
-			public.Store(false)
 			if want == "" && got != "" || !strings.Contains(got, want) {
 				t.Errorf("the status has %q, want %q", got, want)
 			}
 		}
 		says("cox access required")
-		if got := s.Status().OpenToAll; got != "" {
+		if got := startWithUsers(t).Status().OpenToAll; got != "" {
 			t.Errorf("on loopback: %s", got)
 		}
 		stranger := open(t, s)

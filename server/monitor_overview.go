@@ -120,6 +120,9 @@ func (m *monitor) report() *health.Report {
 		r.BrokenLinks, r.Relayed = links.broken, links.relayed
 	}
 	r.Raise = m.raiseReport()
+	if m.replica.hasServed() {
+		r.OpenToAll = m.openToAll(m.replica.mode())
+	}
 	m.checkMirrors() // a new leader serves clients before its next periodic check
 	for _, p := range m.problems.Current() {
 		switch p.Code {

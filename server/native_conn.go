@@ -77,6 +77,9 @@ func (c *nativeConn) serve(body []byte) bool {
 	case c.stale && (req.Seq != 0 || err == nil && (!req.Kind.Stale() || req.Watch || req.Kind.Read() && req.Level != wire.Session)):
 		return c.handleRejected(pending{xid: req.Xid}, wire.CodeBadArguments, "without a session, only reads at consistency level 1 (local state) are allowed, and no watches")
 	case req.Seq != 0 && (req.Kind.Write() || !req.Known()):
+		if code, detail := c.vetoWrite(c.principal.Who(), req); code != wire.CodeOK {
+			return c.rejectWrite(req, code, detail)
+		}
 		if full := c.shed(req, len(body)); full != "" {
 			return c.rejectWrite(req, wire.CodeThrottled, full+"; retry the write later")
 		}

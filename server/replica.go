@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/internal/service/login"
+	"github.com/coxswain-io/coxswain/server/internal/admit"
 	"github.com/coxswain-io/coxswain/server/internal/principal"
 	"github.com/coxswain-io/coxswain/server/internal/reaper"
 	"github.com/coxswain-io/coxswain/server/internal/timekeeper"
@@ -64,12 +65,13 @@ type replica struct {
 
 	// Copies of the state that can be read without mu.
 	published struct {
-		accessVersion                    atomic.Uint64
-		zxid, level                      atomic.Uint64
-		footprint                        atomic.Int64
-		cluster                          atomic.Pointer[wire.Cluster]
-		observer, loginRequired, standby atomic.Bool
-		moved                            atomic.Value // see [replica.movedRoots]
+		accessVersion     atomic.Uint64
+		zxid, level       atomic.Uint64
+		footprint         atomic.Int64
+		cluster           atomic.Pointer[wire.Cluster]
+		mode              atomic.Pointer[admit.Mode]
+		observer, standby atomic.Bool
+		moved             atomic.Value // see [replica.movedRoots]
 	}
 
 	mu        sync.RWMutex // the state lock
@@ -93,6 +95,7 @@ func newReplica(e *env, targets applyTargets) *replica {
 	r.reaper.Timing = e.config.containerTiming()
 	r.published.level.Store(uint64(r.st.Level()))
 	r.published.cluster.Store(new(wire.Cluster))
+	r.published.mode.Store(new(admit.Mode))
 	r.published.standby.Store(e.config.ZooKeeper.TakeOver)
 	return r
 }
@@ -135,11 +138,7 @@ func (r *replica) update(f func()) {
 	p.level.Store(uint64(r.st.Level()))
 	p.footprint.Store(r.st.Tree().Footprint())
 	p.accessVersion.Store(r.st.AccessVersion())
-	required := r.st.Access().Required()
-	wasRequired := p.loginRequired.Swap(required)
-	if required && !wasRequired {
-		r.logLoginRequired()
-	}
+	r.publishMode()
 	observer, _ := r.st.Observes(r.me)
 	p.observer.Store(observer)
 	if id := wire.Cluster(r.st.Cluster()); id != r.clusterID() {
@@ -161,6 +160,7 @@ func (r *replica) update(f func()) {
 func (r *replica) zxid() znode.Zxid { return znode.Zxid(r.published.zxid.Load()) }
 
 func (r *replica) level() state.Level      { return state.Level(r.published.level.Load()) }
+func (r *replica) mode() admit.Mode        { return *r.published.mode.Load() }
 func (r *replica) isObserver() bool        { return r.published.observer.Load() }
 func (r *replica) clusterID() wire.Cluster { return *r.published.cluster.Load() }
 
@@ -202,7 +202,7 @@ func (r *replica) observes(server uint64) (observes bool, changes uint64) {
 // users returns the user database for callers that hold no lock.
 // Only looking up a user takes the state lock, so anonymous logins never wait for Apply.
 func (r *replica) users() *login.Cluster {
-	return &login.Cluster{Required: r.published.loginRequired.Load(), User: func(name string) (access.UserRecord, bool) {
+	return &login.Cluster{Required: r.mode().LoginRequired, User: func(name string) (access.UserRecord, bool) {
 		r.mu.RLock()
 		defer r.mu.RUnlock()
 		return r.st.Access().User(name)
@@ -210,6 +210,21 @@ func (r *replica) users() *login.Cluster {
 }
 
 func (r *replica) resizeHistory(bytes int64) { r.update(func() { r.st.history.Resize(bytes) }) }
+
+// publishMode publishes a change of the cluster's mode. The caller holds the state lock.
+func (r *replica) publishMode() {
+	before, now := r.mode(), admit.ModeOf(r.st.Access())
+	if now == before {
+		return
+	}
+	r.published.mode.Store(new(now))
+	if now.LoginRequired && !before.LoginRequired {
+		r.logLoginRequired()
+	}
+	if r.hasServed() && r.config.checkMode(r.exposure, now) != nil {
+		r.log.Warn().Msg(r.openToAll(now))
+	}
+}
 
 // logLoginRequired warns about the clients that are locked out when the cluster starts requiring
 // logins. The caller holds the state lock.

@@ -34,6 +34,9 @@ type Server struct {
 	monitor   *monitor
 	archive   *archive.Archive // nil without periodic backups
 
+	refused chan struct{} // closed once refusal is set
+	refusal error         // why the server will not serve its cluster
+
 	running   context.Context // canceled by Close
 	cancel    context.CancelFunc
 	tasks     sync.WaitGroup
@@ -45,7 +48,7 @@ type Server struct {
 
 // newServer wires the components together, in dependency order. It starts nothing.
 func newServer(e *env, ports *listeners) *Server {
-	s := &Server{ports: ports, zookeeper: newZooKeeperPort(ports)}
+	s := &Server{ports: ports, zookeeper: newZooKeeperPort(ports), refused: make(chan struct{})}
 	s.backend = backend{
 		env: e, cluster: s, raft: new(raftLog), lease: new(lease.Lease), proposer: proposer.New[waiter](),
 		conns: newConnections(e), watches: newWatchTable(e.limits.Load(), &e.budget), meter: newMeter(e),
@@ -86,6 +89,11 @@ func Start(config Config) (*Server, error) {
 	e := newEnv(config)
 	ports, err := listen(&config, e.certificates)
 	if err != nil {
+		return nil, err
+	}
+	e.exposure = config.exposure(listenAddr(ports.native), listenAddr(ports.etcd), listenAddr(ports.zookeeper), listenAddr(ports.zookeeperSecure))
+	if err := config.checkFirstStart(e.exposure); err != nil {
+		ports.close()
 		return nil, err
 	}
 	s := newServer(e, ports)
@@ -173,7 +181,8 @@ func (s *Server) serve(ctx context.Context, listener net.Listener, newProtocol f
 }
 
 // Ready waits until the server has caught up with the cluster, is registered in the replicated
-// state and serves clients, or until ctx is done.
+// state and serves clients, or until ctx is done. After [ErrAnonymousNotAllowed], the server never
+// becomes ready and should be closed.
 func (s *Server) Ready(ctx context.Context) error {
 	if err := s.register(ctx); err != nil {
 		return err
@@ -181,6 +190,8 @@ func (s *Server) Ready(ctx context.Context) error {
 	select {
 	case <-s.replica.raised:
 		return nil
+	case <-s.refused:
+		return s.refusal
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -32,6 +32,11 @@ func (s *Server) keepLevel(ctx context.Context) {
 	if s.reachFloor(ctx) != nil {
 		return
 	}
+	s.refusal = s.config.checkMode(s.exposure, s.replica.mode())
+	if s.refusal != nil {
+		close(s.refused)
+		return
+	}
 	if s.replica.level() == state.LevelNewest {
 		close(s.replica.raised)
 		return

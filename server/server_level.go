@@ -78,6 +78,10 @@ func (s *Server) proposeRaise(ctx context.Context, from, to state.Level) error {
 	var cluster state.ClusterID
 	rand.Read(cluster[:])
 	var raise state.Batch
-	raise.Raise(from, to, cluster)
+	if from < state.LevelFloor && to == state.LevelNewest && s.config.startsSecured() {
+		raise.RaiseSecured(from, to, cluster, s.config.InitialAdmin)
+	} else {
+		raise.Raise(from, to, cluster)
+	}
 	return s.submit(ctx, &raise)
 }

@@ -70,6 +70,10 @@ type Status struct {
 	// empty at the first level.
 	Level     uint64 `json:"level"`
 	ClusterID string `json:"cluster_id"`
+	// LoginRequired is set if the cluster requires logins, and HasUsers if it has a user other than
+	// the super user.
+	LoginRequired bool `json:"login_required"`
+	HasUsers      bool `json:"has_users"`
 	// OpenToAll warns that other machines can use the cluster without a login or change its data
 	// through the Raft port, and says how to prevent it. It is empty otherwise.
 	OpenToAll string `json:"open_to_all,omitempty"`
@@ -104,7 +108,8 @@ func (s *Server) Status() Status {
 		v.Znodes, v.DataBytes = st.Tree().Len(), st.Tree().DataBytes()
 		v.Sessions, v.SessionsPerUser = st.Sessions().Len(), st.MostSessions()
 		v.HistoryFrom, v.HistoryChanges, v.HistoryBytes = st.history.Floor(), st.history.Len(), st.history.Bytes()
-		v.OpenToAll = strings.Trim(s.openToAll(st)+"; "+raft.OpenToAll, "; ")
+		v.OpenToAll = strings.Trim(s.openToAll(s.replica.mode())+"; "+raft.OpenToAll, "; ")
+		v.LoginRequired, v.HasUsers = st.Access().Required(), st.Access().HasUsers()
 		v.Level, v.ClusterID = uint64(st.Level()), st.Cluster().String()
 		v.Digest, v.MarkClockMS, v.MarkDigest = backup.DigestText(st.Digest()), int64(mark.Clock), backup.DigestText(mark.Digest)
 	})

@@ -173,6 +173,10 @@ func (c *zookeeperConn) dispatch(a zookeeper.Action, p pending, bytes int) bool 
 		}
 		return c.handleRead(req, p.form, bytes)
 	case zookeeper.Propose:
+		if code, detail := c.vetoWrite(c.proven, req); code != wire.CodeOK {
+			c.client.GiveBack()
+			return c.handleRejected(p, code, detail)
+		}
 		if full := c.shed(req, bytes); full != "" {
 			c.client.GiveBack()
 			return c.handleRejected(p, wire.CodeThrottled, full)

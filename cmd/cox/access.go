@@ -11,10 +11,11 @@ func accessVerb() *verb {
 		Syntax:            parse.Syntax{Name: "access", Args: "required|open|copy", ArgsMin: 1, ArgsMax: 1, Options: accessCopyOptions()},
 		timeoutPerRequest: true, actions: []string{"required", "open", "copy"}, group: "Access",
 		summary: "require logins, allow anonymous access, or copy users and quotas",
-		details: `A new cluster is open: anyone can use nodes that have no ACL. Once logins are required, new
-anonymous clients are rejected and connected ones lose all permissions. Users then have only the
-permissions that roles and ACLs grant. The change takes effect immediately. Run whoami to see the
-current mode.
+		details: `Once logins are required, new anonymous clients are rejected and connected ones lose all
+permissions. Users then have only the permissions that roles and ACLs grant. A new cluster with a
+super user starts in this mode. In an open cluster, every client can use the nodes that have no
+ACL, so servers that listen beyond loopback need --allow-anonymous. The change takes effect
+immediately. Run whoami to see the current mode.
 
 copy gives a standby the users, roles, quotas and namespaces of its source, and requires logins if
 the source does. It needs an administrator in both clusters, and can be repeated while a mirror

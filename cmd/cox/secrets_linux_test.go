@@ -67,7 +67,7 @@ func TestNoSecretIsWritten(t *testing.T) {
 	clients, raft, admin := addresses[0], addresses[1], addresses[2]
 	w.wrongConfigurations(addresses)
 	serve := w.command("./coxswain", "serve", "--data-dir", "data", "--client-addr", clients, "--raft-addr", raft, "--admin-addr", admin,
-		"--log-format", "json", "--log-level", "debug", "--audit-log", "audit", "--super-user-file", "super", "--tls-allow-plaintext",
+		"--log-format", "json", "--log-level", "debug", "--audit-log", "audit", "--super-user-file", "super", "--allow-anonymous", "--tls-allow-plaintext",
 		"--tls-cert", "certs/server-1.pem", "--tls-key", "certs/server-1.key", "--tls-client-ca", "certs/ca.pem", "--tls-client-auth", "optional",
 		"--raft-cert", "certs/raft-1.pem", "--raft-key", "certs/raft-1.key", "--raft-ca", "certs/raft-ca.pem")
 	log, err := os.Create(w.path("server.log"))

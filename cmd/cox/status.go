@@ -70,6 +70,7 @@ type clusterAnswer struct {
 // PrintText implements [render.Answer].
 func (a *clusterAnswer) PrintText(o *render.Output) {
 	now := time.Now()
+	open := slices.IndexFunc(a.Servers, func(s health.Server) bool { return s.Report != nil && s.Report.OpenToAll != "" })
 	switch {
 	case len(a.Problems) > 0:
 	case a.Migration != nil && !a.Migration.Serving:
@@ -80,12 +81,17 @@ func (a *clusterAnswer) PrintText(o *render.Output) {
 		o.Printf("The servers are healthy, but some clients have reached a limit.\n")
 	case slices.ContainsFunc(a.Notices, needsRenewal):
 		o.Printf("The servers are healthy, but some clients need new credentials.\n")
+	case open >= 0:
+		o.Printf("The servers are healthy, but the cluster does not require logins.\n")
 	default:
 		o.Printf("All is well.\n")
 	}
 	for _, p := range slices.Concat(a.Problems, a.Notices) {
 		o.PrintSentence("%s, for %s", p.Attributed(), health.Lasted(now.Sub(p.Since)))
 		o.PrintSentence("    %s", p.Do)
+	}
+	if open >= 0 {
+		o.PrintSentence("server %d: %s", a.Servers[open].ID, a.Servers[open].Report.OpenToAll)
 	}
 	if a.Raise != nil {
 		o.PrintSentence("%s", a.Raise)

@@ -101,7 +101,8 @@ func superUser(dir string) (server, shell []string, err error) {
 	}
 	password, userFile, passwordFile := rand.Text(), filepath.Join(dir, "super-user"), filepath.Join(dir, "password")
 	err = errors.Join(os.WriteFile(userFile, []byte("root:"+password), 0o600), os.WriteFile(passwordFile, []byte(password), 0o600))
-	return []string{"COXSWAIN_SUPER_USER_FILE=" + userFile}, []string{"COX_USER=root", "COX_PASSWORD_FILE=" + passwordFile}, err
+	// Keep the cluster open, for programs that the user starts without these credentials.
+	return []string{"COXSWAIN_SUPER_USER_FILE=" + userFile, "COXSWAIN_ALLOW_ANONYMOUS=true"}, []string{"COX_USER=root", "COX_PASSWORD_FILE=" + passwordFile}, err
 }
 
 // serverReady reports whether the server is ready. Listening is not enough, because a new cluster

@@ -47,7 +47,7 @@ and 2 if the settings are invalid.`,
 			if err != nil {
 				return err
 			}
-			return reportFindings(c, o, findingsOf(o))
+			return reportFindings(c, o, findingsOf(o, runningMode(c, o.DataDir)))
 		},
 	}
 }
@@ -80,7 +80,7 @@ func printFindings(out io.Writer, findings []preflight.Finding, asJSON bool) err
 }
 
 // findingsOf runs all checks for a server with the settings in o.
-func findingsOf(o *options) []preflight.Finding {
+func findingsOf(o *options, mode clusterMode) []preflight.Finding {
 	ctx, config := context.Background(), o.Config
 	lowered, err := config.Check()
 	if err != nil {
@@ -110,6 +110,7 @@ func findingsOf(o *options) []preflight.Finding {
 	if free, err := consensus.FreeDisk(preflight.Existing(config.DataDir)); err == nil {
 		findings = append(findings, preflight.Space(free, config.DiskWatermark))
 	}
+	findings = append(findings, accessOf(o, config, mode))
 	findings = append(findings, filesOf(config)...)
 	findings = append(findings, certificatesOf(config)...)
 	findings = append(findings, preflight.Overlaps(o.listenAddrs())...)

@@ -27,7 +27,7 @@ func TestImportOfProtectedNodes(t *testing.T) {
 	}
 	from, to := filepath.Join(dir, "from"), filepath.Join(dir, "to")
 	startCommand(t, from, "serve", "--data-dir", from, "--client-addr", free[0], "--zookeeper-addr", free[1])
-	startCommand(t, to, "serve", "--data-dir", to, "--client-addr", free[2], "--super-user-file", file("super-user", "root:first\n"))
+	startCommand(t, to, "serve", "--data-dir", to, "--client-addr", free[2], "--allow-anonymous", "--super-user-file", file("super-user", "root:first\n"))
 	owner := newZooKeeperProgram(t, free[1])
 	owner.do(jute.Request{Op: jute.OpAuth, Scheme: "digest", Data: []byte("app:secret")})
 	owner.do(jute.Request{Op: jute.OpCreate, Path: "/private", ACL: []jute.ACL{{Perms: 31, Scheme: "auth"}}})

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -44,7 +45,11 @@ pass the same --members on every host:
        --members 1=a:7182,2=b:7182,3=c:7182 \
        --tls-cert server-1.pem --tls-key server-1.key \
        --tls-client-ca ca.pem \
-       --raft-cert raft-1.pem --raft-key raft-1.key --raft-ca raft-ca.pem
+       --raft-cert raft-1.pem --raft-key raft-1.key --raft-ca raft-ca.pem \
+       --super-user-file super-user
+
+Beyond loopback, clients need a login or a certificate. To admit anonymous
+clients on a trusted network, pass --allow-anonymous.
 
 The admin port serves /livez (200 while the process is running), /readyz
 (200 while it is serving clients), /status (JSON) and /metrics (Prometheus).
@@ -91,6 +96,9 @@ func (e serveError) Unwrap() error { return e.error }
 func serveFailed(logFormat string, err error) error {
 	if err == nil {
 		return nil
+	}
+	if errors.Is(err, server.ErrAnonymousNotAllowed) {
+		err = usageError{err} // a restart cannot fix it
 	}
 	// Ignore an invalid --log-format, which may be what err is about.
 	style, _ := styleOf(logFormat)
@@ -174,6 +182,9 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 	if gateways.http != nil {
 		config.HTTPAddr = gateways.http.Addr()
 	}
+	if o.adminUsesTLS() {
+		config.ConsoleAddr = adminListens
+	}
 	config.Metrics = gateways.writeMetrics
 	agent, err := newAgent(o, &config, log)
 	if err != nil {
@@ -243,6 +254,12 @@ func serveUntil(s *server.Server, awaitReady func(context.Context) error, stop c
 			s.Status()
 			notify(log, daemon.SdNotifyWatchdog)
 		case err := <-ready:
+			if errors.Is(err, server.ErrAnonymousNotAllowed) {
+				// The server may already lead, or have clients on loopback.
+				drain, cancel := context.WithTimeout(context.Background(), drainMax)
+				defer cancel()
+				_ = s.Drain(drain) // at worst, the others hold an election
+			}
 			if err != nil {
 				return err
 			}

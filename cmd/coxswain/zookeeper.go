@@ -28,7 +28,7 @@ func zooKeeperCommand() *cli.Command {
 		Description: `Replaces ZooKeeper on its own machines and ports. Clients keep their sessions,
 locks and watches. With members a (the leader), b and c:
 
-   all$ coxswain zookeeper config zoo.cfg > my.yaml
+   all$ coxswain zookeeper config zoo.cfg --allow-anonymous > my.yaml
    all$ coxswain zookeeper check zoo.cfg --config my.yaml
    all$ coxswain serve --config my.yaml --zookeeper-config zoo.cfg --take-over
    a$   coxswain zookeeper follow zoo.cfg
@@ -38,7 +38,8 @@ locks and watches. With members a (the leader), b and c:
 
 Stopping a is the switch. Every command prints the next step, refuses an unsafe
 order and can be run again. cox status shows the phase and lag. Afterwards,
-my.yaml alone configures the server.`,
+my.yaml alone configures the server. Omit --allow-anonymous if ZooKeeper
+demands SASL or a certificate from every client.`,
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
@@ -243,6 +244,7 @@ func checkZooKeeper(c *cli.Context) error {
 		findings = append(takeover.Check(c.Context, local, nil, nil, auditOf(c, local)), preflight.New("settings", preflight.Problem, "%v", err))
 	} else {
 		findings = append(takeover.Check(c.Context, local, &o.Config, &o.sources, auditOf(c, local)), certificatesOf(o.Config)...)
+		findings = append(findings, accessOf(o, o.Config, clusterMode{LoginRequired: new(false)}))
 		findings = append(findings, portsOf(c.Context, o, o.Config)...)
 	}
 	switch err := reportFindings(c, o, findings); {

@@ -42,8 +42,12 @@ func printEquivalent(c *cli.Context) error {
 	if err := e.detach(c.String("copy-to")); err != nil {
 		return err
 	}
-	if _, err := loadOptions(e.settings); err != nil {
+	o, err := loadOptions(e.settings)
+	if err != nil {
 		return err
+	}
+	if _, err := o.CheckAccess(false, false); err != nil {
+		e.notes = append(e.notes, "this ZooKeeper admits anonymous clients from other machines; to admit them too, run this command again with --allow-anonymous")
 	}
 	var file strings.Builder
 	for _, s := range new(options).settings() {

@@ -99,6 +99,13 @@ func (l *Log) connect(t *transport.Transport) {
 	l.history.transport, l.history.book, l.history.dir = t, l.book, l.dir
 }
 
+// HasStarted reports whether a server has started in path, or a backup was restored into it. It
+// also returns true for an unreadable directory, so that [Open] gets to report that error.
+func HasStarted(path string) bool {
+	id, err := (&dataDir{path: path}).readIdentity()
+	return id != nil || err != nil
+}
+
 // Examine returns the stored Raft addresses, which are empty before the first start, and runs the
 // checks of [Open] that need neither peers nor a replay. It is read-only and safe while the replica
 // runs.

@@ -25,7 +25,8 @@ import (
 )
 
 // A Cluster is a set of servers running in the current process. Its methods identify servers by
-// zero-based index; server i has member ID i+1.
+// zero-based index; server i has member ID i+1. The servers listen on loopback and have
+// [server.Config].AllowAnonymous set, so the cluster starts open even with a super user.
 type Cluster struct {
 	// Immutable after Start, except that starting a server records its ZooKeeper ports.
 	t       testing.TB
@@ -117,7 +118,7 @@ func startAt(t testing.TB, addrs []string, between *serverNet, clients *clientNe
 		members[id] = addrs[2*i+1]
 		c.configs = append(c.configs, server.Config{
 			DataDir: filepath.Join(dir, strconv.Itoa(i+1)), ID: id, ClientAddr: addrs[2*i], RaftAddr: members[id], Log: &log, Members: members,
-			Interrupt: interrupt,
+			Interrupt: interrupt, AllowAnonymous: true,
 		})
 	}
 	for i := range c.configs {

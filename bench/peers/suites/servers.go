@@ -68,7 +68,7 @@ func standIn(args []string) error {
 		return err
 	}
 	program := os.Getenv(coxswainFile)
-	command := []string{program, "serve", "--zookeeper-config", args[len(args)-1], "--admin-addr", "off", "--client-addr", "127.0.0.1:0"}
+	command := []string{program, "serve", "--zookeeper-config", args[len(args)-1], "--admin-addr", "off", "--client-addr", "127.0.0.1:0", "--allow-anonymous", "--insecure-raft"}
 	return fmt.Errorf("%s: %w", program, syscall.Exec(program, command, os.Environ()))
 }
 

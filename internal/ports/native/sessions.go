@@ -30,7 +30,7 @@ func SeesClient(st *state.State, caller *access.Caller, user, namespace string) 
 	if namespace != "" {
 		return seesNamespace(caller, namespace)
 	}
-	return !st.Access().Required()
+	return !st.Access().Required() && !caller.LacksLogin()
 }
 
 // sessions serves one page of the visible sessions, sorted by id.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/contract"
+	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
 // membershipRetry separates attempts at a membership change, which fails without a quorum.
@@ -64,6 +65,7 @@ func (r *run) startSpare(id, raftAddr string) (stop func(), err error) {
 		"--client-addr", r.spare.Client, "--raft-addr", raftAddr, "--admin-addr", "off",
 	})
 	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Env = process.Environ()
 	cmd.Stdout, cmd.Stderr = log, log
 	return func() {
 		// A removed server exits with an error, possibly before it is killed.

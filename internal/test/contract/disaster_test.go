@@ -134,7 +134,7 @@ func (d *disaster) addLostMember() {
 	place := d.places[1]
 	args := slices.Concat(place.Through, []string{
 		filepath.Join(*binDir, "coxswain"), "serve", "--join", "--id", "2", "--data-dir", d.TempDir(),
-		"--client-addr", place.Client, "--raft-addr", place.Raft, "--admin-addr", "off",
+		"--client-addr", place.Client, "--raft-addr", place.Raft, "--admin-addr", "off", "--allow-anonymous",
 	})
 	ctx, kill := context.WithCancel(d.Context())
 	member := exec.CommandContext(ctx, args[0], args[1:]...)

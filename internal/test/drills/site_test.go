@@ -89,6 +89,7 @@ client-addr: %s
 raft-addr: %s
 admin-addr: off
 super-user-file: super-user
+allow-anonymous: true
 tls-cert: server-1.pem
 tls-key: server-1.key
 raft-ca: raft-ca.pem

@@ -181,6 +181,8 @@ func (m *machine) fill() {
 func (m *machine) spawn(echo bool, args ...string) *job {
 	args = slices.Concat(m.prefix, args)
 	j := &job{Cmd: m.command(args[0], args[1:]...), lab: m.lab, exited: make(chan struct{})}
+	// Like the ZooKeeper that they replace, the servers admit anonymous clients.
+	j.Env = append(j.Environ(), "COXSWAIN_ALLOW_ANONYMOUS=true")
 	output, err := j.StdoutPipe()
 	m.ok(err)
 	j.Stderr = j.Stdout

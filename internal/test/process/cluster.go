@@ -48,7 +48,8 @@ type member struct {
 
 // Start starts n servers and waits until they are ready. binary is the coxswain executable, dir
 // holds data and logs, and extra lists additional flags for coxswain serve. If ctx is done first or
-// a server fails, Start kills all servers and returns an error.
+// a server fails, Start kills all servers and returns an error. The servers allow anonymous clients
+// unless extra contains --allow-anonymous=false.
 func Start(ctx context.Context, binary, dir string, n int, extra ...string) (*Cluster, error) {
 	places, err := Loopback(n)
 	if err != nil {
@@ -108,11 +109,16 @@ func (c *Cluster) Run(i int) error {
 	}
 	command := slices.Concat(m.Through, []string{cmp.Or(m.binary, c.binary)}, args, c.extra)
 	m.cmd = exec.Command(command[0], command[1:]...)
+	m.cmd.Env = Environ()
 	m.cmd.Stdout, m.cmd.Stderr = log, log
 	m.cmd.SysProcAttr = childAttr()
 	m.ended = make(chan struct{})
 	return child.Start(m.cmd, m.ended)
 }
+
+// Environ returns the environment for a server that allows anonymous clients. Earlier releases
+// ignore the variable, whereas they would reject the flag.
+func Environ() []string { return append(os.Environ(), "COXSWAIN_ALLOW_ANONYMOUS=true") }
 
 // Use sets the executable for subsequent starts of server i, such as another coxswain release.
 func (c *Cluster) Use(i int, binary string) { c.servers[i].binary = binary }

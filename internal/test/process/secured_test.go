@@ -136,10 +136,12 @@ func TestARunningClusterIsSecured(t *testing.T) {
 	s.check(err, before.Stop(ctx))
 	// 5. TLS is required
 	s.restartAll(after, settings)
-	s.openToAll()
 	// 6. and a login
 	s.check(admin.Require(ctx, root, true))
 	acknowledged(t, ctx, after, after.Acknowledged()+200)
+	// 7. The servers no longer need --allow-anonymous.
+	s.restartAll(after, func(i int) []string { return append(settings(i), "COXSWAIN_ALLOW_ANONYMOUS=no") })
+	s.openToAll()
 
 	s.refuses("a client without TLS", client.Config{Servers: s.cluster.Addrs()}, "TLS")
 	s.refuses("a client without a user", s.as("", ""), "login")
@@ -211,8 +213,7 @@ func (s *securing) shown(addr, name string) *x509.Certificate {
 	return c.ConnectionState().PeerCertificates[0]
 }
 
-// A command line of the released version works beyond loopback. Each start, and the status, say that everybody may do everything, and what
-// ends that.
+// With --allow-anonymous and --insecure-raft, each start and the status warn about the open ports.
 func TestAnOpenServerSaysSoAtEachStart(t *testing.T) {
 	if !enterNamespace(t) {
 		return

@@ -66,7 +66,7 @@ func (s *servers) config(n *node) server.Config {
 	cfg := server.Config{
 		DataDir: n.dataDir(), ID: n.id, RaftAddr: n.raftAddr(), Join: n.joins, Clock: n.clock, SuperUserFile: superUserFile,
 		ClientAddr: s.clientAddr(n.slot), ZooKeeperAddr: s.zooKeeperAddr(n.slot), EtcdAddr: s.etcdAddr(n.slot),
-		HistoryAge: s.historyAge, MemoryLimit: s.memoryLimit, HoldLevel: s.holdLevel,
+		HistoryAge: s.historyAge, MemoryLimit: s.memoryLimit, HoldLevel: s.holdLevel, AllowAnonymous: true,
 	}
 	if !n.joins {
 		cfg.Members = s.founders

@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/internal/service/audit"
+	"github.com/coxswain-io/coxswain/server/internal/admit"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
 )
 
@@ -17,6 +18,10 @@ import (
 type Principal struct {
 	Fixed *access.Caller // if not nil, overrides the identity's permissions; for in-process components
 	Audit *audit.Client  // nil without an audit log
+
+	// Restricted is set if the table in package admit applies to the client, and Certified if the
+	// client presented a verified certificate. Neither changes after the first login.
+	Restricted, Certified bool
 
 	identity *access.Identity
 	caller   *access.Caller // caches the identity's permissions at the access version below
@@ -52,11 +57,14 @@ func (p *Principal) Access(st *state.State) *access.Caller {
 	}
 	if version := st.AccessVersion(); p.version != version {
 		p.caller, p.version = st.CallerOf(p.Who()), version
+		if p.Restricted && !admit.ModeOf(st.Access()).Admits(p.Who(), p.Certified, p.caller.Administrator) {
+			p.caller = st.Access().LockedOut()
+		}
 	}
 	return p.caller
 }
 
-// LacksLogin reports whether the client is locked out because st requires logins.
+// LacksLogin reports whether the client is locked out until it logs in.
 func (p *Principal) LacksLogin(st *state.State) bool { return p.Access(st).LacksLogin() }
 
 // Membership returns the client's current membership, which is never nil.

@@ -92,6 +92,7 @@ func trialConfig(config *server.Config, offset int) (trial server.Config, _ erro
 		ClientAddr: "127.0.0.1:0", RaftAddr: free.Addr().String(), DiskWatermark: config.DiskWatermark,
 		ZooKeeperAddr: config.ZooKeeperAddr, ZooKeeper: config.ZooKeeper, ZooKeeperWords: config.ZooKeeperWords,
 		ClientTLS: config.ClientTLS, ClientCertOptional: config.ClientCertOptional, ClientPlaintext: config.ClientPlaintext,
+		AllowAnonymous: config.AllowAnonymous,
 	}
 	trial.ZooKeeper.TakeOver, trial.ZooKeeper.KeepWayBack = false, false
 	for _, addr := range []*string{&trial.ZooKeeperAddr, &trial.ZooKeeper.SecureAddr} {

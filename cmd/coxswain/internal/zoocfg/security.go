@@ -181,13 +181,6 @@ func (t *translator) quorumSecurity() {
 				t.fail(key, "requires TLS between servers")
 			}
 		}
-		// Allow unencrypted Raft only on ZooKeeper's own quorum address, which was already exposed.
-		// Any other address would be a new exposure.
-		if t.Settings["raft-addr"] == "" || t.takeOver {
-			return
-		}
-		t.set("insecure-raft", "true")
-		t.warn("as in ZooKeeper without sslQuorum, anyone who can reach the quorum port can modify all data")
 	}
 }
 

@@ -105,13 +105,9 @@ func FuzzConfig(f *testing.F) {
 	})
 }
 
-func TestInsecureRaftCoversOnlyTheQuorumPort(t *testing.T) {
-	if c, err := load(t, standalone+servers, ""); err != nil || c.Settings["insecure-raft"] != "true" {
+func TestLoadOpensNothingByItself(t *testing.T) {
+	if c, err := load(t, standalone+servers, ""); err != nil || c.Settings["insecure-raft"] != "" || c.Settings["allow-anonymous"] != "" {
 		t.Errorf("got %+v, %v", c, err)
-	}
-	c, err := Load("zoo.cfg", map[string]string{"raft-addr": ":7182"}, func(string) string { return "" })
-	if err != nil || c.Settings["insecure-raft"] != "" {
-		t.Errorf("with --raft-addr: got %+v, %v", c, err)
 	}
 }
 

@@ -42,6 +42,7 @@ export function overview(main, _, signal) {
 		const unchecked = names.filter((name) => errors[name] || data[name]?.partial);
 		const error = errors.cluster ?? errors.namespaces;
 		let verdict = unchecked.length ? "No problems found" : "All is well";
+		if (data.cluster?.servers?.some((s) => s.report?.open_to_all)) verdict = "Logins are not required";
 		if (data.cluster?.notices?.some((p) => ["quota-reached", "allowance-exceeded"].includes(p.code))) verdict = "Some clients have reached a limit";
 		if (loading || error || freshness() !== "current") verdict = "Overview";
 		if (found.length) verdict = count(found.length, "problem");

@@ -122,7 +122,7 @@ type Client interface {
 	// MajorityStopped reports whether so many voters refuse connections that no server can have a
 	// quorum.
 	MajorityStopped() bool
-	// LockedOut reports whether the client is anonymous although logins are required.
+	// LockedOut reports whether the client lacks the login that the cluster or server demands.
 	LockedOut() bool
 	// ChargeCall charges the memory for a [LongCall], [LockWait] or [Renewals] until release is
 	// called or the connection closes. It fails if no memory is available.

@@ -27,7 +27,7 @@ func TestClientRereadsCredentialFiles(t *testing.T) {
 		must(os.WriteFile(dir+"/super-user", []byte("root:"+password), 0o600))
 	}
 	setPassword("first-password")
-	s := start(t, func(c *server.Config) { c.SuperUserFile = dir + "/super-user" })
+	s := start(t, func(c *server.Config) { c.SuperUserFile, c.AllowAnonymous = dir+"/super-user", true })
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	must(s.RaiseLevel(ctx, uint64(state.LevelNewest)))
