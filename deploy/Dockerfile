@@ -1,5 +1,7 @@
 # An image with the two programs and no shell. In the root of the source:
 #   docker build --file deploy/Dockerfile --tag coxswain .
+# The server listens on all addresses, so it needs COXSWAIN_SUPER_USER_FILE or
+# COXSWAIN_ALLOW_ANONYMOUS=true to start; see docs/install.md#docker.
 FROM golang:1.27 AS build
 WORKDIR /source
 COPY go.mod go.sum ./

@@ -1,4 +1,7 @@
-# Three servers on one machine, for development and tests. Once, for the certificates by which the servers know each other:
+# Three servers on one machine, for development and tests. They have no logins, so confirm that any
+# client that reaches them may modify all data:
+#   export COXSWAIN_ALLOW_ANONYMOUS=true
+# Once, create the Raft certificates:
 #   docker compose run --rm certificates
 # and then:
 #   docker compose up --detach --wait
@@ -20,6 +23,7 @@ x-server: &server
   stop_grace_period: 30s
 
 x-settings: &settings
+  COXSWAIN_ALLOW_ANONYMOUS: "${COXSWAIN_ALLOW_ANONYMOUS:?set it to true to admit clients without a login}"
   COXSWAIN_ZOOKEEPER_ADDR: ":2181"
   COXSWAIN_HTTP_ADDR: ":7184"
   COXSWAIN_RAFT_ADDR: ":7182"

@@ -148,13 +148,10 @@ func volume(t *testing.T, user, group int, mode os.FileMode) string {
 	return dir
 }
 
-// TestCompose runs the services of compose.yaml, as its first lines say, and restarts them one after the other under load.
-func TestCompose(t *testing.T) {
-	if !atSite(t) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
+// fromCompose creates the certificates of compose.yaml, and returns its servers. exported holds the
+// variables of the shell that runs docker compose.
+func fromCompose(ctx context.Context, t *testing.T, exported map[string]string) []*container {
+	t.Helper()
 	file, err := os.ReadFile("compose.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -184,7 +181,14 @@ func TestCompose(t *testing.T) {
 			}
 			mounted[parts[1]] = volumes[parts[0]]
 		}
-		c := newContainer(t, image, number, s.Environment, mounted)
+		environment := map[string]string{}
+		for name, value := range s.Environment {
+			environment[name] = os.Expand(value, func(reference string) string {
+				variable, _, _ := strings.Cut(reference, ":")
+				return exported[variable]
+			})
+		}
+		c := newContainer(t, image, number, environment, mounted)
 		if s.Command != nil {
 			c.args = s.Command
 		}
@@ -192,14 +196,23 @@ func TestCompose(t *testing.T) {
 	}
 	certificates := service("certificates", 1)
 	must(t, certificates.command(ctx, slices.Concat(certificates.entrypoint, certificates.args)...))
+	return []*container{service("server-1", 1), service("server-2", 2), service("server-3", 3)}
+}
+
+// TestCompose runs the services of compose.yaml, as its first lines say, and restarts them one after the other under load.
+func TestCompose(t *testing.T) {
+	if !atSite(t) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	servers := fromCompose(ctx, t, map[string]string{"COXSWAIN_ALLOW_ANONYMOUS": "true"})
 	healthy := func(c *container) {
 		t.Helper()
 		until(ctx, t, func() error { return c.command(ctx, c.health...).Run() })
 	}
-	var servers []*container
-	for i := range 3 {
-		servers = append(servers, service("server-"+strconv.Itoa(i+1), i+1))
-		servers[i].start(ctx, t, servers[i].args)
+	for _, s := range servers {
+		s.start(ctx, t, s.args)
 	}
 	for _, s := range servers {
 		healthy(s)
@@ -215,20 +228,23 @@ func TestCompose(t *testing.T) {
 	})
 }
 
-// TestKubernetes runs the container of kubernetes.yaml on three machines, with the names and volumes that its pods get.
-// There is no API server, which a cluster must not need to bootstrap or restart.
-func TestKubernetes(t *testing.T) {
-	if !atSite(t) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
+type probe struct {
+	HTTPGet struct{ Path, Scheme string } `yaml:"httpGet"`
+}
+
+type podProbes struct{ liveness, readiness probe }
+
+func fromManifest(ctx context.Context, t *testing.T, environment map[string]string) []*container {
+	servers, _, _ := newPods(ctx, t, environment)
+	return servers
+}
+
+// newPods returns the servers of kubernetes.yaml with extra variables, and the directory of their CA.
+func newPods(ctx context.Context, t *testing.T, extra map[string]string) (servers []*container, certs string, _ podProbes) {
+	t.Helper()
 	file, err := os.ReadFile("kubernetes.yaml")
 	if err != nil {
 		t.Fatal(err)
-	}
-	type probe struct {
-		HTTPGet struct{ Path, Scheme string } `yaml:"httpGet"`
 	}
 	type manifest struct {
 		Kind string
@@ -288,8 +304,37 @@ func TestKubernetes(t *testing.T) {
 		write(t, filepath.Join(settings, name), text, 0o644)
 	}
 
-	kubelet := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	spec := pod.Containers[0]
+	image.args = spec.Args
+	for i := 1; i <= 3; i++ {
+		environment := map[string]string{}
+		for _, v := range spec.Env {
+			if v.ValueFrom.FieldRef.FieldPath == "metadata.labels['apps.kubernetes.io/pod-index']" {
+				v.Value = strconv.Itoa(i)
+			}
+			environment[v.Name] = regexp.MustCompile(`\$\((\w+)\)`).ReplaceAllStringFunc(v.Value, func(name string) string { return environment[name[2:len(name)-1]] })
+		}
+		maps.Copy(environment, extra)
+		data := volume(t, 0, pod.SecurityContext.FSGroup, 0o775|os.ModeSetgid)
+		if err := os.Mkdir(data+"/lost+found", 0o700); err != nil {
+			t.Fatal(err)
+		}
+		c := newContainer(t, image, i, environment, map[string]string{"/data": data, "/settings": settings, "/tls": dir + "/secret"})
+		servers = append(servers, c)
+	}
+	return servers, dir + "/certs", podProbes{spec.LivenessProbe, spec.ReadinessProbe}
+}
+
+// TestKubernetes runs the container of kubernetes.yaml on three machines, with the names and volumes that its pods get.
+// There is no API server, which a cluster must not need to bootstrap or restart.
+func TestKubernetes(t *testing.T) {
+	if !atSite(t) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	servers, certs, probes := newPods(ctx, t, nil)
+	kubelet := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	ask := func(c *container, p probe) func() error {
 		return func() error {
 			answer, err := kubelet.Get(strings.ToLower(p.HTTPGet.Scheme) + "://10.99.0." + strconv.Itoa(c.number) + ":7183" + p.HTTPGet.Path)
@@ -304,38 +349,36 @@ func TestKubernetes(t *testing.T) {
 			return err
 		}
 	}
-	start := func(i int) *container {
-		t.Helper()
-		environment := map[string]string{}
-		for _, v := range spec.Env {
-			if v.ValueFrom.FieldRef.FieldPath == "metadata.labels['apps.kubernetes.io/pod-index']" {
-				v.Value = strconv.Itoa(i)
-			}
-			environment[v.Name] = regexp.MustCompile(`\$\((\w+)\)`).ReplaceAllStringFunc(v.Value, func(name string) string { return environment[name[2:len(name)-1]] })
-		}
-		data := volume(t, 0, pod.SecurityContext.FSGroup, 0o775|os.ModeSetgid)
-		if err := os.Mkdir(data+"/lost+found", 0o700); err != nil {
-			t.Fatal(err)
-		}
-		c := newContainer(t, image, i, environment, map[string]string{"/data": data, "/settings": settings, "/tls": dir + "/secret"})
-		c.start(ctx, t, spec.Args)
-		until(ctx, t, ask(c, spec.LivenessProbe)) // before the others run
-		return c
-	}
-	servers := []*container{start(1), start(2), start(3)}
 	for _, s := range servers {
-		until(ctx, t, ask(s, spec.ReadinessProbe))
+		s.start(ctx, t, s.args)
+		until(ctx, t, ask(s, probes.liveness)) // before the others run
 	}
-	must(t, exec.CommandContext(ctx, "coxswain", "tls", "client", dir+"/certs", "alice"))
-	secured, err := client.LoadTLS(dir+"/certs/ca.pem", dir+"/certs/client-alice.pem", dir+"/certs/client-alice.key")
+	for _, s := range servers {
+		until(ctx, t, ask(s, probes.readiness))
+	}
+	scraper, err := client.LoadTLS(certs+"/ca.pem", certs+"/client-prometheus.pem", certs+"/client-prometheus.key")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := client.Dial(ctx, client.Config{Servers: []string{"coxswain-1.coxswain:7181"}, TLS: scraper}); !errors.Is(err, client.ErrAuthFailed) {
+		t.Errorf("login with the prometheus certificate: %v", err)
+	}
+	metrics, err := (&http.Client{Transport: &http.Transport{TLSClientConfig: scraper}}).Get("https://coxswain-1.coxswain:7183/metrics")
+	if err != nil || metrics.StatusCode != http.StatusOK {
+		t.Fatalf("scrape with the prometheus certificate: %+v, %v", metrics, err)
+	}
+	metrics.Body.Close()
+	must(t, servers[0].command(ctx, "/bin/cox", "user", "add", "alice", "admin", "--no-password"))
+	must(t, exec.CommandContext(ctx, "coxswain", "tls", "client", certs, "alice"))
+	secured, err := client.LoadTLS(certs+"/ca.pem", certs+"/client-alice.pem", certs+"/client-alice.key")
 	if err != nil {
 		t.Fatal(err)
 	}
 	restartUnderLoad(ctx, t, client.Config{Servers: []string{"coxswain-1.coxswain:7181", "coxswain-2.coxswain:7181", "coxswain-3.coxswain:7181"}, TLS: secured}, func(i int) {
 		s := servers[i-1]
 		s.stop(t)
-		s.start(ctx, t, spec.Args)
-		until(ctx, t, ask(s, spec.ReadinessProbe))
+		s.start(ctx, t, s.args)
+		until(ctx, t, ask(s, probes.readiness))
 	})
 
 	if out := must(t, servers[0].command(ctx, "/bin/cox", "get", "/load")); out != "" {

@@ -167,7 +167,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          args: [rollout, --stateful-set, coxswain, --checksum, "877d19fbcfff6c8d"]
+          args: [rollout, --stateful-set, coxswain, --checksum, "94880f98b2dadbca"]
           env:
             - {name: COX_CA, value: /tls/ca.pem}
             - {name: COX_CERT, value: /tls/client-operator.pem}
@@ -199,7 +199,7 @@ kind: StatefulSet
 metadata:
   name: coxswain
   labels: {app.kubernetes.io/name: coxswain}
-  annotations: {coxswain.io/checksum: "877d19fbcfff6c8d"}
+  annotations: {coxswain.io/checksum: "94880f98b2dadbca"}
 spec:
   serviceName: coxswain
   replicas: 3
@@ -263,6 +263,7 @@ spec:
             - {name: COXSWAIN_TLS_CLIENT_CA, value: /tls/ca.pem}
             - {name: COXSWAIN_TLS_CERT, value: "/tls/server-$(POD).pem"}
             - {name: COXSWAIN_TLS_KEY, value: "/tls/server-$(POD).key"}
+            - {name: COXSWAIN_INITIAL_ADMIN, value: operator}
             - {name: COXSWAIN_SERVERS, value: "coxswain-$(POD).coxswain:7181"}
             - {name: COX_CA, value: /tls/ca.pem}
             - {name: COX_CERT, value: /tls/client-operator.pem}

@@ -132,7 +132,7 @@ func TestUnits(t *testing.T) {
 		own := strings.NewReplacer("id: 1", "id: "+number, "addr: a.example", "addr: "+string("abc"[i])+".example", "server-1", "server-"+number, "raft-1", "raft-"+number)
 		files := filepath.Join(dir, "files-"+number)
 		write(t, files+"/coxswain.yaml", own.Replace(threeServers(t)), 0o644)
-		must(t, exec.CommandContext(ctx, "cp", "-r", "debian/postinst", filepath.Join(dir, "certs"), files))
+		must(t, exec.CommandContext(ctx, "cp", "-r", "debian/postinst", filepath.Join(dir, "certs"), filepath.Join(dir, "super-user"), files))
 		sent := m.command(ctx, "mkdir /tmp/files && tar -C /tmp/files -x")
 		packed := exec.CommandContext(ctx, "tar", "-C", files, "-c", ".")
 		var err error
@@ -163,6 +163,8 @@ func TestUnits(t *testing.T) {
 
 	certs := filepath.Join(dir, "certs")
 	must(t, exec.CommandContext(ctx, "coxswain", "tls", "client", certs, "alice"))
+	must(t, exec.CommandContext(ctx, "cox", "--servers", "a.example.org:7181", "--ca", certs+"/ca.pem", "--cert", certs+"/client-alice.pem", "--key", certs+"/client-alice.key",
+		"--user", "root", "--password-file", dir+"/root.password", "user", "add", "alice", "admin", "--no-password"))
 	secured, err := client.LoadTLS(certs+"/ca.pem", certs+"/client-alice.pem", certs+"/client-alice.key")
 	if err != nil {
 		t.Fatal(err)

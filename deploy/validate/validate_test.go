@@ -49,7 +49,8 @@ func TestDockerfile(t *testing.T) {
 }
 
 func TestCompose(t *testing.T) {
-	options, err := cli.NewProjectOptions([]string{deployed(t, "compose.yaml")}, cli.WithProfiles([]string{"*"}), cli.WithInterpolation(true))
+	options, err := cli.NewProjectOptions([]string{deployed(t, "compose.yaml")}, cli.WithProfiles([]string{"*"}), cli.WithInterpolation(true),
+		cli.WithEnv([]string{"COXSWAIN_ALLOW_ANONYMOUS=true"}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -60,6 +60,7 @@ spec:
         - {name: COXSWAIN_TLS_CLIENT_CA, value: /tls/ca.pem}
         - {name: COXSWAIN_TLS_CERT, value: "/tls/server{{ $own }}.pem"}
         - {name: COXSWAIN_TLS_KEY, value: "/tls/server{{ $own }}.key"}
+        - {name: COXSWAIN_INITIAL_ADMIN, value: operator}
         {{- if .Values.superUser.secretName }}
         - {name: COXSWAIN_SUPER_USER_FILE, value: /super-user/super-user}
         {{- end }}

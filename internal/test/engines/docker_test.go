@@ -21,7 +21,8 @@ func TestDocker(t *testing.T) {
 	})
 	sh(t, "testdata/docker.sh $"+artifactsVariable)
 
-	sh(t, "docker run --detach --name single --read-only coxswain")
+	sh(t, "! docker run --rm --read-only coxswain")
+	sh(t, "docker run --detach --name single --read-only --env COXSWAIN_ALLOW_ANONYMOUS=true coxswain")
 	await(t, "docker inspect --format {{.State.Health.Status}} single", "healthy")
 	sh(t, "docker stop single")
 	await(t, "docker inspect --format {{.State.ExitCode}} single", "0")
@@ -30,6 +31,7 @@ func TestDocker(t *testing.T) {
 	write(t, "limits.yaml", `services: {server-1: &s {ulimits: {nofile: 4096}}, server-2: *s, server-3: *s, certificates: *s}`)
 	t.Setenv("COMPOSE_FILE", "compose.yaml:"+os.Getenv("HOME")+"/limits.yaml")
 	sh(t, documented(t, "install.md", "docker compose up"))
+	t.Setenv("COXSWAIN_ALLOW_ANONYMOUS", "true") // as the commands above export it
 	sh(t, "cd deploy\n"+documented(t, "install.md", "docker compose restart"))
 	sh(t, "cd deploy; docker compose down; docker compose up --detach --wait")
 	for _, n := range []string{"1", "2", "3"} {

@@ -30,7 +30,6 @@ func TestLostVolumes(t *testing.T) {
 	sh(t, documented(t, "kubernetes.md", "secret generic coxswain-super-user"))
 	sh(t, "helm install coxswain deploy/chart --wait --timeout 10m"+smallNode+
 		" --set backup.enabled=true,backup.every=10s,backup.keep=1,superUser.secretName=coxswain-super-user")
-	follow(t, documented(t, "kubernetes.md", "user add operator"))
 	follow(t, root+"create /precious saved")
 	await(t, `coxswain backup extract "$(ls `+backups+`/*.backup | tail -n 1)" /precious | grep -c saved`, "1")
 
@@ -76,7 +75,7 @@ func TestChartStandby(t *testing.T) {
 		coxswain tls init source --stateful-set default/shop-coxswain
 		coxswain tls client source operator; coxswain tls client source mirror
 		kubectl -n default create secret generic shop-coxswain-tls --from-file source
-		helm -n default template shop shop --skip-tests --set replicaCount=0,coxswain.replicas=1,coxswain.fullnameOverride=shop-coxswain`+
+		helm -n default template shop shop --skip-tests --set replicaCount=0,coxswain.replicas=1,coxswain.settings.allow-anonymous=true,coxswain.fullnameOverride=shop-coxswain`+
 		strings.ReplaceAll(smallNode, "--set ", "--set coxswain.")+" | kubectl -n default apply -f -")
 	sh(t, "helm install coxswain $"+artifactsVariable+"/previous/deploy/chart --wait --timeout 10m --set replicas=1"+smallNode)
 	await(t, "kubectl -n default exec shop-coxswain-1 -- cox put /app mirrored >/dev/null", "")

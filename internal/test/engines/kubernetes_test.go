@@ -82,7 +82,11 @@ spec:
 func startHolder(t *testing.T) (step func(name string, do func())) {
 	t.Helper()
 	write(t, "holder.yaml", holderPod)
-	sh(t, `coxswain tls client certs app
+	// An upgraded cluster is open and has no administrator. It admits any client certificate.
+	sh(t, `if kubectl exec coxswain-1 -- cox --json whoami | grep -q '"login_required": *true'; then
+			kubectl exec coxswain-1 -- cox user add app admin --no-password
+		fi
+		coxswain tls client certs app
 		kubectl -n default create secret generic app --from-file testdata/holder.py --from-file certs/ca.pem \
 			--from-file certs/client-app.pem --from-file certs/client-app.key
 		kubectl -n default create -f holder.yaml`)
