@@ -189,7 +189,7 @@ func TestConnectionsPerAddress(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const a, b = "192.0.2.1", "2001:db8::1"
 		s := startOne(t, func(c *Config) {
-			c.ConnectionsPerAddressMax = 2
+			c.ConnectionsPerAddressMax, c.AllowAnonymous = 2, true
 			listen := c.Listen
 			c.Listen = func(network, addr string) (net.Listener, error) {
 				l, err := listen(network, addr)
@@ -220,7 +220,9 @@ func TestConnectionsAndSessionsPerUser(t *testing.T) {
 		if err := os.WriteFile(file, []byte("root:rootpass\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s := startOne(t, func(c *Config) { c.SuperUserFile, c.AllowAnonymous, c.ConnectionsPerUserMax, c.SessionsPerUserMax = file, true, 2, 3 })
+		s := startOne(t, func(c *Config) {
+			c.SuperUserFile, c.AllowAnonymous, c.ConnectionsPerUserMax, c.SessionsPerUserMax = file, true, 2, 3
+		})
 		login := wire.Hello{TimeoutMS: 60_000, Attempt: 1, User: "root", Secret: "rootpass"}
 		try := func(h wire.Hello, code wire.Code, detail string) *peer {
 			t.Helper()

@@ -154,7 +154,8 @@ func TestNamespaceLifecycleLosesNothing(t *testing.T) {
 		wantError(t, namespaces.Delete(ctx, "pay"), client.ErrNotEmpty, "pay, viewer", "nodes")
 		wantError(t, cmp.Or(admin.UsersOf(root).Put(ctx, "pay"), admin.UsersOf(root).Delete(ctx, "viewer")), nil)
 		wantError(t, namespaces.Delete(ctx, "pay"), client.ErrNotEmpty, "nodes")
-		wantError(t, errorOf(root.DeleteTree(ctx, access.Root)), client.ErrNotEmpty)
+		wantError(t, errorOf(root.DeleteTree(ctx, access.NamespaceRoot)), client.ErrNotEmpty)
+		wantError(t, errorOf(root.DeleteTree(ctx, access.Root)), client.ErrBadArguments)
 		if n, err := root.DeleteTree(ctx, "/namespaces/pay/data"); n != 51 {
 			t.Fatalf("%d nodes survived, %v", n, err)
 		}
