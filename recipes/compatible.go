@@ -17,7 +17,7 @@ import (
 // This package's locks and elections always wait for the contenders of all these libraries. The
 // libraries do not always wait for this package's contenders: by default, the only combination that
 // works is an exclusive [Lock] with [Curator]. Any other combination needs [CompatibleWith], or the
-// library may acquire a lock that this package holds.
+// cluster rejects the library's contenders while this package holds or awaits the lock.
 type Library string
 
 // The supported libraries.
@@ -38,8 +38,8 @@ func ParseLibrary(name string) (Library, error) {
 
 // CompatibleWith makes the lock's holders and waiters visible to a ZooKeeper library. Each
 // contender creates a second ephemeral node, named as the library expects, in the same transaction.
-// After [WriteHold.Downgrade] the library still sees a writer. The library also ignores
-// [LockDelay]. For [Kazoo], a missing path is created as a persistent node rather than a container.
+// After [WriteHold.Downgrade] the library still sees a writer. The library cannot share
+// a lock that has a [LockDelay]. For [Kazoo], a missing path is created as a persistent node rather than a container.
 func CompatibleWith(library Library) LockOption {
 	return func(s *lockSettings) { s.library = library }
 }

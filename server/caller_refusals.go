@@ -48,7 +48,8 @@ func limitTitle(scope, label string) string {
 	return scope + strings.ReplaceAll(label, "_", " ") + " limit"
 }
 
-// reportWriteRefusal counts and reports c's write if Apply rejected it for exceeding a limit.
+// reportWriteRefusal counts and reports c's write if Apply rejected it for exceeding a limit,
+// or for sharing a lock unsafely.
 func (c *caller) reportWriteRefusal(e *state.Effect) {
 	if e.Replayed {
 		return
@@ -56,6 +57,9 @@ func (c *caller) reportWriteRefusal(e *state.Effect) {
 	code, failure := e.Rejection()
 	if failure.Reason == znode.ReasonReadOnly {
 		return
+	}
+	if failure.Reason == znode.ReasonLockMix {
+		c.replica.lockMixes.rejected(failure)
 	}
 	switch code {
 	case wire.CodeNoSpace: // the server that is full already reports this problem

@@ -238,14 +238,16 @@ func (m *monitor) checkLockMixes(now time.Time) {
 	var mix lockMix
 	var found bool
 	m.replica.read(func(st *store) { mix, found = m.replica.lockMixes.current(st.Tree(), now) })
+	what, do := "a lock or election is shared with "+mix.library+" clients, which ignore native holders by default", layout.MixAdvice(mix.library)
+	if mix.rejection != "" {
+		what, do = "a lock or election is shared with a ZooKeeper library, whose contenders are rejected", "fix the cause: "+mix.rejection
+	}
 	// Every user can read problems, so the path appears only in the log.
 	if _, reported := m.problems.Has(health.UnsafeLockMix, uint64(m.me)); found && !reported {
-		m.log.Warn().Str("path", mix.path).Str("library", mix.library).Msg("lock shared with a ZooKeeper library that ignores native contenders")
+		m.log.Warn().Str("path", mix.path).Msg(what + "; " + do)
 	}
 	m.problems.Set(now, found, health.Problem{
-		Code: health.UnsafeLockMix, Server: uint64(m.me),
-		What: "a lock or election is shared with " + mix.library + " clients, which ignore native holders by default",
-		Do:   "find its path in the server log or with cox why -r, then " + layout.MixAdvice(mix.library),
+		Code: health.UnsafeLockMix, Server: uint64(m.me), What: what, Do: "find its path in the server log or with cox why -r, then " + do,
 	}, "no locks are shared unsafely")
 }
 

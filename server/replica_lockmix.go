@@ -20,8 +20,8 @@ const (
 )
 
 // mixDetector finds locks that native clients share with a ZooKeeper library that ignores native
-// contenders, so that both could hold the lock at once. It only observes applied changes and is not
-// part of the replicated state.
+// contenders. At level 15 both could hold the lock at once, and since level 16 Apply rejects the
+// library's contenders. It only observes applied changes and is not part of the replicated state.
 type mixDetector struct {
 	mu      sync.Mutex
 	foreign map[string]string // the library that last queued at each lock path
@@ -31,6 +31,7 @@ type mixDetector struct {
 // lockMix describes a lock at which a ZooKeeper library ignores a native contender.
 type lockMix struct {
 	path, library string
+	rejection     string // the error detail, if Apply rejected a contender; library is then unset
 	seen          time.Time
 }
 
@@ -72,9 +73,16 @@ func (d *mixDetector) joined(tree *znode.Tree, lock string, c layout.Contender) 
 func (d *mixDetector) check(tree *znode.Tree, lock string, c layout.Contender) {
 	library := d.foreign[lock]
 	if alias := c.Alias(library); alias != "" && tree.Get(nodepath.Join(lock, alias)) == nil {
-		d.latest = lockMix{lock, library, time.Now()}
+		d.latest = lockMix{path: lock, library: library, seen: time.Now()}
 		delete(d.foreign, lock) // so that the problem clears once the library stops using the lock
 	}
+}
+
+// rejected records that Apply rejected a contender with [znode.ReasonLockMix].
+func (d *mixDetector) rejected(failure wire.Failure) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.latest = lockMix{path: failure.Path, rejection: failure.Detail, seen: time.Now()}
 }
 
 // current returns the latest mix, and reports whether it was seen within lockMixFor or still exists

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -139,13 +140,16 @@ func (d *Decoder) Record(fields int) znode.Record {
 		r.DueZxid = znode.Zxid(d.Uint())
 	}
 	if fields > fieldsWithACL+2 {
-		r.Role = znode.Role(d.Uint8())
+		r.Role = d.role()
 	}
 	for range fields - fieldsWithACL - 3 {
 		d.Skip()
 	}
 	return r
 }
+
+// role reads a role. A value that is too large becomes one that no node can have.
+func (d *Decoder) role() znode.Role { return znode.Role(min(d.Uint(), math.MaxUint16)) }
 
 func (d *Decoder) record(fields, entriesMax int) znode.Record {
 	r := znode.Record{Path: d.String()}

@@ -383,7 +383,7 @@ func decodeDelta(d *Decoder, rules feature.Rules) (v znode.Delta) {
 	v.Version, v.Aversion, v.CtimeMS, v.MtimeMS = d.Int(), d.Int(), d.Int(), d.Int()
 	v.Kind, v.TTLMS, v.ACL, v.Private, v.Namespaced = znode.Kind(d.Choice()), d.Int(), d.ACL(), d.Bool(), d.Bool()
 	if fields > deltaFields && rules.Has(feature.Roles) {
-		v.Role = znode.Role(d.Uint8())
+		v.Role = d.role()
 		fields--
 	}
 	d.skipFields(fields - deltaFields)

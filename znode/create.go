@@ -70,6 +70,9 @@ func (t *Tree) create(txn Txn, op *Op, changes []Change) (Result, []Change, *Err
 	if err := t.bind(n, op.Lease); err != nil {
 		return Result{}, nil, err
 	}
+	if parent, err = t.admitContender(&txn, parent, n); err != nil {
+		return Result{}, nil, err
+	}
 	parent = t.markQueue(t.keepPlace(&txn, parent), path)
 	changes = append(changes, t.link(txn.Zxid, parent, n))
 	return Result{Path: path, Kind: OpCreate, Stat: n.Stat()}, changes, nil

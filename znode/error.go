@@ -94,6 +94,7 @@ const (
 	ReasonReadOnly                  // the subtree is a standby, or has moved to another cluster
 	ReasonDataDiffers               // CodeMismatch: the data, rather than a zxid, is not as expected
 	ReasonNoUser                    // the user that the request names does not exist
+	ReasonLockMix                   // a ZooKeeper library would ignore a lock's native contender or lock-delay
 )
 
 // Error describes why a transaction or snapshot was rejected. Replies are part of the replicated

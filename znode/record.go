@@ -86,7 +86,7 @@ func (r *Record) fault(dataMax int) string {
 		return "its data exceed the limit"
 	case !r.Kind.Valid():
 		return "its kind is unknown"
-	case r.Role > roleAll, r.Role != 0 && r.Kind != Container:
+	case r.Role > roleAll, r.Role != 0 && r.Kind != Container && r.Kind != Ephemeral:
 		return "its role is unknown"
 	case (r.Kind == Ephemeral) != (r.Owner != 0), r.Leased && r.Owner == 0:
 		return "ephemeral nodes have an owner, others have none"

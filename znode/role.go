@@ -14,9 +14,9 @@ import (
 //	          (the initial data of a provisional node does not count)
 //	queue     when its space is needed, unless it is permanent or has a consumer; see [Tree.IsSpare]
 //
-// Other nodes, and all nodes below feature level 16, have role 0. The values are part of the
-// snapshot format.
-type Role uint8
+// Other nodes have role 0, except for some contenders (see [Tree.admitContender]), and so do all
+// nodes below feature level 16. The values are part of the snapshot format.
+type Role uint16
 
 const (
 	roleExplicit    Role = 1 << iota // a client asked for a container at this path
@@ -26,8 +26,9 @@ const (
 	roleZooKeeper                    // a ZooKeeper client created it or watched its children
 	roleProvisional                  // a parent whose data nobody has set; see [Node.isProvisional]
 	roleStandIn                      // level 15 would have created a persistent node; see [Node.Mirrored]
+	roleKazoo                        // a kazoo lock has queued in it, and would fail for good if it were deleted
 
-	roleAll = roleStandIn<<1 - 1
+	roleAll = roleKazoo<<1 - 1
 )
 
 func (n *Node) hasRole(flags Role) bool { return n.rare().role&flags != 0 }
@@ -40,12 +41,15 @@ func (n *Node) HasSettings() bool {
 	return n.data.len() > 0 || n.acl() != nil || n.rare().aversion > 0
 }
 
-// isKept reports whether n is a container that must stay because of its data or ACL.
+// isKept reports whether n is a container that must stay because of its data, its ACL or kazoo.
 //
 // The ACL with which a parent was created does not count, or every protected lock would leave a
 // node. A queue's does, because the producer that recreates the queue may be another user.
 func (n *Node) isKept() bool {
-	if n.IsQueue() {
+	switch {
+	case n.hasRole(roleKazoo):
+		return true
+	case n.IsQueue():
 		return n.HasSettings()
 	}
 	hasData := n.data.len() > 0 && !n.hasRole(roleProvisional)
@@ -63,7 +67,7 @@ func (txn *Txn) roleOf(kind Kind, origin Role) Role {
 	return origin
 }
 
-// setRole sets the role of the container n, which must not be in the tree yet.
+// setRole sets the role of the container or ephemeral node n, which must not be in the tree yet.
 func (n *Node) setRole(role Role) {
 	x := *n.extra
 	x.role = role

@@ -12,7 +12,7 @@ const (
 
 // Changes tells operators what [Newest] changes.
 const Changes = "a recipe's parent keeps its data and ACL, idle queues give way to any write, " +
-	"a session may always delete its own ephemeral nodes, " +
+	"a session may always delete its own ephemeral nodes, a lock has one holder across libraries, " +
 	"errors carry a reason code, and rate limiters reject the clients of 0.8.0 and earlier"
 
 // The changes to Apply, and the level at which each takes effect.
@@ -72,6 +72,7 @@ const (
 
 	Reasons     Level = 16 // recorded errors include their reason
 	Roles       Level = 16 // containers have roles, and a write that needs space evicts idle queues
+	LockMixes   Level = 16 // a ZooKeeper library cannot join a lock whose native contenders it would ignore
 	OnlyRefills Level = 16 // clients can no longer refill a rate limiter themselves
 	Reschedules Level = 16 // a rate limiter notifies its waiters of a new rate, and forgives a cut's debt
 	Provisional Level = 16 // a recipe's nodes and limits can last only while they are used
