@@ -23,6 +23,7 @@ require (
 	github.com/mattn/go-isatty v0.0.24 // terminal detection
 	github.com/miekg/dns v1.1.73 // DNS messages
 	github.com/pavlo-v-chernykh/keystore-go/v4 v4.6.0 // Java key stores
+	github.com/pbnjay/memory v0.0.0-20210728143218-7b4eea64cf58 // the machine's memory size
 	github.com/peterh/liner v1.2.3 // line editing
 	github.com/rogpeppe/go-internal v1.16.0 // tests: CLI scripts
 	github.com/rs/zerolog v1.35.1 // logging

@@ -1,13 +1,19 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"math"
 	"os"
 	slashes "path"
+	"regexp"
 	"runtime/debug"
+	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/pbnjay/memory"
 
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/service/overload"
@@ -37,13 +43,7 @@ func memoryLimit(text string) (uint64, error) {
 	case "off":
 		return 0, nil
 	case "auto", "":
-		container := containerMemory(os.DirFS("/"))
-		if container == 0 {
-			return 0, nil
-		}
-		// Use nine tenths of the container's limit, leaving the rest for the page cache and
-		// sockets.
-		return max(container-container/10, overload.MemoryLimitMin), nil
+		return autoMemoryLimit(containerMemory(os.DirFS("/")), memory.TotalMemory())
 	}
 	limit, err := usertext.Size(text)
 	switch {
@@ -54,6 +54,24 @@ func memoryLimit(text string) (uint64, error) {
 	}
 	return limit, nil
 }
+
+// autoMemoryLimit returns the default limit, given the container's and the machine's memory, which
+// are 0 if unknown. A container needs a tenth for the page cache and sockets, and a machine needs
+// more for its other programs.
+func autoMemoryLimit(container, machine uint64) (uint64, error) {
+	limit := machine - machine/4
+	if container > 0 && (container < machine || machine == 0) {
+		limit = container - container/10
+	}
+	if limit == 0 {
+		return 0, errors.New("the size of this machine's memory is unknown; give a size, or off")
+	}
+	return max(limit, overload.MemoryLimitMin), nil
+}
+
+// limitLine matches a cgroup's limit file, or the line in version 1's memory.stat that includes the
+// limits of ancestors outside the container.
+var limitLine = regexp.MustCompile(`(?m)^(?:hierarchical_memory_limit )?(\d+)$`)
 
 // containerMemory returns this process's cgroup memory limit, or 0 if there is none. root is the
 // file system's root directory.
@@ -71,10 +89,10 @@ func containerMemory(root fs.FS) uint64 {
 			continue
 		}
 		top, files := mounted, []string{"memory.max", "memory.high"}
-		switch part[1] {
-		case "":
-		case "memory":
-			top, files = mounted+"/memory", []string{"memory.limit_in_bytes"}
+		switch {
+		case part[1] == "":
+		case slices.Contains(strings.Split(part[1], ","), "memory"): // the mount is named after all its controllers
+			top, files = mounted+"/"+part[1], []string{"memory.limit_in_bytes", "memory.stat"}
 		default:
 			continue
 		}
@@ -83,8 +101,9 @@ func containerMemory(root fs.FS) uint64 {
 		// exists.
 		for group := slashes.Join("/", part[2]); ; group = slashes.Dir(group) {
 			for _, file := range files {
-				text, err := fs.ReadFile(root, slashes.Join(top, group, file))
-				if n, notNumber := usertext.Uint(strings.TrimSpace(string(text))); err == nil && notNumber == nil {
+				text, _ := fs.ReadFile(root, slashes.Join(top, group, file)) // most of these files do not exist
+				if match := limitLine.FindSubmatch(text); match != nil {
+					n, _ := strconv.ParseUint(string(match[1]), 10, 64) // an overflow yields the maximum
 					limit = min(limit, n)
 				}
 			}

@@ -28,6 +28,10 @@ func TestTheMemoryOfTheContainerIsKnown(t *testing.T) {
 		"version 1, no limit": {files{
 			"proc/self/cgroup": "4:memory:/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
 		}, 0},
+		"version 1, a hidden parent and a shared mount": {files{
+			"proc/self/cgroup": "4:cpu,memory:/pods/one\n", "sys/fs/cgroup/cpu,memory/memory.limit_in_bytes": "9223372036854771712\n",
+			"sys/fs/cgroup/cpu,memory/memory.stat": "cache 7\nhierarchical_memory_limit 400\nhierarchical_memsw_limit 300\n",
+		}, 400},
 		"malformed": {files{"proc/self/cgroup": "4:memory\n0::/../..\n\n", "sys/fs/cgroup/memory.max": "-1 x"}, 0},
 	} {
 		root := fstest.MapFS{}
@@ -37,5 +41,19 @@ func TestTheMemoryOfTheContainerIsKnown(t *testing.T) {
 		if got := containerMemory(root); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
+	}
+}
+
+func TestMemoryIsLimitedByDefault(t *testing.T) {
+	for _, c := range []struct{ container, machine, want uint64 }{
+		{0, 4000, 3000}, {1000, 4000, 900}, {8000, 4000, 3000}, {1000, 0, 900}, {0, 0, 0},
+	} {
+		got, err := autoMemoryLimit(c.container<<20, c.machine<<20)
+		if got != c.want<<20 || (err != nil) != (c.want == 0) {
+			t.Errorf("%+v: got %d MiB, %v", c, got>>20, err)
+		}
+	}
+	if limit, err := memoryLimit("auto"); limit == 0 {
+		t.Errorf("this machine has no limit: %v", err)
 	}
 }
