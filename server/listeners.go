@@ -75,11 +75,13 @@ func (l *listeners) listenEtcd(config *Config) (err error) {
 	var secure *tls.Config
 	if l.tls != nil {
 		base := l.tls.ServerConfig(config.ClientAuth(), nil)
-		secure = &tls.Config{MinVersion: base.MinVersion, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		secure = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			clientport.RecordOffer(hello)
 			c, err := base.GetConfigForClient(hello)
 			if err == nil {
 				c.NextProtos = []string{"h2", "http/1.1"}
+				// Programs built on etcd 3.5.0 to 3.5.7 cannot use a later version.
+				c.MinVersion, c.CipherSuites = tls.VersionTLS12, modernCiphers
 			}
 			return c, err
 		}}

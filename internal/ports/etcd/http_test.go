@@ -63,6 +63,19 @@ func startHTTP2(t *testing.T, n int, options ...servertest.Option) (*cluster, *g
 	return c, conn
 }
 
+func TestPortAcceptsTLS12(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c, _ := startHTTP2(t, 1)
+		config := c.https.TLSClientConfig.Clone()
+		config.ServerName, config.MaxVersion = "127.0.0.1", tls.VersionTLS12
+		socket := tls.Client(must(c.DialContext(t.Context(), "tcp", c.Server(0).EtcdAddr())), config)
+		defer socket.Close()
+		if err := socket.HandshakeContext(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestHTTP2ConnectionCarriesGRPCAndJSON(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, _ := startHTTP2(t, 1)
