@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
@@ -90,12 +91,9 @@ func getQueues(r *request) error {
 	if err := cmp.Or(err, r.queryLevel(), r.expectPage("/", 0, false)); err != nil {
 		return err
 	}
-	roots, err := r.readableRoots()
+	roots, err := r.queueRoots()
 	if err != nil {
 		return err
-	}
-	if len(roots) == 0 || slices.Contains(roots, "/") {
-		roots = []string{layout.QueuesRoot}
 	}
 	answer := queuesJSON{Queues: []queueSummaryJSON{}}
 	var paths []string
@@ -123,6 +121,31 @@ func getQueues(r *request) error {
 		return r.send(http.StatusOK, mediaMetrics, answer.metrics(time.Now()))
 	}
 	return r.reply(http.StatusOK, answer)
+}
+
+// queueRoots returns the subtrees in which to list queues: those that the caller may read, narrowed to
+// the folders for queues if that is the whole tree.
+func (r *request) queueRoots() ([]string, error) {
+	roots, err := r.readableRoots()
+	if err != nil || len(roots) > 0 && !slices.Contains(roots, "/") {
+		return roots, err
+	}
+	roots = []string{layout.QueuesRoot}
+	namespaces, _, err := r.client.Children(r.ctx, access.NamespaceParent)
+	if err != nil && !errors.Is(err, client.ErrNoNode) && !errors.Is(err, client.ErrNoAuth) {
+		return nil, err
+	}
+	for _, name := range namespaces {
+		folder := access.NamespacePath(name) + layout.QueuesRoot
+		_, exists, err := r.client.Exists(r.ctx, folder)
+		if err != nil && !errors.Is(err, client.ErrNoAuth) {
+			return nil, err
+		}
+		if exists {
+			roots = append(roots, folder)
+		}
+	}
+	return roots, nil
 }
 
 // summarizeQueue describes the queue at path. It also counts the items by state, unless the queue
