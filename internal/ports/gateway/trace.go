@@ -28,6 +28,9 @@ func traceOf(header string) (t client.Trace) {
 			return client.Trace{}
 		}
 	}
+	if t.ID == [len(t.ID)]byte{} || t.Span == [len(t.Span)]byte{} {
+		return client.Trace{}
+	}
 	t.Flags = flags[0]
 	return t
 }

@@ -17,7 +17,7 @@ func TestServersContinueTheTraceOfARequest(t *testing.T) {
 			c.Traced = func(o measure.Operation) { traced <- fmt.Sprintf("%s %x-%x", o.Path, o.Trace.ID, o.Trace.Span) }
 		}), 0)
 		const id, span = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
-		for _, header := range []string{"", "00-" + id + "-" + span + "-00", "00-" + id + "-" + span[2:] + "-01", "00-" + id + "-" + span + "-01"} {
+		for _, header := range []string{"", "00-" + id + "-0000000000000000-01", "00-" + id + "-" + span + "-00", "00-" + id + "-" + span[2:] + "-01", "00-" + id + "-" + span + "-01"} {
 			s.ask(t, "GET /v1/nodes/", "", "Traceparent: "+header)
 		}
 		if got, want := <-traced, "/ "+id+"-"+span; got != want || len(traced) > 0 {
