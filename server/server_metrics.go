@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"io"
+	"regexp"
 
 	"github.com/VictoriaMetrics/metrics"
 
@@ -35,9 +36,18 @@ func (s *Server) WriteMetrics(w io.Writer) {
 	if s.config.Metrics != nil {
 		s.config.Metrics(&all)
 	}
-	metrics.WriteProcessMetrics(&all)
+	writeProcessMetrics(&all)
 	metrics.WriteFDMetrics(&all)
 	measure.Describe(w, all.Bytes())
+}
+
+var lastBucket = regexp.MustCompile(`(?m)^(go_\w+)_bucket\{le="\+Inf"\} (\d+)$`)
+
+// writeProcessMetrics adds the _count that the library omits from the Go runtime's histograms.
+func writeProcessMetrics(w *bytes.Buffer) {
+	var process bytes.Buffer
+	metrics.WriteProcessMetrics(&process)
+	w.Write(lastBucket.ReplaceAll(process.Bytes(), []byte("$0\n${1}_count $2")))
 }
 
 // writeGauges writes the metrics that derive from one Status.
