@@ -64,7 +64,10 @@ func (s *Set) statefulSet(ctx context.Context) (set statefulSet, err error) {
 // them would cover every pod in the namespace.
 func (s *Set) pods(ctx context.Context) (map[int]podState, error) {
 	type condition struct{ Type, Status string }
-	type container struct{ Started bool }
+	type container struct {
+		Name    string
+		Started bool
+	}
 	pods := map[int]podState{}
 	for n := 1; n <= replicasMax; n++ {
 		var p struct {
@@ -82,7 +85,7 @@ func (s *Set) pods(ctx context.Context) (map[int]podState, error) {
 		if p.Metadata.Labels["app.kubernetes.io/name"] == s.name {
 			pods[n] = podState{
 				uid: p.Metadata.UID, revision: p.Metadata.Labels["controller-revision-hash"],
-				running: slices.Contains(p.Status.ContainerStatuses, container{true}),
+				running: slices.Contains(p.Status.ContainerStatuses, container{"coxswain", true}), // a sidecar does not count
 				ready:   slices.Contains(p.Status.Conditions, condition{"Ready", "True"}), terminating: p.Metadata.DeletionTimestamp != "",
 			}
 		}

@@ -155,7 +155,17 @@ func servePods(names ...string) http.HandlerFunc {
 			return
 		}
 		io.WriteString(w, `{"metadata":{"uid":"u","labels":{"app.kubernetes.io/name":"zk","controller-revision-hash":"r"}},
-			"status":{"conditions":[{"type":"Ready","status":"True"}],"containerStatuses":[{"started":true}]}}`)
+			"status":{"conditions":[{"type":"Ready","status":"True"}],"containerStatuses":[{"name":"coxswain","started":true}]}}`)
+	}
+}
+
+func TestSidecarDoesNotMakePodRunning(t *testing.T) {
+	pods, err := mockSet(t, func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"metadata":{"labels":{"app.kubernetes.io/name":"zk"}},
+			"status":{"containerStatuses":[{"name":"coxswain","started":false},{"name":"proxy","started":true}]}}`)
+	}).pods(t.Context())
+	if pod, found := pods[1]; err != nil || !found || pod.running {
+		t.Errorf("got %v, %v", pods, err)
 	}
 }
 
