@@ -29,6 +29,10 @@ func runRedo(c *call) error {
 	if words[0].Text == c.verb.Name {
 		return c.Misuse("command %d is itself a redo", n)
 	}
-	c.out.Printf("%s\n", line)
+	if c.out.JSON {
+		c.out.Note("%s", line)
+	} else {
+		c.out.Printf("%s\n", line)
+	}
 	return c.shell.execute(c.ctx, words)
 }

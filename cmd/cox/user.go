@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 )
 
 var newPasswordOption = parse.Setting("", "new-password-file", "FILE", "add, password: read the new password from the file's first line instead of prompting")
@@ -27,6 +28,7 @@ func userVerb() *verb {
 				parse.Setting("", "name", "TOKEN", "token, rotate: token name (default \"default\", or for rotate the token in use)"),
 				parse.Setting("", "lifetime", "DURATION", "token, rotate: validity period (default 2160h, 90 days)"),
 				parse.Setting("", "grace", "DURATION", "rotate: how long the previous secret stays valid (default 1h)"),
+				parse.Setting("", "output", "FILE", "token: write the token to a file that only you can read, instead of printing it"),
 				parse.Setting("", "revoke", "TOKEN", "token: revoke the named token"),
 			},
 		},
@@ -42,7 +44,8 @@ It extends the token only if you are a member of a namespace, and reports the ex
 
   user add bob readers
   user role bob readers operators
-  cox user token ci --name builds > ci.token
+  user token ci --name builds --output ci.token
+  umask 077
   cox --token-file ci.token user rotate > new.token && mv new.token ci.token`,
 		run: runUser, changesAccess: true, readOnly: func(c *call) bool {
 			return c.Arg(0) == "list" || c.Arg(0) == "role" && len(c.Args) == 2 && !c.Has("no-roles")
@@ -104,7 +107,7 @@ func (r *newTokenRecord) PrintText(o *render.Output) { o.Printf("%s\n", r.Token)
 // userOptions maps each option of the user command to the subcommands that accept it.
 var userOptions = map[string][]string{
 	newPasswordOption.Long: {"add", "password"}, "no-password": {"add"}, "no-roles": {"role"},
-	"name": {"token", "rotate"}, "lifetime": {"token", "rotate"}, "grace": {"rotate"}, "revoke": {"token"},
+	"name": {"token", "rotate"}, "lifetime": {"token", "rotate"}, "grace": {"rotate"}, "revoke": {"token"}, "output": {"token"},
 }
 
 func runUser(c *call) error {
@@ -262,8 +265,8 @@ func (c *call) userToken(user string) error {
 		lifetime = client.TokenLifetimeDefault
 	}
 	if token, ok := c.Values["revoke"]; ok {
-		if c.Has("name") || c.Has("lifetime") {
-			return c.Misuse("--revoke cannot be used with --name or --lifetime")
+		if c.Has("name") || c.Has("lifetime") || c.Has("output") {
+			return c.Misuse("--revoke cannot be used with --name, --lifetime or --output")
 		}
 		return c.changeUser(user, "Revoked token "+token+" of "+user, nil, func(users admin.Users) error { return users.DeleteToken(c.ctx, user, token) })
 	}
@@ -275,9 +278,22 @@ func (c *call) userToken(user string) error {
 	if err != nil {
 		return err
 	}
+	var file *wholefile.File
+	if path, ok := c.Values["output"]; ok { // create it first, so that no token is issued in vain
+		if file, err = wholefile.Create(path); err != nil {
+			return err
+		}
+		defer file.Discard()
+	}
 	token, err := users.NewToken(c.ctx, user, name, lifetime)
 	if err != nil {
 		return err
 	}
-	return c.print(&newTokenRecord{user, name, token.Reveal()})
+	if file == nil {
+		return c.print(&newTokenRecord{user, name, token.Reveal()})
+	}
+	if _, err := fmt.Fprintln(file, token.Reveal()); err != nil {
+		return err
+	}
+	return file.Finish()
 }
