@@ -244,7 +244,7 @@ LATEST_RELEASE = ba58d571
 # The packages for applications in docs/architecture.md.
 PROMISED = client client/admin client/otelcoxswain recipes recipes/grpcresolver access health server/servertest
 # Deliberate changes since LATEST_RELEASE. Empty these lists after a release.
-REMOVED = client.DrawOp server.Config.NewestLevel
+REMOVED = client.DrawOp server.Config.NewestLevel server.Config.AuditRequired
 # The types of these fields have moved below internal.
 MOVED = $(addprefix server.Config.,TLS ClientTLS OpenLog ReadHeap Traced) server.ZooKeeperConfig.TLS
 # These structs are no longer comparable. Programs hold only pointers to them.

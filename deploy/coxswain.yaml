@@ -126,8 +126,9 @@
 # rotate the audit log at SIZE, keeping five old files
 #audit-log-size: 100MiB
 
-# reject clients while the audit log is not writable
-#audit-required: false
+# reject clients while the audit log is not writable; false may lose records
+# instead
+#audit-required: true
 
 # CA FILE (PEM) for verifying peers; required for a non-loopback Raft address
 #raft-ca: ""
@@ -172,8 +173,8 @@
 # reject writes that add data when free disk space is below SIZE
 #disk-watermark: 512MiB
 
-# memory limit: a SIZE, off, or auto for 90% of the container limit; writes that
-# add data are rejected above two thirds of it
+# memory limit: a SIZE, off, or auto for 90% of the container limit or else 75% of
+# the machine; writes that add data are rejected above two thirds of it
 #memory-limit: auto
 
 # SIZE of the changes kept for resumed watches and old revisions; at most an

@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/service/audit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // auditor writes the audit log, if one is configured.
@@ -24,10 +25,18 @@ type auditor struct {
 	failing atomic.Bool
 }
 
-func (a *auditor) open() {
-	if c := &a.config; c.AuditLog != "" {
-		a.file = audit.Open(audit.Config{File: c.AuditLog, Size: int64(min(c.AuditLogSize, math.MaxInt64)), Log: a.log, Changed: a.setError})
+func (a *auditor) open() error {
+	c := &a.config
+	if c.AuditLog == "" {
+		return nil
 	}
+	if err := audit.CheckFile(c.AuditLog); err != nil {
+		return fmt.Errorf("the audit log is not writable; fix that, or choose another --audit-log: %w", err)
+	}
+	a.file = audit.Open(audit.Config{
+		File: c.AuditLog, Size: int64(min(c.AuditLogSize, math.MaxInt64)), Lossless: !c.AuditOptional, Log: a.log, Changed: a.setError,
+	})
+	return nil
 }
 
 func (a *auditor) close() error {
@@ -45,7 +54,7 @@ func (a *auditor) setError(err error) {
 		Code: health.AuditLogFailing, Server: uint64(a.me), What: "the audit log cannot be written: recent records are buffered in memory",
 		Do: fmt.Sprintf("make %s writable (%v)", a.config.AuditLog, err),
 	}
-	if a.config.AuditRequired {
+	if !a.config.AuditOptional {
 		p.What = "the audit log cannot be written: clients are rejected because of --audit-required"
 		a.conns.setUnaudited(err != nil)
 	}
@@ -65,7 +74,8 @@ func (a *auditor) loggedIn(id session.ID, from net.Addr, who access.Identity) *a
 	return client
 }
 
-// loginFailed counts a failed login, and records it if the credentials were wrong.
+// loginFailed counts a failed login, and records it if the credentials were wrong. user must
+// be empty unless there is such a user, because any other name may be a mistyped password.
 func (a *auditor) loginFailed(id session.ID, from net.Addr, user string, code wire.Code) {
 	if code.Retryable() {
 		a.counters.Inc(metric.Logins.With("busy"))
@@ -75,11 +85,17 @@ func (a *auditor) loginFailed(id session.ID, from net.Addr, user string, code wi
 	if a.file == nil || code != wire.CodeAuthFailed {
 		return
 	}
-	who := &audit.Client{Session: id, Address: from.String()}
-	if access.CheckName(user) == nil { // an invalid name may be a mistyped secret
-		who.User = user
+	a.file.Login(&audit.Client{Session: id, Address: from.String(), User: user}, code)
+}
+
+// forgotten records that the outcome of w's write, if it has one, is unknown.
+func (a *auditor) forgotten(w waiter, zxid znode.Zxid) {
+	if w.etcd != nil && w.etcd.client.principal.Audit != nil && !w.etcd.renews {
+		w.audit = audit.WriteOf(w.etcd.client.principal.Audit, &wire.Request{Kind: wire.Multi})
 	}
-	a.file.Login(who, code)
+	if w.audit != nil {
+		a.applied(w.audit, &state.Effect{Code: wire.CodeForgotten, Zxid: zxid})
+	}
 }
 
 // applied records the result of a write.

@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -22,6 +23,7 @@ func TestTheAuditLogTellsWhoHasDoneWhat(t *testing.T) {
 		s := startWithUsers(t, func(c *Config) { c.AuditLog = file })
 		createAll(t, s, "/a", "hidden")
 		loginAs(t, s, "root", "hidden too")
+		loginAs(t, s, "hidden-password", "root")
 		stranger := open(t, s)
 		stranger.ask(create("/a"))
 		stranger.want("1 NodeExists /a")
@@ -37,6 +39,7 @@ func TestTheAuditLogTellsWhoHasDoneWhat(t *testing.T) {
 			{`"user":"root","super":true,"session":"0x`, `"operation":"login","result":"OK"`},
 			{`"user":"root","super":true,"session":"0x`, `"operation":"create","path":"/a","result":"OK","zxid":`},
 			{`"user":"root","address":"127.0.0.1:`, `"operation":"login","result":"AuthFailed"`},
+			{`"user":"","address":"127.0.0.1:`, `"operation":"login","result":"AuthFailed"`},
 			{`"user":"","session":"0x`, `"operation":"create","path":"/a","result":"NodeExists"`},
 		}
 		if len(lines) != len(want) || strings.Contains(string(content), "hidden") {
@@ -74,7 +77,7 @@ func TestTheLogTellsOfTheAuditLogWhatIsSo(t *testing.T) {
 				right <- strings.Contains(line, "rejected") == (s.Load().conns.unaudited.Load())
 			}
 		}))
-		s.Store(startOne(t, func(c *Config) { c.AuditLog, c.AuditRequired, c.Log = filepath.Join(dir, "audit"), true, &log }))
+		s.Store(startOne(t, func(c *Config) { c.AuditLog, c.Log = filepath.Join(dir, "audit"), &log }))
 		p := open(t, s.Load())
 		if err := os.RemoveAll(dir); err != nil {
 			t.Fatal(err)
@@ -95,7 +98,15 @@ func TestTheLogTellsOfTheAuditLogWhatIsSo(t *testing.T) {
 func TestNobodyIsServedWithoutARequiredAuditLog(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "logs")
-		s := startOne(t, func(c *Config) { c.AuditLog, c.AuditRequired = filepath.Join(dir, "audit"), true })
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		s := startOne(t, func(c *Config) { c.AuditLog = filepath.Join(dir, "audit") })
+		first := open(t, s)
+		if err := os.RemoveAll(dir); err != nil {
+			t.Fatal(err)
+		}
+		first.ask(create("/first"))
 		served := func() bool { return !s.conns.unaudited.Load() }
 		poll.Eventually(t, "the server notices that there is no directory", func() bool { return !served() })
 		if w := turnedAway(connect(t, s)); w.Code != wire.CodeBusy || !strings.Contains(w.Detail, "audit log") || s.IsReady() {
@@ -115,4 +126,13 @@ func TestNobodyIsServedWithoutARequiredAuditLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func TestServerDoesNotStartWithUnwritableAuditLog(t *testing.T) {
+	_, err := Start(Config{
+		DataDir: t.TempDir(), ClientAddr: "127.0.0.1:0", RaftAddr: ports.One(t), AuditLog: filepath.Join(t.TempDir(), "missing", "audit"),
+	})
+	if err == nil || !strings.Contains(err.Error(), "--audit-log") {
+		t.Errorf("got %v", err)
+	}
 }

@@ -114,8 +114,8 @@ type Config struct {
 	// rotated at AuditLogSize bytes (default 100 MiB), and five old files are kept.
 	AuditLog     string
 	AuditLogSize uint64
-	// AuditRequired rejects clients while AuditLog is not writable.
-	AuditRequired bool
+	// AuditOptional keeps serving clients while AuditLog is not writable, which can lose records.
+	AuditOptional bool
 	// ConnectionsMax limits client connections (default 20,000). It is lowered to fit the open file
 	// limit.
 	ConnectionsMax int
@@ -285,9 +285,6 @@ func (c *Config) validate() error {
 	}
 	if err := c.ZooKeeper.validate(c.ClientTLS); err != nil {
 		return err
-	}
-	if c.AuditRequired && c.AuditLog == "" {
-		return errors.New("--audit-required requires --audit-log")
 	}
 	var err error
 	if c.AdvertiseRaftAddr, err = consensus.AdvertisedAddr(c.RaftAddr, c.AdvertiseRaftAddr, len(c.Members) <= 1 && !c.Join); err != nil {

@@ -51,6 +51,9 @@ func (p *loginPolicy) logIn(id session.ID, from net.Addr, attempt login.Attempt,
 	l, err := p.decideLogin(attempt, purpose, p.restricts(from))
 	if err != nil {
 		code, _ := state.RefusalOf(err)
+		if p.audit.file != nil && !p.auth.door.IsUser(attempt.User, p.replica.users()) {
+			attempt.User = ""
+		}
 		p.audit.loginFailed(id, from, attempt.User, code)
 	}
 	return l, err

@@ -9,7 +9,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
-	"github.com/coxswain-io/coxswain/internal/service/audit"
 	"github.com/coxswain-io/coxswain/internal/service/measure"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/lease"
@@ -262,13 +261,8 @@ func (r *replica) closeRevoked() {
 // taken effect nonetheless, because a duplicate of the command may be included in a snapshot, or
 // may be applied later without a waiter. The audit log therefore records an unknown outcome.
 func (r *replica) withdrawn(w waiter) {
+	r.audit.forgotten(w, r.st.Zxid())
 	if w.etcd != nil {
-		if client := w.etcd.client.principal.Audit; client != nil && !w.etcd.renews {
-			w.audit = audit.WriteOf(client, &wire.Request{Kind: wire.Multi})
-		}
 		w.etcd.finish(nil, &znode.Error{Code: znode.Code(wire.CodeForgotten)})
-	}
-	if w.audit != nil {
-		r.audit.applied(w.audit, &state.Effect{Code: wire.CodeForgotten, Zxid: r.st.Zxid()})
 	}
 }

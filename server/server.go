@@ -116,7 +116,9 @@ func Start(config Config) (*Server, error) {
 	s.replica.start(session.Boot(s.raft.Boot()))
 	s.resources.measureDisk()
 	s.resources.measureMemory()
-	s.audit.open()
+	if err := s.audit.open(); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
 	s.startTasks(ctx)
 	s.conns.setStarting("")
 	accept()
@@ -261,6 +263,9 @@ func (s *Server) Close() error {
 		s.cancel()
 		s.closeErr = s.raft.Close()
 		s.tasks.Wait()
+		for _, w := range s.proposer.Unclaimed() { // the other servers may still commit these writes
+			s.audit.forgotten(w, 0)
+		}
 		if err := s.audit.close(); err != nil {
 			s.closeErr = errors.Join(s.closeErr, err)
 		}

@@ -104,8 +104,8 @@ func (o *options) settings() []setting {
 			"log every login and client write to `FILE`, omitting data and secrets"),
 		fixed("audit-log-size", &o.AuditLogSize, usertext.Size, "100MiB",
 			"rotate the audit log at `SIZE`, keeping five old files"),
-		boolean("audit-required", &o.AuditRequired,
-			"reject clients while the audit log is not writable"),
+		negated("audit-required", &o.AuditOptional,
+			"reject clients while the audit log is not writable; false may lose records instead"),
 
 		heading("Peer security"),
 		fixed("raft-ca", &o.TLS.CA, path, "",
@@ -139,7 +139,7 @@ func (o *options) settings() []setting {
 		reloadable("disk-watermark", &o.DiskWatermark, usertext.Size, "512MiB",
 			"reject writes that add data when free disk space is below `SIZE`"),
 		reloadable("memory-limit", &o.MemoryLimit, memoryLimit, "auto",
-			"memory limit: a `SIZE`, off, or auto for 90% of the container limit; writes that add data are rejected above two thirds of it"),
+			"memory limit: a `SIZE`, off, or auto for 90% of the container limit or else 75% of the machine; writes that add data are rejected above two thirds of it"),
 		fixed("history-size", &o.HistorySize, signedSize, "64MiB",
 			"`SIZE` of the changes kept for resumed watches and old revisions; at most an eighth of --memory-limit is used"),
 		fixed("history-age", &o.HistoryAge, usertext.Duration, "0s",
@@ -218,6 +218,16 @@ func reloadable[T any](name string, field *T, parse func(string) (T, error), def
 // boolean declares a fixed setting that defaults to false and whose flag needs no value.
 func boolean(name string, field *bool, usage string) setting {
 	s := fixed(name, field, usertext.Bool, "false", usage)
+	s.isSwitch = true
+	return s
+}
+
+// negated is like boolean for a setting that defaults to true, and whose field holds its opposite.
+func negated(name string, field *bool, usage string) setting {
+	s := fixed(name, field, func(text string) (bool, error) {
+		on, err := usertext.Bool(text)
+		return !on, err
+	}, "true", usage)
 	s.isSwitch = true
 	return s
 }

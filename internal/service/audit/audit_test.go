@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -168,6 +169,29 @@ func TestNothingIsLostWhileTheFileCannotBeWritten(t *testing.T) {
 	if got := linesOf(t, name); len(got) != 1 {
 		t.Errorf("the file has %s", got)
 	}
+}
+
+// The file becomes writable just before Close, so no retry has found that out yet.
+func TestCloseWritesEveryRecordOfLosslessLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := filepath.Join(t.TempDir(), "later")
+		l := Open(Config{File: filepath.Join(dir, "audit"), Lossless: true, Changed: func(error) {}})
+		const records = 3 * queueBytesMax / (1 << 20)
+		outcome := append(wire.AppendOutcome(nil, wire.CloseSession, 9, nil), make([]byte, 1<<20)...)
+		for i := range 2 * records {
+			l.Answered(WriteOf(alice, &wire.Request{Kind: wire.CloseSession}), outcome)
+			if i == records {
+				time.Sleep(2 * retryEvery) // a retry takes the first half from the queue
+				synctest.Wait()
+			}
+		}
+		if err := errors.Join(os.Mkdir(dir, 0o700), l.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if got := len(linesOf(t, filepath.Join(dir, "audit"))); got != 2*records {
+			t.Errorf("the file has %d records of %d", got, 2*records)
+		}
+	})
 }
 
 func TestWhatIsLostIsCounted(t *testing.T) {

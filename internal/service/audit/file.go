@@ -141,5 +141,5 @@ func (f *file) close() error {
 	if f.open == nil {
 		return nil
 	}
-	return f.open.Close()
+	return errors.Join(f.open.Sync(), f.open.Close())
 }

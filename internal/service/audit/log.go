@@ -26,12 +26,17 @@ const (
 	retryEvery = time.Second
 )
 
+var errBehind = errors.New("records arrive faster than the disk takes them")
+
 // Config configures a [Log].
 type Config struct {
 	File string
 	Size int64 // size in bytes at which the file is rotated (default 100 MiB)
-	// Changed is called when a write fails or has hung for ten seconds, and with nil when the log
-	// can be written again. The calls do not overlap.
+	// Lossless keeps every record even if the queue is full. The caller must then stop the flow of
+	// records when Changed reports an error.
+	Lossless bool
+	// Changed is called when a write fails or has hung for ten seconds, or the queue is full, and
+	// with nil when the log can be written again. The calls do not overlap.
 	Changed func(err error)
 	Log     zerolog.Logger
 }
@@ -116,7 +121,7 @@ func (l *Log) add(r record, bytes int) {
 	// queue's whole limit.
 	bytes = min(bytes, queueBytesMax/2)
 	l.mu.Lock()
-	if l.bytes+bytes > queueBytesMax && len(l.queue) > 0 {
+	if l.bytes+bytes > queueBytesMax && len(l.queue) > 0 && !l.config.Lossless {
 		l.lost++
 	} else {
 		l.queue = append(l.queue, r)
@@ -141,6 +146,9 @@ func (l *Log) run() {
 		select {
 		case <-l.stop:
 			l.write()
+			if !l.failing {
+				l.write() // the first call may only have finished the records that a failure had left
+			}
 			return
 		case <-retry:
 		case <-wake:
@@ -161,16 +169,24 @@ func (l *Log) write() {
 				l.taken = l.taken[1:]
 			}
 		}
-		err := l.writing.Run(duty.StallLimit, func() error {
-			n, err := l.file.write(l.lines.Bytes())
-			l.lines.Next(n)
-			return err
-		})
-		l.failing = err != nil
-		if err != nil || len(l.taken) == 0 {
+		_ = l.writing.Run(duty.StallLimit, l.writeLines) // Run reports the error
+		if l.failing || len(l.taken) == 0 {
 			return
 		}
 	}
+}
+
+// writeLines writes l.lines. It returns errBehind if that succeeds but the queue is full.
+func (l *Log) writeLines() error {
+	n, err := l.file.write(l.lines.Bytes())
+	l.lines.Next(n)
+	l.failing = err != nil
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err == nil && l.bytes > queueBytesMax {
+		return errBehind
+	}
+	return err
 }
 
 // take moves the queue to l.taken, followed by a record of how many records were dropped, if any.

@@ -72,6 +72,16 @@ func (u *superUser) missed() {
 	}
 }
 
+// IsUser reports whether name is that of a user in the cluster, or of this server's super user.
+func (d *Door) IsUser(name string, cluster *Cluster) bool {
+	if _, exists := cluster.User(name); exists {
+		return true
+	}
+	line, err := d.super.read()
+	super, _, _ := strings.Cut(line, ":")
+	return err == nil && name == super
+}
+
 // CheckSuperUserFile returns an error if the named file cannot currently be used as
 // [Config].SuperUserFile. The error wraps [fs.ErrNotExist] if the file is absent.
 func CheckSuperUserFile(name string) error {

@@ -220,6 +220,16 @@ func (p *Proposer[W]) Claim(number uint64) (waiters []W, sealedAt time.Duration)
 	return r.waiters, r.sealedAt
 }
 
+// Unclaimed returns the waiters of all entries in flight.
+func (p *Proposer[W]) Unclaimed() (waiters []W) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, r := range p.unclaimed {
+		waiters = append(waiters, r.waiters...)
+	}
+	return waiters
+}
+
 // Waiters returns the waiters of an entry in flight, or nil. The slice must not be modified.
 func (p *Proposer[W]) Waiters(number uint64) []W {
 	p.mu.Lock()

@@ -170,9 +170,12 @@ func (e *Exchange) Step(token []byte) (challenge []byte, name string, err error)
 	return e.step(token)
 }
 
-// Claimed returns the unverified user name that a DIGEST-MD5 client sent, or "".
+// Claimed returns the unverified user name that a DIGEST-MD5 client sent, or "" if there is no such user.
 func (e *Exchange) Claimed() string {
 	if e.digest == nil {
+		return ""
+	}
+	if _, exists := e.digest.passwords[e.digest.user]; !exists {
 		return ""
 	}
 	return e.digest.user
