@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"embed"
@@ -36,12 +37,13 @@ type Config struct {
 type Console struct {
 	config Config
 	mux    *http.ServeMux
-	key    [32]byte // encrypts cookies and signs CSRF tokens
+	key    [32]byte // signs CSRF tokens
+	logins logins
 }
 
 // New returns a console.
 func New(config Config) *Console {
-	c := &Console{config: config, mux: http.NewServeMux()}
+	c := &Console{config: config, mux: http.NewServeMux(), logins: logins{all: map[string]login{}}}
 	rand.Read(c.key[:]) // never returns an error
 	c.mux.Handle("GET /console/", pages())
 	c.mux.HandleFunc("GET /console/token", c.giveToken)
@@ -105,11 +107,15 @@ func (c *Console) ask(w http.ResponseWriter, r *http.Request) {
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{}) // fails only with in-memory test writers
 	_ = control.SetWriteDeadline(time.Time{})
-	asked := r.Clone(r.Context())
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	asked := r.Clone(ctx)
 	asked.Header.Del("Authorization")
 	asked.Header.Del("Cookie")
 	if loggedIn {
-		asked.SetBasicAuth(login.User, login.Password)
+		asked.SetBasicAuth(login.user, login.password)
+		stop := context.AfterFunc(login.active, cancel)
+		defer stop()
 	}
 	c.config.Gateway.ServeHTTP(formLogin{w}, asked)
 }

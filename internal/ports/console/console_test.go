@@ -115,6 +115,16 @@ func TestAChangeNeedsTheTokenOfItsUser(t *testing.T) {
 	b.wants(b.do("DELETE", "/v1/nodes/a", "", "Coxswain-Console", b.do("GET", "/console/token", "").Body.String()), 200, "DELETE ann")
 }
 
+func TestLogoutEndsOnlyItsOwnLogin(t *testing.T) {
+	c := open(true)
+	first, second := &browser{T: t, console: c}, &browser{T: t, console: c}
+	first.logIn("ann", "right")
+	second.logIn("ann", "right")
+	first.wants(first.do("POST", "/console/logout", ""), 204, "")
+	first.wants(first.do("GET", "/v1/whoami", ""), 401, "AuthFailed") // with a copy of the cookie
+	second.wants(second.do("GET", "/v1/whoami", ""), 200, "GET ann")
+}
+
 func TestALoginIsASealedCookie(t *testing.T) {
 	b := &browser{T: t, console: open(true)}
 	b.wants(b.logIn("ann", "wrong"), 401, "wrong user or password")

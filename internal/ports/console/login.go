@@ -1,31 +1,70 @@
 package console
 
 import (
-	"crypto/aes"
-	"crypto/cipher"
+	"context"
 	"crypto/hmac"
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/x509"
-	"encoding/base64"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
+	"maps"
 	"net"
 	"net/http"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/wire"
 )
 
 const (
-	loginLasts = 12 * time.Hour // cookie lifetime: about one work shift
+	loginLasts = 12 * time.Hour // about one work shift
 	loginMax   = 4 << 10        // maximum size of the login form, in bytes
+
+	userLoginsMax = 100 // bounds the memory that one user can take
 )
 
-// login is the content of the login cookie.
+// A login is kept on the server. The browser's cookie holds only a random key to it, which is useless
+// once the login has ended.
 type login struct {
-	User, Password string
-	Until          time.Time
+	user, password string
+	active         context.Context // done when the login ends, which also ends its event streams
+	end            context.CancelFunc
+}
+
+// logins holds the current logins by their cookies.
+type logins struct {
+	mu  sync.Mutex
+	all map[string]login
+}
+
+// add starts the login l. It ends the user's oldest login if there are too many.
+func (ls *logins) add(key string, l login) {
+	l.active, l.end = context.WithTimeout(context.Background(), loginLasts)
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	maps.DeleteFunc(ls.all, func(_ string, other login) bool { return other.active.Err() != nil })
+	own := slices.DeleteFunc(slices.Collect(maps.Values(ls.all)), func(other login) bool { return other.user != l.user })
+	if len(own) >= userLoginsMax {
+		slices.MinFunc(own, func(a, b login) int { return a.until().Compare(b.until()) }).end()
+	}
+	ls.all[key] = l
+}
+
+func (ls *logins) get(key string) (login, bool) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	l, ok := ls.all[key]
+	if !ok || l.active.Err() != nil {
+		return login{}, false
+	}
+	return l, true
+}
+
+func (l login) until() time.Time {
+	deadline, _ := l.active.Deadline()
+	return deadline
 }
 
 // logIn verifies a user name and password, and sets the login cookie.
@@ -39,12 +78,12 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, loginMax)
-	l := login{User: r.PostFormValue("user"), Password: r.PostFormValue("password"), Until: time.Now().Add(loginLasts)}
-	if l.User == "" || l.Password == "" {
+	l := login{user: r.PostFormValue("user"), password: r.PostFormValue("password")}
+	if l.user == "" || l.password == "" {
 		http.Error(w, "Enter a user name and password.", http.StatusBadRequest)
 		return
 	}
-	if err := c.config.CheckLogin(r, l.User, l.Password); err != nil {
+	if err := c.config.CheckLogin(r, l.user, l.password); err != nil {
 		status := http.StatusUnauthorized
 		if errors.Is(err, wire.CodeBusy) || errors.Is(err, wire.CodeNoQuorum) {
 			status = http.StatusServiceUnavailable // the password was not checked
@@ -52,18 +91,17 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), status)
 		return
 	}
-	text, err := json.Marshal(l)
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-		return
-	}
 	cookie := cookieOf(r)
-	cookie.Value = base64.RawURLEncoding.EncodeToString(c.seal().Seal(nil, nil, text, []byte(cookie.Name)))
+	cookie.Value = rand.Text()
+	c.logins.add(cookie.Name+cookie.Value, l)
 	http.SetCookie(w, cookie)
 	w.WriteHeader(http.StatusNoContent)
 }
 
 func (c *Console) logOut(w http.ResponseWriter, r *http.Request) {
+	if l, ok := c.loginOf(r); ok {
+		l.end()
+	}
 	cookie := cookieOf(r)
 	cookie.MaxAge = -1
 	http.SetCookie(w, cookie)
@@ -85,33 +123,13 @@ func cookieOf(r *http.Request) *http.Cookie {
 	return cookie
 }
 
-// seal returns the cookie cipher, which generates its own random nonces.
-func (c *Console) seal() cipher.AEAD {
-	block, err := aes.NewCipher(c.key[:])
-	if err == nil {
-		var aead cipher.AEAD
-		if aead, err = cipher.NewGCMWithRandomNonce(block); err == nil {
-			return aead
-		}
-	}
-	panic(err) // only for an invalid key size
-}
-
 // loginOf returns the login in r's cookie, and reports whether it is valid and unexpired.
 func (c *Console) loginOf(r *http.Request) (l login, ok bool) {
 	cookie, err := r.Cookie(cookieOf(r).Name)
 	if err != nil {
 		return login{}, false
 	}
-	sealed, err := base64.RawURLEncoding.DecodeString(cookie.Value)
-	if err != nil {
-		return login{}, false
-	}
-	text, err := c.seal().Open(nil, nil, sealed, []byte(cookie.Name))
-	if err != nil || json.Unmarshal(text, &l) != nil || time.Now().After(l.Until) {
-		return login{}, false
-	}
-	return l, true
+	return c.logins.get(cookie.Name + cookie.Value)
 }
 
 // token returns the CSRF token that writes by r's user must carry. It depends on the user, so that
@@ -119,7 +137,7 @@ func (c *Console) loginOf(r *http.Request) (l login, ok bool) {
 func (c *Console) token(r *http.Request) string {
 	h := hmac.New(sha256.New, c.key[:])
 	l, _ := c.loginOf(r)
-	h.Write([]byte(l.User))
+	h.Write([]byte(l.user))
 	if certificate := certificateOf(r); certificate != nil {
 		h.Write(certificate.Raw)
 	}
