@@ -27,6 +27,7 @@ const (
 	evictedDetail   = "evicted at the connection limit before the handshake; retry or try another server"
 	displacedDetail = "evicted at the connection limit to make room for a lock holder; try another server"
 	unauditedDetail = "the audit log cannot be written and --audit-required is set; try another server"
+	claimedDetail   = "another cluster considers this server its member, so it could grant that cluster's locks again; see its log"
 )
 
 // connections is the registry of client connections. It enforces the connection limits, whose rules
@@ -36,6 +37,7 @@ const (
 type connections struct {
 	*env
 	unaudited atomic.Bool // the required audit log is not writable
+	claimed   atomic.Bool // the server has the problem cluster-split
 	etcdPeers etcdpeers.Table
 
 	mu        sync.Mutex
@@ -69,6 +71,8 @@ func (cs *connections) register(c endpoint) *rejection {
 		return &rejection{code: wire.CodeDraining, detail: drainingDetail}
 	case cs.starting != "":
 		return &rejection{code: wire.CodeNoQuorum, detail: cs.starting}
+	case cs.claimed.Load():
+		return &rejection{code: wire.CodeBusy, detail: claimedDetail}
 	case cs.unaudited.Load():
 		return &rejection{code: wire.CodeBusy, detail: unauditedDetail}
 	}
@@ -331,6 +335,13 @@ func (cs *connections) setUnaudited(unaudited bool) {
 	cs.unaudited.Store(unaudited)
 	if unaudited {
 		cs.interruptAll(wire.CodeBusy, unauditedDetail)
+	}
+}
+
+// setClaimed is like setUnaudited, for a lone server that another cluster considers its member.
+func (cs *connections) setClaimed(claimed bool) {
+	if was := cs.claimed.Swap(claimed); claimed && !was {
+		cs.interruptAll(wire.CodeBusy, claimedDetail)
 	}
 }
 

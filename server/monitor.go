@@ -69,6 +69,8 @@ func (m *monitor) run(ctx context.Context) {
 		m.checkBackups(now)
 		m.refusals.Check(now)
 		m.checkLockMixes(now)
+		_, claimed := m.problems.Has(health.ClusterSplit, uint64(m.me))
+		m.conns.setClaimed(claimed)
 		m.checkStalls(now)
 		m.checkMigration(now)
 		m.checkMirrors()
@@ -82,7 +84,7 @@ func (m *monitor) run(ctx context.Context) {
 
 func (m *monitor) ready() bool {
 	_, _, hasLeader := m.raft.Leader()
-	return hasLeader && m.replica.hasServed() && !m.conns.unaudited.Load() && !m.conns.isDraining() &&
+	return hasLeader && m.replica.hasServed() && !m.conns.unaudited.Load() && !m.conns.claimed.Load() && !m.conns.isDraining() &&
 		!m.stalls.stalled.Load() && !m.raft.DiskStalled() && !m.replica.standby()
 }
 

@@ -121,7 +121,7 @@ func (l *Log) reportClaim(now time.Time) {
 	if c := l.claim.Load(); c != nil {
 		l.cfg.Problems.Set(now, now.Sub(c.at) < strayReportFor, health.Problem{
 			Code: health.ClusterSplit, Server: l.cfg.ReplicaID,
-			What: fmt.Sprintf("server %d runs as a cluster of one, but server %d of another cluster considers it a member", l.cfg.ReplicaID, c.from),
+			What: fmt.Sprintf("server %d runs as a cluster of one, but server %d of another cluster considers it a member, so it rejects clients", l.cfg.ReplicaID, c.from),
 			Do:   "if it belongs there, it has lost its data: stop it and replace it. Otherwise remove it from the other cluster",
 		}, "the other cluster no longer contacts this server")
 	}
