@@ -1,6 +1,9 @@
 package server
 
 import (
+	"strings"
+
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/metric"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/znode"
@@ -16,6 +19,12 @@ func (r *replica) notifyWatchers(zxid znode.Zxid, changes []znode.Change) {
 		r.st.history.AppendWatched(zxid, changes, int64(r.now()))
 	} else {
 		r.st.history.Append(zxid, changes, int64(r.st.appliedAt))
+	}
+	for i := range changes {
+		// Only a namespace's record protects its nodes, so their history must end with the record.
+		if name, ok := strings.CutPrefix(changes[i].Path, access.NamespaceRoot+"/"); ok && changes[i].New == nil {
+			r.st.history.Break(access.NamespacePath(name), zxid)
+		}
 	}
 }
 

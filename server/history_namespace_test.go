@@ -1,0 +1,36 @@
+package server_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+)
+
+func TestDeletedNamespaceLeavesNoHistory(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		h, ctx := newHolder(t, false), t.Context()
+		namespaces, secret := admin.NamespacesOf(h.root), access.NamespacePath("pay")+"/secret"
+		h.ok(namespaces.Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay"}}))
+		_, _, err := h.root.Create(ctx, "/other", nil)
+		h.ok(err)
+		_, stat, err := h.root.Create(ctx, secret, []byte("hunter2"))
+		h.ok(errors.Join(err, h.root.Delete(ctx, secret), namespaces.Delete(ctx, "pay")))
+		for _, when := range []string{"before", "after"} {
+			anonymous := h.cluster.Client(t)
+			for path, want := range map[string]error{"/": client.ErrCompacted, secret: client.ErrCompacted, "/other": nil} {
+				if _, err := anonymous.ListPage(ctx, path, "", 100, client.AsOf(stat.Czxid)); !errors.Is(err, want) {
+					t.Errorf("%s a restart, %s: got %v, want %v", when, path, err, want)
+				}
+			}
+			for i := range 3 {
+				h.cluster.Stop(i)
+				h.cluster.Run(i)
+				h.cluster.WaitReady(i)
+			}
+		}
+	})
+}
