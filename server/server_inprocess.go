@@ -33,6 +33,21 @@ func (s *Server) ConnectReader(path string) (net.Conn, error) {
 	return s.connect(thisServer, nil, localOptions{caller: access.NamespacesReader(path)})
 }
 
+// Published reports for each of the paths whether DNS may reveal the service instance there. It
+// returns nil while the server is loading a snapshot.
+func (s *Server) Published(paths []string) (published []bool) {
+	s.replica.read(func(st *store) {
+		if st.emptied {
+			return
+		}
+		published = make([]bool, len(paths))
+		for i, path := range paths {
+			published[i] = st.Publishes(path)
+		}
+	})
+	return published
+}
+
 // ConnectAdministrator opens an in-process connection with every permission, for a component that
 // must clean up after a client whose permissions were revoked.
 func (s *Server) ConnectAdministrator() (net.Conn, error) {

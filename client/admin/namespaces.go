@@ -30,6 +30,10 @@ func NamespacesOf(c *client.Client) Namespaces { return Namespaces{c} }
 type NamespaceSpec struct {
 	access.Namespace
 	Nodes, Bytes int64
+
+	// PublishDNS makes [Namespaces.Create] publish the namespace's services over DNS. Without it,
+	// Create sets NoDNS.
+	PublishDNS bool
 }
 
 // setQuota validates s and stores its hard limits in q.
@@ -61,6 +65,7 @@ func (n Namespaces) Create(ctx context.Context, spec NamespaceSpec) error {
 	if err := spec.setQuota(&quota); err != nil {
 		return err
 	}
+	spec.NoDNS = spec.NoDNS || !spec.PublishDNS
 	p := pathsOf(spec.Name)
 	if err := n.checkNoHeirs(ctx, p); err != nil {
 		return err
@@ -119,7 +124,7 @@ func (n Namespaces) Change(ctx context.Context, name string, f func(*NamespaceSp
 		}
 		namespace, recordErr := access.ParseNamespace(name, string(record.Data))
 		quota, quotaErr := access.ParseQuota(p.quota, string(stored.Data))
-		spec := NamespaceSpec{namespace, quota.Nodes.Hard, quota.Bytes.Hard}
+		spec := NamespaceSpec{Namespace: namespace, Nodes: quota.Nodes.Hard, Bytes: quota.Bytes.Hard}
 		before := spec
 		f(&spec)
 		if err := cmp.Or(recordErr, quotaErr, spec.setQuota(&quota)); err != nil {

@@ -27,7 +27,7 @@ func namespaceVerb() *verb {
 				parse.Setting("", "write-rate", "N", "limit on writes per second and server; 0 removes it"),
 				parse.Setting("", "watches", "N", "limit on watches per server; 0 removes it"),
 				parse.Setting("", "sessions", "N", "limit on sessions in the cluster; 0 removes it"),
-				parse.Setting("", "dns", "on|off", "publish services over DNS, which has no login (default on)"),
+				parse.Setting("", "dns", "on|off", "publish services over DNS, which has no login (default off)"),
 			},
 		},
 		actions: []string{"create", "set", "list", "delete"}, group: "Access",
@@ -142,8 +142,8 @@ func (c *call) applyLimits(s *admin.NamespaceSpec) error {
 		}
 	}
 	if text, given := c.Values["dns"]; given {
-		s.NoDNS = text == "off"
-		if text != "on" && !s.NoDNS {
+		s.NoDNS, s.PublishDNS = text == "off", text == "on"
+		if !s.PublishDNS && !s.NoDNS {
 			return fmt.Errorf("--dns takes on or off, not %q", text)
 		}
 	}

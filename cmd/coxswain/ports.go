@@ -207,7 +207,7 @@ func (g *gateways) started(s *server.Server) {
 		g.http.Started(s, g.prober)
 	}
 	if g.dns != nil {
-		g.dns.Follow(s.ConnectReader)
+		g.dns.Follow(s)
 	}
 	g.etcdAddr = s.EtcdAddr()
 	if g.etcdAddr != "" {

@@ -20,11 +20,17 @@ func (s *State) raiseSecured(from, to Level, cluster ClusterID, admin string) {
 		record := access.UserRecord{Roles: []string{access.AdminRole}}
 		ops = append(ops, znode.Op{Kind: znode.OpCreate, Path: nodepath.Join(access.UserRoot, admin), Data: []byte(record.String()), Flags: znode.CreateParents})
 	}
+	s.commitAsService(ops...)
+}
+
+// commitAsService applies ops as an administrator, without limits. They have no effect if one of
+// them fails, as a create does if its node exists.
+func (s *State) commitAsService(ops ...znode.Op) {
 	txn := s.txn(0)
 	txn.Caller = s.callers.table.StrictCaller(access.Identity{Super: true})
 	var failed *znode.Error
 	s.results, s.changes, failed = s.tree.Apply(txn, ops, s.results, s.changes)
-	if failed == nil { // always, because the tree is empty and txn has no limits
+	if failed == nil {
 		s.commit(txn, s.changes)
 	}
 }

@@ -73,6 +73,9 @@ func (s *State) raise(from, to Level, cluster ClusterID) {
 	if from < feature.Roles && to >= feature.Roles {
 		s.tree.AssignRoles()
 	}
+	if from < feature.DNSRole && to >= feature.DNSRole {
+		s.keepPublishing()
+	}
 	if from < feature.Identity {
 		s.cluster = cluster
 	}

@@ -35,6 +35,9 @@ type query struct {
 	qtype   uint16
 	size    int        // maximum response size
 	local   netip.Addr // address of this server; invalid if it is not known
+
+	followed int  // number of aliases that were followed within the zone
+	dangling bool // the last of them points to a name that does not exist
 }
 
 // respond returns the response to request, which arrived at the address local.
@@ -93,11 +96,12 @@ func (q *query) answer(opcode int, class uint16) int {
 	} else if _, _, ready := q.catalog.route(labels); !ready {
 		q.Authoritative = false
 		return dns.RcodeServerFailure
-	} else if !q.addBelow(labels) {
+	} else if !q.addBelow(labels) || q.dangling {
 		q.Ns = append(q.Ns, q.soa())
 		return dns.RcodeNameError
 	}
-	if len(q.Answer) == 0 {
+	// After an alias within the zone, the response is about the last name of the chain (RFC 2308).
+	if len(q.Answer) == q.followed {
 		q.Ns = append(q.Ns, q.soa())
 	}
 	return dns.RcodeSuccess
@@ -198,6 +202,8 @@ func (q *query) addGroup(g *group) {
 		q.addAddresses(g, g.ipv4)
 	case dns.TypeAAAA:
 		q.addAddresses(g, g.ipv6)
+	case dns.TypeCNAME:
+		q.addAddresses(g, nil)
 	case dns.TypeTXT:
 		for _, i := range some(g.instances, q.size) {
 			q.Answer = append(q.Answer, &dns.TXT{Hdr: q.header(q.name, dns.TypeTXT), Txt: i.text})
@@ -229,9 +235,12 @@ func (q *query) addAlias(target string) {
 	alias.Hdr.Ttl = 0
 	q.Answer = append(q.Answer, alias)
 	loops := slices.ContainsFunc(q.Answer, func(r dns.RR) bool { return strings.EqualFold(r.Header().Name, target) })
-	if labels, _ := q.catalog.below(target); len(labels) > 0 && !loops && len(q.Answer) < aliasesMax {
+	if labels, _ := q.catalog.below(target); len(labels) > 0 && !loops && len(q.Answer) < aliasesMax && q.qtype != dns.TypeCNAME {
 		q.name = target
-		q.addBelow(labels)
+		q.followed++
+		if _, _, ready := q.catalog.route(labels); ready && !q.addBelow(labels) {
+			q.dangling = true
+		}
 	}
 }
 

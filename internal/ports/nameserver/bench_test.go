@@ -19,7 +19,7 @@ func BenchmarkAnswer(b *testing.B) {
 			all = append(all, recipes.ServiceInstance{Service: s, Health: recipes.HealthPassing})
 		}
 		c := &catalog{domain: "coxswain.", cache: new(recipes.Cache), names: map[string][]string{}}
-		c.services = map[string]*service{"web": newService(all, c.domain)}
+		c.preload("web", all)
 		for _, kind := range []uint16{dns.TypeA, dns.TypeSRV} {
 			b.Run(fmt.Sprintf("%s/%d", dns.TypeToString[kind], instances), func(b *testing.B) {
 				query := new(dns.Msg).SetQuestion("web.service.coxswain.", kind).SetEdns0(1232, false)

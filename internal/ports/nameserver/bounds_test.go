@@ -19,7 +19,7 @@ func TestRecordsFollowOnTime(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3)
 		cluster.DelayPeers(peerRTT / 2)
 		s := &Server{catalog: &catalog{domain: "coxswain."}, closing: t.Context()} // sockets would stop the clock
-		s.Follow(cluster.Server(0).ConnectReader)
+		s.Follow(cluster.Server(0))
 		t.Cleanup(s.running.Wait)
 		await := func(what string, limit time.Duration, records int) {
 			t.Helper()

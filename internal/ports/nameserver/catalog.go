@@ -6,11 +6,13 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
@@ -38,12 +40,46 @@ type catalog struct {
 	moves      atomic.Pointer[inprocess.MoveReporter] // see [catalog.moved]; set only in the top-level catalog
 
 	mu       sync.RWMutex
-	cache    *recipes.Cache      // mirrors layout.ServicesRoot; nil until the first load
-	names    map[string][]string // service names by label; nil if it must be rebuilt
-	services map[string]*service // keyed by label; built on demand
+	cache    *recipes.Cache         // mirrors layout.ServicesRoot; nil until the first load
+	names    map[string][]string    // service names by label; nil if it must be rebuilt
+	services map[string]*registered // keyed by label; built on demand
+
+	published func([]recipes.ServiceInstance) []bool // see [Source]
 }
 
-// service is what is registered under one label: one service, or several whose names differ in case.
+// recheckAfter is how long the catalog relies on which instances are published. It must ask again,
+// because changing an ACL or a role fires no watch on the services.
+const recheckAfter = 500 * time.Millisecond
+
+// registered is everything that is registered under one label.
+type registered struct {
+	all       []recipes.ServiceInstance
+	published []bool // parallel to all
+	checked   time.Time
+	service   *service // the published instances; nil if there are none
+}
+
+func (r *registered) isCurrent() bool { return r != nil && time.Since(r.checked) < recheckAfter }
+
+// publish updates r.service, if published is known and has changed.
+func (r *registered) publish(published []bool, domain string) {
+	r.checked = time.Now()
+	if published == nil || slices.Equal(published, r.published) {
+		return
+	}
+	var shown []recipes.ServiceInstance
+	for i := range r.all {
+		if published[i] {
+			shown = append(shown, r.all[i])
+		}
+	}
+	r.published, r.service = published, nil
+	if len(shown) > 0 {
+		r.service = newService(shown, domain)
+	}
+}
+
+// service is what is published under one label: one service, or several whose names differ in case.
 type service struct {
 	group                   // all instances
 	below map[string]*group // keyed by the label of an instance ID or tag
@@ -69,7 +105,7 @@ type instance struct {
 }
 
 // mirror keeps the catalog up to date with the services under root until ctx is done or it fails.
-func (c *catalog) mirror(ctx context.Context, cl *client.Client, root string) error {
+func (c *catalog) mirror(ctx context.Context, cl *client.Client, source Source, root string) error {
 	view, err := cl.Chroot(root)
 	if err != nil {
 		return err
@@ -81,7 +117,13 @@ func (c *catalog) mirror(ctx context.Context, cl *client.Client, root string) er
 	defer cache.Close()
 	changes := cache.Changes()
 	defer changes.Close()
-	c.follow(cache)
+	c.follow(cache, func(instances []recipes.ServiceInstance) []bool {
+		paths := make([]string, len(instances))
+		for i := range instances {
+			paths[i] = path.Join(root, layout.ServicesRoot, instances[i].Name, instances[i].ID)
+		}
+		return source.Published(paths)
+	})
 	for change := range client.Until(ctx, changes.C()) {
 		c.apply(&change)
 	}
@@ -89,16 +131,16 @@ func (c *catalog) mirror(ctx context.Context, cl *client.Client, root string) er
 }
 
 // follow switches the catalog to a new cache and discards the derived records.
-func (c *catalog) follow(cache *recipes.Cache) {
+func (c *catalog) follow(cache *recipes.Cache, published func([]recipes.ServiceInstance) []bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.cache, c.names, c.services = cache, nil, map[string]*service{}
+	c.cache, c.published, c.names, c.services = cache, published, nil, map[string]*registered{}
 }
 
 // apply invalidates the records affected by change. The cache's view already includes the change.
 func (c *catalog) apply(change *recipes.Change) {
-	path := cmp.Or(change.New.Path, change.Old.Path)
-	name, instance, _ := strings.Cut(strings.TrimPrefix(path, layout.ServicesRoot+"/"), "/")
+	changed := cmp.Or(change.New.Path, change.Old.Path)
+	name, instance, _ := strings.Cut(strings.TrimPrefix(changed, layout.ServicesRoot+"/"), "/")
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if change.Type == recipes.Reset || instance == "" {
@@ -120,17 +162,37 @@ func (c *catalog) loaded() bool {
 
 // find returns the service with the given label, or nil.
 func (c *catalog) find(label string) *service {
-	c.mu.RLock()
-	found, names := c.services[label], c.names
-	c.mu.RUnlock()
-	if found != nil || names != nil && names[label] == nil {
+	if found, known := c.lookUp(label); known {
 		return found
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if found := c.services[label]; found != nil {
-		return found
+	r := c.services[label]
+	if r == nil {
+		r = &registered{all: c.instances(label)}
+		if len(r.all) == 0 {
+			return nil
+		}
+		c.services[label] = r
 	}
+	if !r.isCurrent() {
+		r.publish(c.published(r.all), c.domain)
+	}
+	return r.service
+}
+
+// lookUp is like find, but reports known = false instead of building anything.
+func (c *catalog) lookUp(label string) (_ *service, known bool) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if r := c.services[label]; r.isCurrent() {
+		return r.service, true
+	}
+	return nil, c.names != nil && c.names[label] == nil
+}
+
+// instances returns what is registered under label. The caller holds c.mu exclusively.
+func (c *catalog) instances(label string) []recipes.ServiceInstance {
 	view, _ := c.cache.View()
 	if c.names == nil {
 		c.names = map[string][]string{}
@@ -145,40 +207,37 @@ func (c *catalog) find(label string) *service {
 	for _, name := range c.names[label] {
 		all = append(all, recipes.InstancesIn(view, layout.ServicesRoot+"/"+name)...)
 	}
-	if len(all) == 0 {
-		return nil
-	}
-	found = newService(all, c.domain)
-	c.services[label] = found
-	return found
+	return all
 }
 
 func newService(all []recipes.ServiceInstance, domain string) *service {
 	s := &service{below: map[string]*group{}}
-	healthy := make([]*instance, len(all))
-	for i := range all {
-		if all[i].Health == recipes.HealthPassing {
-			healthy[i] = newInstance(&all[i], domain)
-		}
-		s.add(healthy[i])
-		for _, label := range labelsOf(all[i].ID) {
-			s.groupBelow(label).add(healthy[i])
-		}
-	}
-	// Remember which labels are instance IDs. A tag with the same label is ignored, because SRV
-	// records use the ID's name as their target.
-	ids := maps.Clone(s.below)
-	// newest maps a tag's label to 1 + the index of the last instance added under it, so that no
-	// instance is added twice.
-	newest := map[string]int{}
+	tags := make([][]string, len(all)) // the distinct labels of each instance's tags
+	isTag := map[string]bool{}
 	for i := range all {
 		for _, tag := range all[i].Tags {
-			for _, label := range labelsOf(tag) {
-				if ids[label] == nil && newest[label] != i+1 {
-					newest[label] = i + 1
-					s.groupBelow(label).add(healthy[i])
-				}
-			}
+			tags[i] = append(tags[i], labelsOf(tag)...)
+		}
+		slices.Sort(tags[i])
+		tags[i] = slices.Compact(tags[i])
+		for _, label := range tags[i] {
+			isTag[label] = true
+		}
+	}
+	for i := range all {
+		// A tag such as "primary" moves between instances, so it takes precedence over an equal ID.
+		// That instance gets another label, because its SRV record needs a target of its own.
+		own := slices.DeleteFunc(labelsOf(all[i].ID), func(label string) bool { return isTag[label] })
+		if len(own) == 0 {
+			own = []string{Label("id." + all[i].ID)}
+		}
+		var healthy *instance
+		if all[i].Health == recipes.HealthPassing {
+			healthy = newInstance(&all[i], own[0], domain)
+		}
+		s.add(healthy)
+		for _, label := range slices.Concat(own, tags[i]) {
+			s.groupBelow(label).add(healthy)
 		}
 	}
 	s.unique()
@@ -227,10 +286,13 @@ func (g *group) unique() {
 
 // newInstance converts a registered instance to the data for its DNS records. It returns nil if the
 // address is neither a usable IP address nor a valid host name.
-func newInstance(s *recipes.ServiceInstance, domain string) *instance {
+func newInstance(s *recipes.ServiceInstance, label, domain string) *instance {
 	host, port, err := net.SplitHostPort(s.Address)
 	if err != nil {
 		host = s.Address
+	}
+	if strings.Contains(port, "/") { // a URL, such as unix:///run/web.sock
+		return nil
 	}
 	i := &instance{weight: 1, text: textOf(s)}
 	if n, err := strconv.ParseUint(port, 10, 16); err == nil {
@@ -240,13 +302,13 @@ func newInstance(s *recipes.ServiceInstance, domain string) *instance {
 		i.weight = uint16(n)
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
-		i.ip, i.target = ip.Unmap(), Label(s.ID)+"."+Label(s.Name)+".service."+domain
+		i.ip, i.target = ip.Unmap(), label+"."+Label(s.Name)+".service."+domain
 		// The name can be too long only in a namespace, whose domain is longer.
 		if len(i.target) > nameBytesMax {
 			i.target, i.port = "", 0 // keep the address records, but omit the SRV record
 		}
-		if ip.Zone() != "" {
-			return nil // an IPv6 address with a zone is meaningful only on one machine
+		if ip.Zone() != "" || i.ip.IsUnspecified() {
+			return nil // such an address is meaningful only on one machine
 		}
 		return i
 	}

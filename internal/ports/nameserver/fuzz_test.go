@@ -2,6 +2,7 @@ package nameserver
 
 import (
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,7 +28,7 @@ func FuzzQuery(f *testing.F) {
 		instances = append(instances, recipes.ServiceInstance{Service: s, Health: recipes.HealthPassing})
 	}
 	c := &catalog{domain: "coxswain.", cache: new(recipes.Cache), names: map[string][]string{}}
-	c.services = map[string]*service{"web": newService(instances, c.domain)}
+	c.preload("web", instances)
 	f.Fuzz(func(t *testing.T, packet []byte, udp bool) {
 		query := new(dns.Msg)
 		if query.Unpack(packet) != nil {
@@ -50,7 +51,7 @@ func FuzzRecord(f *testing.F) {
 		good := recipes.Service{Name: name, ID: "good", Address: "10.0.0.1:80"}
 		domain := strings.Repeat("d", labelBytesMax) + "." + strings.Repeat("d", domainBytesMax-labelBytesMax-2) + "."
 		c := &catalog{domain: domain, cache: new(recipes.Cache), names: map[string][]string{}}
-		c.services = map[string]*service{Label(name): newService([]recipes.ServiceInstance{{Service: odd, Health: recipes.HealthPassing}, {Service: good, Health: recipes.HealthPassing}}, domain)}
+		c.preload(Label(name), []recipes.ServiceInstance{{Service: odd, Health: recipes.HealthPassing}, {Service: good, Health: recipes.HealthPassing}})
 		for _, kind := range []uint16{dns.TypeA, dns.TypeAAAA, dns.TypeSRV, dns.TypeTXT} {
 			query := new(dns.Msg).SetQuestion(Label(name)+".service."+domain, kind)
 			packed, err := c.respond(query, false, &net.TCPAddr{}).Pack()
@@ -63,4 +64,11 @@ func FuzzRecord(f *testing.F) {
 			}
 		}
 	})
+}
+
+// preload makes c publish all under label, and nothing else.
+func (c *catalog) preload(label string, all []recipes.ServiceInstance) {
+	c.services = map[string]*registered{label: {all: all}}
+	c.names = map[string][]string{label: {label}}
+	c.published = func(all []recipes.ServiceInstance) []bool { return slices.Repeat([]bool{true}, len(all)) }
 }

@@ -32,7 +32,7 @@ func start(t *testing.T, servers int, options ...servertest.Option) *site {
 	s := &site{Cluster: servertest.Start(t, servers, options...)}
 	s.client = s.Client(t)
 	s.dns = listen(t)
-	s.dns.Follow(s.Server(0).ConnectReader)
+	s.dns.Follow(s.Server(0))
 	return s
 }
 

@@ -57,6 +57,7 @@ type Config struct {
 // Server answers queries until it is closed.
 type Server struct {
 	config    Config
+	source    Source // set by Follow
 	catalog   *catalog
 	udp       net.PacketConn
 	tcp       net.Listener
@@ -110,15 +111,23 @@ func Listen(config Config) (*Server, error) {
 	return s, nil
 }
 
-// Follow starts watching the registered services in the background. connect must return a
-// connection to a cluster server that can read the subtree at path. The services of namespaces are
-// served too if that connection can read the namespace records. Call Follow once, and not after
-// Close.
-func (s *Server) Follow(connect func(path string) (net.Conn, error)) {
+// A Source is the cluster server whose services a [Server] publishes.
+type Source interface {
+	// ConnectReader returns a connection that can read the subtree at path, the same subtree of each
+	// namespace, and the namespace records.
+	ConnectReader(path string) (net.Conn, error)
+	// Published reports for each path whether the instance there may be revealed. It returns nil if
+	// that is unknown at the moment.
+	Published(paths []string) []bool
+}
+
+// Follow starts watching the registered services in the background. Call it once, and not after Close.
+func (s *Server) Follow(source Source) {
+	s.source = source
 	config := client.Config{
 		Servers: []string{"the server of this process"}, Name: "DNS", Renew: true,
 		DialContext: func(context.Context, string, string) (net.Conn, error) {
-			c, err := connect(layout.ServicesRoot)
+			c, err := source.ConnectReader(layout.ServicesRoot)
 			if moves, ok := c.(inprocess.MoveReporter); ok {
 				s.catalog.moves.Store(&moves)
 			}
@@ -186,7 +195,7 @@ func (s *Server) followClient(ctx context.Context, config client.Config) error {
 		// If the top-level services have moved to another cluster, retry without closing the
 		// client. The namespaces use it too, and may not have moved.
 		for {
-			err := s.catalog.mirror(following, c, "/")
+			err := s.catalog.mirror(following, c, s.source, "/")
 			if !isSuperseded(err) || sleep.For(following, retryPause) != nil {
 				return err
 			}

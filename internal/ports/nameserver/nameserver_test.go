@@ -16,7 +16,7 @@ func TestAnswers(t *testing.T) {
 	s.put(t, "web", "web-1", `{"address":"10.0.0.7:80","tags":["eu","canary"],"metadata":{"weight":"10","path":"C:\\x"}}`)
 	s.put(t, "web", "web-2", `{"address":"[2001:db8::7]:8080","tags":["EU"],"health":"passing"}`)
 	s.put(t, "web", "sick", `{"address":"10.0.0.9:80","tags":["us"],"health":"critical","note":"no sign of life"}`)
-	s.put(t, "web", "10.0.0.7:81", `{"address":"10.0.0.7:81","tags":["web-1"]}`) // the id by default
+	s.put(t, "web", "10.0.0.7:81", `{"address":"10.0.0.7:81","tags":["web-x"]}`) // the id by default
 	s.put(t, "web", "note", `this is no instance`)
 	s.put(t, "db", "db-1", `{"address":"db.example.org:5432"}`)
 	s.put(t, "db", "db-2", `{"address":"db.example.org:5432"}`)
@@ -36,7 +36,7 @@ func TestAnswers(t *testing.T) {
 		"web.service.coxswain AAAA": "2001:db8::7",
 		"web.service.coxswain SRV": "0 1 8080 web-2.web.service.coxswain., 0 1 81 10-0-0-7-81-601ee185.web.service.coxswain., " +
 			"0 10 80 web-1.web.service.coxswain.",
-		"web.service.coxswain TXT":                    `"id=10.0.0.7:81" "tags=web-1", "id=web-1" "tags=eu,canary" "path=C:\\x" "weight=10", "id=web-2" "tags=EU"`,
+		"web.service.coxswain TXT":                    `"id=10.0.0.7:81" "tags=web-x", "id=web-1" "tags=eu,canary" "path=C:\\x" "weight=10", "id=web-2" "tags=EU"`,
 		"web.service.coxswain MX":                     "empty",
 		"WEB.Service.CoxSwain A":                      "10.0.0.7",
 		"_web._tcp.service.coxswain A":                "10.0.0.7",

@@ -2,7 +2,6 @@ package nameserver
 
 import (
 	"context"
-	"errors"
 	"sync"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -19,11 +18,7 @@ const namespaceLabel = "ns"
 // followNamespaces maintains a catalog for each published namespace until ctx is done or c fails.
 func (s *Server) followNamespaces(ctx context.Context, c *client.Client) error {
 	records, err := recipes.NewCache(ctx, c, access.NamespaceRoot, recipes.SkipUnreadable())
-	if errors.Is(err, client.ErrNoAuth) {
-		// The connection passed to Follow has no permission to read namespaces, so serve none.
-		s.catalog.namespaces.Store(new(map[string]*catalog))
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	defer records.Close()
@@ -45,7 +40,9 @@ func (s *Server) followNamespaces(ctx context.Context, c *client.Client) error {
 			if stops[name] == nil {
 				ctx, stop := context.WithCancel(ctx)
 				stops[name] = stop
-				followers.Go(func() { s.retry(ctx, func() error { return catalog.mirror(ctx, c, access.NamespacePath(name)) }) })
+				followers.Go(func() {
+					s.retry(ctx, func() error { return catalog.mirror(ctx, c, s.source, access.NamespacePath(name)) })
+				})
 			}
 		}
 		select {

@@ -25,7 +25,8 @@ func TestNamespacesArePublished(t *testing.T) {
 	root := s.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("first") })
 	namespaces := admin.NamespacesOf(root)
 	must(admin.Require(ctx, root, true))
-	must(namespaces.Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay"}}))
+	must(admin.PublishDNS(ctx, root, true))
+	must(namespaces.Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay"}, PublishDNS: true}))
 	for i, path := range []string{"/", "/namespaces/plain", "/namespaces/pay"} {
 		var err error
 		s.client, err = root.Chroot(path)

@@ -79,6 +79,7 @@ const (
 	OwnDeletes  Level = 16 // a session needs no permission to delete its own ephemeral nodes
 
 	SecuredStart Level = 16 // a new cluster can require logins from its first transaction
+	DNSRole      Level = 16 // with logins required, DNS answers only what a role publishes
 )
 
 // Rules is the set of changes that are in effect at some level. The zero value has all of them.

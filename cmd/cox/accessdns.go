@@ -1,0 +1,79 @@
+package main
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
+)
+
+// dnsRoleLevel is the feature level from which a cluster that requires logins publishes only what
+// [access.DNSRole] covers, even if that role is missing.
+const dnsRoleLevel = 16
+
+type publishedRecord struct {
+	Published []string `json:"published"` // path patterns
+}
+
+func (r *publishedRecord) PrintText(o *render.Output) {
+	if len(r.Published) == 0 {
+		o.Printf("DNS publishes no services\n")
+	} else {
+		o.Printf("DNS publishes the services in %s, except those that an ACL protects\n", strings.Join(r.Published, ", "))
+	}
+}
+
+// accessDNS sets whether DNS publishes the services outside namespaces, unless mode is empty, and
+// prints all that it publishes.
+func (c *call) accessDNS(mode string) error {
+	if mode != "" && mode != "on" && mode != "off" {
+		return c.Misuse("access dns takes on or off, not %q", mode)
+	}
+	cl, err := c.cluster()
+	if err == nil && mode != "" {
+		err = admin.PublishDNS(c.ctx, cl, mode == "on")
+	}
+	if err != nil {
+		return err
+	}
+	published, err := c.publishedOutsideNamespaces(cl)
+	if err != nil {
+		return err
+	}
+	namespaces, err := cl.Namespaces(c.ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range namespaces {
+		if !n.NoDNS {
+			published = append(published, access.NamespacePath(n.Name)+layout.ServicesRoot)
+		}
+	}
+	return c.print(&publishedRecord{published})
+}
+
+func (c *call) publishedOutsideNamespaces(cl *client.Client) ([]string, error) {
+	patterns := []string{}
+	grants, err := admin.RolesOf(cl).Get(c.ctx, access.DNSRole)
+	if !errors.Is(err, client.ErrNoNode) {
+		for _, g := range grants {
+			if g.Perms&access.Read != 0 {
+				patterns = append(patterns, g.Pattern)
+			}
+		}
+		return patterns, err
+	}
+	who, err := cl.WhoAmI(c.ctx)
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := client.Health(c.ctx, c.shell.config())
+	if err == nil && (!who.LoginRequired || cluster.Level < dnsRoleLevel) {
+		patterns = append(patterns, layout.ServicesRoot)
+	}
+	return patterns, err
+}
