@@ -173,8 +173,8 @@
 # reject writes that add data when free disk space is below SIZE
 #disk-watermark: 512MiB
 
-# memory limit: a SIZE, off, or auto for 90% of the container limit or else 75% of
-# the machine; writes that add data are rejected above two thirds of it
+# memory limit: a SIZE, off, or auto for 90% of the container limit or else 75%
+# of the machine; writes that add data are rejected above two thirds of it
 #memory-limit: auto
 
 # SIZE of the changes kept for resumed watches and old revisions; at most an
