@@ -45,7 +45,9 @@ var mirrorProblems = []struct {
 	},
 	{
 		state: standby.Split, code: health.MirrorSplit, what: "two clusters accept writes", source: true,
-		do: "cox mirror promote --from in the promoted cluster makes its source read-only, and deletes nothing", over: "no subtree has two writable copies",
+		do: "after a failover, cox mirror promote --from in the promoted cluster makes its source read-only, and deletes nothing; " +
+			"after a rehearsal, make the promoted copy a standby again (see cox help mirror)",
+		over: "no subtree has two writable copies",
 	},
 }
 

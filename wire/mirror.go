@@ -126,7 +126,8 @@ const (
 	// MirrorApply applies Batch. It fails with Mismatch unless Batch starts at the checkpoint.
 	MirrorApply  MirrorAction = 3
 	MirrorReport MirrorAction = 4 // stores Problem until the next batch
-	// MirrorPromote starts or continues a promotion. It uses Force, SequenceGap and KeepVersions.
+	// MirrorPromote starts or continues a promotion. It uses Force, SequenceGap, KeepVersions and
+	// Failover.
 	MirrorPromote MirrorAction = 5
 	MirrorForget  MirrorAction = 6 // removes the record of a promoted mirror
 	// MirrorShrink makes space in a standby that is too full to continue copying. It applies only
@@ -173,7 +174,7 @@ func (a MirrorAction) String() string {
 // MirrorCommand is the body of a Mirror request.
 //
 //	[u action, s path, i requested ms, s problem, t force, i sequence gap, batch,
-//	 u settled, successor, i wait ms, t keep versions, u order]
+//	 u settled, successor, i wait ms, t keep versions, u order, t failover]
 type MirrorCommand struct {
 	Action      MirrorAction
 	Path        string // the standby subtree's root
@@ -209,6 +210,10 @@ type MirrorCommand struct {
 	// order, from 1 to Batch.Fence. Order identifies this numbering, and the promotion restarts if
 	// Order changes between steps. Feature level 12 ignores this field.
 	Order uint64
+
+	// Failover makes MirrorPromote set [MirrorState].Failover, even if the subtree is already
+	// promoted. Feature levels below 16 ignore this field.
+	Failover bool
 }
 
 // MirrorPhase is the phase of a mirrored subtree. The values are stored.
@@ -232,7 +237,7 @@ const (
 //	        u settled, s problem, s unreleased, s rejected path, s rejected user, i synced,
 //	        i resyncs, i sequence gap, i rejected, i rejected at, u source level,
 //	        i promoted at, successor, t drained, t access, t keep versions,
-//	        [s revoked…], [u copier…], u order]
+//	        [s revoked…], [u copier…], u order, t failover]
 type MirrorState struct {
 	Path       string
 	Phase      MirrorPhase
@@ -258,6 +263,10 @@ type MirrorState struct {
 	SequenceGap  int64
 	KeepVersions bool   // see [MirrorCommand]; absent if false
 	Order        uint64 // see [MirrorCommand]; absent if 0
+
+	// Failover means that the subtree was promoted to replace its source, so a mirror must make the
+	// source read-only. It is absent if false, as after a rehearsal and below feature level 16.
+	Failover bool
 
 	// The following fields apply to a read-only subtree with Access set, and are absent below
 	// feature level 13.
@@ -459,11 +468,12 @@ func decodeMirrorKeys(d *Decoder) (keys []MirrorKey) {
 }
 
 func appendMirrorCommand(dst []byte, c *MirrorCommand) []byte {
-	ordered := c.Order != 0
+	ordered := c.Order != 0 || c.Failover
 	switches := ordered || c.Settled != 0 || c.Successor != Successor{} || c.WaitMS != 0 || c.KeepVersions
 	fields := optional(mirrorCommandFields, 3, switches)
 	fields = optional(fields, 1, c.KeepVersions || ordered)
-	dst = AppendArray(dst, optional(fields, 1, ordered))
+	fields = optional(fields, 1, ordered)
+	dst = AppendArray(dst, optional(fields, 1, c.Failover))
 	dst = AppendString(AppendUint(dst, uint64(c.Action)), c.Path)
 	dst = AppendString(AppendInt(dst, c.RequestedMS), cut(c.Problem, DetailBytesMax))
 	dst = AppendMirrorBatch(AppendInt(AppendBool(dst, c.Force), c.SequenceGap), &c.Batch)
@@ -475,6 +485,9 @@ func appendMirrorCommand(dst []byte, c *MirrorCommand) []byte {
 	}
 	if ordered {
 		dst = AppendUint(dst, c.Order)
+	}
+	if c.Failover {
+		dst = AppendBool(dst, true)
 	}
 	return dst
 }
@@ -497,6 +510,10 @@ func decodeMirrorCommand(d *Decoder, r *Request) error {
 		}
 		if r.Rules.Has(feature.Progress) && fields > mirrorCommandFields {
 			r.Mirror.Order = d.Uint()
+			fields--
+		}
+		if r.Rules.Has(feature.Failovers) && fields > mirrorCommandFields {
+			r.Mirror.Failover = d.Bool()
 			fields--
 		}
 	}
@@ -529,6 +546,8 @@ func decodeChanges(d *Decoder, r *Request) {
 func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 	extra := 0 // number of optional fields, through the last one that is set
 	switch {
+	case m.Failover:
+		extra = 10
 	case len(m.Revoked)+len(m.Copiers) > 0 || m.Order != 0:
 		extra = 9
 	case m.KeepVersions:
@@ -573,6 +592,9 @@ func AppendMirrorState(dst []byte, m *MirrorState) []byte {
 		}
 		dst = AppendUint(dst, m.Order)
 	}
+	if extra >= 10 {
+		dst = AppendBool(dst, m.Failover)
+	}
 	return dst
 }
 
@@ -609,6 +631,10 @@ func (d *Decoder) MirrorState() MirrorState {
 			}
 			m.Order = d.Uint()
 			fields -= 3
+			if fields > mirrorStateFields {
+				m.Failover = d.Bool()
+				fields--
+			}
 		}
 	}
 	d.skipFields(fields - mirrorStateFields)

@@ -34,8 +34,9 @@ func mirrorVerb() *verb {
 				parse.Setting("", "max-lag", "DURATION", "status: exit with status 1 unless every standby is following within this lag"),
 				parse.Setting("", "sequence-gap", "N", "promote: versions and sequence numbers to skip (default: 1000000 sequence numbers only)"),
 				parse.Flag("", "access", "run: keep users, roles, quotas and namespaces equal to the source's"),
-				parse.Flag("", "both-ways", "run: after a switch-over, continue in the other direction"),
+				parse.Flag("", "both-ways", "run: copy in the other direction once the source is the standby"),
 				parse.Setting("", "max-wait", "DURATION", "switch, promote: the longest session timeout or lease TTL to wait for (default 1m)"),
+				parse.Flag("", "rehearsal", "promote: leave the source writable, so that both clusters accept writes"),
 				parse.Flag("", "undo", "switch: make the source the writable cluster again"),
 				parse.Flag("", "force", "switch: ignore longer timeouts and pending revocations; promote: use this copy as it is; reset: replace the nodes at PATH"),
 			},
@@ -45,17 +46,21 @@ func mirrorVerb() *verb {
 		details: `cox connects to the standby cluster as usual, and to the source with the --from options. No
 credentials are shared between the two.
 
-run copies the source to the empty subtree at PATH, then follows it until Ctrl-C or a promotion. The
-subtree is read-only meanwhile. Ephemeral nodes are not copied. status shows the lag and any rejected
-writes.
+run copies the source to the empty subtree at PATH, then follows it. The subtree is read-only until
+it is promoted. Ephemeral nodes are not copied. Leave run running after a promotion, because it
+completes a failover. status shows the lag and any rejected writes.
 
 switch exchanges the roles without losing a write: it makes the source read-only, waits until its
 locks are released or have expired, promotes the standby, and makes the source a standby. Repeat it
 after an interruption, or add --undo.
 
-promote is for a lost source. It stops the mirror for good and makes the subtree writable, with
-fences above the source's. With --from, it also makes the source read-only; repeat it when a lost
-source returns. Without --from, both clusters may accept writes.
+promote --from is for a lost source. It makes the subtree writable, with fences above the source's,
+and records the failover. run then makes the source read-only as soon as it responds. That needs
+feature level 16 in this cluster, and all permissions on the subtree in the source. Otherwise, repeat
+promote --from when the source returns.
+
+promote --rehearsal makes the subtree writable and leaves the source alone, so both clusters accept
+writes. End a rehearsal with reset --force in the promoted cluster.
 
 If the source responds, promote --from switches over instead, but it refuses to copy changes that a
 stopped mirror has left behind. promote --force never copies anything, so use it after a mistake in
@@ -64,7 +69,7 @@ so their holders may overlap with new ones.
 
 reset --force turns a subtree that has data, was promoted or follows another source into a new
 standby, and discards every write that the source lacks. forget removes the record of a promoted
-mirror.
+mirror, which stops run unless it has --both-ways.
 
   cox -s standby:7181 mirror run /app --from a:7181,b:7181,c:7181 --both-ways
   cox -s standby:7181 mirror status --max-lag 10s
@@ -78,7 +83,7 @@ mirror.
 var mirrorOptions = map[string][]string{
 	"from": {"run", "switch", "promote", "reset"}, "max-lag": {"status"}, "sequence-gap": {"promote"},
 	"access": {"run"}, "both-ways": {"run"}, "max-wait": {"switch", "promote"}, "undo": {"switch"},
-	"force": {"switch", "promote", "reset"},
+	"force": {"switch", "promote", "reset"}, "rehearsal": {"promote"},
 }
 
 func runMirror(c *call) error {

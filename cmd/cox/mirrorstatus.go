@@ -30,6 +30,7 @@ type mirrorRecord struct {
 	CurrentAsOfMS   int64              `json:"current_as_of_ms,omitempty"`
 	PromotionLagMS  *int64             `json:"promotion_lag_ms,omitempty"`
 	Lossless        bool               `json:"lossless,omitempty"` // the promotion lost no writes
+	Failover        bool               `json:"failover,omitempty"` // a mirror makes the source read-only
 	CopiesAccess    bool               `json:"copies_access,omitempty"`
 	Revoked         []string           `json:"revoked,omitempty"` // access revoked in the standby but not in the source
 	MovedTo         string             `json:"moved_to,omitempty"`
@@ -51,7 +52,7 @@ func newMirrorsRecord(mirrors ...wire.MirrorState) *mirrorsRecord {
 		r := mirrorRecord{
 			Path: m.Path, State: standby.StateOf(&m, now), SourceCluster: m.Source.String(), SourcePath: m.SourcePath,
 			SourceZxid: m.Checkpoint.Zxid.String(), Resyncs: m.Resyncs, Problem: m.Problem, DirectWrites: m.Rejected, CopiesAccess: m.Access,
-			Revoked: m.Revoked, of: m,
+			Revoked: m.Revoked, Failover: m.Failover && !m.Outgoing(), of: m,
 		}
 		if lag, known := standby.Lag(&m, now); known {
 			r.LagMS = new(lag.Milliseconds())
@@ -104,6 +105,7 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 		line(r.Problem != "", "problem", "%s", r.Problem)
 		line(r.Problem == "" && r.State == standby.Stalled, "problem", "no recent checkpoint; check that cox mirror run is running")
 		line(r.State == standby.Promoting, "problem", "the promotion is unfinished; run cox mirror switch or promote again")
+		line(r.Failover, "failover", "recorded; a running mirror makes the source read-only")
 		line(r.Fence != "", "fences above", "%s", r.Fence)
 		line(r.Fence != "", "last current", "%s", r.lastCurrent())
 		line(r.DirectWrites > 0, "direct writes", "%s", mirror.DirectWrites(&r.of))

@@ -14,7 +14,7 @@ import (
 
 const (
 	failOverHint = "add --force to use this copy as it is, and lose the writes that it lacks"
-	takeBackHint = "cut off its clients and use --force without the --from options, which gives up its unmirrored writes"
+	takeBackHint = "cut off its clients and use --force --rehearsal instead of the --from options, which gives up its unmirrored writes"
 )
 
 func (c *call) switchMirror(m *mirror.Mirror) (err error) {
@@ -55,6 +55,14 @@ func (c *call) promoteMirror(path string) (err error) {
 			return c.Misuse("--sequence-gap takes a number of at least 0, not %q", text)
 		}
 	}
+	switch {
+	case c.Has("rehearsal") && c.hasSourceOption():
+		return c.Misuse("--rehearsal leaves the source alone, so it takes no --from options")
+	case !c.Has("rehearsal") && !c.hasSourceOption():
+		c.shell.hint = "add --from with the source's addresses, even if it is lost; or add --rehearsal to let both clusters accept writes"
+		return errors.New("nothing was promoted: the source would stay writable")
+	}
+	promote := mirror.Promote
 	var withSource *mirror.Mirror
 	var silence error // why the source could not be reached
 	if c.hasSourceOption() {
@@ -62,6 +70,7 @@ func (c *call) promoteMirror(path string) (err error) {
 			return err
 		}
 		withSource.Notify = func(mirror.Event) {}
+		promote = mirror.FailOver
 	}
 	cl, _, err := c.scopedCluster()
 	if err != nil {
@@ -108,13 +117,13 @@ func (c *call) promoteMirror(path string) (err error) {
 			return fmt.Errorf("nothing was promoted: %w", err)
 		}
 	}
-	m, err := mirror.Promote(c.ctx, cl, c.shell.wholePath(path), gap, c.Has("force"), c.timeout)
+	m, err := promote(c.ctx, cl, c.shell.wholePath(path), gap, c.Has("force"), c.timeout)
 	switch e, _ := errors.AsType[*client.Error](err); {
 	case errors.Is(err, client.ErrNotReached):
 		c.shell.hint = "let mirror run finish; if the source is lost, add --force to accept a mix of older and newer nodes"
 		return errors.New(e.Detail)
 	case errors.Is(err, client.ErrMismatch):
-		c.shell.hint = "add --from with that address; if that cluster is lost, adding --force too gives up its writes"
+		c.shell.hint = "use --from with that address, without --rehearsal; if that cluster is lost, adding --force too gives up its writes"
 		return errors.New(e.Detail)
 	case err != nil:
 		return err
@@ -144,15 +153,24 @@ func (c *call) promoteMirror(path string) (err error) {
 		c.out.Note("%s stays revoked, even if the source has issued it again", name)
 	}
 	if withSource == nil {
-		if !m.Drained {
-			c.out.Note("the source may still accept writes; repeat this command with --from to make it read-only")
+		switch {
+		case m.Failover:
+			c.out.Note("warning: a failover is already recorded, so the mirror still makes the source read-only")
+		case !m.Drained:
+			c.out.Note("the source stays writable; see help mirror for how to end the rehearsal")
 		}
 		return nil
 	}
 	if sourceErr != nil {
-		c.shell.hint = "cut off the source's clients, check the --from options, and repeat the command once the source responds"
-		if errors.Is(sourceErr, mirror.ErrPromotedLater) {
+		switch {
+		case errors.Is(sourceErr, mirror.ErrPromotedLater):
 			c.shell.hint = "see mirror status in both clusters; with --force, clients lose the writes that only the source holds"
+		case m.Failover:
+			c.shell.hint = "cut off the source's clients; a running mirror makes the source read-only once it responds, if its login has all permissions there; " +
+				"otherwise check the --from options, and repeat the command"
+		default:
+			c.shell.hint = "cut off the source's clients, check the --from options, and repeat the command once the source responds; " +
+				"below feature level 16, the mirror cannot do that for you"
 		}
 		return fmt.Errorf("this cluster is promoted, but the source may still accept writes: %v", sourceErr)
 	}
@@ -200,6 +218,9 @@ func (c *call) forgetMirror(path string) error {
 	defer cancel()
 	record, _ := c.mirrorRecord(cl, path)
 	err = cl.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
+	if err == nil && record.Failover {
+		c.out.Note("warning: no mirror will make the former source read-only if it still accepts writes, or is restored")
+	}
 	if err == nil && record.Access {
 		c.out.Note("warning: copying this cluster's users to its former source is no longer guarded, and would undo revocations made there")
 	}

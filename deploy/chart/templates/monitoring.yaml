@@ -63,7 +63,7 @@ spec:
     "labels" (merge (dict "severity" "warning") $owner)
     "annotations" (dict
       "summary" "An enabled mirror has no standby"
-      "description" "It has never applied a batch, or was promoted. Check the mirror's pod and its log, or disable it."
+      "description" "It has never applied a batch, or was promoted. Check the mirror's log. After a failover, keep the mirror until the old source is read-only."
       "runbook_url" "https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainmirrormissing"))) }}
   {{- end }}
   {{- end }}

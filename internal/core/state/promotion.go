@@ -43,7 +43,9 @@ func (s *State) checkFence(caller *access.Caller, path string, z znode.Zxid) *zn
 // as a restore does, because the source may have issued fencing tokens that the mirror never saw.
 // The last step makes the subtree writable.
 func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
+	failover := c.Failover && s.has(feature.Failovers)
 	if m.Phase == wire.MirrorPromoted {
+		m.Failover = m.Failover || failover
 		return nil
 	}
 	if err := s.checkStamps(txn, m, c); err != nil {
@@ -83,6 +85,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 			m.Checkpoint, m.SyncedMS = wire.Checkpoint{}, 0
 		}
 		m.Successor, m.Drained = wire.Successor{}, c.Settled != 0
+		m.Failover = false // a former source may have the record of an earlier promotion
 		m.Phase, m.Unreleased, m.SequenceGap = wire.MirrorPromoting, m.Path, c.SequenceGap
 		m.KeepVersions, m.Order, m.Copiers = c.KeepVersions, c.Order, nil
 		m.Fence, m.Upstream, m.Problem = txn.Zxid, nil, ""
@@ -90,6 +93,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 			m.PromotedMS = txn.TimeMS
 		}
 	}
+	m.Failover = m.Failover || failover
 	txn.KeepsVersions = m.KeepVersions
 	done := s.tree.Release(txn, m.Path, m.Unreleased, m.SequenceGap, stampsOf(m, c))
 	s.commit(txn, nil)

@@ -80,6 +80,8 @@ const (
 
 	SecuredStart Level = 16 // a new cluster can require logins from its first transaction
 	DNSRole      Level = 16 // with logins required, DNS answers only what a role publishes
+
+	Failovers Level = 16 // a promotion records whether it replaces a lost source
 )
 
 // Rules is the set of changes that are in effect at some level. The zero value has all of them.

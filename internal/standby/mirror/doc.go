@@ -56,6 +56,26 @@
 // and sorts them, and the target assigns new ones in that order. It also transfers the ages of TTL
 // nodes, measured on the source's cluster clock.
 //
+// # Failover
+//
+// [FailOver] records in the target that it replaces its source, in the transaction that begins the
+// promotion. [Promote] does not, and neither does a cluster below feature level 16. A mirror keeps
+// running after either, and reads both clusters' records once a second:
+//
+//	promoted target    source                                the mirror
+//	any                does not respond                      retries
+//	failover recorded  writable, or frozen for the target    supersedes the source
+//	failover recorded  the same, but the login may not       reports a split while it is writable
+//	failover recorded  writable, and promoted later          reports a split
+//	no failover        writable                              reports a split
+//	any                superseded                            waits
+//	any                a standby of the target               waits; RunBothWays copies to it
+//	any                unrelated to the target               logs a problem
+//	record forgotten   any                                   stops; RunBothWays waits
+//
+// The rows apply with the roles exchanged too, so a mirror also acts on a failover that its source
+// has recorded. TestFailoverModel checks them.
+//
 // # Limits
 //
 // Each batch or resynchronization carries at most 16,384 idempotency keys. Deleting the source's

@@ -49,6 +49,8 @@ type Mirror struct {
 	Notify         func(Event)   // called on the goroutine of Run
 	Access         Access        // optional
 
+	supervising bool // the promotion has been announced
+
 	started  bool  // the target is known to be a standby
 	last     Event // latest state event, to suppress repeats
 	rejected int64 // number of rejected writes to the standby that have been reported
@@ -71,17 +73,35 @@ type SourceError struct{ Err error }
 func (e *SourceError) Error() string { return "source: " + e.Err.Error() }
 func (e *SourceError) Unwrap() error { return e.Err }
 
-// Run makes the target a standby if it is empty, and follows the source until ctx is done or the
-// standby is promoted. Once the target is a standby, Run retries all failures except
-// [ErrOtherSource], [ErrNoMirror] and loops. It returns [ErrPromoted] only if the standby had
-// already been promoted.
-func (m *Mirror) Run(ctx context.Context) error {
-	err := m.untilPromoted(ctx)
-	if m.started && errors.Is(err, ErrPromoted) {
-		m.announce(Event{string(standby.Promoted), "the standby was promoted; stopping"})
-		return nil
+// Run makes the target a standby if it is empty, and follows the source until ctx is done. Once the
+// target is a standby, Run retries all failures except [ErrOtherSource], [ErrNoMirror] and loops.
+//
+// After a promotion, Run supervises both clusters as the package documentation describes, and
+// follows the source again if the target becomes its standby. It stops when the promoted target's
+// record is forgotten, and returns [ErrPromoted] if that had happened before the call.
+func (m *Mirror) Run(ctx context.Context) error { return m.keepRunning(ctx, false) }
+
+// RunBothWays is like Run, but mirrors to whichever side is the standby. It does not stop when a
+// record is forgotten, because the other side may become a standby.
+func (m *Mirror) RunBothWays(ctx context.Context) error { return m.keepRunning(ctx, true) }
+
+func (m *Mirror) keepRunning(ctx context.Context, bothWays bool) error {
+	for {
+		err := m.untilPromoted(ctx)
+		if !errors.Is(err, ErrPromoted) {
+			return err
+		}
+		next, err := m.supervise(ctx, bothWays)
+		if (m.started || m.supervising) && errors.Is(err, ErrPromoted) {
+			m.announce(Event{string(standby.Promoted), "the promoted standby's record was forgotten; stopping"})
+			return nil
+		}
+		if next == nil {
+			return err
+		}
+		m = next
+		m.announce(Event{"direction", "mirroring from " + m.Source.Address + " to " + m.Target.Address})
 	}
-	return err
 }
 
 // Reversed returns a new mirror from m's target to its source.
@@ -89,7 +109,7 @@ func (m *Mirror) Reversed() *Mirror {
 	return &Mirror{Source: m.Target, Target: m.Source, Timeout: m.Timeout, Notify: m.Notify, Access: m.Access}
 }
 
-// untilPromoted is like Run, but reports every promotion as [ErrPromoted].
+// untilPromoted follows the source until ctx is done. A promotion ends it with [ErrPromoted].
 func (m *Mirror) untilPromoted(ctx context.Context) error {
 	for {
 		err := m.connected(ctx, (*link).run)
@@ -173,7 +193,10 @@ func (l *link) run(ctx context.Context) error {
 		err = l.follow(ctx, state)
 		if !errors.Is(err, client.ErrMismatch) {
 			// Record the problem in the target. If that fails, Run still reports the problem.
-			_ = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport, Problem: err.Error()})
+			report := wire.MirrorCommand{Action: wire.MirrorReport, Problem: err.Error()}
+			if errors.Is(l.send(ctx, report), client.ErrMismatch) {
+				return ErrPromoted // even a restored source must then be made read-only
+			}
 			if full, ok := errors.AsType[*noCapacityError](err); ok {
 				if failed := l.shrink(ctx, state.Source, full); failed != nil {
 					return fmt.Errorf("%w; %w", err, failed)

@@ -158,7 +158,7 @@ func TestPromotionWithFrozenMirrorAndSilentSource(t *testing.T) {
 		_, err := Promote(t.Context(), p.to, root, SequenceGapDefault, false, time.Minute)
 		must(t, err)
 		p.target.ReleaseSession(client.SessionID(session.Load()))
-		must(t, r.wait())
+		r.await(t, "promoted")
 		awaitNode(t, p.to, job, false)
 		awaitNode(t, p.to, root+"/lease", false)
 		hold, err := recipes.NewLock(p.to, root+"/lock").Acquire(t.Context())
@@ -169,9 +169,9 @@ func TestPromotionWithFrozenMirrorAndSilentSource(t *testing.T) {
 		if node, err := p.to.Get(t.Context(), root); err != nil || node.Stat.Version != 0 {
 			t.Errorf("a default promotion has changed the version: %+v, %v", node, err)
 		}
-		if err := p.start(t).wait(); !errors.Is(err, ErrPromoted) {
-			t.Errorf("a mirror that starts after the promotion: %v", err)
-		}
+		p.source.Resume(0)
+		p.start(t).await(t, "split")
+		awaitNode(t, p.to, job, false)
 	})
 }
 

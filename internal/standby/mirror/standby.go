@@ -36,18 +36,31 @@ func DirectWrites(m *wire.MirrorState) string {
 		cmp.Or(m.RejectedUser, "an anonymous client"), time.UnixMilli(m.RejectedMS).UTC().Format(time.RFC3339))
 }
 
-// Promote permanently stops the mirror at path and makes its subtree writable. It does not need the
+// Promote permanently stops copying to path and makes its subtree writable. It does not need the
 // source, and resumes a promotion that was interrupted. Unless force is set, it fails with
 // [client.ErrNotReached] during a resynchronization. timeout bounds each step.
-func Promote(ctx context.Context, c *client.Client, path string, sequenceGap int64, force bool, timeout time.Duration) (m wire.MirrorState, err error) {
-	command := wire.MirrorCommand{Action: wire.MirrorPromote, Path: path, SequenceGap: sequenceGap, Force: force}
+//
+// Promote records no failover, so a mirror leaves the source writable, as a rehearsal requires.
+func Promote(ctx context.Context, c *client.Client, path string, sequenceGap int64, force bool, timeout time.Duration) (wire.MirrorState, error) {
+	return completePromotion(ctx, c, wire.MirrorCommand{Path: path, Force: force}, sequenceGap, timeout)
+}
+
+// FailOver is like [Promote], but also records that the subtree replaces its source, which a mirror
+// then makes read-only. Below feature level 16 nothing is recorded, and the result's Failover field
+// is false.
+func FailOver(ctx context.Context, c *client.Client, path string, sequenceGap int64, force bool, timeout time.Duration) (wire.MirrorState, error) {
+	return completePromotion(ctx, c, wire.MirrorCommand{Path: path, Force: force, Failover: true}, sequenceGap, timeout)
+}
+
+func completePromotion(ctx context.Context, c *client.Client, command wire.MirrorCommand, sequenceGap int64, timeout time.Duration) (m wire.MirrorState, err error) {
+	command.Action, command.SequenceGap = wire.MirrorPromote, sequenceGap
 	if sequenceGap == SequenceGapDefault {
 		command.SequenceGap, command.KeepVersions = defaultSequences, true
 	}
 	for err == nil && m.Phase != wire.MirrorPromoted {
 		step, cancel := context.WithTimeout(ctx, timeout)
 		if err = c.Mirror(step, command); err == nil {
-			m, err = Find(step, c, path)
+			m, err = Find(step, c, command.Path)
 		}
 		cancel()
 	}

@@ -55,29 +55,33 @@ var ErrPromotedLater = errors.New("the source was promoted later, and may have t
 func (m *Mirror) Supersede(ctx context.Context, force bool) error {
 	return m.connected(ctx, func(l *link, ctx context.Context) error {
 		s, err := newSwitchOver(ctx, l, Patience{Force: true})
-		for err == nil || errors.Is(err, client.ErrMismatch) {
-			if err = s.read(ctx); err != nil {
-				break
-			}
-			switch source, target := s.from, s.to; {
-			case source.is(wire.MirrorStandby) && source.pairedWith(target):
-				return s.reportSplit(ctx, false)
-			case source.is(wire.MirrorSuperseded):
-				return errors.Join(s.reportSplit(ctx, false), s.freezeAccess(ctx))
-			case !target.is(wire.MirrorPromoted) || !target.followsLineageOf(source):
-				return fmt.Errorf("%s at %s was not promoted from %s at %s", target.Path, target.Address, source.Path, source.Address)
-			case source.followsLineageOf(target) && source.record.Fence > target.record.Fence && !force:
-				return ErrPromotedLater
-			case source.is(wire.MirrorFrozen):
-				err = s.supersede(ctx, true)
-			case !source.is(wire.MirrorPromoted):
-				return fmt.Errorf("%s at %s is itself a standby", source.Path, source.Address)
-			default:
-				err = s.freeze(ctx)
+		for done := false; !done && (err == nil || errors.Is(err, client.ErrMismatch)); {
+			if err = s.read(ctx); err == nil {
+				done, err = s.supersedeStep(ctx, force)
 			}
 		}
 		return err
 	})
+}
+
+// supersedeStep takes the next step of [Mirror.Supersede], given the records that were last read.
+// It reports whether that was the last one.
+func (s *switchOver) supersedeStep(ctx context.Context, force bool) (done bool, _ error) {
+	switch source, target := s.from, s.to; {
+	case source.is(wire.MirrorStandby) && source.pairedWith(target):
+		return true, s.reportSplit(ctx, false)
+	case source.is(wire.MirrorSuperseded):
+		return true, errors.Join(s.reportSplit(ctx, false), s.freezeAccess(ctx))
+	case !target.is(wire.MirrorPromoted) || !target.followsLineageOf(source):
+		return true, fmt.Errorf("%s at %s was not promoted from %s at %s", target.Path, target.Address, source.Path, source.Address)
+	case source.followsLineageOf(target) && source.record.Fence > target.record.Fence && !force:
+		return true, ErrPromotedLater
+	case source.is(wire.MirrorFrozen):
+		return false, s.supersede(ctx, true)
+	case !source.is(wire.MirrorPromoted):
+		return true, fmt.Errorf("%s at %s is itself a standby", source.Path, source.Address)
+	}
+	return false, s.freeze(ctx)
 }
 
 // A switchOver moves a subtree in one direction.

@@ -205,7 +205,7 @@ func (d *disaster) copyUsers() {
 func (d *disaster) failOver(lose func()) {
 	d.cox(d.spare, append([]string{"mirror", "reset", "/", "--force", "--from", d.live.Addrs()[0]}, d.login("--from-")...)...)
 	lose()
-	d.cox(d.spare, "mirror", "promote", "/")
+	d.cox(d.spare, "mirror", "promote", "/", "--rehearsal") // some cases leave the source running
 }
 
 // redirect gives the clients' addresses to the spare.

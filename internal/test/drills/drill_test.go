@@ -153,7 +153,7 @@ func (d *drill) repairPair() {
 	}
 	if !kept.operate("switch --from", false).ok {
 		if !kept.writable() {
-			d.succeed(kept.operate("promote --force", true))
+			d.succeed(kept.operate("promote --force --rehearsal", true))
 		}
 		d.succeed(kept.other.operate("reset --from --force", true))
 	}

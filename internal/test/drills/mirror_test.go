@@ -10,7 +10,7 @@ import (
 // mirrorCommands are what an operator may type after cox mirror, at either site and at any time.
 var mirrorCommands = []string{
 	"status", "run --from --access", "run --from --access --both-ways", "switch --from", "switch --from --undo",
-	"promote", "promote --from", "promote --from --force", "reset --from", "reset --from --force",
+	"promote", "promote --rehearsal", "promote --from", "promote --from --force", "reset --from", "reset --from --force",
 }
 
 // try runs a mirror command on the operator's own initiative, and follows its advice.
@@ -28,6 +28,7 @@ func (s *site) operate(command string, informed bool) result {
 	asks := slices.Contains(words, "--from")
 	forced := slices.Contains(words, "--force")
 	switch {
+	case action == "promote" && asks == slices.Contains(words, "--rehearsal"): // rejected
 	case action == "promote" && forced && informed && !s.record.Outgoing():
 		s.acceptFailover()
 		s.maySplit = !(asks && r.ok)

@@ -93,8 +93,15 @@ func TestChartStandby(t *testing.T) {
 	await(t, images, "coxswain:next coxswain:next coxswain:next")
 	follow(t, "! "+cox+"status")
 
-	follow(t, documented(t, "kubernetes.md", "mirror promote"))
+	promote := strings.Replace(documented(t, "kubernetes.md", "mirror promote"), "source.example.org", "shop-coxswain-client.default.svc", 1)
+	follow(t, "! "+promote) // the status is 1, because the source does not respond
 	sh(t, cox+"set /app promoted")
-	await(t, "kubectl get deployments -o name", "deployment.apps/coxswain-rollout")
 	await(t, cox+"status >/dev/null", "")
+
+	// The standby was installed by the previous release, so it can record the failover only once
+	// its level is raised.
+	sh(t, "kubectl exec coxswain-1 -- coxswain members level 16")
+	follow(t, "! "+promote)
+	sh(t, "kubectl -n default scale statefulset shop-coxswain --replicas 1")
+	await(t, "kubectl -n default exec shop-coxswain-1 -- cox mirror status | grep -c superseded", "1")
 }

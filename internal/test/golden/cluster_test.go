@@ -71,7 +71,7 @@ func openCluster(t *testing.T, r release) {
 			}
 			standby.mirror(source, "/queues/after-upgrade")
 			reachLevel(standby)
-			standby.run("cox mirror promote /queues")
+			standby.run("cox mirror promote /queues --rehearsal")
 			standby.checkJobs(copied)
 		})
 	}

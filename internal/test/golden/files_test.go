@@ -80,7 +80,11 @@ func recordFiles(t *testing.T, r release) {
 		source := " --force --from " + first.place.Client + " --from-path /app/box"
 		s.run("cox mirror reset /standby" + source)
 		s.run("cox mirror reset /promoted" + source)
-		s.run("cox mirror promote /promoted --force")
+		promote := "cox mirror promote /promoted --force"
+		if r.level >= rehearsalLevel {
+			promote += " --rehearsal"
+		}
+		s.run(promote)
 	}
 	for _, command := range []string{
 		"set /app/text changed", "incr /app/counter --by 41", "cp /app/box /app/copy", "setquota -N 100 /app", "access required",

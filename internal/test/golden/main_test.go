@@ -43,6 +43,7 @@ const (
 	standbyLevel     = 10 // and the etcd port
 	delayLevel       = 12 // delayed and retried jobs
 	failedQueueLevel = 14
+	rehearsalLevel   = 16 // cox mirror promote --rehearsal
 )
 
 func eachRelease(t *testing.T, releases []release, test func(*testing.T, release)) {

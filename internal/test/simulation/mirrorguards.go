@@ -103,6 +103,12 @@ func (f *failover) staysPromoted() {
 	if f.oneIn(2) {
 		f.forget()
 		f.count("mirror forgotten")
+		f.refusesMirror(f.source, mirror.ErrPromoted)
+		return
 	}
-	f.refusesMirror(f.source, mirror.ErrPromoted)
+	ctx, cancel := context.WithTimeout(context.Background(), faultLasts)
+	defer cancel()
+	if err := f.newMirror(f.source, f.standby).Run(ctx); err != nil {
+		f.fail("M6: a mirror of a promoted standby ends with %v", err)
+	}
 }

@@ -222,7 +222,7 @@ func (f *failover) keepMirroring(ctx context.Context) {
 		running.Go(func() {
 			for wait(ctx, f.about(oneOf(f.rng, pollEvery, pollEvery, 2*faultLasts))) {
 				life, kill := context.WithTimeout(ctx, f.about(mirrorLasts/2))
-				_ = new(*m).Run(life) // faults make it fail, and so does a promotion
+				_ = new(*m).Run(life) // faults make it fail
 				kill()
 			}
 		})

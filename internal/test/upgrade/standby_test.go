@@ -85,7 +85,11 @@ func raiseBesideStandby(t *testing.T, sourceServer, standbyServer, coxProgram st
 	mirrored(source, standby, "after-undo")
 
 	check(t, source.Kill(0))
-	cox(standby, "mirror", "promote", "/app")
+	// The status is 1, because the source cannot be made read-only.
+	out, _ := command(standby, append([]string{"mirror", "promote"}, from...)...).CombinedOutput()
+	if !strings.Contains(string(out), "this cluster is promoted") {
+		t.Fatalf("mirror promote: %s", out)
+	}
 	for _, step := range []string{"after-raise", "after-switch", "after-undo"} {
 		checkWritten(ctx, t, dial(standby), "/app/"+step)
 	}
