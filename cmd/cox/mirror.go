@@ -237,7 +237,9 @@ func (c *call) mirrorSource() (_ *shell, err error) {
 // mirrorSide describes the subtree at path in s's cluster as one side of a mirror. Its Dial opens a
 // new session instead of using the shell's.
 func (s *shell) mirrorSide(path string) mirror.Side {
-	return mirror.Side{Path: s.wholePath(path), Address: strings.Join(s.servers, ","), Dial: func(ctx context.Context) (*client.Client, error) {
+	side := mirror.Side{Path: s.wholePath(path), Address: strings.Join(s.servers, ",")}
+	side.Anonymous = s.login.user == "" && s.login.token.IsZero() && s.login.tokenFile == ""
+	side.Dial = func(ctx context.Context) (*client.Client, error) {
 		cl, err := s.dial(ctx, s.config())
 		if err != nil {
 			return nil, err
@@ -248,7 +250,8 @@ func (s *shell) mirrorSide(path string) mirror.Side {
 			return nil, err
 		}
 		return cl, nil
-	}}
+	}
+	return side
 }
 
 type mirrorEventRecord mirror.Event

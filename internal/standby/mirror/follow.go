@@ -37,17 +37,22 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 	if state.SourcePath != l.Source.Path {
 		return fmt.Errorf("%w: it mirrors %s, not %s", ErrOtherSource, state.SourcePath, l.Source.Path)
 	}
+	guard := &protection{link: l}
+	if err := guard.begin(ctx); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	batches := make(chan batch)
-	var fetcher errgroup.Group
+	fetcher, fetching := errgroup.WithContext(ctx)
 	defer func() {
 		cancel()
 		_ = fetcher.Wait() // wait for the fetcher to stop, because it uses l.source
 	}()
 	fetcher.Go(func() error {
 		defer close(batches)
-		return l.fetchAll(ctx, state, batches)
+		return l.fetchAll(fetching, state, batches)
 	})
+	fetcher.Go(func() error { return guard.watch(fetching) })
 	checked := time.Now()
 	for b := range batches {
 		// Copy the access records before and after the batch: a batch may need a new namespace, but

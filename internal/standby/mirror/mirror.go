@@ -40,6 +40,9 @@ type Side struct {
 	// Address is this cluster's address for clients. After the subtree has moved here, the other
 	// cluster reports it to the clients that it rejects.
 	Address string
+	// Anonymous means that Dial sends no password or token. If the cluster rejects it anyway, the
+	// cluster requires logins.
+	Anonymous bool
 }
 
 // A Mirror copies Source to Target.
@@ -191,6 +194,9 @@ func (l *link) run(ctx context.Context) error {
 		}
 		l.started = true
 		err = l.follow(ctx, state)
+		if l.protect(ctx, err) {
+			continue
+		}
 		if !errors.Is(err, client.ErrMismatch) {
 			// Record the problem in the target. If that fails, Run still reports the problem.
 			report := wire.MirrorCommand{Action: wire.MirrorReport, Problem: err.Error()}

@@ -1,0 +1,109 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// The target rejects a node that it would protect less than the source does, but only while the
+// node is being copied. This file covers the one change that protects nodes without rewriting them:
+// the source begins to require logins. A new ACL is copied, and a new namespace has no nodes.
+
+var errExposed = errors.New("the source requires logins, but anonymous clients can read its copy; " +
+	"run cox access required in the standby, or give the mirror an administrator's login there")
+
+// A protection compares the source's protection with the standby's.
+type protection struct {
+	*link
+	// verified means that ACLs or namespaces hide every node of the open standby from anonymous
+	// clients. That stays true, because the target checks each node that is copied later.
+	verified bool
+}
+
+// begin connects to the source and makes the first check. That check also runs if the source
+// rejects the mirror for lack of a login.
+func (p *protection) begin(ctx context.Context) error {
+	dialing, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	err := p.dialSource(dialing)
+	if err != nil && !(p.Source.Anonymous && errors.Is(err, client.ErrAuthFailed)) {
+		return err
+	}
+	return cmp.Or(p.check(ctx), err)
+}
+
+// watch repeats check until it fails or ctx is done.
+func (p *protection) watch(ctx context.Context) error {
+	for sleep.For(ctx, heartbeatInterval) == nil {
+		if err := p.check(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// check fails with errExposed if anonymous clients can read a node only in the standby. It ignores
+// failed requests: copying reports those, and the next check tries again.
+func (p *protection) check(ctx context.Context) error {
+	if !p.onlySourceRequiresLogins(ctx) {
+		p.verified = false
+		return nil
+	}
+	back := &link{Mirror: &Mirror{Source: p.Target, Timeout: p.Timeout}, source: p.target}
+	for from := (wire.Checkpoint{Next: "/"}); !p.verified; {
+		b, err := back.fetch(ctx, wire.Cluster{}, from)
+		if err != nil || b.To == from { // a standby lists nothing while it resynchronizes
+			return nil
+		}
+		if slices.ContainsFunc(b.Deltas, func(d znode.Delta) bool { return d.Op == znode.DeltaPut && !d.Private }) {
+			return errExposed
+		}
+		from = b.To
+		p.verified = from.Complete()
+	}
+	return nil
+}
+
+func (l *link) onlySourceRequiresLogins(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
+	defer cancel()
+	// Ask the target first. It is nearer, and the source does not matter if it requires logins.
+	if target, err := l.target.WhoAmI(ctx); err != nil || target.LoginRequired {
+		return false
+	}
+	if l.source == nil {
+		return true // the source has rejected an anonymous mirror; see [protection.begin]
+	}
+	source, err := l.source.WhoAmI(ctx)
+	return err == nil && source.LoginRequired
+}
+
+// protect requires logins in the target if failure, which ended [link.follow], shows that the
+// standby is less protected than its source for lack of them. It reports whether it has done so,
+// which needs an administrator.
+func (l *link) protect(ctx context.Context, failure error) bool {
+	exposed := errors.Is(failure, errExposed) || errors.Is(failure, client.ErrInvalidACL) && l.onlySourceRequiresLogins(ctx)
+	if !exposed {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
+	defer cancel()
+	if who, err := l.target.WhoAmI(ctx); err != nil || !who.Administrator {
+		return false
+	}
+	if err := admin.Require(ctx, l.target, true); err != nil {
+		l.Notify(Event{"access", fmt.Sprintf("cannot require logins at %s: %v", l.Target.Address, err)})
+		return false
+	}
+	l.Notify(Event{"access", l.Target.Address + " now requires logins, because its source does"})
+	return true
+}
