@@ -70,18 +70,16 @@ const (
 
 	ExactDeletes Level = 15 // deleting a missing node fails, even if it belonged to a removed queue
 
-	Reasons     Level = 16 // recorded errors include their reason
-	Roles       Level = 16 // containers have roles, and a write that needs space evicts idle queues
-	LockMixes   Level = 16 // a ZooKeeper library cannot join a lock whose native contenders it would ignore
-	OnlyRefills Level = 16 // clients can no longer refill a rate limiter themselves
-	Reschedules Level = 16 // a rate limiter notifies its waiters of a new rate, and forgives a cut's debt
-	Provisional Level = 16 // a recipe's nodes and limits can last only while they are used
-	OwnDeletes  Level = 16 // a session needs no permission to delete its own ephemeral nodes
-
+	Reasons      Level = 16 // recorded errors include their reason
+	Roles        Level = 16 // containers have roles, and a write that needs space evicts idle queues
+	LockMixes    Level = 16 // a ZooKeeper library cannot join a lock whose native contenders it would ignore
+	OnlyRefills  Level = 16 // clients can no longer refill a rate limiter themselves
+	Reschedules  Level = 16 // a rate limiter notifies its waiters of a new rate, and forgives a cut's debt
+	Provisional  Level = 16 // a recipe's nodes and limits can last only while they are used
+	OwnDeletes   Level = 16 // a session needs no permission to delete its own ephemeral nodes
 	SecuredStart Level = 16 // a new cluster can require logins from its first transaction
 	DNSRole      Level = 16 // with logins required, DNS answers only what a role publishes
-
-	Failovers Level = 16 // a promotion records whether it replaces a lost source
+	Failovers    Level = 16 // a promotion records whether it replaces a lost source
 )
 
 // Rules is the set of changes that are in effect at some level. The zero value has all of them.
