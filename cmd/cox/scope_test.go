@@ -82,6 +82,7 @@ var walk = []walkStep{
 	{"namespace create other", "", refused}, {"namespace set decoy --dns off", "", refused},
 	{"namespace delete decoy", "", refused}, {"namespace list decoy", "", refused},
 	{"access open", "", refused}, {"access required", "", refused}, {"access copy", "", refused},
+	{"access dns", "", refused}, {"access dns on", "", refused},
 	{"kill-session $OUTSIDE", "", refused}, {"kill-session $INSIDE", "Killed", 0},
 }
 
