@@ -75,6 +75,9 @@ func TestInteropKazooLockOutlivesIdlePathAndRestart(t *testing.T) {
 			t.Fatal("kazoo acquired a held lock")
 		}
 		must(t, h.Release(within(t)))
+		if !foreign(t, kind, "/"+kind, patience.Milliseconds()) || !foreign(t, "release") {
+			t.Fatalf("kazoo did not get the released lock %s", kind)
+		}
 	}
 	for round := range 3 {
 		if round == 1 {

@@ -64,7 +64,6 @@ func TestInteropLocks(t *testing.T) {
 	}{
 		{"kazoo", "mutex", "lock", recipes.Kazoo}, {"kazoo", "read", "lock", recipes.Kazoo},
 		{"kazoo", "write", "read", recipes.Kazoo}, {"kazoo", "election", "election", recipes.Kazoo},
-		{"kazoo", "patterns", "lock", ""}, {"kazoo", "patterns", "read", ""}, {"kazoo", "patterns", "election", ""},
 		{"Curator", "mutex", "lock", ""}, {"Curator", "mutex", "read", recipes.Curator},
 		{"Curator", "write", "lock", recipes.CuratorRW}, {"Curator", "read", "lock", recipes.CuratorRW},
 		{"Curator", "write", "read", recipes.CuratorRW},
@@ -84,6 +83,30 @@ func TestInteropLocks(t *testing.T) {
 				t.Fatal("the library did not get the released lock")
 			}
 		})
+	}
+}
+
+// kazoo's extra_lock_patterns are safe, but the server cannot see them. Level 15 admits such a
+// contender, which waits, and level 16 rejects it like any other without a compatibility mode.
+func TestInteropKazooWithoutCompatibilityMode(t *testing.T) {
+	t.Parallel()
+	for _, level15 := range []bool{true, false} {
+		cluster := servertest.Start(t, 1, func(c *server.Config) { c.ZooKeeperAddr, c.HoldLevel = "127.0.0.1:0", level15 })
+		c, foreign := cluster.Client(t), startDriver(t, "/usr/bin/python3", "testdata/interop/kazoo_locks.py", cluster.Server(0).ZooKeeperAddr())
+		for _, native := range []string{"lock", "read", "election"} {
+			path := tree(t)
+			if !foreign(t, "patterns", path, patience.Milliseconds()) {
+				t.Fatal("kazoo did not get a free lock")
+			}
+			h := acquireBehindForeign(t, c, path, native, "", func() { foreign(t, "release") })
+			if foreign(t, "patterns", path, blockedFor.Milliseconds()) || foreign(t, "rejected") == level15 {
+				t.Fatalf("level 15: %t: kazoo acquired a held %s, or failed in the wrong way", level15, native)
+			}
+			must(t, h.Release(within(t)))
+			if !foreign(t, "patterns", path, patience.Milliseconds()) {
+				t.Fatal("kazoo did not get the released lock")
+			}
+		}
 	}
 }
 

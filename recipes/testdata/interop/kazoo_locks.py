@@ -1,13 +1,14 @@
 """Drives kazoo's locks for TestInteropLocks.
 
-Each input line is "KIND PATH TIMEOUT_MS" or "release". Each output line is "true" or "false".
+Each input line is "KIND PATH TIMEOUT_MS", "release", or "rejected", which asks whether the server
+rejected the last attempt. Each output line is "true" or "false".
 Lock objects are reused. Usage: kazoo_locks.py SERVERS [USER:SECRET]
 """
 
 import sys
 
 from kazoo.client import KazooClient
-from kazoo.exceptions import LockTimeout
+from kazoo.exceptions import BadArgumentsError, LockTimeout
 from kazoo.recipe.lock import Lock
 
 
@@ -27,15 +28,19 @@ def main() -> None:
     client.start(timeout=60)
     locks: list[Lock] = []
     known: dict[tuple[str, str], Lock] = {}
+    rejected = False
     for line in sys.stdin:
         if line.strip() == "release":
             done = locks.pop().release()
+        elif line.strip() == "rejected":
+            done = rejected
         else:
             kind, path, timeout_ms = line.split()
             locks.append(known.setdefault((kind, path), new_lock(client, kind, path)))
             try:
                 done = locks[-1].acquire(timeout=int(timeout_ms) / 1000)
-            except LockTimeout:
+            except (BadArgumentsError, LockTimeout) as error:
+                rejected = isinstance(error, BadArgumentsError)
                 done = False
         print("true" if done else "false", flush=True)
     client.stop()
