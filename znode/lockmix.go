@@ -1,6 +1,7 @@
 package znode
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -19,23 +20,22 @@ func (t *Tree) admitContender(txn *Txn, lock, n *Node) (*Node, *Error) {
 		return lock, nil
 	}
 	c, ok := layout.ParseContender(n.Name())
+	reject := func(detail string) (*Node, *Error) {
+		detail = cmp.Or(c.Library, "ZooKeeper") + " clients would ignore " + detail
+		return nil, &Error{Code: CodeBadArguments, Reason: ReasonLockMix, Path: lock.at.path, Detail: detail}
+	}
 	switch {
 	case !ok:
 		return lock, nil
+	case t.hasLockDelay(lock):
+		return reject("this lock's lock-delay; stop using one, and delete any child " + layout.MarkName + " that a lost holder has left")
 	case c.Library == "":
 		// A handwritten ZooKeeper recipe uses a native name. How other ZooKeeper clients treat it is
 		// up to them.
 		n.setRole(roleZooKeeper)
 		n.hash = n.contentHash() + n.metaHash()
 		return lock, nil
-	}
-	reject := func(detail string) (*Node, *Error) {
-		return nil, &Error{Code: CodeBadArguments, Reason: ReasonLockMix, Path: lock.at.path, Detail: c.Library + " clients would ignore " + detail}
-	}
-	if t.hasLockDelay(lock) {
-		return reject("this lock's lock-delay; stop using one, and delete any child " + layout.MarkName + " that a lost holder has left")
-	}
-	if t.hasHiddenContender(lock, c) {
+	case t.hasHiddenContender(lock, c):
 		return reject("a native holder or waiter; in the native clients, " + layout.MixAdvice(c.Library))
 	}
 	if c.Library == layout.Kazoo && lock.Kind() == Container && !lock.hasRole(roleKazoo) {

@@ -31,6 +31,7 @@ func TestLibraryContenderThatWouldShareLockIsRejected(t *testing.T) {
 		"two libraries":            {zooKeeper: queued(curator), joins: kazoo},
 		"handwritten recipe":       {zooKeeper: queued("lock-"), joins: kazoo},
 		"holder with a delay":      {native: append(queued("lock-"), Op{Kind: OpCreate, Path: "/l/held", Data: []byte("7")}), joins: curator, rejected: true},
+		"handwritten and a delay":  {native: append(queued("lock-"), Op{Kind: OpCreate, Path: "/l/held", Data: []byte("7")}), joins: "lock-", rejected: true},
 		"running delay": {
 			native: []Op{{Kind: OpCreate, Path: "/l/delay", Mode: ModePersistentTTL, TTLMS: 1000, Flags: CreateContainers}}, joins: curator, rejected: true,
 		},
