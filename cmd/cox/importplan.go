@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
@@ -143,6 +145,12 @@ func (p *importPlan) change(pair export.Pair) change {
 		if !after.Implied && (before.Kind != after.Kind || before.TTLMS != after.TTLMS) {
 			p.otherKind++
 		}
+		return unchanged
+	case after != nil && p.file.Path(before) == access.Root && strings.TrimSpace(string(after.Data)) != access.Required:
+		if strings.TrimSpace(string(before.Data)) == access.Required {
+			p.call.out.Note("logins stay required, unlike in the file; to change that, run cox access open")
+		}
+		p.unchanged++
 		return unchanged
 	case after != nil && !p.replace && p.otherACL(pair):
 		return p.refuse(before, "has a different ACL (--replace overwrites it)")
