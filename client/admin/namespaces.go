@@ -31,8 +31,8 @@ type NamespaceSpec struct {
 	access.Namespace
 	Nodes, Bytes int64
 
-	// PublishDNS makes [Namespaces.Create] publish the namespace's services over DNS. Without it,
-	// Create sets NoDNS.
+	// PublishDNS publishes the namespace's services over DNS. Without it, [Namespaces.Create] sets
+	// NoDNS, and [Namespaces.Change] leaves NoDNS as it is.
 	PublishDNS bool
 }
 
@@ -127,6 +127,7 @@ func (n Namespaces) Change(ctx context.Context, name string, f func(*NamespaceSp
 		spec := NamespaceSpec{Namespace: namespace, Nodes: quota.Nodes.Hard, Bytes: quota.Bytes.Hard}
 		before := spec
 		f(&spec)
+		spec.NoDNS = spec.NoDNS && !spec.PublishDNS
 		if err := cmp.Or(recordErr, quotaErr, spec.setQuota(&quota)); err != nil {
 			return nil, err
 		}
