@@ -70,5 +70,8 @@ func runAccess(c *call) error {
 	if err := admin.Require(ctx, cl, required); err != nil {
 		return err
 	}
+	if required {
+		c.noteUnpublished(cl)
+	}
 	return c.print(&accessRecord{required})
 }

@@ -56,6 +56,19 @@ func (c *call) accessDNS(mode string) error {
 	return c.print(&publishedRecord{published})
 }
 
+// noteUnpublished warns if the cluster has services that DNS does not publish. It ignores errors,
+// because it only follows up on a command that has succeeded.
+func (c *call) noteUnpublished(cl *client.Client) {
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	if _, exists, _ := cl.Exists(ctx, layout.ServicesRoot); !exists {
+		return
+	}
+	if published, err := c.publishedOutsideNamespaces(cl); err == nil && len(published) == 0 {
+		c.out.Note("DNS does not answer for %s now; to publish those services, run cox access dns on", layout.ServicesRoot)
+	}
+}
+
 func (c *call) publishedOutsideNamespaces(cl *client.Client) ([]string, error) {
 	patterns := []string{}
 	grants, err := admin.RolesOf(cl).Get(c.ctx, access.DNSRole)
