@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/standby/mirror"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -103,6 +106,9 @@ func (c *call) promoteMirror(path string) (err error) {
 		switch {
 		case can:
 			return c.promoteBySwitch(withSource)
+		case isSourceDown(err) && !c.Has("force") && c.mirrorReachesSource(cl, c.shell.wholePath(path)):
+			c.shell.hint = "check --from; adding --force makes the running source read-only, without waiting for its lock holders"
+			return fmt.Errorf("nothing was promoted: the mirror still reaches the source, although this command cannot: %v", err)
 		case isSourceDown(err):
 			silence = err
 		case errors.Is(err, mirror.ErrStopped):
@@ -225,4 +231,26 @@ func (c *call) forgetMirror(path string) error {
 		c.out.Note("warning: copying this cluster's users to its former source is no longer guarded, and would undo revocations made there")
 	}
 	return err
+}
+
+// sourceSilence is how long a standby must stay without news before its source counts as lost. A
+// mirror renews the standby's record every second while the source responds.
+const sourceSilence = 2500 * time.Millisecond
+
+// mirrorReachesSource reports whether the standby at path still receives batches that were requested
+// from its source just now. It waits for a few seconds, unless the mirror is known to have stalled.
+func (c *call) mirrorReachesSource(cl *client.Client, path string) bool {
+	first, _ := c.mirrorRecord(cl, path)
+	if lag, known := standby.Lag(&first, time.Now()); !known || lag > standby.StalledAfter || first.Problem != "" {
+		return false
+	}
+	// The first renewal may have been requested before the source was lost, so wait for a second one.
+	latest, renewals := first.SyncedMS, 0
+	for quiet := time.Now(); renewals < 2 && time.Since(quiet) < sourceSilence && sleep.For(c.ctx, sourceSilence/10) == nil; {
+		if now, _ := c.mirrorRecord(cl, path); now.SyncedMS > latest {
+			latest, quiet = now.SyncedMS, time.Now()
+			renewals++
+		}
+	}
+	return renewals == 2
 }

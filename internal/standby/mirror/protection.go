@@ -19,7 +19,7 @@ import (
 // the source begins to require logins. A new ACL is copied, and a new namespace has no nodes.
 
 var errExposed = errors.New("the source requires logins, but anonymous clients can read its copy; " +
-	"run cox access required in the standby, or give the mirror an administrator's login there")
+	"run cox access required in the standby")
 
 // A protection compares the source's protection with the standby's.
 type protection struct {
@@ -89,10 +89,11 @@ func (l *link) onlySourceRequiresLogins(ctx context.Context) bool {
 
 // protect requires logins in the target if failure, which ended [link.follow], shows that the
 // standby is less protected than its source for lack of them. It reports whether it has done so,
-// which needs an administrator.
+// which needs an administrator. It leaves a target alone that may serve other subtrees under its own
+// rules, because that would lock out their anonymous clients.
 func (l *link) protect(ctx context.Context, failure error) bool {
 	exposed := errors.Is(failure, errExposed) || errors.Is(failure, client.ErrInvalidACL) && l.onlySourceRequiresLogins(ctx)
-	if !exposed {
+	if !exposed || l.Target.Path != "/" && l.Access == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
