@@ -94,7 +94,7 @@ func stepsOf(p page) []step {
 const scriptHead = `trap 'set +e; kill $(jobs -p) 2>/dev/null; wait' EXIT
 sleep() {
 	command sleep $1
-	until reply=$(cox exists / 2>&1) || [[ $reply = *"requires a login"* ]]; do command sleep 0.1; done
+	until reply=$(cox exists / 2>&1) || [[ $reply = *"requires a login"* || $reply = *"has moved to"* ]]; do command sleep 0.1; done
 }
 `
 
