@@ -14,6 +14,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/saslclient"
 	"github.com/coxswain-io/coxswain/znode"
@@ -208,19 +209,20 @@ func (c *zooKeeperClient) CreateEphemeral(ctx context.Context, path string) erro
 }
 
 func (c *zooKeeperClient) Lock(ctx context.Context, path string, wait time.Duration) (Hold, error) {
-	return c.acquire(ctx, path, "lock-", "", wait)
+	id := make([]byte, 16)
+	rand.Read(id)
+	return c.acquire(ctx, path, fmt.Sprintf("_c_%x-%x-%x-%x-%x-lock-", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), "", wait)
 }
 
 func (c *zooKeeperClient) Campaign(ctx context.Context, path, value string, wait time.Duration) (Hold, error) {
-	return c.acquire(ctx, path, "latch-", value, wait)
+	// Like the handwritten recipe that this is, use a native name. The server would reject one of
+	// LeaderLatch's, which does not wait for native candidates.
+	return c.acquire(ctx, path, layout.CandidatePrefix, value, wait)
 }
 
 func (c *zooKeeperClient) acquire(ctx context.Context, path, prefix, value string, wait time.Duration) (Hold, error) {
 	deadline := time.Now().Add(wait)
-	id := make([]byte, 16)
-	rand.Read(id)
-	name := fmt.Sprintf("_c_%x-%x-%x-%x-%x-%s", id[:4], id[4:6], id[6:8], id[8:10], id[10:], prefix)
-	created, err := c.create(ctx, path+"/"+name, value, modeEphemeralSequential)
+	created, err := c.create(ctx, path+"/"+prefix, value, modeEphemeralSequential)
 	if err != nil {
 		return Hold{}, err
 	}
