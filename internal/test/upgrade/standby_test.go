@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -30,6 +31,8 @@ func TestRaiseBesideStandby(t *testing.T) {
 		}
 	}
 }
+
+var limiterKind = regexp.MustCompile(`(/limiter"),"kind":"container"`)
 
 func raiseBesideStandby(t *testing.T, sourceServer, standbyServer, coxProgram string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -58,6 +61,8 @@ func raiseBesideStandby(t *testing.T, sourceServer, standbyServer, coxProgram st
 		err := poll.Wait(ctx, func() bool {
 			want, _ = command(from, "export", "/app").Output()
 			got, _ = command(to, "export", "/app").Output()
+			// Level 15 stores a limiter as a persistent node, and level 16 as a container.
+			want, got = limiterKind.ReplaceAll(want, []byte("$1")), limiterKind.ReplaceAll(got, []byte("$1"))
 			return slices.Equal(got, want) && strings.Contains(string(got), step) &&
 				command(to, "mirror", "status", "--max-lag", "1m").Run() == nil
 		})
