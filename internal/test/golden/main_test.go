@@ -4,6 +4,8 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"log"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -65,8 +67,33 @@ func TestMain(m *testing.M) {
 	if binDir = *record; binDir == "" {
 		binDir = binaries.Prebuild("cmd/coxswain", "cmd/cox")
 		defer binaries.Remove()
+		if err := occupyRecordedPorts(); err != nil {
+			log.Panic(err)
+		}
 	}
 	m.Run()
+}
+
+// occupyRecordedPorts keeps servers off the first ports of this process's block. The golden clusters
+// were recorded at the first ports of some block, and a server refuses to start if a parallel test
+// runs a copy of it at its old address.
+func occupyRecordedPorts() error {
+	addrs, err := ports.Free(20)
+	if err != nil {
+		return err
+	}
+	for _, addr := range addrs {
+		l, err := net.Listen("tcp", addr)
+		if err != nil {
+			return err
+		}
+		go func() {
+			for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+				c.Close()
+			}
+		}()
+	}
+	return nil
 }
 
 // site is a working directory with a cluster. Commands use its first server, whose data directory

@@ -39,12 +39,15 @@ func checkInterfaces(t *testing.T, r release) {
 	}
 }
 
+// dnsRole is the role that the raise to level 16 adds to a cluster that requires logins.
+const dnsRole = `{"role":"coxswain.dns","grants":["r /services"]},`
+
 // replay runs the steps of a transcript and compares their results.
 func (s *site) replay(name string) {
 	var transcript strings.Builder
 	for _, step := range strings.Split("\n"+strings.TrimSuffix(s.load(name), "\n"), "\n$ ")[1:] {
 		line, want, _ := strings.Cut(step, "\n")
-		got := mask(s.result(s.split(line)))
+		got := strings.Replace(mask(s.result(s.split(line))), dnsRole, "", 1)
 		fmt.Fprintf(&transcript, "$ %s\n%s\n", line, got)
 		if *record == "" && !slices.EqualFunc(strings.Split(got, "\n"), strings.Split(want, "\n"), compatibleLine) {
 			s.Errorf("%s\ngot:\n%s\nreleased:\n%s", line, got, want)
