@@ -159,6 +159,7 @@ public class Recipes {
             check("barriers", () -> {
                 DistributedBarrier barrier = new DistributedBarrier(a, "/barrier");
                 barrier.setBarrier();
+                b.sync().forPath("/barrier");
                 that(!new DistributedBarrier(b, "/barrier").waitOnBarrier(300, TimeUnit.MILLISECONDS), "the barrier is open");
                 barrier.removeBarrier();
                 that(new DistributedBarrier(b, "/barrier").waitOnBarrier(10, TimeUnit.SECONDS), "the barrier is closed");
@@ -233,12 +234,13 @@ public class Recipes {
                     cache.start();
                     complete.get(10, TimeUnit.SECONDS);
                     same("x", text(cache.get("/cached/before").get().getData()));
+                    // The cache reads the node after each event, so it would merge changes that follow too soon.
                     b.create().forPath("/cached/new");
+                    same("NODE_CREATED /cached/new", events.poll(10, TimeUnit.SECONDS));
                     b.setData().forPath("/cached/new", bytes("y"));
+                    same("NODE_CHANGED /cached/new", events.poll(10, TimeUnit.SECONDS));
                     b.delete().forPath("/cached/new");
-                    for (String want : List.of("NODE_CREATED", "NODE_CHANGED", "NODE_DELETED")) {
-                        same(want + " /cached/new", events.poll(10, TimeUnit.SECONDS));
-                    }
+                    same("NODE_DELETED /cached/new", events.poll(10, TimeUnit.SECONDS));
                 }
             });
             check("tree-cache", () -> {
