@@ -60,7 +60,8 @@ func (r *request) discard(path string, z client.Zxid) (found bool, err error) {
 // stays only for a retry with the same idempotency key, and the outcome is then unknown.
 func (r *request) failAfterCreate(path string, z client.Zxid, cause error) error {
 	p := r.problem(cause)
-	retried := r.Header.Get(keyHeader) != "" && (p.transient() || p.Outcome != "" || r.moved(cause))
+	// After status 401, a client retries with its renewed token.
+	retried := r.Header.Get(keyHeader) != "" && (p.transient() || p.Outcome != "" || r.moved(cause) || p.Status == http.StatusUnauthorized)
 	if !retried {
 		if _, err := r.discard(path, z); err == nil {
 			return cause
