@@ -32,6 +32,8 @@ type Caller struct {
 	open   bool // login is not required, and nodes without an ACL are open to all
 	reader bool // only the roles' grants apply, and ACLs are ignored; see [Reader]
 
+	closed []string // the exceptions to open; see [Mode].Closed
+
 	users *Table // set by [Table.StrictCaller] only
 
 	namespaces      namespaces
@@ -49,12 +51,20 @@ func (c *Caller) Administrator() bool { return c == nil || c.admin }
 
 // MayAsk reports whether c may be told that there is no node at path.
 func (c *Caller) MayAsk(path string) bool {
-	return c.Administrator() || c.readsRecord(path) || !Reserved(path) && !c.LacksLogin() && !c.Excluded(path)
+	return c.Administrator() || c.readsRecord(path) || !Reserved(path) && !c.LacksLoginAt(path) && !c.Excluded(path)
 }
 
 // LacksLogin reports whether c must log in before doing anything. It can be true only for a caller
 // that [Table.StrictCaller] or [Table.LockedOut] returned.
-func (c *Caller) LacksLogin() bool { return !c.Administrator() && c.users != nil && c.turnedAway() }
+func (c *Caller) LacksLogin() bool {
+	return !c.Administrator() && c.users != nil && !c.open && c.User == ""
+}
+
+// LacksLoginAt is like [Caller.LacksLogin], but is also true if c is anonymous and path is in a
+// closed subtree.
+func (c *Caller) LacksLoginAt(path string) bool {
+	return !c.Administrator() && c.users != nil && c.turnedAway(path)
+}
 
 // GrantCreates reports whether one of c's roles lets it create the node at path, whatever the
 // permissions on the parent. target is the node that c has asked to create, and path is either
@@ -87,13 +97,18 @@ func (c *Caller) ReadableBelow(path string) (patterns []string) {
 	return patterns
 }
 
-// turnedAway reports whether c is anonymous although login is required. No ACL, not even
+// openAt reports whether the node at path needs no login.
+func (c *Caller) openAt(path string) bool {
+	return c.open && (len(c.closed) == 0 || !Mode{Closed: c.closed}.RequiredAt(path))
+}
+
+// turnedAway reports whether c is anonymous although path requires a login. No ACL, not even
 // world:anyone, admits such a caller.
-func (c *Caller) turnedAway() bool { return !c.open && c.User == "" }
+func (c *Caller) turnedAway(path string) bool { return c.User == "" && !c.openAt(path) }
 
 // Allowed reports whether c has the single permission want on the node at path, whose ACL is l.
 func (c *Caller) Allowed(want Perms, path string, l List) bool {
-	if c == nil || l == nil && c.open && !Reserved(path) && c.namespaces.containing(path) == "" {
+	if c == nil || l == nil && c.openAt(path) && !Reserved(path) && c.namespaces.containing(path) == "" {
 		return true
 	}
 	_, allowed := c.rule(want, path, l)
@@ -137,11 +152,11 @@ func (c *Caller) rule(want Perms, path string, l List) (r rule, allowed bool) {
 		// Ignore ACLs inside a namespace. ZooKeeper clients grant world:anyone by default, which
 		// would open the node to everyone.
 		l = nil
-	case l == nil && c.open:
+	case l == nil && c.openAt(path):
 		return rule{text: "the node has no access control list, and the cluster is open"}, true
 	case c.reader:
 		l = nil
-	case c.turnedAway():
+	case c.turnedAway(path):
 		return rule{}, false
 	}
 	for i := range l {
@@ -166,17 +181,21 @@ func (c *Caller) Explain(want Perms, path string, l List) (allowed bool, why str
 	if r, allowed := c.rule(want, path, l); allowed {
 		return true, r.String()
 	}
+	required := "access is required in this cluster"
+	if c.open {
+		required = "access is required in this subtree, because it was in its mirror's source"
+	}
 	switch {
 	case Reserved(path):
 		return false, "only administrators may use " + ReservedRoot
-	case c.turnedAway():
-		return false, "nobody has logged in, and access is required in this cluster"
+	case c.turnedAway(path):
+		return false, "nobody has logged in, and " + required
 	case c.namespaces.containing(path) != "":
 		return false, "no role grants it, and only roles apply in namespace " + c.namespaces.containing(path)
 	case l != nil:
 		return false, "neither the node's access control list nor a role grants it"
 	}
-	return false, "the node has no access control list, no role grants it, and access is required in this cluster"
+	return false, "the node has no access control list, no role grants it, and " + required
 }
 
 // is reports whether id matches c.

@@ -17,7 +17,7 @@ func (t *Table) Publishes(path string, l List, upgraded bool) bool {
 	}
 	grants, decided := t.roles[DNSRole]
 	if !decided {
-		return upgraded || !t.required
+		return upgraded || !t.mode.RequiredAt(path)
 	}
 	return slices.ContainsFunc(grants, func(g Grant) bool { return g.Perms&Read != 0 && g.Covers(path) })
 }

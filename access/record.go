@@ -145,16 +145,6 @@ func eachLine(data string, read func(first string, words []string) error) error 
 	return nil
 }
 
-func parseRequired(data string) (bool, error) {
-	switch strings.TrimSpace(data) {
-	case Required:
-		return true, nil
-	case NotRequired, "":
-		return false, nil
-	}
-	return false, fmt.Errorf(`it must be "%s" or "%s"`, Required, NotRequired)
-}
-
 // PasswordHash holds the fields of a single-threaded argon2id hash in PHC format.
 type PasswordHash struct {
 	MemoryKiB, Passes uint32

@@ -14,17 +14,11 @@ const ReservedRoot = "/coxswain"
 // Paths of the access control and quota records. Only administrators may read or modify them,
 // except that a cluster without users lets anyone set quotas.
 const (
-	Root     = ReservedRoot + "/access" // its data is "required" or "open"
+	Root     = ReservedRoot + "/access" // see [ParseMode]
 	UserRoot = Root + "/users"          // a child for each user: see [ParseUser]
 	RoleRoot = Root + "/roles"          // a child for each role: see [ParseRole]
 
 	QuotaRoot = ReservedRoot + "/quotas" // a child for each quota: see [ParseQuota]
-)
-
-// Required and NotRequired are the valid contents of [Root].
-const (
-	Required    = "required"
-	NotRequired = "open"
 )
 
 // AdminRole is the built-in role that has every permission.
@@ -36,10 +30,10 @@ func Reserved(path string) bool { return nodepath.Within(path, ReservedRoot) }
 // Table is the parsed form of the nodes under [Root]. The zero value is an open cluster with no
 // users.
 type Table struct {
-	required bool
-	users    map[string]UserRecord
-	roles    map[string][]Grant
-	version  uint64
+	mode    Mode
+	users   map[string]UserRecord
+	roles   map[string][]Grant
+	version uint64
 
 	namespaces namespaces
 	holders    map[string][]string // the users that have each role, keyed by role name
@@ -60,9 +54,8 @@ func Check(path string, data []byte) error {
 
 // record is one parsed node. At most one field is set.
 type record struct {
-	required *bool
-	user     *UserRecord
-	role     []Grant
+	user *UserRecord
+	role []Grant
 }
 
 func parse(path string, data []byte) (r record, err error) {
@@ -72,8 +65,8 @@ func parse(path string, data []byte) (r record, err error) {
 		if path == QuotaRoot {
 			return r, nil
 		}
-		required, err := parseRequired(string(data))
-		return record{required: &required}, err
+		_, err := parseRequired(string(data))
+		return r, err
 	case QuotaRoot:
 		_, err := ParseQuota(path, string(data))
 		return r, err
@@ -97,6 +90,12 @@ func (t *Table) Set(path string, data []byte) {
 	if t.users == nil {
 		t.users, t.roles, t.holders, t.namespaces = map[string]UserRecord{}, map[string][]Grant{}, map[string][]string{}, namespaces{}
 	}
+	if path == Root {
+		if mode, err := ParseMode(string(data)); err == nil {
+			t.mode = mode
+		}
+		return
+	}
 	if nodepath.Parent(path) == NamespaceRoot {
 		if n, err := ParseNamespace(nodepath.Name(path), string(data)); err == nil {
 			t.namespaces[n.Name] = n
@@ -106,8 +105,6 @@ func (t *Table) Set(path string, data []byte) {
 	r, err := parse(path, data)
 	switch {
 	case err != nil: // unreachable for data that passed Check
-	case r.required != nil:
-		t.required = *r.required
 	case r.user != nil:
 		t.removeUser(r.user.Name)
 		t.users[r.user.Name] = *r.user
@@ -124,7 +121,7 @@ func (t *Table) Remove(path string) {
 	t.version++
 	switch nodepath.Parent(path) {
 	case ReservedRoot:
-		t.required = false
+		t.mode = Mode{}
 	case UserRoot:
 		t.removeUser(nodepath.Name(path))
 	case NamespaceRoot:
@@ -154,14 +151,17 @@ func (t *Table) Replace(before *Table) { t.version += before.version + 1 }
 
 // Required reports whether access control is required, in which case anonymous clients are rejected
 // and nodes without an ACL are not open to all.
-func (t *Table) Required() bool { return t.required }
+func (t *Table) Required() bool { return t.mode.Required }
+
+// Mode returns where logins are required. The caller must not modify the result.
+func (t *Table) Mode() Mode { return t.mode }
 
 // HasUsers reports whether the cluster has a user. The super user does not count.
 func (t *Table) HasUsers() bool { return len(t.users) > 0 }
 
-// Unrestricted reports whether the cluster is open, and has neither users nor namespaces.
+// Unrestricted reports whether the cluster is open throughout, and has neither users nor namespaces.
 func (t *Table) Unrestricted() bool {
-	return !t.required && len(t.users) == 0 && len(t.namespaces) == 0
+	return !t.mode.Required && len(t.mode.Closed) == 0 && len(t.users) == 0 && len(t.namespaces) == 0
 }
 
 // User returns the named user.
@@ -172,7 +172,7 @@ func (t *Table) User(name string) (UserRecord, bool) {
 
 // Caller returns the Caller for i. A user who has since been deleted is treated as anonymous.
 func (t *Table) Caller(i Identity) *Caller {
-	c := &Caller{Identity: i, admin: i.Super, open: !t.required, namespaces: t.namespaces}
+	c := &Caller{Identity: i, admin: i.Super, open: !t.mode.Required, closed: t.mode.Closed, namespaces: t.namespaces}
 	u, ok := t.users[i.User]
 	if !ok && !i.Super {
 		c.User = ""

@@ -80,12 +80,16 @@ type Identity struct {
 	// Roles lists the user's roles. Namespaces lists the namespaces in which one of those roles
 	// grants a permission, and is empty for administrators.
 	Roles, Namespaces []string
+
+	// Closed lists the subtrees that require a login although the cluster does not. They are or were
+	// standbys of a cluster that requires logins. The paths are not relative to a namespace.
+	Closed []string
 }
 
 // WhoAmI returns the client's identity.
 func (c *Client) WhoAmI(ctx context.Context) (Identity, error) {
 	info, err := c.access(ctx, "who am i", &wire.Request{Path: "/"})
-	return Identity{info.Identity.User, info.Identity.Super, info.Identity.IDs, info.Required, info.Roles, info.Namespaces}, err
+	return Identity{info.Identity.User, info.Identity.Super, info.Identity.IDs, info.Required, info.Roles, info.Namespaces, info.Closed}, err
 }
 
 // May reports whether user has the wanted permissions on path, and why. A missing node is treated

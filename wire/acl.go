@@ -172,6 +172,8 @@ type AccessInfo struct {
 
 	// Tokens lists the tokens that the client can rotate. Older servers omit it.
 	Tokens []TokenLimit
+
+	Closed []string // see [access.Mode]
 }
 
 // TokenLimit is the latest expiry that a rotation can give a token.
@@ -184,22 +186,26 @@ type TokenLimit struct {
 func AppendAccessReply(dst []byte, xid Xid, zxid znode.Zxid, a *AccessInfo) []byte {
 	dst, mark := BeginReply(dst, xid, zxid)
 	var lists [][]string
-	if len(a.Roles)+len(a.Namespaces)+len(a.Tokens) > 0 {
+	hasTokens := len(a.Tokens)+len(a.Closed) > 0
+	if len(a.Roles)+len(a.Namespaces) > 0 || hasTokens {
 		lists = [][]string{a.Roles, a.Namespaces}
 	}
-	fields := 4 + len(lists)
-	if len(a.Tokens) > 0 {
-		fields++
-	}
+	fields := optional(optional(4+len(lists), 1, hasTokens), 1, len(a.Closed) > 0)
 	dst = AppendIdentity(AppendArray(dst, fields), &a.Identity)
 	dst = AppendString(AppendBool(AppendBool(dst, a.Required), a.Allowed), a.Why)
 	for _, names := range lists {
 		dst = AppendString(dst, strings.Join(names, " "))
 	}
-	if len(a.Tokens) > 0 {
+	if hasTokens {
 		dst = AppendArray(dst, len(a.Tokens))
 		for _, t := range a.Tokens {
 			dst = AppendInt(AppendString(AppendArray(dst, 2), t.Name), t.EndMS)
+		}
+	}
+	if len(a.Closed) > 0 {
+		dst = AppendArray(dst, len(a.Closed))
+		for _, root := range a.Closed {
+			dst = AppendString(dst, root)
 		}
 	}
 	return EndFrame(dst, mark)
@@ -244,6 +250,13 @@ func DecodeAccess(result []byte) (a AccessInfo, err error) {
 			a.Tokens = append(a.Tokens, d.tokenLimit())
 		}
 		tokens.End()
+	}
+	if f.Next() {
+		closed := d.Fields(0)
+		for closed.Next() {
+			a.Closed = append(a.Closed, d.String())
+		}
+		closed.End()
 	}
 	f.End()
 	return a, d.End()

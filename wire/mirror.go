@@ -158,16 +158,20 @@ const (
 	// MirrorConfirm removes one entry from [MirrorState].Revoked. The command's Problem field names
 	// the entry. It needs feature level 13 and an administrator.
 	MirrorConfirm MirrorAction = 13
+
+	// MirrorClose makes a standby require logins although its cluster is open; see [access.Mode]. It
+	// needs feature level 16.
+	MirrorClose MirrorAction = 14
 )
 
 // String returns the action's name in lower case.
 func (a MirrorAction) String() string {
-	if a < MirrorStart || a > MirrorConfirm {
+	if a < MirrorStart || a > MirrorClose {
 		return fmt.Sprintf("action(%d)", uint8(a))
 	}
 	return [...]string{
 		"start", "reset", "apply", "report", "promote", "forget", "shrink",
-		"freeze", "thaw", "supersede", "claim access", "report split", "confirm",
+		"freeze", "thaw", "supersede", "claim access", "report split", "confirm", "close",
 	}[a-MirrorStart]
 }
 

@@ -147,7 +147,7 @@ func (txn *Txn) admit(op *Op) *Error {
 	if err := op.validate(txn.Caller != nil && txn.Caller.Administrator(), txn.storedBytesMax(), txn.pathBytesMax()); err != nil {
 		return err
 	}
-	if txn.Caller.LacksLogin() {
+	if txn.Caller.LacksLoginAt(op.Path) || op.To != "" && txn.Caller.LacksLoginAt(op.To) {
 		return &Error{Code: CodeNoAuth, Path: op.Path, Detail: "log in first"}
 	}
 	return checkNamespace(txn.Caller, op)

@@ -62,7 +62,7 @@ func (c *call) readAccess(cl *client.Client) (*accessState, error) {
 		}
 		s.nodes[e.Path] = e
 	}
-	s.required = strings.TrimSpace(string(s.nodes[access.Root].Data)) == access.Required
+	s.required = access.RequiresLogins(s.nodes[access.Root].Data)
 	return s, nil
 }
 

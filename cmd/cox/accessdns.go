@@ -84,8 +84,11 @@ func (c *call) publishedOutsideNamespaces(cl *client.Client) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !(access.Mode{Required: who.LoginRequired, Closed: who.Closed}).RequiredAt(layout.ServicesRoot) {
+		return []string{layout.ServicesRoot}, nil
+	}
 	cluster, err := client.Health(c.ctx, c.shell.config())
-	if err == nil && (!who.LoginRequired || cluster.Level < dnsRoleLevel) {
+	if err == nil && cluster.Level < dnsRoleLevel {
 		patterns = append(patterns, layout.ServicesRoot)
 	}
 	return patterns, err

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
@@ -146,8 +145,8 @@ func (p *importPlan) change(pair export.Pair) change {
 			p.otherKind++
 		}
 		return unchanged
-	case after != nil && p.file.Path(before) == access.Root && strings.TrimSpace(string(after.Data)) != access.Required:
-		if strings.TrimSpace(string(before.Data)) == access.Required {
+	case after != nil && p.file.Path(before) == access.Root && !access.RequiresLogins(after.Data):
+		if access.RequiresLogins(before.Data) {
 			p.call.out.Note("logins stay required, unlike in the file; to change that, run cox access open")
 		}
 		p.unchanged++

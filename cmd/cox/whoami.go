@@ -28,6 +28,7 @@ type identityRecord struct {
 	LoginRequired bool     `json:"login_required"`
 	Roles         []string `json:"roles,omitempty"`
 	Namespaces    []string `json:"namespaces,omitempty"`
+	Closed        []string `json:"closed,omitempty"`
 }
 
 func (r *identityRecord) PrintText(o *render.Output) {
@@ -41,6 +42,8 @@ func (r *identityRecord) PrintText(o *render.Output) {
 	cluster := "open: a login is not required"
 	if r.LoginRequired {
 		cluster = "requires a login"
+	} else if len(r.Closed) > 0 {
+		cluster += ", except in " + some(r.Closed)
 	}
 	o.Printf("user     %s\n", user)
 	o.Printf("also     %s\n", strings.Join(r.Others, " "))
@@ -81,7 +84,7 @@ func runWhoami(c *call) error {
 		return err
 	}
 	r := &identityRecord{User: who.User, Administrator: who.Administrator, Others: []string{}, LoginRequired: who.LoginRequired,
-		Roles: who.Roles, Namespaces: who.Namespaces}
+		Roles: who.Roles, Namespaces: who.Namespaces, Closed: who.Closed}
 	for _, id := range who.Others {
 		r.Others = append(r.Others, id.String())
 	}

@@ -206,6 +206,9 @@ func (s *State) checkAccess(ops []znode.Op) *znode.Error {
 			// contain any literal path pattern.
 			check = access.Check
 		}
+		if s.has(feature.ClosedSubtrees) && op.Path == access.Root {
+			check = checkMode
+		}
 		if err := check(op.Path, op.Data); err != nil {
 			detail = err.Error()
 		} else if op.Kind == znode.OpCreate && (op.Mode != znode.ModePersistent || op.Flags&znode.CreateContainers != 0) {

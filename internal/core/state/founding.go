@@ -25,12 +25,12 @@ func (s *State) raiseSecured(from, to Level, cluster ClusterID, admin string) {
 
 // commitAsService applies ops as an administrator, without limits. They have no effect if one of
 // them fails, as a create does if its node exists.
-func (s *State) commitAsService(ops ...znode.Op) {
+func (s *State) commitAsService(ops ...znode.Op) (failed *znode.Error) {
 	txn := s.txn(0)
 	txn.Caller = s.callers.table.StrictCaller(access.Identity{Super: true})
-	var failed *znode.Error
 	s.results, s.changes, failed = s.tree.Apply(txn, ops, s.results, s.changes)
 	if failed == nil {
 		s.commit(txn, s.changes)
 	}
+	return failed
 }

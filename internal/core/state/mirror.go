@@ -81,6 +81,8 @@ func (s *State) mirror(by session.ID, c *wire.MirrorCommand) *znode.Error {
 	switch m := &s.mirrors[i]; {
 	case c.Action == wire.MirrorConfirm && s.has(feature.Revocations):
 		return confirmRevocation(txn.Caller, m, c.Problem)
+	case c.Action == wire.MirrorClose && s.has(feature.ClosedSubtrees) && m.Phase == wire.MirrorStandby:
+		return s.closeStandby(m)
 	case c.Action == wire.MirrorPromote:
 		return s.promote(txn, m, c)
 	case c.Action == wire.MirrorClaimAccess && s.has(feature.Switch):

@@ -2,7 +2,6 @@ package state
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
@@ -87,7 +86,7 @@ func (s *State) vetoAccess(g *accessGuard, path string) *znode.Error {
 	case path == access.Root:
 		// Accept a change that makes logins required. A mirror never turns that off, so it will not
 		// undo the change.
-		accepted = now != nil && strings.TrimSpace(string(now.Data())) == access.Required
+		accepted = now != nil && access.RequiresLogins(now.Data())
 	case revocation.OfRecord(path) == "":
 		accepted = nodepath.Parent(path) == access.Root // accept a directory that holds records
 	case now == nil:

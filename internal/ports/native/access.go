@@ -64,7 +64,7 @@ func (r *Responder) accessInfo(tree *znode.Tree, req *wire.Request) {
 	if req.Want == 0 {
 		user, _ := table.User(caller.User)
 		info.Roles, info.Namespaces = user.Roles, caller.Namespaces()
-		info.Tokens = tokenLimits(table, user, caller.Credential)
+		info.Tokens, info.Closed = tokenLimits(table, user, caller.Credential), table.Mode().Closed
 	} else {
 		var list access.List
 		if n := tree.Get(req.Path); n != nil {

@@ -13,7 +13,7 @@ const (
 // Changes tells operators what [Newest] changes.
 const Changes = "a recipe's parent keeps its data and ACL, idle queues give way to any write, " +
 	"a session may always delete its own ephemeral nodes, a lock has one holder across libraries, " +
-	"errors carry a reason code, and rate limiters reject the clients of 0.8.0 and earlier"
+	"etcd keys and leases cannot have children, errors carry a reason code, and rate limiters reject the clients of 0.8.0 and earlier"
 
 // The changes to Apply, and the level at which each takes effect.
 const (
@@ -80,6 +80,9 @@ const (
 	SecuredStart Level = 16 // a new cluster can require logins from its first transaction
 	DNSRole      Level = 16 // with logins required, DNS answers only what a role publishes
 	Failovers    Level = 16 // a promotion records whether it replaces a lost source
+
+	ClosedSubtrees Level = 16 // a mirror can make a standby require logins in an open cluster
+	EtcdLeaves     Level = 16 // etcd keys and leases have no children, and only a lease ends a key
 )
 
 // Rules is the set of changes that are in effect at some level. The zero value has all of them.

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -77,34 +79,44 @@ func (l *link) onlySourceRequiresLogins(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
 	// Ask the target first. It is nearer, and the source does not matter if it requires logins.
-	if target, err := l.target.WhoAmI(ctx); err != nil || target.LoginRequired {
+	target, err := l.target.WhoAmI(ctx)
+	if err != nil || (access.Mode{Required: target.LoginRequired, Closed: target.Closed}).RequiredAt(l.Target.Path) {
 		return false
 	}
 	if l.source == nil {
 		return true // the source has rejected an anonymous mirror; see [protection.begin]
 	}
 	source, err := l.source.WhoAmI(ctx)
-	return err == nil && source.LoginRequired
+	overlaps := func(root string) bool { return nodepath.Overlap(root, l.Source.Path) }
+	return err == nil && (source.LoginRequired || slices.ContainsFunc(source.Closed, overlaps))
 }
 
-// protect requires logins in the target if failure, which ended [link.follow], shows that the
-// standby is less protected than its source for lack of them. It reports whether it has done so,
-// which needs an administrator. It leaves a target alone that may serve other subtrees under its own
-// rules, because that would lock out their anonymous clients.
+// protect requires logins in the standby if failure, which ended [link.follow], shows that it is
+// less protected than its source for lack of them. It reports whether it has done so.
 func (l *link) protect(ctx context.Context, failure error) bool {
 	exposed := errors.Is(failure, errExposed) || errors.Is(failure, client.ErrInvalidACL) && l.onlySourceRequiresLogins(ctx)
-	if !exposed || l.Target.Path != "/" && l.Access == nil {
+	if !exposed {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
-	if who, err := l.target.WhoAmI(ctx); err != nil || !who.Administrator {
+	who, err := l.target.WhoAmI(ctx)
+	if err != nil {
 		return false
 	}
-	if err := admin.Require(ctx, l.target, true); err != nil {
-		l.Notify(Event{"access", fmt.Sprintf("cannot require logins at %s: %v", l.Target.Address, err)})
-		return false
+	// The target may serve other subtrees to anonymous clients, who must not be locked out.
+	what := l.Target.Address
+	if who.Administrator && (l.Target.Path == "/" || l.Access != nil) {
+		err = admin.Require(ctx, l.target, true)
+	} else {
+		what = l.Target.Path + " at " + what
+		err = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorClose})
 	}
-	l.Notify(Event{"access", l.Target.Address + " now requires logins, because its source does"})
-	return true
+	switch {
+	case err == nil:
+		l.Notify(Event{"access", what + " now requires logins, because its source does"})
+	case !errors.Is(err, client.ErrUnimplemented): // at level 15, failure names the remedy
+		l.Notify(Event{"access", fmt.Sprintf("cannot require logins in %s: %v", what, err)})
+	}
+	return err == nil
 }

@@ -40,7 +40,7 @@ func (m Mode) After(ops []znode.Op) Mode {
 		switch op := &ops[i]; {
 		case op.Kind != znode.OpCreate && op.Kind != znode.OpSet:
 		case op.Path == access.Root && (op.Kind == znode.OpSet || !m.LoginRequired):
-			m.LoginRequired = strings.TrimSpace(string(op.Data)) == access.Required
+			m.LoginRequired = access.RequiresLogins(op.Data)
 		case nodepath.Within(op.Path, access.UserRoot) && op.Path != access.UserRoot:
 			m.HasUsers = true
 		}

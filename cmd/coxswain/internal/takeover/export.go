@@ -126,7 +126,7 @@ func lossesOf(st *state.State, local *zoocfg.Server) *losses {
 		// If logins are required or the node is in a namespace, coxswain restricts access beyond
 		// the node's ACL. ZooKeeper would apply only the ACL, so the node would lose that
 		// protection.
-		restricted := st.Access().Required() || st.Access().NamespaceAt(n.Path()) != ""
+		restricted := st.Access().Mode().RequiredAt(n.Path()) || st.Access().NamespaceAt(n.Path()) != ""
 		l.unprotected.addIf(restricted && (acl == nil || users < len(acl)), n.Path())
 		l.userACLs.addIf(users > 0, n.Path())
 		l.overflowing.addIf(max(stat.Version, stat.Aversion, n.Created()) > math.MaxInt32, n.Path())
