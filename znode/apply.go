@@ -40,6 +40,7 @@ import (
 //	read:   path · CodeTooLarge
 //	set acl: path · guard · CodeNoNode · CodeBadVersion · CodeInvalidACL
 //	other:  CodeUnimplemented
+//	all that create: CodeBadArguments node in an etcd keyspace
 //	all that create or set: CodeNoSpace, CodeQuotaExceeded, after everything else
 //	all: CodeThrottled, last
 //
@@ -60,6 +61,9 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 	var overQuota *Error
 	for i := range ops {
 		result, more, err := t.apply(txn, &ops[i], what)
+		if err == nil {
+			err = t.checkEtcdLeaves(&txn, more[len(what):])
+		}
 		if err == nil && !txn.Rules.Has(feature.Strict) {
 			err = t.quotas.settle(result.Path)
 		}

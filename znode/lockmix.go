@@ -16,29 +16,28 @@ import (
 //
 // A native contender needs no such check, because it waits for those of all libraries.
 func (t *Tree) admitContender(txn *Txn, lock, n *Node) (*Node, *Error) {
-	if !txn.ZooKeeper || n.Kind() != Ephemeral || !txn.Rules.Has(feature.LockMixes) {
+	if !txn.ZooKeeper || n.Kind() != Ephemeral {
 		return lock, nil
 	}
 	c, ok := layout.ParseContender(n.Name())
 	reject := func(detail string) (*Node, *Error) {
 		detail = cmp.Or(c.Library, "ZooKeeper") + " clients would ignore " + detail
-		return nil, &Error{Code: CodeBadArguments, Reason: ReasonLockMix, Path: lock.at.path, Detail: detail}
+		err := &Error{Code: CodeBadArguments, Reason: ReasonLockMix, Path: lock.at.path, Detail: detail}
+		return lock, t.rejectSince(txn, feature.LockMixes, "a ZooKeeper client joined a lock whose native holder or lock-delay it may ignore", err)
 	}
 	switch {
 	case !ok:
-		return lock, nil
 	case t.hasLockDelay(lock):
 		return reject("this lock's lock-delay; stop using one, and delete any child " + layout.MarkName + " that a lost holder has left")
+	case c.Library != "" && t.hasHiddenContender(lock, c):
+		return reject("a native holder or waiter; in the native clients, " + layout.MixAdvice(c.Library))
+	case !txn.Rules.Has(feature.LockMixes):
 	case c.Library == "":
 		// A handwritten ZooKeeper recipe uses a native name. How other ZooKeeper clients treat it is
 		// up to them.
 		n.setRole(roleZooKeeper)
 		n.hash = n.contentHash() + n.metaHash()
-		return lock, nil
-	case t.hasHiddenContender(lock, c):
-		return reject("a native holder or waiter; in the native clients, " + layout.MixAdvice(c.Library))
-	}
-	if c.Library == layout.Kazoo && lock.Kind() == Container && !lock.hasRole(roleKazoo) {
+	case c.Library == layout.Kazoo && lock.Kind() == Container && !lock.hasRole(roleKazoo):
 		return t.addRole(lock, roleKazoo), nil
 	}
 	return lock, nil

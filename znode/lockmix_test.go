@@ -48,6 +48,9 @@ func TestLibraryContenderThatWouldShareLockIsRejected(t *testing.T) {
 			if rejected := err != nil; rejected != (test.rejected && level == feature.Newest) || rejected && err.Reason != ReasonLockMix {
 				t.Errorf("%s, level %d: got %v", name, level, err)
 			}
+			if got := tree.TakeObsolete(); level == feature.Floor && name != "handwritten recipe" && (got.Path == "/l") != test.rejected {
+				t.Errorf("%s: got obsolete write %+v", name, got)
+			}
 		}
 	}
 }

@@ -29,7 +29,8 @@ type Tree struct {
 	ready      readyItems // the ready items of all queues
 	evictable  evictable  // the empty queues that a write may evict
 
-	itemTick int64 // see [Tree.ItemTick]
+	itemTick int64    // see [Tree.ItemTick]
+	obsolete Obsolete // see [Tree.TakeObsolete]
 
 	overdrafts map[overdraftKey]int64 // the headroom in use; no value is zero
 	overdrawn  []Overdraft            // overdrafts that the current transaction increases

@@ -9,17 +9,6 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// ObsoleteUse is a request that [LevelFloor] accepts and [LevelNewest] rejects.
-type ObsoleteUse struct {
-	TimeMS int64  // the proposer's wall clock; 0 if there has been no such request
-	What   string // what the client did, without any path or name
-	Path   string
-}
-
-// LatestObsoleteUse returns the latest obsolete use that this replica has applied. It is not part
-// of the replicated state, and snapshots omit it.
-func (s *State) LatestObsoleteUse() ObsoleteUse { return s.obsolete }
-
 // refillByClient is called when a client refills the token bucket at path itself. It rejects the
 // write, or records it as obsolete use.
 func (s *State) refillByClient(id session.ID, path string, index int) *znode.Error {
@@ -34,7 +23,7 @@ func (s *State) refillByClient(id session.ID, path string, index int) *znode.Err
 func (s *State) noteOlderClient(id session.ID, path string) {
 	// A client that cannot write to the bucket must not be able to delay the raise.
 	if n := s.tree.Get(path); n != nil && s.caller(id).Allowed(access.Write, path, n.ACL()) {
-		s.obsolete = ObsoleteUse{s.header.TimeMS, "a rate limiter was used by a client of 0.8.0 or earlier", path}
+		s.obsolete = ObsoleteUse{s.header.TimeMS, znode.Obsolete{What: "a rate limiter was used by a client of 0.8.0 or earlier", Path: path}}
 	}
 }
 

@@ -186,6 +186,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 	if failed != nil && failed.Code == znode.CodeNoNode {
 		failed = s.deleteReaped(txn, ops, failed)
 	}
+	s.noteObsoleteWrite(failed)
 	if failed != nil && failed.Code == znode.CodeNoSpace {
 		failed.Path = onlyPath(&s.request)
 	} else if failed != nil && failed.Code == znode.CodeThrottled && failed.Reason != znode.ReasonReadOnly {
