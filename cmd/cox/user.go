@@ -25,6 +25,7 @@ func userVerb() *verb {
 				newPasswordOption,
 				parse.Flag("", "no-password", "add: allow only token or client certificate logins"),
 				parse.Flag("", "no-roles", "role: remove all roles"),
+				parse.Flag("", "force", "role: move the user to another etcd keyspace although the old one has leases"),
 				parse.Setting("", "name", "TOKEN", "token, rotate: token name (default \"default\", or for rotate the token in use)"),
 				parse.Setting("", "lifetime", "DURATION", "token, rotate: validity period (default 2160h, 90 days)"),
 				parse.Setting("", "grace", "DURATION", "rotate: how long the previous secret stays valid (default 1h)"),
@@ -106,7 +107,7 @@ func (r *newTokenRecord) PrintText(o *render.Output) { o.Printf("%s\n", r.Token)
 
 // userOptions maps each option of the user command to the subcommands that accept it.
 var userOptions = map[string][]string{
-	newPasswordOption.Long: {"add", "password"}, "no-password": {"add"}, "no-roles": {"role"},
+	newPasswordOption.Long: {"add", "password"}, "no-password": {"add"}, "no-roles": {"role"}, "force": {"role"},
 	"name": {"token", "rotate"}, "lifetime": {"token", "rotate"}, "grace": {"rotate"}, "revoke": {"token"}, "output": {"token"},
 }
 
@@ -147,10 +148,7 @@ func runUser(c *call) error {
 			return c.Misuse("--no-roles cannot be used with ROLE")
 		}
 		return c.changeUser(name, "Changed the roles of "+name, rest[1:], func(users admin.Users) error {
-			if _, err := users.Get(c.ctx, name); err != nil {
-				return err
-			}
-			return users.Put(c.ctx, name, rest[1:]...)
+			return c.setRoles(users, name, rest[1:])
 		})
 	case "password":
 		password, err := c.newPassword(name)
@@ -229,8 +227,25 @@ func (c *call) changeUser(name, done string, roles []string, change func(admin.U
 	if err != nil {
 		return err
 	}
-	c.warnOfKeyspaceMove(before, u)
 	return c.print(newUserRecord(u, done))
+}
+
+func (c *call) setRoles(users admin.Users, name string, roles []string) error {
+	u, err := users.Get(c.ctx, name)
+	if err != nil {
+		return err
+	}
+	warning, err := c.checkKeyspaceMove(u, roles)
+	if err != nil {
+		return err
+	}
+	if err := users.Put(c.ctx, name, roles...); err != nil {
+		return err
+	}
+	if warning != "" {
+		c.out.Note("warning: %s", warning)
+	}
+	return nil
 }
 
 func (c *call) addUser(name string, roles []string) error {

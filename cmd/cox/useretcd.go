@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -11,34 +12,45 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 )
 
-// warnOfKeyspaceMove warns if a change of roles means that the user's etcd clients lose access to
-// their current keyspace, and that keyspace is in use. The change has already succeeded, so a
-// failed read only suppresses the warning.
-func (c *call) warnOfKeyspaceMove(before, after access.UserRecord) {
-	if before.Name == "" || slices.Equal(before.Roles, after.Roles) {
-		return
-	}
+// checkKeyspaceMove checks how giving user u other roles would affect its etcd clients. It fails if
+// they would move to another keyspace while they may hold leases, because a lock in the old keyspace
+// excludes nobody in the new one. Otherwise it returns a warning if they would lose their keys.
+func (c *call) checkKeyspaceMove(u access.UserRecord, roles []string) (warning string, _ error) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
 	cl := c.shell.cluster
-	from, err := etcdRootsOf(ctx, cl, before)
-	// Do not warn if the user had several keyspaces, because the etcd port then rejected this user
-	// even before the change.
-	if err != nil || len(from) > 1 {
-		return
+	from, err := etcdRootsOf(ctx, cl, u)
+	if err != nil || len(from) > 1 { // the etcd port already rejects a user with several keyspaces
+		return "", err
 	}
-	if _, used, err := cl.Exists(ctx, keyspace.At(from[0]).Keys); err != nil || !used {
-		return
+	u.Roles = roles
+	to, err := etcdRootsOf(ctx, cl, u)
+	if err != nil || slices.Equal(from, to) {
+		return "", err
 	}
-	switch to, err := etcdRootsOf(ctx, cl, after); {
-	case err != nil:
-	case len(to) > 1:
-		c.out.Note("warning: the etcd port now rejects %s, whose roles select several keyspaces (%s); keep the roles of only one",
-			after.Name, some(to))
-	case to[0] != from[0]:
-		c.out.Note("warning: etcd clients that log in as %s now use the keys and locks in %s instead of %s; stop any that are running, or restore the roles",
-			after.Name, to[0], from[0])
+	space := keyspace.At(from[0])
+	if _, used, err := cl.Exists(ctx, space.Keys); err != nil || !used {
+		return "", err
 	}
+	if len(to) > 1 {
+		return fmt.Sprintf("the etcd port now rejects %s, whose roles select several keyspaces (%s); keep the roles of only one", u.Name, some(to)), nil
+	}
+	leases, _, err := cl.Exists(ctx, space.Leases())
+	if err != nil {
+		return "", err
+	}
+	if leases.NumChildren > 0 && !c.Has("force") {
+		mayGrant, _, err := cl.May(ctx, u.Name, access.Create, space.Leases())
+		if err != nil {
+			return "", err
+		}
+		if mayGrant {
+			return "", fmt.Errorf("%s would move from %s, which has leases, to %s, so an etcd lock could have two holders; "+
+				"stop the user's etcd clients, then wait for their leases to expire or pass --force", u.Name, from[0], to[0])
+		}
+	}
+	return fmt.Sprintf("etcd clients that log in as %s now use the keys and locks in %s instead of %s; stop any that are running, or restore the roles",
+		u.Name, to[0], from[0]), nil
 }
 
 // etcdRootsOf reads the records that u's roles refer to, and returns [keyspace.RootsOf] for u.
