@@ -77,7 +77,7 @@ func TestChartStandby(t *testing.T) {
 		kubectl -n default create secret generic shop-coxswain-tls --from-file source
 		helm -n default template shop shop --skip-tests --set replicaCount=0,coxswain.replicas=1,coxswain.settings.allow-anonymous=true,coxswain.fullnameOverride=shop-coxswain`+
 		strings.ReplaceAll(smallNode, "--set ", "--set coxswain.")+" | kubectl -n default apply -f -")
-	sh(t, "helm install coxswain $"+artifactsVariable+"/previous/deploy/chart --wait --timeout 10m --set replicas=1"+smallNode)
+	sh(t, "helm install coxswain $"+artifactsVariable+"/released/deploy/chart --wait --timeout 10m --set replicas=1,image.repository=released"+smallNode)
 	await(t, "kubectl -n default exec shop-coxswain-1 -- cox put /app mirrored >/dev/null", "")
 	const cox = "kubectl exec coxswain-1 -- cox "
 	sh(t, cox+"put /local kept")

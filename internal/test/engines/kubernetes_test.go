@@ -190,6 +190,37 @@ func TestChart(t *testing.T) {
 	sh(t, "helm uninstall coxswain; kubectl wait --for delete pod/coxswain-{1,2,3} --timeout 2m")
 }
 
+// TestChartUpgradeSteps upgrades the previous release's open cluster, which has a user, under a lock
+// holder. It first omits the upgrade step, then follows it, and finally secures the cluster.
+func TestChartUpgradeSteps(t *testing.T) {
+	if !startKubernetes(t) {
+		return
+	}
+	sh(t, documented(t, "kubernetes.md", "secret generic coxswain-super-user"))
+	sh(t, "helm install coxswain $"+artifactsVariable+"/released/deploy/chart --wait --timeout 10m"+smallNode+
+		" --set image.repository=released,superUser.secretName=coxswain-super-user")
+	const root = "kubectl exec -i coxswain-1 -- cox --user root --password-file /dev/stdin <password "
+	await(t, root+"role set jobs all /locks all /progress >/dev/null", "")
+	sh(t, root+"user add app jobs --no-password; "+root+"user add operator admin --no-password")
+	step := startHolder(t)
+
+	step("upgrade without the step", func() {
+		upgrade(t, "--set image.repository=coxswain")
+		await(t, `kubectl get pods -l app.kubernetes.io/name=coxswain -o jsonpath='{..lastState.terminated.exitCode}' | grep -ow 2`, "2")
+		await(t, "cat /var/log/pods/coxswain_coxswain-[123]_*/*/*.log | grep -o -e '--allow-anonymous is not set' | uniq", "--allow-anonymous is not set")
+		await(t, images+" | grep -o released | wc -l", "2")
+	})
+	step("upgrade with the step", func() {
+		upgrade(t, "--wait --set settings.allow-anonymous=true")
+		await(t, images+" | grep -o coxswain | wc -l", "3")
+	})
+	step("raise the level", func() { sh(t, "kubectl exec coxswain-1 -- coxswain members level 16") })
+	step("require logins and remove the setting", func() {
+		sh(t, root+"access required")
+		upgrade(t, "--wait --set settings.allow-anonymous=false")
+	})
+}
+
 // TestManifest applies the generated manifest over a cluster of the previous release, and uses it
 // with kubectl alone.
 func TestManifest(t *testing.T) {

@@ -42,8 +42,7 @@ func sandboxed(t *testing.T, programs ...string) bool {
 	buildImages.Do(func() {
 		run(t, "rm", "-rf", artifacts)
 		run(t, "mkdir", "-p", artifacts)
-		sh(t, fmt.Sprintf(`git -C %[1]q archive --prefix released/ 921a926 | tar -x -C %[2]q
-			git -C %[1]q archive --prefix previous/ 1e8661df deploy/{chart,alerts.yml,grafana.json} | tar -x -C %[2]q`, root, artifacts))
+		sh(t, fmt.Sprintf(`git -C %[1]q archive --prefix released/ ba58d571 | tar -x -C %[2]q`, root, artifacts))
 		for _, source := range []string{root, artifacts + "/released"} { // the images are built offline
 			run(t, "go", "-C", source, "mod", "download")
 		}
