@@ -12,7 +12,7 @@ import (
 
 // ensureRemoved runs remove, which deletes nodes and is safe to repeat, and returns its error. If
 // the service rejects it, the attempts continue in the background until the nodes are gone or their
-// session has ended. A forgotten node would hold its lock for nobody.
+// session has ended. An abandoned node would block the other contenders.
 func ensureRemoved(ctx context.Context, c *client.Client, nodes []node, remove func(context.Context) error) error {
 	err := retryDuringExport(ctx, c, remove)
 	if err != nil && ownerAlive(c, nodes[0]) {

@@ -240,9 +240,12 @@ func (m *monitor) checkLockMixes(now time.Time) {
 	var mix lockMix
 	var found bool
 	m.replica.read(func(st *store) { mix, found = m.replica.lockMixes.current(st.Tree(), now) })
-	what, do := "a lock or election is shared with "+mix.library+" clients, which ignore native holders by default", layout.MixAdvice(mix.library)
-	if mix.rejection != "" {
+	var what, do string
+	switch {
+	case mix.rejection != "":
 		what, do = "a lock or election is shared with a ZooKeeper library, whose contenders are rejected", "fix the cause: "+mix.rejection
+	case found:
+		what, do = "a lock or election is shared with "+mix.library+" clients, which ignore native holders by default", layout.MixAdvice(mix.library)
 	}
 	// Every user can read problems, so the path appears only in the log.
 	if _, reported := m.problems.Has(health.UnsafeLockMix, uint64(m.me)); found && !reported {

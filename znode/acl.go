@@ -132,7 +132,7 @@ func (t *Tree) mayChange(c *access.Caller, op *Op, n *Node) *Error {
 
 // waivesPermission reports whether op deletes an ephemeral node of the writing session, which needs
 // no permission. Closing the session would delete the node too, and a contender that cannot leave
-// would hold its lock for nobody. ZooKeeper clients keep ZooKeeper's rule.
+// would block the others. ZooKeeper clients keep ZooKeeper's rule.
 func (t *Tree) waivesPermission(txn *Txn, op *Op) bool {
 	if op.Kind != OpDelete || txn.ZooKeeper || txn.Caller.Administrator() || !txn.Rules.Has(feature.OwnDeletes) {
 		return false

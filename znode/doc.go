@@ -49,7 +49,8 @@
 // A copied or moved node is a new node, with new zxids and version 0. If a moved node kept its
 // zxids, it would seem to have always been at its new path. That would mislead a client that uses
 // the node's czxid as a fencing token, or that requests the changes since a zxid. Data, kind,
-// [Role] and TTL are copied. The TTL restarts, as does the time that a container waits for its first child.
+// [Role] and TTL are copied. The TTL restarts, as does the time that a container waits for its
+// first child.
 // The count of children ever created is also copied. The copy therefore never reuses the original's
 // sequential names, and a copy of an emptied container is reaped soon, like the original. An
 // ephemeral node can be moved but not copied.

@@ -51,7 +51,7 @@ func accessOf(o *options, config server.Config, m clusterMode) preflight.Finding
 	case risk != "" && known:
 		return preflight.New(subject, preflight.Warning, "%s", risk)
 	case risk != "":
-		return preflight.New(subject, preflight.Warning, "--allow-anonymous is set, so roles restrict nobody unless the cluster requires logins")
+		return preflight.New(subject, preflight.Warning, "--allow-anonymous is set; if the cluster is open, any client can use the nodes that have no ACL")
 	}
 	return preflight.New(subject, preflight.OK, "no anonymous access beyond loopback")
 }

@@ -17,7 +17,7 @@ func (s *State) Publishes(path string) bool {
 }
 
 // keepPublishing creates [access.DNSRole] when a cluster that requires logins reaches
-// [feature.DNSRole], so that DNS goes on answering as before.
+// [feature.DNSRole], so that DNS keeps publishing its services.
 func (s *State) keepPublishing() {
 	if !s.Access().Required() {
 		return

@@ -43,9 +43,8 @@ func (s *State) checkFence(caller *access.Caller, path string, z znode.Zxid) *zn
 // as a restore does, because the source may have issued fencing tokens that the mirror never saw.
 // The last step makes the subtree writable.
 func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
-	failover := c.Failover && s.has(feature.Failovers)
 	if m.Phase == wire.MirrorPromoted {
-		m.Failover = m.Failover || failover
+		m.Failover = m.Failover || c.Failover
 		return nil
 	}
 	if err := s.checkStamps(txn, m, c); err != nil {
@@ -93,7 +92,7 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 			m.PromotedMS = txn.TimeMS
 		}
 	}
-	m.Failover = m.Failover || failover
+	m.Failover = m.Failover || c.Failover
 	txn.KeepsVersions = m.KeepVersions
 	done := s.tree.Release(txn, m.Path, m.Unreleased, m.SequenceGap, stampsOf(m, c))
 	s.commit(txn, nil)

@@ -113,7 +113,7 @@ type Node struct {
 	OlderWaiter bool // an older client is waiting for tokens in a child node
 	NeverYields bool // the cluster refills the bucket even if older clients have used it recently
 	Forgives    bool // [Forgive] is a valid request
-	Provisional bool // nobody has stored a limit, so the bucket follows [WithLimit]
+	Provisional bool // no limit is stored, so the bucket follows [WithLimit]
 }
 
 // Apply refills the bucket in n and runs request on it. It returns the bucket to store, and the

@@ -10,7 +10,7 @@
 //	no verified credential          rejected          rejected         rejected
 //
 // An open cluster gives every client that it admits full access to the nodes without an ACL, so its
-// users' roles would restrict nobody. That is why the last column admits only administrators.
+// users' roles would have no effect. That is why the last column admits only administrators.
 //
 // [Mode.Admits] applies the table to one client. [Exposure.Check] reports whether the table would
 // reject clients that an open cluster's ports otherwise accept. In that case the server refuses to
