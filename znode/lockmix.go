@@ -3,6 +3,7 @@ package znode
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
@@ -10,12 +11,17 @@ import (
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
-// admitContender is called before a ZooKeeper client's node n is added below lock. It rejects a
-// library's contender that would not wait for a native one, or for a lock-delay. Otherwise it returns
-// the version of lock to use as the parent.
+const obsoleteLockMix = "a ZooKeeper client joined a lock whose native holder or lock-delay it may ignore"
+
+// admitContender is called before node n is added below lock. It rejects a ZooKeeper client's
+// contender that would not wait for a native one, or for a lock-delay. Otherwise it returns the
+// version of lock to use as the parent.
 //
 // A native contender needs no such check, because it waits for those of all libraries.
 func (t *Tree) admitContender(txn *Txn, lock, n *Node) (*Node, *Error) {
+	if !txn.ZooKeeper && isDelayMark(n) {
+		return lock, t.admitDelayMark(txn, lock)
+	}
 	if !txn.ZooKeeper || n.Kind() != Ephemeral {
 		return lock, nil
 	}
@@ -23,7 +29,7 @@ func (t *Tree) admitContender(txn *Txn, lock, n *Node) (*Node, *Error) {
 	reject := func(detail string) (*Node, *Error) {
 		detail = cmp.Or(c.Library, "ZooKeeper") + " clients would ignore " + detail
 		err := &Error{Code: CodeBadArguments, Reason: ReasonLockMix, Path: lock.at.path, Detail: detail}
-		return lock, t.rejectSince(txn, feature.LockMixes, "a ZooKeeper client joined a lock whose native holder or lock-delay it may ignore", err)
+		return lock, t.rejectSince(txn, feature.LockMixes, obsoleteLockMix, err)
 	}
 	switch {
 	case !ok:
@@ -43,14 +49,39 @@ func (t *Tree) admitContender(txn *Txn, lock, n *Node) (*Node, *Error) {
 	return lock, nil
 }
 
+// admitDelayMark rejects a holder's lock-delay if a ZooKeeper client is already waiting, because that
+// client would take the lock as soon as the holder is lost.
+func (t *Tree) admitDelayMark(txn *Txn, lock *Node) (err *Error) {
+	t.Children(lock.at.path, "", func(name string, child *Node) bool {
+		c, ok := layout.ParseContender(name)
+		if ok && child.Kind() == Ephemeral && (c.Library != "" || child.hasRole(roleZooKeeper)) {
+			err = &Error{Code: CodeBadArguments, Reason: ReasonLockMix, Path: lock.at.path,
+				Detail: "a waiting " + cmp.Or(c.Library, "ZooKeeper") + " client would ignore this lock's lock-delay; stop using one"}
+		}
+		return err == nil
+	})
+	if err == nil {
+		return nil
+	}
+	return t.rejectSince(txn, feature.LockMixes, obsoleteLockMix, err)
+}
+
+// isDelayMark reports whether n is the node in which a holder with a lock-delay stores its fence.
+func isDelayMark(n *Node) bool {
+	if n == nil || n.Kind() != Persistent || n.Name() != layout.MarkName {
+		return false
+	}
+	fence, err := strconv.ParseUint(string(n.Data()), 10, 64)
+	return err == nil && fence > 0
+}
+
 // hasLockDelay reports whether a lock-delay is running, or would follow the loss of the holder.
 func (t *Tree) hasLockDelay(lock *Node) bool {
 	delay := t.Get(nodepath.Join(lock.at.path, layout.DelayName))
 	if delay != nil && delay.Kind() == TTL {
 		return true
 	}
-	mark := t.Get(nodepath.Join(lock.at.path, layout.MarkName))
-	return mark != nil && mark.Kind() == Persistent && mark.data.len() > 0
+	return isDelayMark(t.Get(nodepath.Join(lock.at.path, layout.MarkName)))
 }
 
 // hasHiddenContender reports whether lock has a native contender that excludes c, and that c's

@@ -1,6 +1,7 @@
 package znode
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
@@ -32,6 +33,7 @@ func TestLibraryContenderThatWouldShareLockIsRejected(t *testing.T) {
 		"handwritten recipe":       {zooKeeper: queued("lock-"), joins: kazoo},
 		"holder with a delay":      {native: append(queued("lock-"), Op{Kind: OpCreate, Path: "/l/held", Data: []byte("7")}), joins: curator, rejected: true},
 		"handwritten and a delay":  {native: append(queued("lock-"), Op{Kind: OpCreate, Path: "/l/held", Data: []byte("7")}), joins: "lock-", rejected: true},
+		"unrelated child":          {zooKeeper: []Op{{Kind: OpCreate, Path: "/l/held", Data: []byte("yes"), Flags: CreateParents}}, joins: kazoo},
 		"running delay": {
 			native: []Op{{Kind: OpCreate, Path: "/l/delay", Mode: ModePersistentTTL, TTLMS: 1000, Flags: CreateContainers}}, joins: curator, rejected: true,
 		},
@@ -51,6 +53,27 @@ func TestLibraryContenderThatWouldShareLockIsRejected(t *testing.T) {
 			if got := tree.TakeObsolete(); level == feature.Floor && name != "handwritten recipe" && (got.Path == "/l") != test.rejected {
 				t.Errorf("%s: got obsolete write %+v", name, got)
 			}
+		}
+	}
+}
+
+func TestLockDelayIsRejectedWhileZooKeeperClientWaits(t *testing.T) {
+	for _, test := range []struct {
+		waiter    string
+		zooKeeper bool
+	}{{"1f__lock__", true}, {"_c_1-lock-", true}, {"lock-", true}, {"lock-", false}} {
+		tree := NewTree()
+		apply := func(zxid Zxid, zooKeeper bool, op Op) *Error {
+			op.Kind, op.Flags = OpCreate, CreateParents
+			_, _, err := tree.Apply(Txn{Zxid: zxid, Owner: 1, ZooKeeper: zooKeeper}, []Op{op}, nil, nil)
+			return err
+		}
+		holder, alias := Op{Path: "/l/lock-", Mode: ModeEphemeralSequential}, Op{Path: "/l/coxswain__lock__", Mode: ModeEphemeralSequential}
+		if err := cmp.Or(apply(1, false, holder), apply(2, false, alias), apply(3, test.zooKeeper, Op{Path: "/l/" + test.waiter, Mode: ModeEphemeralSequential})); err != nil {
+			t.Fatal(err)
+		}
+		if err := apply(4, false, Op{Path: "/l/held", Data: []byte("1")}); (err != nil) != test.zooKeeper {
+			t.Errorf("%+v: got %v", test, err)
 		}
 	}
 }
