@@ -80,7 +80,12 @@ func (s *jobService) start(language, mode string) *workerProcess {
 	check(s, errors.Join(err, w.Start()))
 	_, err = bufio.NewReader(output).ReadString('\n')
 	go func() { w.Wait(); close(w.exited) }()
-	s.Cleanup(w.kill)
+	s.Cleanup(func() {
+		w.kill()
+		if s.Failed() {
+			s.Logf("%s:\n%s", w.Args, w.log.Bytes()[max(0, w.log.Len()-20_000):])
+		}
+	})
 	if err != nil {
 		<-w.exited
 		s.Fatalf("the %s worker did not start: %s", language, w.log.Bytes())
