@@ -139,6 +139,13 @@ func (c *caller) shed(req *wire.Request, size int) string {
 	return reason
 }
 
+// awaitAudit delays the write req while the audit log is behind. The caller holds no lock.
+func (c *caller) awaitAudit(req *wire.Request) {
+	if c.principal.Audit != nil {
+		c.audit.file.Pace(len(req.Ops) + len(req.Else))
+	}
+}
+
 func (c *caller) auditRejection(req *wire.Request, code wire.Code) {
 	if c.principal.Audit != nil {
 		c.audit.file.AnsweredBriefly(audit.WriteOf(c.principal.Audit, req), code, 0, nil, &znode.Error{})

@@ -41,6 +41,7 @@ type proposal struct {
 // handleWrite queues and proposes the write in c.request. Like the other handle methods, it returns
 // false if c is closing.
 func (c *conn) handleWrite(p pending, body []byte) bool {
+	c.awaitAudit(c.request)
 	w := c.newProposal(&p, body)
 	c.omitUnusedPayload(&w)
 	c.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -190,6 +191,44 @@ func TestCloseWritesEveryRecordOfLosslessLog(t *testing.T) {
 		}
 		if got := len(linesOf(t, filepath.Join(dir, "audit"))); got != 2*records {
 			t.Errorf("the file has %d records of %d", got, 2*records)
+		}
+	})
+}
+
+func TestPaceDelaysBulkWritesFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &Log{config: Config{Lossless: true, Changed: func(error) {}}} // without a writer, so that the queue fills
+		l.drained.L = &l.mu
+		fill := func(bytes int) {
+			for range bytes >> 20 {
+				l.add(record{}, 1<<20)
+			}
+		}
+		pace := func(ops int) (waits func() bool) {
+			var done atomic.Bool
+			go func() { l.Pace(ops); done.Store(true) }()
+			synctest.Wait()
+			return func() bool { synctest.Wait(); return !done.Load() }
+		}
+		fill(queueBytesMax / 2)
+		bulk := pace(bulkOps + 1)
+		if !bulk() || pace(1)() {
+			t.Error("at half of the limit, only a bulk write must wait")
+		}
+		fill(queueBytesMax)
+		small := pace(1)
+		if !small() {
+			t.Error("a small write passed a full queue")
+		}
+		l.take()
+		if bulk() || small() {
+			t.Error("a write waits for an empty queue")
+		}
+		fill(2 * queueBytesMax)
+		small = pace(1)
+		l.report(errors.New("disk full"))
+		if small() {
+			t.Error("a write waits for a log that has failed")
 		}
 	})
 }

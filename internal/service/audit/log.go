@@ -19,6 +19,10 @@ const (
 	// queueBytesMax bounds the estimated memory of the queued records.
 	queueBytesMax = 32 << 20
 
+	// bulkOps is the number of operations above which a write waits at a quarter of queueBytesMax,
+	// so that bulk writers do not delay the others.
+	bulkOps = 16
+
 	// linesBytes is the buffer size at which formatted lines are written before more are formatted.
 	linesBytes = 1 << 20
 
@@ -26,17 +30,15 @@ const (
 	retryEvery = time.Second
 )
 
-var errBehind = errors.New("records arrive faster than the disk takes them")
-
 // Config configures a [Log].
 type Config struct {
 	File string
 	Size int64 // size in bytes at which the file is rotated (default 100 MiB)
-	// Lossless keeps every record even if the queue is full. The caller must then stop the flow of
-	// records when Changed reports an error.
+	// Lossless keeps every record even if the queue is full. The caller must then call [Log.Pace]
+	// before each write, and stop the flow of records when Changed reports an error.
 	Lossless bool
-	// Changed is called when a write fails or has hung for ten seconds, or the queue is full, and
-	// with nil when the log can be written again. The calls do not overlap.
+	// Changed is called when a write fails or has hung for ten seconds, and with nil when the log can
+	// be written again. The calls do not overlap.
 	Changed func(err error)
 	Log     zerolog.Logger
 }
@@ -56,6 +58,9 @@ type Log struct {
 	bytes int // estimated memory of queue
 	lost  int // records dropped because the queue was full
 
+	stuck   bool      // the queue is not being written, so Pace must not wait for it
+	drained sync.Cond // signals a change of bytes or stuck to Pace
+
 	// Owned by run.
 	file    file
 	taken   []record
@@ -68,6 +73,7 @@ func Open(c Config) *Log {
 	c.Size = cmp.Or(c.Size, 100<<20)
 	l := &Log{config: c, wake: make(chan struct{}, 1), stop: make(chan struct{}), file: file{name: c.File, size: c.Size, log: c.Log}}
 	l.writing = duty.New(l.report)
+	l.drained.L = &l.mu
 	l.done.Go(l.run)
 	return l
 }
@@ -76,6 +82,31 @@ func (l *Log) report(err error) {
 	if l.reported != (err != nil) {
 		l.reported = err != nil
 		l.config.Changed(err)
+		l.setStuck(err != nil)
+	}
+}
+
+func (l *Log) setStuck(stuck bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.stuck = stuck
+	l.drained.Broadcast()
+}
+
+// Pace delays a write of ops operations while a lossless log is receiving records faster than it
+// can write them. The caller holds no lock.
+func (l *Log) Pace(ops int) {
+	if !l.config.Lossless {
+		return
+	}
+	limit := queueBytesMax
+	if ops > bulkOps {
+		limit /= 4
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.bytes > limit && !l.stuck {
+		l.drained.Wait()
 	}
 }
 
@@ -83,6 +114,7 @@ func (l *Log) report(err error) {
 func (l *Log) Close() error {
 	close(l.stop)
 	l.done.Wait()
+	l.setStuck(true)
 	err := l.file.close()
 	if left := l.lines.Len(); left > 0 {
 		err = errors.Join(err, fmt.Errorf("%d bytes of the audit log %s could not be written", left, l.config.File))
@@ -176,16 +208,10 @@ func (l *Log) write() {
 	}
 }
 
-// writeLines writes l.lines. It returns errBehind if that succeeds but the queue is full.
 func (l *Log) writeLines() error {
 	n, err := l.file.write(l.lines.Bytes())
 	l.lines.Next(n)
 	l.failing = err != nil
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err == nil && l.bytes > queueBytesMax {
-		return errBehind
-	}
 	return err
 }
 
@@ -198,4 +224,5 @@ func (l *Log) take() {
 		l.taken = append(l.taken, record{time: time.Now(), client: &Client{}, lost: l.lost})
 	}
 	l.queue, l.bytes, l.lost = nil, 0, 0
+	l.drained.Broadcast()
 }
