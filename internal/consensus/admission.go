@@ -85,9 +85,9 @@ func movedRefusal(replica uint64, at, to string) *Refusal {
 //
 // The cluster has gained a member if the membership changed after entry 1 or the restored state,
 // one of which added this replica itself.
-func (l *Log) refuseOtherClusters(empty bool) func(from uint64) error {
+func (l *Log) refuseOtherClusters(empty bool) func(from uint64, leads bool) error {
 	var grown atomic.Bool
-	return func(from uint64) error {
+	return func(from uint64, leads bool) error {
 		// Read ready before the membership. If it is true, the log has been replayed, so the
 		// membership read below is complete.
 		ready := l.ready.Load()
@@ -109,7 +109,9 @@ func (l *Log) refuseOtherClusters(empty bool) func(from uint64) error {
 				l.claim.Store(&claim{from, time.Now()})
 			}
 			return transport.ErrUndecided
-		case l.recovered:
+		case l.recovered, l.beginning > 0 && !leads:
+			// A restore replaces the old cluster on purpose. Only a leader shows that the old cluster
+			// can still grant locks.
 			l.strays.note(from, time.Now())
 			return strayError(from, self)
 		default:

@@ -39,12 +39,13 @@ func (e *env) removedBy(a peerquery.Answer) error {
 }
 
 func strayError(stray, self uint64) error {
-	return fmt.Errorf("server %d holds data from before the cluster was recovered, and server %d is running without it; "+
+	return fmt.Errorf("server %d holds data from before the cluster was restored or recovered, and server %d is running without it; "+
 		"stop server %[1]d and delete its data", stray, self)
 }
 
-// strays tracks members of the old cluster that still contact a server after it was recovered as a
-// [Survivor]. Together they may form a majority of the old cluster. It is safe for concurrent use.
+// strays tracks members of the old cluster that still contact a server after it was restored, or
+// recovered as a [Survivor]. Together they may form a majority of the old cluster. It is safe for
+// concurrent use.
 type strays struct {
 	mu   sync.Mutex
 	seen map[uint64]time.Time
@@ -67,7 +68,7 @@ func (s *strays) report(now time.Time, problems *problem.List) {
 		recent := now.Sub(seen) < strayReportFor
 		problems.Set(now, recent, health.Problem{
 			Code: health.RemovedMemberRunning, Server: id,
-			What: fmt.Sprintf("server %d was removed from this recovered cluster, but was started with its old data", id),
+			What: fmt.Sprintf("server %d was left out when this cluster was restored or recovered, but was started with its old data", id),
 			Do:   "stop it, disable its service and delete its data directory",
 		}, fmt.Sprintf("server %d no longer contacts this cluster", id))
 		if !recent {

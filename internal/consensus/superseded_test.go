@@ -81,6 +81,37 @@ func TestSupersededMemberStopsAlthoughUnknownToSurvivor(t *testing.T) {
 }
 
 // Restoring a backup on one member's machine is a mistake that must not stop the others.
+func TestRestoredServerIsClaimedOnlyByClusterWithLeader(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		nodes := newCluster(t, 3, nil)
+		for _, n := range nodes {
+			n.stop(t)
+		}
+		restored := nodes[2]
+		restored.cfg.DataDir, restored.cfg.Members = t.TempDir(), nil
+		err := Restore(restored.cfg, Beginning{Index: 1000, Term: 1000, Write: func(w io.Writer) error {
+			return ledgerSnapshot(nil).WriteTo(w, nil)
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		restored.start(t)
+		reports := func(code health.Code, server uint64) bool {
+			_, reported := restored.log.cfg.Problems.Has(code, server)
+			return reported
+		}
+		if err := nodes[0].open(); err != nil {
+			t.Fatal(err)
+		}
+		waitFor(t, "the report of an old member", func() bool { return reports(health.RemovedMemberRunning, 1) })
+		if reports(health.ClusterSplit, 3) {
+			t.Error("a member without a quorum has claimed the restored server")
+		}
+		nodes[1].start(t)
+		waitFor(t, "the report of a split", func() bool { return reports(health.ClusterSplit, 3) })
+	})
+}
+
 func TestRestoredServerSupersedesNobody(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		nodes := newCluster(t, 3, nil)

@@ -43,10 +43,10 @@ func TestAnEntryIsHandedOver(t *testing.T) {
 func TestEntriesAreTakenOnlyFromMembers(t *testing.T) {
 	for name, change := range map[string]func(*Config, *atomic.Bool){
 		"of a server that was removed": func(c *Config, asked *atomic.Bool) {
-			c.Refuse = func(uint64) error { asked.Store(true); return errors.New("removed") }
+			c.Refuse = func(uint64, bool) error { asked.Store(true); return errors.New("removed") }
 		},
 		"before the members are known": func(c *Config, asked *atomic.Bool) {
-			c.Refuse = func(uint64) error { asked.Store(true); return ErrUndecided }
+			c.Refuse = func(uint64, bool) error { asked.Store(true); return ErrUndecided }
 		},
 		"of a release that does not know the feature level": func(c *Config, asked *atomic.Bool) {
 			c.Admit = func(uint64, uint64) error { asked.Store(true); return errors.New("too old") }
@@ -54,7 +54,7 @@ func TestEntriesAreTakenOnlyFromMembers(t *testing.T) {
 		"of a server at an address that was given up": func(c *Config, asked *atomic.Bool) {
 			addrs := twoMembers(t)
 			c.Book = addressbook.New(map[uint64]addressbook.Entry{2: {Name: addrs[1], Addr: addrs[2], Moves: 1}}, nil)
-			c.Refuse = func(uint64) error { asked.Store(true); return nil }
+			c.Refuse = func(uint64, bool) error { asked.Store(true); return nil }
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

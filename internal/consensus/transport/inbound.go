@@ -186,7 +186,7 @@ func (c *inboundConn) messages(payload []byte) error {
 		return nil
 	}
 	from := batch.Requests[0].From
-	if err := t.cfg.Refuse(from); err == ErrUndecided {
+	if err := t.cfg.Refuse(from, slices.ContainsFunc(batch.Requests, isFromLeader)); err == ErrUndecided {
 		return nil
 	} else if err != nil {
 		return frameError(err.Error())
@@ -254,7 +254,7 @@ func (c *inboundConn) chunk(payload []byte) error {
 	if err := t.filter.chunk(&chunk); err != nil {
 		return err
 	}
-	if err := t.cfg.Refuse(chunk.From); err == ErrUndecided {
+	if err := t.cfg.Refuse(chunk.From, true); err == ErrUndecided {
 		return err
 	} else if err != nil {
 		return frameError(err.Error())
@@ -286,4 +286,8 @@ func (c *inboundConn) question(payload []byte) error {
 	c.conn.SetWriteDeadline(time.Now().Add(frameTimeout))
 	_, err = c.conn.Write(frames)
 	return err
+}
+
+func isFromLeader(m raftpb.Message) bool {
+	return m.Type == raftpb.Replicate || m.Type == raftpb.Heartbeat
 }

@@ -55,7 +55,7 @@ func TestAServerAnswersQuestionsAboutReads(t *testing.T) {
 // Whoever gets no Raft messages from here must not confirm reads either.
 func TestReadsAreConfirmedOnlyForMembers(t *testing.T) {
 	for name, change := range map[string]func(*Config){
-		"does not know its members yet": func(c *Config) { c.Refuse = func(uint64) error { return ErrUndecided } },
+		"does not know its members yet": func(c *Config) { c.Refuse = func(uint64, bool) error { return ErrUndecided } },
 		"knows that the other one has moved": func(c *Config) {
 			addrs := twoMembers(t)
 			c.Book = addressbook.New(map[uint64]addressbook.Entry{2: {Name: addrs[1], Addr: addrs[2], Moves: 1}}, nil)
@@ -71,7 +71,7 @@ func TestReadsAreConfirmedOnlyForMembers(t *testing.T) {
 		})
 	}
 	t.Run("refuses the other one", func(t *testing.T) {
-		_, addr := confirming(t, 1, func(c *Config) { c.Refuse = func(uint64) error { return errors.New("removed") } })
+		_, addr := confirming(t, 1, func(c *Config) { c.Refuse = func(uint64, bool) error { return errors.New("removed") } })
 		asker := readAsker(t)
 		asker.ready(t, 1, addr)
 		if got := asker.Ask([]uint64{1}, time.Minute); got != nil {

@@ -69,7 +69,7 @@ func decodeReadAnswer(b []byte) (number uint64, a readindex.Answer, err error) {
 func (c *inboundConn) admits(from, moves uint64) (bool, error) {
 	t := c.t
 	sender, _ := t.cfg.Book.Entry(from)
-	refusal := t.cfg.Refuse(from)
+	refusal := t.cfg.Refuse(from, false)
 	switch {
 	case refusal == ErrUndecided || sender.Moves != moves || !t.released.Load():
 		return false, nil

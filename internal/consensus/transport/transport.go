@@ -53,8 +53,9 @@ type Config struct {
 	// Answer handles peer queries.
 	Answer func(peerquery.Question) peerquery.Answer
 	// Refuse returns an error if a replica's messages must not reach Dragonboat, or [ErrUndecided]
-	// if that is not known yet. If nil, all messages are accepted.
-	Refuse func(from uint64) error
+	// if that is not known yet. leads is set if only a leader sends such messages. If Refuse is nil,
+	// all messages are accepted.
+	Refuse func(from uint64, leads bool) error
 	// Level returns the feature level recorded in the data directory. Messages are sent only to
 	// servers that support it. If nil, the level is 1.
 	Level func() uint64
@@ -189,7 +190,7 @@ func New(cfg Config) *Transport {
 		cfg.TakePipelined = cfg.TakeEntry
 	}
 	if cfg.Refuse == nil {
-		cfg.Refuse = func(uint64) error { return nil }
+		cfg.Refuse = func(uint64, bool) error { return nil }
 	}
 	if cfg.Level == nil {
 		cfg.Level = func() uint64 { return 1 }

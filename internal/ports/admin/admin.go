@@ -169,6 +169,8 @@ func condition(s *server.Server) *http.ServeMux {
 			notReady(w, "ZooKeeper migration: "+st.Migration.String()+"\n"+details)
 		case slices.ContainsFunc(st.Problems, func(p health.Problem) bool { return p.Code.Critical() }):
 			notReady(w, "the server cannot complete requests\n"+details)
+		case slices.ContainsFunc(st.Problems, func(p health.Problem) bool { return p.Code == health.ClusterSplit }):
+			notReady(w, "another cluster considers this server its member\n"+details)
 		default:
 			notReady(w, "the server is catching up with the cluster\n"+details)
 		}
