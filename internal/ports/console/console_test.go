@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -123,6 +124,14 @@ func TestLogoutEndsOnlyItsOwnLogin(t *testing.T) {
 	first.wants(first.do("POST", "/console/logout", ""), 204, "")
 	first.wants(first.do("GET", "/v1/whoami", ""), 401, "AuthFailed") // with a copy of the cookie
 	second.wants(second.do("GET", "/v1/whoami", ""), 200, "GET ann")
+}
+
+func TestLoginEndsTheLoginThatItReplaces(t *testing.T) {
+	b := &browser{T: t, console: open(true)}
+	b.logIn("ann", "right")
+	replaced := &browser{T: t, console: b.console, cookies: slices.Clone(b.cookies)}
+	b.logIn("ann", "right")
+	replaced.wants(replaced.do("GET", "/v1/whoami", ""), 401, "AuthFailed")
 }
 
 func TestALoginIsASealedCookie(t *testing.T) {

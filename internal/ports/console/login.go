@@ -91,6 +91,9 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), status)
 		return
 	}
+	if replaced, ok := c.loginOf(r); ok { // the browser is about to lose its cookie, and so could not log it out
+		replaced.end()
+	}
 	cookie := cookieOf(r)
 	cookie.Value = rand.Text()
 	c.logins.add(cookie.Name+cookie.Value, l)
