@@ -73,5 +73,6 @@ func (c *caller) vetoModeChange(ops []znode.Op) string {
 	case before.LoginRequired:
 		return "this server listens beyond loopback; restart every server with --allow-anonymous before opening the cluster"
 	}
-	return "an open cluster does not enforce roles; run cox access required before adding a user, or restart every server with --allow-anonymous"
+	return "an open cluster does not enforce roles; if clients already use it, restart every server with --allow-anonymous until each has a user; " +
+		"otherwise run cox access required first"
 }

@@ -105,7 +105,7 @@ func (all *mirrorsRecord) PrintText(o *render.Output) {
 		line(r.Problem != "", "problem", "%s", r.Problem)
 		line(r.Problem == "" && r.State == standby.Stalled, "problem", "no recent checkpoint; check that cox mirror run is running")
 		line(r.State == standby.Promoting, "problem", "the promotion is unfinished; run cox mirror switch or promote again")
-		line(r.Failover, "failover", "recorded; a running mirror makes the source read-only")
+		line(r.Failover, "failover", "recorded; a running mirror with all permissions in the source makes it read-only")
 		line(r.Fence != "", "fences above", "%s", r.Fence)
 		line(r.Fence != "", "last current", "%s", r.lastCurrent())
 		line(r.DirectWrites > 0, "direct writes", "%s", mirror.DirectWrites(&r.of))
