@@ -81,6 +81,7 @@ func TestChartStandby(t *testing.T) {
 	await(t, "kubectl -n default exec shop-coxswain-1 -- cox put /app mirrored >/dev/null", "")
 	const cox = "kubectl exec coxswain-1 -- cox "
 	sh(t, cox+"put /local kept")
+	upgrade(t, "--wait --set image.repository=coxswain")
 
 	follow(t, strings.Replace(documented(t, "kubernetes.md", "mirrors.app.path"), "source.example.org", "shop-coxswain-client.default.svc", 1))
 	await(t, cox+"get /local", "kept")
