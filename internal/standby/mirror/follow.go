@@ -38,7 +38,7 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 		return fmt.Errorf("%w: it mirrors %s, not %s", ErrOtherSource, state.SourcePath, l.Source.Path)
 	}
 	guard := &protection{link: l}
-	if err := guard.begin(ctx); err != nil {
+	if err := guard.begin(ctx, state.Source); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -52,7 +52,8 @@ type Mirror struct {
 	Notify         func(Event)   // called on the goroutine of Run
 	Access         Access        // optional
 
-	supervising bool // the promotion has been announced
+	supervising     bool // the promotion has been announced
+	sourceConfirmed bool // the cluster that the standby follows has responded at the source's address
 
 	started  bool  // the target is known to be a standby
 	last     Event // latest state event, to suppress repeats
@@ -262,11 +263,14 @@ func (l *link) standby(ctx context.Context) (wire.MirrorState, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
 	state, err := Find(ctx, l.target, l.Target.Path)
-	if l.started && errors.Is(err, ErrNoMirror) {
-		// The record may be missing because the standby was promoted and its record then deleted.
-		// To find out, send an empty report, which fails with ErrMismatch in that case.
-		if errors.Is(l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}), client.ErrMismatch) {
+	if l.started && (errors.Is(err, ErrNoMirror) || errors.Is(err, client.ErrNoAuth)) {
+		// The record may be hidden from the mirror, or deleted after a promotion. The response to an
+		// empty report shows which.
+		switch probed := l.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}); {
+		case errors.Is(probed, client.ErrMismatch):
 			return state, ErrPromoted
+		case errors.Is(probed, client.ErrNoAuth):
+			return state, errLockedOut
 		}
 	}
 	if err != nil {

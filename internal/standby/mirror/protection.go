@@ -23,6 +23,9 @@ import (
 var errExposed = errors.New("the source requires logins, but anonymous clients can read its copy; " +
 	"run cox access required in the standby")
 
+var errLockedOut = errors.New("the standby requires a login with all permissions on it; give the mirror one, " +
+	"or run cox access open there as an administrator, such as the user in its --super-user-file")
+
 // A protection compares the source's protection with the standby's.
 type protection struct {
 	*link
@@ -31,13 +34,22 @@ type protection struct {
 	verified bool
 }
 
-// begin connects to the source and makes the first check. That check also runs if the source
-// rejects the mirror for lack of a login.
-func (p *protection) begin(ctx context.Context) error {
+// begin confirms that the source is the cluster that the standby follows, and makes the first check.
+// That check also runs if the source rejects the mirror for lack of a login or a permission.
+func (p *protection) begin(ctx context.Context, source wire.Cluster) error {
 	dialing, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	err := p.dialSource(dialing)
-	if err != nil && !(p.Source.Anonymous && errors.Is(err, client.ErrAuthFailed)) {
+	if err == nil {
+		_, err = p.fetch(ctx, source, wire.Checkpoint{Zxid: p.source.LastZxid()})
+	}
+	switch {
+	case err == nil && !p.sourceConfirmed:
+		p.sourceConfirmed = true
+		p.warnIfFailoverNeedsOperator(ctx)
+	case err == nil:
+	case errors.Is(err, client.ErrNoAuth), p.Source.Anonymous && errors.Is(err, client.ErrAuthFailed):
+	default:
 		return err
 	}
 	return cmp.Or(p.check(ctx), err)
@@ -95,7 +107,7 @@ func (l *link) onlySourceRequiresLogins(ctx context.Context) bool {
 // less protected than its source for lack of them. It reports whether it has done so.
 func (l *link) protect(ctx context.Context, failure error) bool {
 	exposed := errors.Is(failure, errExposed) || errors.Is(failure, client.ErrInvalidACL) && l.onlySourceRequiresLogins(ctx)
-	if !exposed {
+	if !exposed || !l.sourceConfirmed { // a wrong address must not lock the standby's clients out
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
@@ -119,4 +131,15 @@ func (l *link) protect(ctx context.Context, failure error) bool {
 		l.Notify(Event{"access", fmt.Sprintf("cannot require logins in %s: %v", what, err)})
 	}
 	return err == nil
+}
+
+// warnIfFailoverNeedsOperator warns if the mirror could not make its source read-only after a
+// failover. It ignores a failed request, which copying reports.
+func (l *link) warnIfFailoverNeedsOperator(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
+	defer cancel()
+	if allowed, _, err := l.source.May(ctx, "", access.Admin, l.Source.Path); err == nil && !allowed {
+		l.Notify(Event{"access", "the mirror cannot make its source read-only after a failover; give it all permissions on " +
+			l.Source.Path + " at " + l.Source.Address})
+	}
 }
