@@ -23,6 +23,7 @@ func (c *call) checkKeyspaceMove(u access.UserRecord, roles []string) (warning s
 	if err != nil || len(from) > 1 { // the etcd port already rejects a user with several keyspaces
 		return "", err
 	}
+	revokes := !slices.ContainsFunc(roles, func(role string) bool { return !slices.Contains(u.Roles, role) })
 	u.Roles = roles
 	to, err := etcdRootsOf(ctx, cl, u)
 	if err != nil || slices.Equal(from, to) {
@@ -39,7 +40,7 @@ func (c *call) checkKeyspaceMove(u access.UserRecord, roles []string) (warning s
 	if err != nil {
 		return "", err
 	}
-	if leases.NumChildren > 0 && !c.Has("force") {
+	if leases.NumChildren > 0 && !revokes && !c.Has("force") { // a user must not be able to block a revocation
 		mayGrant, _, err := cl.May(ctx, u.Name, access.Create, space.Leases())
 		if err != nil {
 			return "", err
