@@ -62,19 +62,29 @@ func (f *file) moved() bool {
 // file and its directory unchanged.
 func CheckFile(name string) error {
 	_, err := os.Stat(name)
-	if !errors.Is(err, fs.ErrNotExist) {
+	exists := !errors.Is(err, fs.ErrNotExist)
+	if exists {
 		open, err := openRegular(name, 0)
 		if err != nil {
 			return err
 		}
-		return open.Close()
+		if err := open.Close(); err != nil {
+			return err
+		}
 	}
+	// Opening succeeds on a full disk, so also write to a temporary file.
 	try, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".check-")
-	if err != nil {
+	switch {
+	case err != nil && exists:
+		return nil // the directory need not be writable
+	case err != nil:
 		// Unwrap the error, so that the message omits the temporary file's name.
 		return fmt.Errorf("%s cannot be created: %w", name, errors.Unwrap(err))
 	}
-	return errors.Join(try.Close(), os.Remove(try.Name()))
+	if _, err = try.WriteString("\n"); err != nil {
+		err = fmt.Errorf("%s cannot grow: %w", name, errors.Unwrap(err))
+	}
+	return errors.Join(err, try.Close(), os.Remove(try.Name()))
 }
 
 // openRegular opens a regular file for appending, with the given additional flags.
