@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/printable"
 )
 
 // Required and NotRequired are the first line of [Root]'s data.
@@ -40,7 +41,7 @@ func (m Mode) String() string {
 	}
 	lines := []string{NotRequired}
 	for _, root := range m.Closed {
-		lines = append(lines, "closed "+strconv.Quote(root))
+		lines = append(lines, "closed "+printable.Quote(root))
 	}
 	return strings.Join(lines, "\n")
 }
