@@ -65,6 +65,17 @@ func TestOtherProtocolsChangeKeysAndLeases(t *testing.T) {
 		}
 
 		must(e.Put(ctx, "parent", ""))
+		c.wantError(errorOf(native.Multi(ctx, client.CreateOp("/etcd/keys/parent/child", nil))), client.ErrBadArguments)
+	})
+}
+
+func atLevel15(c *server.Config) { c.HoldLevel = true }
+
+func TestKeyWithChildFromLevel15IsKept(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := start(t, 1, atLevel15)
+		e, native, ctx := c.etcd(0), c.Client(t), c.ctx
+		must(e.Put(ctx, "parent", ""))
 		must(native.Multi(ctx, client.CreateOp("/etcd/keys/parent/child", nil)))
 		c.wantError(errorOf(e.Delete(ctx, "parent")), "not empty")
 		c.wantError(errorOf(e.Put(ctx, "parent", "", clientv3.WithLease(must(e.Grant(ctx, 60)).ID))), "without children")
@@ -73,7 +84,7 @@ func TestOtherProtocolsChangeKeysAndLeases(t *testing.T) {
 
 func TestExplainTellsLeasesFromSessions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := start(t, 1)
+		c := start(t, 1, atLevel15) // at which a session can still own a key
 		e, native, ctx := c.etcd(0), c.Client(t), c.ctx
 		id := must(e.Grant(ctx, 60)).ID
 		must(e.Put(ctx, "a", "", clientv3.WithLease(id)))
