@@ -7,7 +7,10 @@ import (
 
 func TestSessionCloseDeletesEphemeralsAndLocks(t *testing.T) {
 	eachProtocol(t, testUsers(), func(s *scenario, p Protocol) {
-		c, ephemeral := s.dial(p, s.options(0)), s.node+"-ephemeral"
+		c, ephemeral := s.dial(p, s.options(0)), s.lock+"-ephemeral"
+		if p.Name == Etcd.Name { // only etcd clients can create a key that expires
+			ephemeral = s.node + "-ephemeral"
+		}
 		s.ok("create", c.CreateEphemeral(s.ctx, ephemeral))
 		hold, err := c.Lock(s.ctx, s.lock, long)
 		s.ok("lock", err)
