@@ -3,7 +3,7 @@ groups:
   - name: coxswain
     rules:
       - alert: CoxswainCritical
-        expr: coxswain_problem{code=~"disk-stalled|no-quorum|disk-full|memory-full|writes-refused|migration-paused|migration-split|migration-lost-writes|commits-stalled|audit-log-failing"} > 0
+        expr: coxswain_problem{code=~"disk-stalled|no-quorum|disk-full|memory-full|writes-refused|migration-paused|migration-split|migration-lost-writes|import-pending|commits-stalled|audit-log-failing"} > 0
         for: 30s
         labels:
           severity: critical
@@ -13,7 +13,7 @@ groups:
           runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswaincritical
 
       - alert: CoxswainProblem
-        expr: coxswain_problem{code!~"disk-stalled|no-quorum|disk-full|memory-full|writes-refused|migration-paused|migration-split|migration-lost-writes|commits-stalled|audit-log-failing"} > 0
+        expr: coxswain_problem{code!~"disk-stalled|no-quorum|disk-full|memory-full|writes-refused|migration-paused|migration-split|migration-lost-writes|import-pending|commits-stalled|audit-log-failing"} > 0
         for: 1m
         labels:
           severity: warning

@@ -84,6 +84,10 @@ type Report struct {
 	// logins, and says what to do. It is empty otherwise.
 	OpenToAll string `json:"open_to_all,omitempty"`
 
+	// Unimported is set while the cluster waits for an import of the ZooKeeper data on this server's
+	// machine.
+	Unimported bool `json:"unimported,omitempty"`
+
 	// Raise is this server's view of the automatic raise. It is nil at the newest feature level that
 	// the server supports.
 	Raise *Raise `json:"raise,omitempty"`

@@ -42,6 +42,7 @@ const (
 	MigrationLostWrites  Code = "migration-lost-writes"  // a client saw ZooKeeper writes that were not migrated
 	MigrationSplit       Code = "migration-split"        // ZooKeeper serves clients after the take-over
 	MigrationPaused      Code = "migration-paused"       // neither ZooKeeper nor this cluster serves clients
+	ImportPending        Code = "import-pending"         // ZooKeeper clients are rejected until their data is imported
 
 	ClientCertificateExpires Code = "client-certificate-expires" // a certificate that clients use expires soon, or has expired
 
@@ -67,7 +68,7 @@ const (
 // [FailoverAtRisk], which no single server can detect. Those have no series in coxswain_problem.
 var Codes = []Code{
 	DataDamaged, DiskStalled, DescriptorsExhausted, LinkBroken, NoQuorum, DiskFull, MemoryFull, WritesRefused,
-	MigrationPaused, MigrationSplit, MigrationLostWrites, ClusterSplit, RemovedMemberRunning,
+	MigrationPaused, MigrationSplit, MigrationLostWrites, ImportPending, ClusterSplit, RemovedMemberRunning,
 	DiskSlow, MemberSilent, CommitsStalled, TaskFailing, MemberBehind, LeaderUnstable, NotReady,
 	CertificateExpires, ClientCertificateExpires, TokenExpires,
 	AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
@@ -77,7 +78,7 @@ var Codes = []Code{
 // Critical reports whether the problem needs immediate attention because client requests are
 // failing or records of them may be lost.
 func (c Code) Critical() bool {
-	return slices.Contains([]Code{NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, AuditLogFailing}, c)
+	return slices.Contains([]Code{NoQuorum, DiskStalled, CommitsStalled, DiskFull, MemoryFull, WritesRefused, MigrationPaused, MigrationSplit, MigrationLostWrites, ImportPending, AuditLogFailing}, c)
 }
 
 // Problem is something that is wrong with a server.

@@ -40,6 +40,7 @@ type reporter interface {
 	ClientAddr() string
 	IsReady() bool
 	Status() Status
+	Cluster(context.Context) health.Cluster
 	clusterFor(ctx context.Context, visible func(user string) bool) health.Cluster
 	watchers(context.Context) clusterWatchers
 }

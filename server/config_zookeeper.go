@@ -34,6 +34,11 @@ type ZooKeeperConfig struct {
 	// [session.ZooKeeperPassword] instead of choosing random ones, so that ZooKeeper accepts those
 	// sessions if the migration is reversed.
 	KeepWayBack bool
+	// AwaitImport rejects ZooKeeper clients while the cluster has never had nodes or an import is
+	// unfinished, if any server has an ImportCommand. That is the command that imports the
+	// ZooKeeper data on the server's machine, and is empty if there is none. TakeOver overrides both.
+	AwaitImport   bool
+	ImportCommand string
 
 	// SecureAddr opens a TLS-only port. It implies Plaintext.
 	SecureAddr string
@@ -94,6 +99,12 @@ func (z *ZooKeeperConfig) validate(clientTLS consensus.TLSFiles) error {
 		return errors.New("--zookeeper-secure-addr requires --zookeeper-tls-cert or --tls-cert")
 	}
 	return z.validateLogins()
+}
+
+// ImportAdvice tells the operator how to end the wait for an import.
+func (z *ZooKeeperConfig) ImportAdvice() string {
+	return "on one server only, preferably ZooKeeper's last leader, run " + z.ImportCommand +
+		"; to start empty instead, move ZooKeeper's version-2 directories away and restart"
 }
 
 func (z *ZooKeeperConfig) validateLogins() error {

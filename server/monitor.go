@@ -73,6 +73,7 @@ func (m *monitor) run(ctx context.Context) {
 		m.conns.setClaimed(claimed)
 		m.checkStalls(now)
 		m.checkMigration(now)
+		m.checkImport()
 		m.checkMirrors()
 		if now.Sub(polled) >= behindMax && m.replica.hasServed() {
 			polled = now

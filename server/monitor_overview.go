@@ -120,10 +120,12 @@ func (m *monitor) report() *health.Report {
 		r.BrokenLinks, r.Relayed = links.broken, links.relayed
 	}
 	r.Raise = m.raiseReport()
+	r.Unimported = m.replica.hasUnimported()
 	if m.replica.hasServed() {
 		r.OpenToAll = m.openToAll(m.replica.mode())
 	}
 	m.checkMirrors() // a new leader serves clients before its next periodic check
+	m.checkImport()
 	for _, p := range m.problems.Current() {
 		switch p.Code {
 		case health.QuotaReached, health.AllowanceExceeded, health.ShareLow, health.TokenExpires, health.ClientCertificateExpires:

@@ -191,6 +191,7 @@ func (s *Server) Ready(ctx context.Context) error {
 	}
 	select {
 	case <-s.replica.raised:
+		s.monitor.checkImport()
 		return nil
 	case <-s.refused:
 		return s.refusal

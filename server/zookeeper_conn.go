@@ -70,7 +70,7 @@ func (c *zookeeperConn) readHello(body []byte, err error) bool {
 	}
 	c.lingers.Store(true)
 	c.lastZxid, c.hello.LastZxid = c.hello.LastZxid, 0 // checked in appendWelcome
-	if !c.checkMigration() {
+	if !c.checkMigration() || !c.checkImported() {
 		return false
 	}
 	if !c.replica.relogins.Admit(c.hello.SessionID) {

@@ -73,6 +73,9 @@ func (p *zookeeperPort) figures(b *backend, word string) zookeeper.Figures {
 	case st.Leader == st.Server:
 		f.Mode = "leader"
 	}
+	if b.replica.hasUnimported() {
+		f.Serving = false
+	}
 	switch word {
 	case "cons", "stat":
 		for _, other := range b.conns.all() {

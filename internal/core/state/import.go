@@ -80,6 +80,15 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 	return outcome{}
 }
 
+// HadNodes reports whether the tree has ever contained a node other than the service's own.
+func (s *State) HadNodes() bool {
+	created := s.tree.Get("/").Created()
+	if s.tree.Get(access.ReservedRoot) != nil {
+		created--
+	}
+	return created > 0
+}
+
 // empty reports whether the tree contains only the service's own nodes.
 func (s *State) empty() bool {
 	own := int64(0)

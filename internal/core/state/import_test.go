@@ -61,6 +61,23 @@ func TestImportedNodesAreWhatTheyWere(t *testing.T) {
 	}
 }
 
+func TestHadNodesOutlivesTheNodes(t *testing.T) {
+	v := newVisiting(t)
+	v.imports(part(0, true))
+	if v.s.HadNodes() {
+		t.Error("an import without nodes counts as a node")
+	}
+	v.brief(wire.Create, create("/a", znode.ModePersistent))
+	v.brief(wire.Delete, znode.Op{Kind: znode.OpDelete, Path: "/a"})
+	restored, err := Restore(bytes.NewReader(snapshotOf(t, v.s)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := restored.Refound(); err != nil || !restored.HadNodes() {
+		t.Errorf("a restored cluster has forgotten its deleted node: %v", err)
+	}
+}
+
 func TestAnImportIsRefused(t *testing.T) {
 	nodes := func(r ...znode.Record) wire.ImportPart { return part(0, false, r...) }
 	node := znode.Record{Path: "/a", Czxid: 1, Mzxid: 1, Pzxid: 1}

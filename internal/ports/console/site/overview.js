@@ -8,7 +8,7 @@ import {bytes, count, sentence, since, user} from "./text.js";
 
 // Codes of problems for which requests of clients fail.
 const critical = ["no-quorum", "disk-stalled", "commits-stalled", "disk-full", "memory-full", "writes-refused", "audit-log-failing",
-	"migration-paused", "migration-split", "migration-lost-writes"];
+	"migration-paused", "migration-split", "migration-lost-writes", "import-pending"];
 
 const problemsShown = 20, locksShown = 5;
 const unavailable = "Server unavailable";
