@@ -92,6 +92,9 @@ func CheckImported(node *znode.Record) error {
 	return nil
 }
 
+// Flush sends the buffered nodes without ending the import, so that they can be verified first.
+func (i *Import) Flush(ctx context.Context) error { return i.send(ctx) }
+
 // Finish sends the final batch, after which other clients may write.
 func (i *Import) Finish(ctx context.Context) error {
 	i.part.Last = true

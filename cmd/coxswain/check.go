@@ -8,12 +8,14 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"slices"
 	"text/tabwriter"
 
 	"github.com/rs/zerolog"
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/preflight"
+	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
@@ -111,6 +113,7 @@ func findingsOf(o *options, mode clusterMode) []preflight.Finding {
 		findings = append(findings, preflight.Space(free, config.DiskWatermark))
 	}
 	findings = append(findings, accessOf(o, config, mode))
+	findings = append(findings, importOf(config, mode)...)
 	findings = append(findings, filesOf(config)...)
 	findings = append(findings, certificatesOf(config)...)
 	findings = append(findings, preflight.Overlaps(o.listenAddrs())...)
@@ -140,6 +143,21 @@ func membersOf(config server.Config, known map[uint64]string, err error) preflig
 	default:
 		return preflight.New("settings", preflight.OK, "server %d of a cluster of %d", config.ID, n)
 	}
+}
+
+// importOf warns about ZooKeeper data that the cluster may still need. That is not a problem,
+// because the server must start for the import to run.
+func importOf(config server.Config, mode clusterMode) []preflight.Finding {
+	pending := slices.ContainsFunc(mode.Problems, func(p health.Problem) bool { return p.Code == health.ImportPending })
+	if config.ZooKeeper.ImportCommand == "" || mode.Ready && !pending {
+		return nil
+	}
+	when := "if the cluster has never had nodes, "
+	if pending {
+		when = ""
+	}
+	return []preflight.Finding{preflight.New("ZooKeeper data", preflight.Warning,
+		"%sZooKeeper clients are rejected until it is imported: %s", when, config.ZooKeeper.ImportAdvice())}
 }
 
 // filesOf checks the super user file, audit log and backup directory. A server starts even if they

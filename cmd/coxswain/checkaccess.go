@@ -7,15 +7,18 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/preflight"
+	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/server"
 )
 
 // clusterMode holds the fields of [server.Status] that decide whether a server needs
-// --allow-anonymous. LoginRequired is nil if they are unknown.
+// --allow-anonymous or an import. LoginRequired is nil if they are unknown.
 type clusterMode struct {
 	Ready         bool  `json:"ready"`
 	LoginRequired *bool `json:"login_required"`
 	HasUsers      bool  `json:"has_users"`
+
+	Problems []health.Problem `json:"problems"`
 }
 
 // runningMode asks the server that runs in the data directory, if there is one.

@@ -45,15 +45,17 @@ Import from a stopped server's dataDir and dataLogDir:
    coxswain import --from-zookeeper-dir /var/lib/zookeeper
 
 The target cluster must be running and empty. Data, ACLs, versions,
-timestamps, zxids and sequence counters are preserved. Ephemeral nodes are
-skipped; applications recreate them. Container and TTL nodes keep their kind
-only when imported from files, and otherwise become persistent.
+timestamps, zxids, sequence counters and quotas are preserved. Ephemeral
+nodes are skipped; applications recreate them. Container and TTL nodes keep
+their kind only when imported from files. A running ZooKeeper 3.5 or later
+reports them as persistent, so importing from it needs --accept-persistent.
 
 Unsupported nodes are reported before anything is written, and both sides are
 compared at the end. Rerun an interrupted import to resume it. The import
 needs about as much memory as the ZooKeeper server.`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "from-zookeeper", Usage: "read from the ZooKeeper server at `HOST:PORT`"},
+			&cli.BoolFlag{Name: "accept-persistent", Usage: "import from a running ZooKeeper even though its container and TTL nodes become persistent"},
 			&cli.StringFlag{Name: "zookeeper-auth-file", Usage: "read digest credentials (user:password) from the first line of `FILE`; use the superuser to read every node"},
 			&cli.BoolFlag{Name: "programs-stopped", Usage: "do not wait for Enter; all ZooKeeper writers are already stopped"},
 			&cli.StringFlag{Name: "from-zookeeper-dir", Usage: "read from `DIR`, a stopped server's dataDir or a copy of it"},
@@ -150,6 +152,9 @@ type importer struct {
 	cluster    *client.Client
 	writing    bool // writing has begun, so the cluster may have some nodes
 	incomplete bool // --allow-incomplete overrode a failed verification
+	kindsLost  bool // --accept-persistent allowed a source that hides container and TTL nodes
+
+	finish func(context.Context) error // ends the import that write has staged
 }
 
 func (i *importer) note(format string, args ...any) {
@@ -188,9 +193,15 @@ func (i *importer) run(c *cli.Context) error {
 }
 
 func (i *importer) done(nodes *zkimport.Copy) error {
+	if err := i.finish(i.ctx); err != nil {
+		return fmt.Errorf("%w%s", err, i.left())
+	}
+	i.noteQuotas(nodes)
 	verdict := "both sides agree"
 	if i.incomplete {
 		verdict = "the files may be incomplete"
+	} else if i.kindsLost {
+		verdict += ", except that any container and TTL nodes are now persistent"
 	}
 	_, err := fmt.Fprintf(i.out, "Imported %s up to zxid %v; %s\n", nodesText(int64(nodes.Len())), nodes.Zxid, verdict)
 	return err
@@ -206,6 +217,9 @@ func (i *importer) check(c *cli.Context, nodes *zkimport.Copy) error {
 	}
 	problems, count := nodes.Problems(importShown)
 	if err := i.report(problems, count, "cannot be imported, so nothing was written; leave them out with --skip PATH, or change them in ZooKeeper"); err != nil {
+		return err
+	}
+	if err := i.checkQuotaPermission(nodes); err != nil {
 		return err
 	}
 	return i.checkUser(nodes)
@@ -234,7 +248,8 @@ func (i *importer) write(nodes *zkimport.Copy) error {
 	all := nodes.Len()
 	i.note("Writing %s", nodesText(int64(all)))
 	i.writing = true
-	err := nodes.Write(i.ctx, i.cluster, func(n int) { i.progress.print(func() string { return fmt.Sprintf("%d of %d nodes", n, all) }) })
+	var err error
+	i.finish, err = nodes.Stage(i.ctx, i.cluster, func(n int) { i.progress.print(func() string { return fmt.Sprintf("%d of %d nodes", n, all) }) })
 	switch {
 	case errors.Is(err, client.ErrNotEmpty):
 		return errors.New("the cluster already contains nodes: import into a new one, or delete them first (cox deleteall PATH)")

@@ -112,10 +112,13 @@ func TestImportOfAQuietServer(t *testing.T) {
 	for range 3 {
 		p.do(newNode("/queue/job-", sequential))
 	}
-	if text, ok := runImportOf(t, "--from-zookeeper", free[1], "--servers", free[2]); ok || !strings.Contains(text, "in scripts, use --programs-stopped: nothing was written") {
+	if text, ok := runImportOf(t, "--from-zookeeper", free[1], "--programs-stopped", "--servers", free[2]); ok || !strings.Contains(text, "--accept-persistent: nothing was written") {
+		t.Errorf("without accepting the loss of containers and TTLs: %v, %s", ok, text)
+	}
+	if text, ok := runImportOf(t, "--from-zookeeper", free[1], "--accept-persistent", "--servers", free[2]); ok || !strings.Contains(text, "in scripts, use --programs-stopped: nothing was written") {
 		t.Errorf("without anybody to press Enter: %v, %s", ok, text)
 	}
-	if text, ok := runImportOf(t, "--from-zookeeper", free[1], "--programs-stopped", "--servers", free[2]); !ok || !strings.Contains(text, "Imported 4 nodes") {
+	if text, ok := runImportOf(t, "--from-zookeeper", free[1], "--accept-persistent", "--programs-stopped", "--servers", free[2]); !ok || !strings.Contains(text, "Imported 4 nodes") {
 		t.Errorf("%v, %s", ok, text)
 	}
 	if path := newZooKeeperProgram(t, free[3]).do(newNode("/queue/job-", sequential)).Path; path != "/queue/job-0000000003" {
@@ -144,7 +147,7 @@ func TestMoveOfAServiceInUse(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s := startCommand(t, dir, "serve", "--data-dir", dir, "--client-addr", free[0], "--zookeeper-addr", free[1])
 
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "import", "--from-zookeeper", from, "--servers", free[0])
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "import", "--from-zookeeper", from, "--accept-persistent", "--servers", free[0])
 	cmd.Env = append(os.Environ(), asProgram+"=1")
 	stdin, err := cmd.StdinPipe()
 	if err != nil {

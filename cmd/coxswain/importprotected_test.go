@@ -44,7 +44,7 @@ func TestImportOfProtectedNodes(t *testing.T) {
 		{"the owner there, an administrator here", asOwner + asRoot, true, "Imported 1 node up to zxid"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			text, ok := runImportOf(t, strings.Fields("--programs-stopped --from-zookeeper "+free[1]+" --servers "+free[2]+test.args)...)
+			text, ok := runImportOf(t, strings.Fields("--programs-stopped --accept-persistent --from-zookeeper "+free[1]+" --servers "+free[2]+test.args)...)
 			if ok != test.ok || !strings.Contains(text, test.want) {
 				t.Errorf("success %v, want %v and %q in:\n%s", ok, test.ok, test.want, text)
 			}

@@ -41,6 +41,13 @@ func (i *importer) fromServer(c *cli.Context) error {
 		return fmt.Errorf("ZooKeeper at %s: %w", from, err)
 	}
 	defer source.Close()
+	if i.kindsLost, err = source.HidesKinds(); err != nil {
+		return fmt.Errorf("ZooKeeper at %s: %w", from, err)
+	}
+	if i.kindsLost && !c.Bool("accept-persistent") {
+		return errors.New("a running ZooKeeper does not reveal which nodes are containers or have a TTL, so those would never be deleted; " +
+			"stop it and use --from-zookeeper-dir, which preserves them, or confirm with --accept-persistent" + i.left())
+	}
 	nodes, err := i.read(c, source, from)
 	if err != nil {
 		return err

@@ -252,6 +252,7 @@ func loadOptions(given map[string]string) (*options, error) {
 		}
 	}
 	o.setStorePasswords(passwords)
+	o.addressImport()
 	o.OtherFiles = gateway.FilesPerConnection * httpConnections(o)
 	return o, o.checkTakeOver()
 }

@@ -121,7 +121,7 @@ func auditOf(c *cli.Context, local *zoocfg.Server) takeover.Audit {
 // serverBeside returns a client for the admin socket of the coxswain server that takes over from
 // the ZooKeeper member local.
 func serverBeside(c *cli.Context, local *zoocfg.Server) (*operator, error) {
-	dir := zoocfg.DefaultDataDir(local.DataDir, true)
+	dir := zoocfg.DefaultDataDir(local.DataDir)
 	if !exists(dir) && exists(packagedDataDir) {
 		dir = packagedDataDir
 	}

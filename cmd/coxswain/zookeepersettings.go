@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 )
 
@@ -97,7 +98,16 @@ func (o *options) readZooCfg() (passwords map[string]string, err error) {
 	o.sources.Dir, _ = os.Getwd()
 	maps.Copy(o.texts, c.Settings)
 	o.overridden = append(o.overridden, c.Warnings...)
+	o.ZooKeeper.AwaitImport, o.ZooKeeper.ImportCommand = true, c.ImportCommand
 	return c.Passwords, nil
+}
+
+// addressImport directs the advised import command to this server.
+func (o *options) addressImport() {
+	// The server reports an invalid address when it starts.
+	if addr, err := consensus.AdvertisedAddr(o.ClientAddr, "", true); err == nil && o.ZooKeeper.ImportCommand != "" {
+		o.ZooKeeper.ImportCommand += " --servers " + addr
+	}
 }
 
 func (o *options) setStorePasswords(byPath map[string]string) {

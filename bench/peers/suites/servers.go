@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -66,6 +67,16 @@ func standIn(args []string) error {
 	flags := slices.DeleteFunc(slices.Clone(args), isEmptyJAAS)
 	if err := os.Setenv("JVMFLAGS", strings.Join(flags, " ")); err != nil {
 		return err
+	}
+	// Suites reset a server by emptying its dataDir, so keep the data there.
+	config, err := os.ReadFile(args[len(args)-1])
+	if err != nil {
+		return err
+	}
+	if match := regexp.MustCompile(`(?m)^\s*dataDir=(.*\S)`).FindSubmatch(config); match != nil {
+		if err := os.MkdirAll(filepath.Join(string(match[1]), "coxswain"), 0o700); err != nil {
+			return err
+		}
 	}
 	program := os.Getenv(coxswainFile)
 	command := []string{program, "serve", "--zookeeper-config", args[len(args)-1], "--admin-addr", "off", "--client-addr", "127.0.0.1:0", "--allow-anonymous", "--insecure-raft"}

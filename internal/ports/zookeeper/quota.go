@@ -128,6 +128,18 @@ func formatLimits(q access.Quota) string {
 		cmp.Or(q.Bytes.Soft, noLimit), cmp.Or(q.Bytes.Hard, noLimit), cmp.Or(q.Nodes.Hard, noLimit))
 }
 
+// QuotaOf converts a node of ZooKeeper's /zookeeper/quota subtree. The result has no limits unless
+// the node is a limits node. ok is false if the cluster cannot represent the quota, whose Path is
+// still set.
+func QuotaOf(path string, data []byte) (q access.Quota, ok bool) {
+	if !inQuotas(path) || nodepath.Name(path) != limitsName {
+		return q, true
+	}
+	q, ok = parseLimits(string(data))
+	q.Path = quotaTarget(nodepath.Parent(path))
+	return q, ok && !access.Reserved(q.Path)
+}
+
 // parseLimits parses quota limits in ZooKeeper's format. It rejects a limit of 0, which the cluster
 // would treat as unlimited.
 func parseLimits(text string) (q access.Quota, ok bool) {

@@ -217,8 +217,8 @@ func (c *checker) nodes(files *source) {
 	slices.Sort(problems)
 	c.addAll("nodes", preflight.Problem, problems)
 	c.addAll("nodes", preflight.Warning, orphans.describe(nil, "ephemeral nodes without a session, which the switch deletes"))
-	if files.HadQuotas() {
-		c.add("nodes", preflight.Warning, "quotas are not taken over; set them again with cox setquota")
+	for _, line := range files.quotaAdvice() {
+		c.add("quotas", preflight.Warning, "%s", line)
 	}
 	size := uint64(bytes + nodes*nodeMemoryBytes)
 	c.add("files", preflight.OK, "%d nodes up to zxid %v, about %d MiB in a server; a hand-back would pause clients for about %v",

@@ -14,7 +14,7 @@
 // An [Agent] runs in each server and never writes to ZooKeeper's files. An [Operator] runs one
 // command. It keeps no state of its own, so any command can be killed and run again.
 //
-// Without --data-dir, a take-over stores its data next to ZooKeeper's directory, if that is
+// Without --data-dir, a server stores its data next to ZooKeeper's directory, if that is
 // writable and on the same file system. An existing dataDir/coxswain stays in use. The commands
 // look for the server in both places and in /var/lib/coxswain.
 //

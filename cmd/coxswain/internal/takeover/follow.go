@@ -53,6 +53,11 @@ func (o *Operator) Follow(ctx context.Context, ignoreDigest bool) error {
 		if v.Phase == migration.Serving {
 			o.say("coxswain has taken over at ZooKeeper's zxid %v", v.Zxid)
 		}
+		if v.Phase == migration.Serving && f.source != nil {
+			for _, line := range f.source.quotaAdvice() {
+				o.say("Warning: %s", line)
+			}
+		}
 		o.sayNext(v)
 		return v.Phase == migration.Serving, nil
 	})

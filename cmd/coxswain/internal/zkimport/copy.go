@@ -24,14 +24,22 @@ type Copy struct {
 
 	skipped    []string                // roots of the subtrees passed to Skip
 	unreadable map[string]string       // why each unreadable node could not be read, by path
+	quotaNodes map[string][]byte       // the data of the nodes in quotaRoot, by path
 	all        iter.Seq[*znode.Record] // in [nodepath.Compare] order; records may be reused
 }
 
 // Skip excludes the subtree at path from the copy.
 func (c *Copy) Skip(path string) { c.skipped = append(c.skipped, path) }
 
+// skips reports whether path is excluded. A quota is excluded with the subtree that it limits, or
+// by a path in quotaRoot. Skipping the applications' nodes in [SystemRoot] keeps the quotas.
 func (c *Copy) skips(path string) bool {
-	return slices.ContainsFunc(c.skipped, func(root string) bool { return nodepath.Within(path, root) })
+	return slices.ContainsFunc(c.skipped, func(root string) bool {
+		if nodepath.Within(path, quotaRoot) && !nodepath.Within(root, quotaRoot) {
+			root = quotaRoot + root
+		}
+		return nodepath.Within(path, root)
+	})
 }
 
 // Nodes iterates over the nodes that are not skipped, in depth-first order. Each record is valid
@@ -80,6 +88,10 @@ func (c *Copy) Problems(most int) (first []Problem, count int) {
 		if !c.skips(path) {
 			found.add(path, c.unreadable[path])
 		}
+	}
+	_, unsupported := c.Quotas()
+	for _, p := range unsupported {
+		found.add(p.Path, p.Reason)
 	}
 	for r := range c.Nodes() {
 		if reason := Unsupported(r); reason != "" {

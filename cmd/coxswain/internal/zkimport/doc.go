@@ -8,10 +8,10 @@
 // ([Copy.Problems]), clients can keep using ZooKeeper while it is read, and an interrupted import
 // can be restarted. The copy needs about as much memory as the ZooKeeper server itself.
 //
-// The copy omits ephemeral nodes, which belong to sessions, and ZooKeeper's configuration and
-// quotas. It preserves everything else: data (including null data), ACLs, times, versions, zxids,
-// and the count of created children that determines sequential names. Only the files identify
-// container and TTL nodes; a running server reports them as persistent.
+// The copy omits ephemeral nodes, which belong to sessions, and ZooKeeper's configuration. It
+// preserves everything else: data (including null data), ACLs, times, versions, zxids, quotas, and
+// the count of created children that determines sequential names. Only the files identify container
+// and TTL nodes; a running server reports them as persistent ([Reader.HidesKinds]).
 //
 // # Incomplete files
 //

@@ -10,7 +10,9 @@ import (
 
 // FromFiles converts the tree that was loaded from the files of a stopped server.
 func FromFiles(tree *datadir.Tree) *Copy {
-	return FromNodes(tree.Zxid, slices.AppendSeq(slices.Collect(tree.Nodes()), tree.Reserved()))
+	c := FromNodes(tree.Zxid, slices.AppendSeq(slices.Collect(tree.Nodes()), tree.Reserved()))
+	c.quotaNodes = tree.Quotas()
+	return c
 }
 
 // FromNodes converts a server's nodes at zxid, given in any order.

@@ -18,10 +18,8 @@ import (
 // not.
 const SystemRoot = "/zookeeper"
 
-// ownNode reports whether ZooKeeper itself maintains path.
-func ownNode(path string) bool {
-	return path == SystemRoot+"/config" || nodepath.Within(path, SystemRoot+"/quota")
-}
+// configNode holds the ensemble's membership, and is not copied. It exists since ZooKeeper 3.5.
+const configNode = SystemRoot + "/config"
 
 // A Reader copies the nodes of a running server and follows their changes. It is not safe for
 // concurrent use.
@@ -76,6 +74,14 @@ func (r *Reader) Close() {
 	}
 }
 
+// HidesKinds reports whether the server may have container or TTL nodes, which it would report as
+// persistent. They were introduced in the same release as configNode.
+func (r *Reader) HidesKinds() (bool, error) {
+	r.conns[0].send(&jute.Request{Op: jute.OpExists, Path: configNode})
+	_, code, _, err := r.conns[0].receive()
+	return r.modern || code != jute.CodeNoNode, err
+}
+
 // each sends request on every connection and waits for the responses.
 func (r *Reader) each(request *jute.Request) error {
 	for _, c := range r.conns {
@@ -94,7 +100,7 @@ func (r *Reader) sync() error { return r.each(&jute.Request{Op: jute.OpSync, Pat
 func (r *Reader) note(n jute.Notification) {
 	const created, deleted = 1, 2
 	path := strings.Clone(n.Path)
-	if path == "" || ownNode(path) {
+	if path == "" || path == configNode {
 		return
 	}
 	r.changed[path] = true
@@ -147,10 +153,10 @@ func (r *Reader) KeepUp() (int, error) {
 // read queues a request for a node.
 func (r *Reader) read(path string) { r.ask(jute.OpGetData, path) }
 
-// readAll queues requests for the named children of path, except ZooKeeper's own nodes.
+// readAll queues requests for the named children of path, except configNode.
 func (r *Reader) readAll(path string, names []string) {
 	for _, name := range names {
-		if child := nodepath.Join(path, name); !ownNode(child) {
+		if child := nodepath.Join(path, name); child != configNode {
 			r.read(child)
 		}
 	}
@@ -316,7 +322,7 @@ func (r *Reader) Copy() (*Copy, error) {
 	if r.nodes["/"] == nil {
 		return nil, errors.New("the root of the ZooKeeper server cannot be read")
 	}
-	c := &Copy{Ephemerals: len(r.ephemerals), unreadable: r.unreadable}
+	c := &Copy{Ephemerals: len(r.ephemerals), unreadable: r.unreadable, quotaNodes: map[string][]byte{}}
 	for _, conn := range r.conns {
 		c.Zxid = max(c.Zxid, conn.zxid)
 	}
@@ -327,7 +333,9 @@ func (r *Reader) Copy() (*Copy, error) {
 	c.Sessions = len(sessions)
 	nodes := make([]*znode.Record, 0, len(r.nodes))
 	for _, n := range r.nodes {
-		if n.Path != SystemRoot || len(n.Data) > 0 {
+		if nodepath.Within(n.Path, quotaRoot) {
+			c.quotaNodes[n.Path] = n.Data
+		} else if n.Path != SystemRoot || len(n.Data) > 0 {
 			nodes = append(nodes, n)
 		}
 	}

@@ -24,20 +24,40 @@ import (
 // user is not an administrator. It writes nothing.
 func Ready(ctx context.Context, cl *client.Client) error { return admin.NewImport(cl, 0).Finish(ctx) }
 
-// Write imports all nodes into an empty cluster. progress is called with the number of nodes
-// written so far. If an earlier Write of the same copy was interrupted, it resumes.
+// Write imports all nodes and quotas into an empty cluster. progress is called with the number of
+// nodes written so far. If an earlier Write of the same copy was interrupted, it resumes.
 func (c *Copy) Write(ctx context.Context, cl *client.Client, progress func(nodes int)) error {
+	finish, err := c.Stage(ctx, cl, progress)
+	if err != nil {
+		return err
+	}
+	return finish(ctx)
+}
+
+// Stage is like Write, but the import ends only when finish is called. Until then no node expires,
+// and servers that wait for the import keep rejecting ZooKeeper clients, whose writes would disturb
+// [Copy.Compare].
+func (c *Copy) Stage(ctx context.Context, cl *client.Client, progress func(nodes int)) (finish func(context.Context) error, _ error) {
 	i := admin.NewImport(cl, c.Zxid)
 	i.Resume(c.digest())
 	written := 0
 	for r := range c.Nodes() {
-		if err := i.Add(ctx, r); err != nil {
-			return err
+		record := *r
+		if record.Path == "/" {
+			// Servers stop waiting for an import once the root has had a child. Count ZooKeeper's
+			// own child if there was no other, so that they also notice an empty import.
+			record.Created = max(record.Created, 1)
+		}
+		if err := i.Add(ctx, &record); err != nil {
+			return nil, err
 		}
 		written++
 		progress(written)
 	}
-	return i.Finish(ctx)
+	if err := i.Flush(ctx); err != nil {
+		return nil, err
+	}
+	return i.Finish, c.writeQuotas(ctx, cl)
 }
 
 // digest returns a hash of the copy's content. It excludes pzxid, which still changes when the
@@ -88,6 +108,9 @@ func (c *Copy) Compare(ctx context.Context, cl *client.Client, most int) (first 
 	}
 	for more {
 		missing()
+	}
+	if err := c.compareQuotas(ctx, cl, &found); err != nil {
+		return nil, 0, fmt.Errorf("reading the cluster's quotas: %w", err)
 	}
 	return found.first, found.count, nil
 }

@@ -9,6 +9,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/preflight"
 )
 
 // installation returns the directory that uninstalling ZooKeeper may delete along with dir: its
@@ -43,12 +45,11 @@ func absent(path string) bool {
 }
 
 // DefaultDataDir returns where a server keeps its data without --data-dir, given ZooKeeper's
-// dataDir. A directory that already exists stays in use. Otherwise a take-over gets one outside
-// ZooKeeper's installation, so that it survives uninstalling ZooKeeper, and any other server gets
-// dataDir/coxswain.
-func DefaultDataDir(dataDir string, takeOver bool) string {
+// dataDir. An existing dataDir/coxswain stays in use. A new one lies outside ZooKeeper's
+// installation, so that it survives uninstalling ZooKeeper.
+func DefaultDataDir(dataDir string) string {
 	inside := filepath.Join(dataDir, "coxswain")
-	if absent(inside) && (takeOver || !absent(outside(dataDir))) {
+	if absent(inside) {
 		return outside(dataDir)
 	}
 	return inside
@@ -60,11 +61,12 @@ func DefaultDataDir(dataDir string, takeOver bool) string {
 func (t *translator) checkNewDataDir(dataDir string) {
 	var zooKeeper, parent syscall.Stat_t
 	dir := t.Settings["data-dir"]
-	if dir == "" || !absent(dir) || syscall.Stat(dataDir, &zooKeeper) != nil {
+	if dir == "" || !absent(dir) || syscall.Stat(preflight.Existing(dataDir), &zooKeeper) != nil {
 		return
 	}
-	if syscall.Stat(filepath.Dir(dir), &parent) != nil || parent.Dev != zooKeeper.Dev || unix.Access(filepath.Dir(dir), unix.W_OK) != nil {
-		t.fail("dataDir", "%s is on another file system or not writable; set --data-dir to a persistent directory outside ZooKeeper's", filepath.Dir(dir))
+	above := preflight.Existing(dir)
+	if syscall.Stat(above, &parent) != nil || parent.Dev != zooKeeper.Dev || unix.Access(above, unix.W_OK) != nil {
+		t.fail("dataDir", "%s is on another file system or not writable; set --data-dir to a persistent directory outside ZooKeeper's", above)
 	}
 }
 

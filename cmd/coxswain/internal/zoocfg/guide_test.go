@@ -283,12 +283,12 @@ func TestDefaultDataDir(t *testing.T) {
 	} {
 		dataDir, want = filepath.Join(root, dataDir), filepath.Join(root, want)
 		s, inside := &Server{DataDir: dataDir, LogDir: dataDir}, filepath.Join(dataDir, "coxswain")
-		for _, step := range []struct{ create, takeOver, plain string }{{dataDir, want, inside}, {want, want, want}, {inside, inside, inside}} {
+		for _, step := range []struct{ create, want string }{{dataDir, want}, {want, want}, {inside, inside}} {
 			if err := os.MkdirAll(step.create, 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if takeOver, plain := DefaultDataDir(dataDir, true), DefaultDataDir(dataDir, false); takeOver != step.takeOver || plain != step.plain {
-				t.Errorf("after creating %s: got %s and %s", step.create, takeOver, plain)
+			if got := DefaultDataDir(dataDir); got != step.want {
+				t.Errorf("after creating %s: got %s, want %s", step.create, got, step.want)
 			}
 		}
 		if s.Owns(want) || !s.Owns(filepath.Join(inside, "new")) {

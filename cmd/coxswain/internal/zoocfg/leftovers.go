@@ -53,7 +53,7 @@ func effect(key, value string) (note string, loss bool) {
 	case key == "reconfigEnabled":
 		return "reconfig is not supported; use coxswain members", false
 	case key == "enforceQuota":
-		return "ZooKeeper's quotas are not copied; set them again with cox setquota", !off
+		return "hard quota limits are always enforced, but a take-over does not copy quotas", !off
 	case key == "allowSaslFailedClients", key == "maintain_connection_despite_sasl_failure":
 		return "clients whose SASL login fails are disconnected", !off
 	case key == "letAnySaslUserDoX":

@@ -129,7 +129,7 @@ func (t *translator) checkScripts(dir string) {
 // instead, and a server that already has data may have been set up by a release that did not read
 // the file.
 func (t *translator) tolerates(script string) bool {
-	return script == debianDefaults && (t.takeOver || hasEntries(cmp.Or(t.given["data-dir"], DefaultDataDir(t.values["dataDir"], false))))
+	return script == debianDefaults && (t.takeOver || hasEntries(cmp.Or(t.given["data-dir"], DefaultDataDir(t.values["dataDir"]))))
 }
 
 // supersededBy returns the setting that replaces a security key, or "".

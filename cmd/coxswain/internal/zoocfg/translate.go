@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -33,6 +32,8 @@ type Config struct {
 	Settings  map[string]string // by flag name
 	Passwords map[string]string // by key store path
 	Warnings  []string          // including one for each ignored key
+	// ImportCommand imports ZooKeeper's data files. It is empty if there are none, and in a take-over.
+	ImportCommand string
 }
 
 // Load translates file. The given settings take precedence and are omitted from the result.
@@ -163,15 +164,11 @@ func (t *translator) dataDir() string {
 
 func (t *translator) placeData(dir string) {
 	if t.given["data-dir"] == "" {
-		t.set("data-dir", DefaultDataDir(dir, t.takeOver))
+		t.set("data-dir", DefaultDataDir(dir))
 	}
-	if t.takeOver {
-		t.checkNewDataDir(dir)
-		return
-	}
-	_, err := os.Stat(t.setting("data-dir"))
-	if old, _ := os.ReadDir(filepath.Join(dir, "version-2")); err != nil && len(old) > 0 {
-		t.warn("the ZooKeeper data in %q is not loaded; run coxswain import --from-zookeeper-dir before clients connect", dir)
+	t.checkNewDataDir(dir)
+	if !t.takeOver {
+		t.ImportCommand = importCommand(dir, t.values["dataLogDir"])
 	}
 }
 

@@ -27,7 +27,7 @@ func load(t *testing.T, config, flags string, files ...string) (*Config, error) 
 
 func TestTranslation(t *testing.T) {
 	for config, want := range map[string]string{
-		standalone + "tickTime=2000":                                       "data-dir=coxswain zookeeper-min-session-timeout=4000ms zookeeper-max-session-timeout=40000ms",
+		standalone + "tickTime=2000":                                       "zookeeper-min-session-timeout=4000ms zookeeper-max-session-timeout=40000ms",
 		standalone + servers:                                               "id=2 members=1=a:2888,2=[::1]:2888 zookeeper-addr=[::1]:2181",
 		standalone + servers + "server.0=z:1:2":                            "id=3 members=1=z:1,2=a:2888,3=[::1]:2888",
 		"dataDir=.\ndynamicConfigFile=dynamic":                             "raft-addr=[::1]:2888 zookeeper-addr=[::1]:2181",
@@ -55,7 +55,7 @@ func TestJavaSyntaxAndEncodings(t *testing.T) {
 		strings.ReplaceAll(text, `\u00e9`, "\xe9"), "\xfe\xff\x00" + strings.Join(strings.Split(text, ""), "\x00"),
 	} {
 		c, err := load(t, config, "")
-		if err != nil || c.Settings["data-dir"] != "a:é${x}/coxswain" || c.Settings["zookeeper-addr"] != ":2181" ||
+		if err != nil || !strings.HasSuffix(c.Settings["data-dir"], "/coxswain-a:é${x}") || c.Settings["zookeeper-addr"] != ":2181" ||
 			len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "snapCount") {
 			t.Errorf("%q: got %+v, %v", config, c, err)
 		}

@@ -8,7 +8,6 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -114,15 +113,8 @@ func (f *Follower) Nodes() iter.Seq[*Node] { return maps.Values(f.b.nodes) }
 // the map; Poll updates it.
 func (f *Follower) Sessions() map[uint64]int32 { return f.b.sessions }
 
-// HadQuotas reports whether there are nodes below /zookeeper/quota.
-func (f *Follower) HadQuotas() bool {
-	for path := range f.b.own {
-		if strings.HasPrefix(path, quotaPath+"/") {
-			return true
-		}
-	}
-	return false
-}
+// Quotas is like [Tree.Quotas].
+func (f *Follower) Quotas() map[string][]byte { return f.b.quotas() }
 
 // NodeCount returns the node count that ZooKeeper's srvr command would report. That includes
 // ZooKeeper's own nodes, and counts the root twice.

@@ -126,6 +126,8 @@ func (b *builder) apply(t transaction, op jute.Op, d *jute.Decoder) error {
 		path, data, version := d.String(), d.Buffer(), d.Int()
 		if path == systemPath {
 			b.setSystemData(data)
+		} else if _, own := b.own[path]; own {
+			b.own[strings.Clone(path)] = bytes.Clone(data)
 		} else if n := b.get(path); n != nil && d.Err() == nil {
 			b.touch(n.Path)
 			n.Data, n.Version, n.Mzxid, n.MtimeMS = bytes.Clone(data), version, t.zxid, t.timeMS
@@ -192,7 +194,7 @@ func (b *builder) applyCreate(t transaction, op jute.Op, d *jute.Decoder) error 
 	case d.Err() != nil || !strings.HasPrefix(n.Path, "/") || n.Path == "/" || n.Path == systemPath:
 		return d.Err()
 	case internal(n.Path):
-		b.own[strings.Clone(n.Path)] = true
+		b.own[strings.Clone(n.Path)] = bytes.Clone(n.Data)
 		return nil
 	case parentOf(n.Path) != systemPath:
 		parent = b.get(parentOf(n.Path))

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/binary"
+	"fmt"
 	"io/fs"
+	"maps"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -218,7 +220,25 @@ func TestClientNodesBelowZooKeeperAreListed(t *testing.T) {
 	if got := strings.Join(paths, " "); got != "/zookeeper /zookeeper/old /zookeeper/old/a /zookeeper/quotas /zookeeper/quotas/b" || tree.Len() != 1 {
 		t.Errorf("got %s and %d other nodes", got, tree.Len())
 	}
-	if f, err := Follow(dir, dir); err != nil || f.NodeCount() != 10 || !f.HadQuotas() {
+	if f, err := Follow(dir, dir); err != nil || f.NodeCount() != 10 || len(f.Quotas()) != 2 {
 		t.Errorf("got %+v, %v", f, err)
+	}
+}
+
+func TestQuotasFollowTheLog(t *testing.T) {
+	const limits = "/zookeeper/quota/%s/zookeeper_limits"
+	kept, changed, deleted, created := fmt.Sprintf(limits, "a"), fmt.Sprintf(limits, "b"), fmt.Sprintf(limits, "c"), fmt.Sprintf(limits, "d")
+	old := []byte("count=1,bytes=-1")
+	dir := fstest.MapFS{
+		"snapshot.3": {Data: snapshot(stored{path: kept, data: old}, stored{path: changed, data: old}, stored{path: deleted, data: old})},
+		"log.4":      {Data: logFile(4, set(changed, "new", 1), remove(deleted), create(created, 1), set(created, "newer", 1))},
+	}
+	tree, err := Load(dir, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := map[string][]byte{quotaPath: nil, kept: old, changed: []byte("new"), created: []byte("newer")}
+	if got := tree.Quotas(); !maps.EqualFunc(got, want, bytes.Equal) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

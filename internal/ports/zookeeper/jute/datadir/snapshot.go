@@ -76,7 +76,7 @@ func (b *builder) readNode(s *stream, path string, lists map[int64][]jute.ACL) {
 		return
 	}
 	if internal(path) && path != systemPath {
-		b.own[path] = true
+		b.own[path] = data
 		return
 	}
 	d := jute.NewDecoder(fields)

@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -35,6 +36,7 @@ type Tree struct {
 	Zxid     znode.Zxid // zxid of the last transaction
 	nodes    []*Node    // ordered by path
 	reserved []*Node
+	quotas   map[string][]byte
 
 	evidence evidence
 }
@@ -49,6 +51,9 @@ func (t *Tree) Nodes() iter.Seq[*Node] { return slices.Values(t.nodes) }
 // config and the quotas, and /zookeeper itself if it has data.
 func (t *Tree) Reserved() iter.Seq[*Node] { return slices.Values(t.reserved) }
 
+// Quotas returns the data of the nodes in /zookeeper/quota, by path.
+func (t *Tree) Quotas() map[string][]byte { return t.quotas }
+
 // builder builds a Tree from a snapshot and the transactions that follow it.
 type builder struct {
 	zxid       znode.Zxid // zxid of the last transaction applied
@@ -58,7 +63,7 @@ type builder struct {
 	key        []byte                     // scratch key for lists
 	unlisted   map[*Node]int64            // nodes whose ACL number is not in the snapshot's table
 	sessions   map[uint64]int32           // timeouts in milliseconds
-	own        map[string]bool            // ZooKeeper's nodes below /zookeeper
+	own        map[string][]byte          // the data of ZooKeeper's nodes below /zookeeper
 	evidence
 
 	// The remaining fields are used by a Follower.
@@ -75,7 +80,7 @@ func newBuilder() *builder {
 		lists:      map[string][]jute.ACL{},
 		unlisted:   map[*Node]int64{},
 		sessions:   map[uint64]int32{},
-		own:        map[string]bool{configPath: true, quotaPath: true},
+		own:        map[string][]byte{configPath: nil, quotaPath: nil},
 		evidence:   evidence{system: &Node{Path: systemPath}},
 	}
 }
@@ -98,6 +103,12 @@ func internal(path string) bool {
 func within(path, root string) bool {
 	rest, ok := strings.CutPrefix(path, root)
 	return ok && (rest == "" || rest[0] == '/')
+}
+
+func (b *builder) quotas() map[string][]byte {
+	nodes := maps.Clone(b.own)
+	delete(nodes, configPath)
+	return nodes
 }
 
 // setSystemData records data as the value of /zookeeper. That node is included in b.nodes only
@@ -209,7 +220,7 @@ func (n *Node) setOwner(owner uint64, sessions map[uint64]int32) {
 
 // tree returns the finished Tree, dropping nodes whose parent was deleted.
 func (b *builder) tree() *Tree {
-	t := &Tree{Zxid: b.zxid, evidence: b.evidence, nodes: make([]*Node, 0, len(b.nodes))}
+	t := &Tree{Zxid: b.zxid, evidence: b.evidence, quotas: b.quotas(), nodes: make([]*Node, 0, len(b.nodes))}
 	for _, n := range b.nodes {
 		t.nodes = append(t.nodes, n)
 	}
