@@ -72,18 +72,18 @@ func (c *Caller) LacksLoginAt(path string) bool {
 // also the ancestors that the pattern names without a wildcard.
 func (c *Caller) GrantCreates(path, target string) bool {
 	return c != nil && !Reserved(path) && slices.ContainsFunc(c.grants, func(g Grant) bool {
-		return g.Perms&Create != 0 && g.Covers(target) && (g.Covers(path) || nodepath.Within(g.Pattern, path))
+		return g.Perms&Create != 0 && g.Covers(target) && (g.Covers(path) || g.liesWithin(path))
 	})
 }
 
 // ReadableBelow returns the patterns of c's read grants that can match a descendant of path, each
-// relative to path: "/*/db" for the grant "/app/*/db" and the path "/app".
+// relative to path: "/*/db" for the grant "/app/*/db" and the path "/app". It ignores key grants.
 func (c *Caller) ReadableBelow(path string) (patterns []string) {
 	if c == nil {
 		return nil
 	}
 	for _, g := range c.grants {
-		pattern, rest, matches := g.Pattern, strings.TrimSuffix(path, "/"), g.Perms&Read != 0
+		pattern, rest, matches := g.Pattern, strings.TrimSuffix(path, "/"), g.Perms&Read != 0 && !g.NamesKeys()
 		for matches && rest != "" && pattern != "" {
 			var want, have string
 			want, pattern = firstName(pattern)
@@ -246,18 +246,40 @@ func (c *Caller) isLoginDigest(id ID) bool {
 func (i Identity) Owns(by Identity) bool { return i.User == "" || i.User == by.User }
 
 // Grant is one line of a role. It gives permissions on the nodes that match a pattern and on their
-// descendants.
+// descendants, or on some keys of an etcd keyspace.
 type Grant struct {
 	Perms   Perms
 	Pattern string // a path in which * matches any single name
 	Role    string // the role that contains the grant
+
+	// If Key or Prefix is set, Pattern is the root of an etcd keyspace, such as /etcd. The grant then
+	// covers only the etcd key Key or, with Prefix, the keys that start with Key.
+	Key    string
+	Prefix bool
 }
 
 // String formats g as a line of a role record.
-func (g Grant) String() string { return g.Perms.String() + " " + g.Pattern }
+func (g Grant) String() string {
+	line := g.Perms.String() + " " + g.Pattern
+	if g.NamesKeys() {
+		line += " " + g.formatKeys()
+	}
+	return line
+}
 
-// Covers reports whether the pattern matches path or one of its ancestors.
+// liesWithin reports whether path is a literal ancestor of all that g covers, or its root.
+func (g Grant) liesWithin(path string) bool {
+	if g.NamesKeys() {
+		return nodepath.Within(g.Pattern+keysSuffix, path)
+	}
+	return nodepath.Within(g.Pattern, path)
+}
+
+// Covers reports whether the grant matches path or one of its ancestors.
 func (g Grant) Covers(path string) bool {
+	if g.NamesKeys() {
+		return g.coversKey(path)
+	}
 	pattern := g.Pattern
 	if pattern == "/" {
 		return true

@@ -169,11 +169,14 @@ func (t *Table) Home(user string) (Namespace, bool) {
 	return Namespace{}, false
 }
 
-// Excluded reports whether path is in a namespace and none of c's grants covers it. c must then not
-// even learn whether the node exists.
+// Excluded reports whether none of c's grants covers path, and path is in a namespace or among etcd
+// keys for which c has key grants. c must then not even learn whether the node exists.
 func (c *Caller) Excluded(path string) bool {
-	return !c.Administrator() && c.namespaces.containing(path) != "" && !c.covers(path)
+	return !c.Administrator() && (c.namespaces.containing(path) != "" || c.hidesKey(path)) && !c.covers(path)
 }
+
+// InNamespace reports whether path is in a namespace.
+func (c *Caller) InNamespace(path string) bool { return c.namespaces.containing(path) != "" }
 
 // Pinned reports whether c may not delete or move path because that would remove a namespace root.
 func (c *Caller) Pinned(path string) bool {

@@ -83,8 +83,18 @@ func (u UserRecord) String() string {
 }
 
 // ParseRole parses a role record. Each line is a grant that consists of permissions and a pattern,
-// such as "rw /app/*/config".
-func ParseRole(name, data string) (grants []Grant, err error) {
+// such as "rw /app/*/config". The root of an etcd keyspace may be followed by a key or key prefix,
+// as in "r /etcd prefix=/app/"; see [Grant.ParseKeys].
+func ParseRole(name, data string) (grants []Grant, err error) { return parseRole(name, data, true) }
+
+// CheckPathRole validates a role record by the rules below feature level 16, which have no key
+// grants.
+func CheckPathRole(name, data string) error {
+	_, err := parseRole(name, data, false)
+	return err
+}
+
+func parseRole(name, data string, keyGrants bool) (grants []Grant, err error) {
 	if err := CheckName(name); err != nil {
 		return nil, err
 	}
@@ -92,7 +102,8 @@ func ParseRole(name, data string) (grants []Grant, err error) {
 		return nil, errors.New("the role " + AdminRole + " always exists, and may do everything")
 	}
 	err = eachLine(data, func(perms string, words []string) error {
-		if len(words) != 1 {
+		namesKeys := keyGrants && len(words) == 2 && IsKeys(words[1])
+		if len(words) != 1 && !namesKeys {
 			return errors.New(`it must be "PERMISSIONS PATH"`)
 		}
 		p, err := ParsePerms(perms)
@@ -100,6 +111,11 @@ func ParseRole(name, data string) (grants []Grant, err error) {
 			return err
 		}
 		g := Grant{Perms: p, Pattern: words[0], Role: name}
+		if namesKeys {
+			if err := g.ParseKeys(words[1]); err != nil {
+				return err
+			}
+		}
 		grants = append(grants, g)
 		return g.check()
 	})
@@ -107,6 +123,9 @@ func ParseRole(name, data string) (grants []Grant, err error) {
 }
 
 func (g Grant) check() error {
+	if g.NamesKeys() {
+		return g.checkKeyspace()
+	}
 	if g.Pattern == "/" {
 		return nil
 	}

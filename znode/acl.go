@@ -120,7 +120,7 @@ func (t *Tree) mayChange(c *access.Caller, op *Op, n *Node) *Error {
 	case OpSetACL:
 		want = access.Admin
 	}
-	if err := permit(c, want, on); err != nil {
+	if err := permit(c, want, on); err != nil && (want != access.Delete || !c.GrantDeletes(n.at.path)) {
 		return err
 	}
 	// A write whose result reveals something about the data also needs read permission.
@@ -145,8 +145,12 @@ func (t *Tree) waivesPermission(txn *Txn, op *Op) bool {
 // reveal nothing about the nodes.
 func checkNamespace(c *access.Caller, op *Op) *Error {
 	for _, path := range [...]string{op.Path, op.To} {
-		if c.Excluded(path) {
+		switch {
+		case !c.Excluded(path):
+		case c.InNamespace(path):
 			return &Error{Code: CodeNoAuth, Path: path, Detail: "this needs a role in the namespace"}
+		default:
+			return &Error{Code: CodeNoAuth, Path: path, Detail: "this needs a role that covers the etcd key"}
 		}
 	}
 	if (op.Kind == OpDelete || op.Kind == OpDeleteTree || op.Kind == OpMoveTree) && c.Pinned(op.Path) {

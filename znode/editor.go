@@ -45,6 +45,14 @@ func (e *Editor) Do(op *Op) (err *Error) {
 	return err
 }
 
+// DoPermitted is like Do, but checks no permissions, because the caller has authorized op.
+func (e *Editor) DoPermitted(op *Op) *Error {
+	caller := e.txn.Caller
+	defer func() { e.txn.Caller = caller }()
+	e.txn.Caller = nil
+	return e.Do(op)
+}
+
 // Delete is equivalent to one OpDelete per node, but faster. The nodes must be distinct, in the
 // tree, and childless before the call. On error no node is deleted, and attempted counts the nodes
 // up to and including the one that failed.
@@ -54,7 +62,7 @@ func (e *Editor) Delete(nodes []*Node) (attempted int, err *Error) {
 	for i, n := range nodes {
 		all[i], op.Path = n.at, n.at.path
 		err = e.txn.admit(&op)
-		if parent := nodepath.Parent(op.Path); err == nil && parent != permitted {
+		if parent := nodepath.Parent(op.Path); err == nil && parent != permitted && !e.txn.Caller.GrantDeletes(op.Path) {
 			permitted, err = parent, e.tree.mayChange(e.txn.Caller, &op, n)
 		}
 		if err = cmp.Or(err, checkEmpty(n.Newest())); err != nil {

@@ -58,6 +58,12 @@ func (t *Tree) bind(n *Node, id *int64) *Error {
 // Leased returns the nodes that the lease at path owns, in bytewise order of their paths.
 func (t *Tree) Leased(path string) []*Node { return t.leased[path].nodes() }
 
+// LeasedBounds returns the first and last node of [Tree.Leased], which must not be empty.
+func (t *Tree) LeasedBounds(path string) (first, last *Node) {
+	s := t.leased[path]
+	return s.at(0).node, s.at(s.len() - 1).node
+}
+
 // HasLeased reports whether the lease at path owns any node.
 func (t *Tree) HasLeased(path string) bool { return t.leased[path] != nil && t.leased[path].len() > 0 }
 

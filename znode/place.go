@@ -97,13 +97,16 @@ func (s *places) nodes() []*Node {
 
 // rank returns the number of places whose path is less than path.
 func (s *places) rank(path string) int {
-	return sort.Search(s.len(), func(i int) bool {
-		if s.many == nil {
-			return s.few[i].path >= path
-		}
-		p, _ := s.many.set.GetAt(i)
-		return p.path >= path
-	})
+	return sort.Search(s.len(), func(i int) bool { return s.at(i).path >= path })
+}
+
+// at returns the place of rank i.
+func (s *places) at(i int) *place {
+	if s.many == nil {
+		return s.few[i]
+	}
+	p, _ := s.many.set.GetAt(i)
+	return p
 }
 
 // insert adds p, whose path is not in the set.

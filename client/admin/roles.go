@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -51,7 +53,12 @@ func (r Roles) Put(ctx context.Context, name string, grants ...access.Grant) err
 	if err := access.CheckStrict(path, []byte(text.String())); err != nil {
 		return &client.Error{Code: wire.CodeBadArguments, Op: "set", Path: path, Detail: err.Error()}
 	}
-	return change(ctx, r.c, access.RoleRoot, name, true, func(string) (string, error) { return text.String(), nil })
+	err := change(ctx, r.c, access.RoleRoot, name, true, func(string) (string, error) { return text.String(), nil })
+	// The record is valid, so a cluster that rejects it does not know key grants.
+	if rejected, ok := errors.AsType[*client.Error](err); ok && rejected.Code == wire.CodeBadArguments && slices.ContainsFunc(grants, access.Grant.NamesKeys) {
+		rejected.Detail = "a grant on etcd keys needs feature level 16; see coxswain members level"
+	}
+	return err
 }
 
 // Delete removes a role, or returns [client.ErrNoNode]. Users keep the role name, which grants

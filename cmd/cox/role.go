@@ -2,6 +2,8 @@ package main
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -12,18 +14,22 @@ import (
 
 func roleVerb() *verb {
 	return &verb{
-		Syntax:  parse.Syntax{Name: "role", Args: "set|delete|list [NAME] [PERMISSIONS PATH]…", ArgsMin: 1, ArgsMax: -1},
+		Syntax:  parse.Syntax{Name: "role", Args: "set|delete|list [NAME] [PERMISSIONS PATH [KEYS]]…", ArgsMin: 1, ArgsMax: -1},
 		actions: []string{"set", "delete", "list"}, group: "Access",
 		summary: "manage roles and their permissions",
 		details: `set creates a role or replaces its grants. PERMISSIONS is any combination of cdrwa (see help
 setAcl), or "all". A grant covers the subtree at PATH, in which * matches one path component. The
 built-in admin role has every permission.
 
+KEYS limits a grant on /etcd to some etcd keys. It is prefix=PREFIX or key=KEY, in which %20 stands
+for a space, %25 for a percent sign, and so on. A client that writes keys needs cdrw.
+
 With --namespace, paths are relative to the namespace, and only roles within it are listed or
 changed. A path in the server address applies too; list prints paths outside it with "../".
 
   role set readers r /app
   role set operators r / cdrw /config cdrw /app/*/config
+  role set patroni cdrw /etcd prefix=/service/
   role list`,
 		run: runRole, changesAccess: true, readOnly: actionIs("list"),
 	}
@@ -88,15 +94,10 @@ func runRole(c *call) error {
 		return c.Misuse("role list takes no NAME")
 	case action == "delete" && len(rest) != 1:
 		return c.Misuse("role delete takes one NAME")
-	case action == "set" && (len(rest) < 3 || len(rest)%2 == 0):
-		return c.Misuse("role set takes a NAME, and PERMISSIONS and a PATH one or more times")
 	case action == "set":
-		for i := 1; i < len(rest); i += 2 {
-			perms, err := access.ParsePerms(rest[i])
-			if err != nil {
-				return c.Misuse("role set: %v", err)
-			}
-			grants = append(grants, access.Grant{Perms: perms, Pattern: rest[i+1]})
+		var err error
+		if grants, err = parseGrants(rest[min(len(rest), 1):]); err != nil {
+			return c.Misuse("%v", err)
 		}
 	}
 	a, err := c.accounts()
@@ -127,6 +128,27 @@ func runRole(c *call) error {
 		return err
 	}
 	return c.print(newRoleRecord(name, grants))
+}
+
+// parseGrants parses the arguments of role set that follow the role's name.
+func parseGrants(words []string) (grants []access.Grant, err error) {
+	for len(words) > 0 || len(grants) == 0 {
+		if len(words) < 2 {
+			return nil, errors.New("role set takes a NAME, and PERMISSIONS and a PATH one or more times")
+		}
+		g := access.Grant{Pattern: words[1]}
+		g.Perms, err = access.ParsePerms(words[0])
+		words = words[2:]
+		if err == nil && len(words) > 0 && access.IsKeys(words[0]) {
+			err = g.ParseKeys(words[0])
+			words = words[1:]
+		}
+		if err != nil {
+			return nil, fmt.Errorf("role set: %w", err)
+		}
+		grants = append(grants, g)
+	}
+	return grants, nil
 }
 
 // relativePattern is the inverse of [shell.wholePath]. A pattern outside root starts with "../",

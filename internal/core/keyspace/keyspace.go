@@ -30,7 +30,8 @@ func Root(namespace string) string {
 // RootsOf returns the sorted root paths of the keyspaces that a client's roles give it access to.
 // The result is never empty. The etcd port rejects a client that has more than one.
 func RootsOf(t *access.Table, who access.Identity) []string {
-	var roots []string
+	caller := t.StrictCaller(who)
+	roots := caller.Keyspaces()
 	user, _ := t.User(who.User)
 	for _, role := range user.Roles {
 		name, _, _ := strings.Cut(role, ".")
@@ -38,12 +39,15 @@ func RootsOf(t *access.Table, who access.Identity) []string {
 			roots = append(roots, Root(name))
 		}
 	}
-	if shared := Root(""); len(roots) == 0 || t.StrictCaller(who).AllowedThroughout(access.Read, At(shared).Keys) {
+	if shared := Root(""); len(roots) == 0 || caller.AllowedThroughout(access.Read, At(shared).Keys) {
 		roots = append(roots, shared)
 	}
 	slices.Sort(roots)
 	return slices.Compact(roots)
 }
+
+// slash is how a node name represents a "/" in its key.
+var slash = Name("/")
 
 // IsRoot reports whether path is the root of a keyspace.
 func IsRoot(path string) bool {
@@ -164,60 +168,12 @@ func Transient(path string, kind znode.Kind) bool {
 	return kind == znode.Ephemeral || kind == znode.TTL && IsLease(path)
 }
 
-// In a node name, a key's byte that is <= low or >= high is written as low or high followed by two
-// hex digits, and "/" is written as slash. No escape starts with "~", so slash sorts after "."
-// followed by anything, and before "0", just as "/" does.
-const (
-	low, high = '!', '}'
-	slash     = ".~"
-	hexDigits = "0123456789abcdef"
-)
-
 // Name returns the name of a key's node. It is a valid name unless the key is empty or too long.
-func Name(key string) string {
-	if key == "." || key == ".." {
-		return key + string(low)
-	}
-	var name strings.Builder
-	name.Grow(len(key) + strings.Count(key, "/"))
-	for _, c := range []byte(key) {
-		switch {
-		case c == '/':
-			name.WriteString(slash)
-		case c <= low || c >= high:
-			name.Write([]byte{min(max(c, low), high), hexDigits[c>>4], hexDigits[c&15]})
-		default:
-			name.WriteByte(c)
-		}
-	}
-	return name.String()
-}
+func Name(key string) string { return nodepath.EtcdName(key) }
 
 // AppendKey appends the key that a node name encodes. It returns false if name is not a possible
 // result of [Name].
-func AppendKey(key []byte, name string) ([]byte, bool) {
-	if name == "."+string(low) || name == ".."+string(low) {
-		return append(key, name[:len(name)-1]...), true
-	}
-	for i := 0; i < len(name); i++ {
-		switch c := name[i]; {
-		case strings.HasPrefix(name[i:], slash):
-			key, i = append(key, '/'), i+1
-		case c > low && c < high && c != '/':
-			key = append(key, c)
-		case i+2 < len(name):
-			upper, lower := strings.IndexByte(hexDigits, name[i+1]), strings.IndexByte(hexDigits, name[i+2])
-			b := byte(upper<<4 | lower)
-			if upper < 0 || lower < 0 || !(c == low && b <= low || c == high && b >= high) {
-				return nil, false
-			}
-			key, i = append(key, b), i+2
-		default:
-			return nil, false
-		}
-	}
-	return key, name != "" && name != "." && name != ".."
-}
+func AppendKey(key []byte, name string) ([]byte, bool) { return nodepath.AppendEtcdKey(key, name) }
 
 // IsKey reports whether a node name is the encoding of an etcd key. Other nodes are hidden from
 // etcd clients.

@@ -19,6 +19,7 @@ func (v *View) Read(op *Op) (*Result, *znode.Error) {
 // Editor applies changes to the tree, like a [znode.Editor].
 type Editor interface {
 	Do(op znode.Op) *znode.Error
+	DoPermitted(op znode.Op) *znode.Error
 	Delete(nodes []*znode.Node) *znode.Error
 }
 
@@ -128,13 +129,15 @@ func (e *evaluation) execute(op *Op, r *Result) (err *znode.Error) {
 }
 
 // do applies one change.
-func (e *evaluation) do(op znode.Op) *znode.Error {
+func (e *evaluation) do(op znode.Op) *znode.Error { return e.doWith(Editor.Do, op) }
+
+func (e *evaluation) doWith(do func(Editor, znode.Op) *znode.Error, op znode.Op) *znode.Error {
 	e.changes++
 	e.advances = e.advances || e.Head.Revision == 0 || e.Head.Revision > e.Revision || nodepath.Parent(op.Path) == e.Keys
 	if e.changes > znode.MaxTreeNodes+e.extraDeletes {
 		return e.tooManyChanges(op.Path)
 	}
-	return e.editor.Do(op)
+	return do(e.editor, op)
 }
 
 func (e *evaluation) tooManyChanges(path string) *znode.Error {
@@ -193,6 +196,9 @@ func (e *evaluation) put(op *Op, r *Result) *znode.Error {
 		if lease, err := e.lease(op.Lease); lease == nil {
 			return cmp.Or(err, &znode.Error{Code: CodeLeaseNotFound})
 		}
+		if err := e.permitAttach(e.Lease(op.Lease)); err != nil {
+			return err
+		}
 	}
 	value, lease, old := op.Value, &op.Lease, e.Tree.Get(path)
 	if old != nil {
@@ -210,10 +216,10 @@ func (e *evaluation) put(op *Op, r *Result) *znode.Error {
 }
 
 func (e *evaluation) delete(op *Op, r *Result) (err *znode.Error) {
-	if err := e.permit(access.Delete, e.Keys); err != nil {
+	in := e.interval(op.Span)
+	if err := e.permitKeys(access.Delete, in); err != nil {
 		return err
 	}
-	in := e.interval(op.Span)
 	if e.extraDeletes > 0 {
 		keys := int(e.count(in))
 		if e.changes+keys > znode.MaxTreeNodes+e.extraDeletes {

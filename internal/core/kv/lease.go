@@ -12,7 +12,7 @@ import (
 // because another kind of node at that path would never expire.
 func (e *evaluation) lease(id int64) (*znode.Node, *znode.Error) {
 	path := e.Lease(id)
-	if err := e.permit(access.Read, path); err != nil {
+	if err := e.permit(access.Read, path); err != nil && !e.hasKeyGrant(access.Read) {
 		return nil, err
 	}
 	if n := e.Tree.Get(path); n != nil && n.Kind() == znode.TTL {
@@ -37,7 +37,7 @@ func LeaseDeadline(n *znode.Node, electedMS int64) (deadlineMS int64, restarted 
 
 func (e *evaluation) grant(op *Op, r *Result) *znode.Error {
 	r.TTL = min(max(op.TTL, TTLMin), TTLMax)
-	return e.do(znode.Op{
+	return e.changeLease(access.Create, znode.Op{
 		Kind: znode.OpCreate, Path: e.Lease(op.Lease), Mode: znode.ModePersistentTTL, TTLMS: r.TTL * 1000, Flags: znode.CreateParents,
 	})
 }
@@ -52,12 +52,12 @@ func (e *evaluation) useLease(op *Op, r *Result) *znode.Error {
 		return err
 	case op.Kind == Revoke:
 		e.advances = e.advances || e.Tree.HasLeased(n.Path())
-		return e.do(znode.Op{Kind: znode.OpDelete, Path: n.Path()})
+		return e.changeLease(access.Delete, znode.Op{Kind: znode.OpDelete, Path: n.Path()})
 	}
 	record := n.Record()
 	r.TTL = max(record.TTLMS/1000, 1)
 	if op.Kind == Renew {
-		return e.do(znode.Op{Kind: znode.OpSet, Path: n.Path(), Data: n.Data()})
+		return e.changeLease(access.Write, znode.Op{Kind: znode.OpSet, Path: n.Path(), Data: n.Data()})
 	}
 	deadline, _ := LeaseDeadline(n, e.ElectedMS)
 	r.Remaining = min(max(deadline-e.ClockMS-1, 0)/1000, r.TTL)
@@ -71,11 +71,18 @@ func (e *evaluation) useLease(op *Op, r *Result) *znode.Error {
 }
 
 func (e *evaluation) leases(r *Result) *znode.Error {
+	denied := e.permit(access.Read, e.Leases())
+	if denied != nil && !e.hasKeyGrant(access.Read) {
+		return denied
+	}
 	e.Tree.Children(e.Leases(), "", func(name string, n *znode.Node) bool {
-		if n.Kind() == znode.TTL && keyspace.LeaseID(name) != 0 {
+		if n.Kind() == znode.TTL && keyspace.LeaseID(name) != 0 && (denied == nil || e.grantsLeased(access.Read, n.Path())) {
 			r.Nodes = append(r.Nodes, n)
 		}
 		return true
 	})
-	return e.permit(access.Read, e.Leases())
+	if e.budget < 0 {
+		return interval{dir: e.Keys}.tooWide()
+	}
+	return nil
 }

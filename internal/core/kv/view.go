@@ -131,7 +131,7 @@ func (v *View) permitInterval(in interval) *znode.Error {
 	if in.to == "" {
 		return v.permit(access.Read, in.from)
 	}
-	return v.permit(access.Read, in.dir)
+	return v.permitKeys(access.Read, in)
 }
 
 // permitNode checks that the caller may read n under both n's own ACL and that of the node's newest

@@ -41,9 +41,10 @@ func rightsOf(path, line string) (rights []right) {
 	case len(words) < 2:
 	case nodepath.Parent(path) == access.RoleRoot:
 		perms, _ := access.ParsePerms(words[0])
+		covered := strings.Join(words[1:], " ") // a path, and perhaps etcd keys
 		for p := access.Read; p <= access.Admin; p <<= 1 {
 			if perms&p != 0 {
-				add(p.String()+" "+words[1], p.String(), words[1])
+				add(p.String()+" "+covered, p.String(), covered)
 			}
 		}
 	case words[0] == "password":

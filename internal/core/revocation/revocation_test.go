@@ -21,6 +21,9 @@ func TestBetween(t *testing.T) {
 		{user, "password x\n", "password y\n", "", true},
 		{role, "rw /a\nr /b\n", "read /a\n", "role r r /b,role r w /a", false},
 		{role, "r /a\n", "rw /a\n", "", true},
+		{role, "r /etcd prefix=a\n", "r /etcd\n", "", true},
+		{role, "r /etcd prefix=a\n", "r /etcd prefix=b\n", "", true},
+		{role, "rw /etcd prefix=a\n", "r /etcd prefix=a\n", "role r w /etcd prefix=a", false},
 	} {
 		revoked, grants := Between(c.path, []byte(c.old), []byte(c.next))
 		if strings.Join(revoked, ",") != c.revoked || grants != c.grants {
@@ -32,6 +35,7 @@ func TestBetween(t *testing.T) {
 // Stripping the revocations from the old version must leave nothing that the next one lacks.
 func FuzzStrip(f *testing.F) {
 	f.Add([]byte("all /a\nr /b"), []byte("rw /a"))
+	f.Add([]byte("rw /etcd prefix=a"), []byte("r /etcd prefix=a"))
 	f.Add([]byte("password x\ntoken a 01 5\nrole r"), []byte("role r"))
 	f.Fuzz(func(t *testing.T, old, next []byte) {
 		for _, path := range []string{user, role} {

@@ -209,6 +209,9 @@ func (s *State) checkAccess(ops []znode.Op) *znode.Error {
 		if s.has(feature.ClosedSubtrees) && op.Path == access.Root {
 			check = checkMode
 		}
+		if !s.has(feature.KeyGrants) && nodepath.Parent(op.Path) == access.RoleRoot {
+			check = withoutKeyGrants(check)
+		}
 		if err := check(op.Path, op.Data); err != nil {
 			detail = err.Error()
 		} else if op.Kind == znode.OpCreate && (op.Mode != znode.ModePersistent || op.Flags&znode.CreateContainers != 0) {
@@ -219,6 +222,13 @@ func (s *State) checkAccess(ops []znode.Op) *znode.Error {
 		}
 	}
 	return nil
+}
+
+// withoutKeyGrants returns a check for role records that rejects key grants before it runs check.
+func withoutKeyGrants(check func(path string, data []byte) error) func(string, []byte) error {
+	return func(path string, data []byte) error {
+		return cmp.Or(access.CheckPathRole(nodepath.Name(path), string(data)), check(path, data))
+	}
 }
 
 // follow updates the in-memory users, roles and quotas from a transaction's changes to their nodes.

@@ -223,11 +223,17 @@ type recordingEditor struct {
 	attempted int
 }
 
-func (e *recordingEditor) Do(op znode.Op) *znode.Error {
+func (e *recordingEditor) Do(op znode.Op) *znode.Error { return e.tree.Do(e.record(op)) }
+
+func (e *recordingEditor) DoPermitted(op znode.Op) *znode.Error {
+	return e.tree.DoPermitted(e.record(op))
+}
+
+func (e *recordingEditor) record(op znode.Op) *znode.Op {
 	request := &e.state.request
 	e.attempted++
 	request.Ops = append(growOps(request.Ops, 1), op)
-	return e.tree.Do(&request.Ops[len(request.Ops)-1])
+	return &request.Ops[len(request.Ops)-1]
 }
 
 func (e *recordingEditor) Delete(nodes []*znode.Node) *znode.Error {

@@ -83,6 +83,8 @@ const (
 
 	ClosedSubtrees Level = 16 // a mirror can make a standby require logins in an open cluster
 	EtcdLeaves     Level = 16 // etcd keys and leases have no children, and only a lease ends a key
+
+	KeyGrants Level = 16 // a role can name an etcd key or key prefix
 )
 
 // Rules is the set of changes that are in effect at some level. The zero value has all of them.
