@@ -87,6 +87,15 @@ func (u UserRecord) String() string {
 // as in "r /etcd prefix=/app/"; see [Grant.ParseKeys].
 func ParseRole(name, data string) (grants []Grant, err error) { return parseRole(name, data, true) }
 
+// FormatRole returns the record of a role that has the given grants.
+func FormatRole(grants []Grant) string {
+	var b strings.Builder
+	for _, g := range grants {
+		b.WriteString(g.String() + "\n")
+	}
+	return b.String()
+}
+
 // CheckPathRole validates a role record by the rules below feature level 16, which have no key
 // grants.
 func CheckPathRole(name, data string) error {

@@ -138,7 +138,7 @@ func (c *Client) copyTree(ctx context.Context, name string, op Op) (Stat, int64,
 // [Client.Create] for write semantics.
 func (c *Client) ImportPart(ctx context.Context, part *wire.ImportPart) error {
 	const name = "import"
-	if c.root != "" && (part.ID != 0 || len(part.Nodes) > 0) {
+	if c.root != "" && (part.ID != 0 || len(part.Nodes) > 0 || part.Keyspace != "") {
 		return &Error{Code: wire.CodeBadArguments, Op: name, Detail: "cannot import through a view; use the root client"}
 	}
 	cl := c.newCall(&wire.Request{Kind: wire.Import, Import: *part})

@@ -114,7 +114,7 @@
 //	10 Txn          [[[s path, guard]… conditions], [[u op, op body]… then], [[u op, op body]… else]]
 //	11 KillSession  [u session id]
 //	13 SetACL       [s path, guard, acl]
-//	14 Import       [u import id, u part, t last, u zxid, [node…]]; see ImportPart
+//	14 Import       [u import id, u part, t last, u zxid, [node…], s keyspace?, u reserve?]; see ImportPart
 //	15 Incr         [s path, i delta, guard, u mode, i ttl ms, acl, u flags]
 //	16 Keyed        [s key, s operation, u kind, body]; see Idempotency
 //	18 RotateToken  [s name, b32 hash, i lifetime ms, i grace ms]; see Rotation

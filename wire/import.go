@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -15,7 +16,15 @@ import (
 // Since feature level 10, a part with ID 0 and no nodes imports nothing and only advances the
 // cluster's zxid. The cluster need not be empty for that.
 //
-//	[u id, u part, t last, u zxid, [node…]]
+// Since feature level 16, a part with a Keyspace imports etcd keys and leases beside existing data.
+// Its ID is 0, so that earlier levels reject it. Part 0 advances the cluster's zxid past Zxid, and
+// leaves the Reserve zxids before its own unused. It creates the node "import" in the keyspace, with
+// the data of its only node. In each later part, Part is the mzxid of that node, and Nodes has keys
+// and leases. A key keeps its data, version, czxid and mzxid, which must precede part 0. Its Owner
+// is its lease, and it is left out if that lease has expired. A lease keeps its TTLMS, and its
+// TouchMS is how much of the TTL has elapsed.
+//
+//	[u id, u part, t last, u zxid, [node…], s keyspace?, u reserve?]
 //	node [s path, b? data, u czxid, u mzxid, u pzxid, i ctime, i mtime, 0, i version, i created,
 //	      i aversion, 0, u kind, i ttl, 0, acl?]
 type ImportPart struct {
@@ -27,10 +36,13 @@ type ImportPart struct {
 	// Nodes lists parents before their children and contains no ephemeral nodes. TouchMS, Owner and
 	// NumChildren are ignored.
 	Nodes []znode.Record
+
+	Keyspace string // the root of an etcd keyspace, such as /etcd; empty for other imports
+	Reserve  znode.Zxid
 }
 
 func appendImport(dst []byte, p *ImportPart) []byte {
-	dst = AppendArray(dst, 5)
+	dst = AppendArray(dst, optional(5, 2, p.Keyspace != ""))
 	dst = AppendUint(dst, p.ID)
 	dst = AppendUint(dst, p.Part)
 	dst = AppendBool(dst, p.Last)
@@ -39,10 +51,13 @@ func appendImport(dst []byte, p *ImportPart) []byte {
 	for i := range p.Nodes {
 		dst = AppendRecord(AppendArray(dst, RecordFields(&p.Nodes[i])), &p.Nodes[i])
 	}
+	if p.Keyspace != "" {
+		dst = AppendUint(AppendString(dst, p.Keyspace), uint64(p.Reserve))
+	}
 	return dst
 }
 
-func decodeImport(d *Decoder, p *ImportPart) error {
+func decodeImport(d *Decoder, p *ImportPart, rules feature.Rules) error {
 	f := d.Fields(4)
 	if f.Next() {
 		p.ID = d.Uint()
@@ -74,6 +89,12 @@ func decodeImport(d *Decoder, p *ImportPart) error {
 				return nil
 			}
 			p.Nodes = append(p.Nodes, r)
+		}
+	}
+	if rules.Has(feature.EtcdImport) && f.Next() {
+		p.Keyspace = d.String()
+		if p.Keyspace != "" && f.Next() {
+			p.Reserve = znode.Zxid(d.Uint())
 		}
 	}
 	f.End()

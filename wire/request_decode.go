@@ -123,7 +123,7 @@ func decodeRequestBody(d *Decoder, r *Request) error {
 	case Txn:
 		return decodeTxn(d, r)
 	case Import:
-		return decodeImport(d, &r.Import)
+		return decodeImport(d, &r.Import, r.Rules)
 	case RotateToken:
 		r.Rotation = decodeRotation(d)
 		return nil

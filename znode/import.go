@@ -1,6 +1,9 @@
 package znode
 
 import (
+	"cmp"
+
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
@@ -30,7 +33,7 @@ func (t *Tree) Import(txn Txn, nodes []Record, changes []Change) ([]Change, *Err
 
 func (t *Tree) importNode(txn Txn, r Record) (Change, *Error) {
 	r.Owner = 0
-	n, err := t.foreignNode(txn, r)
+	n, err := t.foreignNode(txn, r, MaxDataBytes)
 	if err != nil {
 		return Change{}, err
 	}
@@ -45,8 +48,30 @@ func (t *Tree) importNode(txn Txn, r Record) (Change, *Error) {
 	return Change{Type: DataChanged, Path: r.Path, Old: old, New: n}, nil
 }
 
+// Import is like [Tree.Import] for one node of an etcd keyspace, whose parent is not imported and
+// counts it as a new child. r.Owner is the node's lease, and r.TouchMS is how much of its TTL has
+// elapsed.
+func (e *Editor) Import(r Record) *Error {
+	txn, lease := e.txn, int64(r.Owner)
+	txn.ClockMS -= r.TouchMS
+	e.last, r.Owner = r.Path, 0
+	n, err := e.tree.foreignNode(txn, r, nodepath.DataLimit(r.Path))
+	if err != nil {
+		return err
+	}
+	parent, err := e.tree.foreignParent(n)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(permit(txn.Caller, access.Create, parent), e.tree.bind(n, &lease)); err != nil {
+		return err
+	}
+	e.changes = append(e.changes, e.tree.link(txn.Zxid, parent, n))
+	return nil
+}
+
 // foreignNode validates a record from another service and returns it as a childless node.
-func (t *Tree) foreignNode(txn Txn, r Record) (*Node, *Error) {
+func (t *Tree) foreignNode(txn Txn, r Record, dataMax int) (*Node, *Error) {
 	if err := validateWritePath(r.Path, false, false, txn.pathBytesMax()); err != nil {
 		return nil, err
 	}
@@ -65,7 +90,7 @@ func (t *Tree) foreignNode(txn Txn, r Record) (*Node, *Error) {
 	if r.Kind.Expires() { // its lifetime restarts
 		r.TouchMS = txn.ClockMS
 	}
-	switch broken := r.fault(MaxDataBytes); {
+	switch broken := r.fault(dataMax); {
 	case r.Kind == Ephemeral && r.Owner == 0:
 		return fail("an ephemeral node belongs to a session of the other service; leave it out")
 	case broken != "":
@@ -83,15 +108,9 @@ func (t *Tree) foreignNode(txn Txn, r Record) (*Node, *Error) {
 // linkForeign adds n, a node returned by foreignNode, to the tree. It raises the pzxid of n's
 // parent to at least zxid.
 func (t *Tree) linkForeign(zxid Zxid, n *Node) (Change, *Error) {
-	above := nodepath.Parent(n.Path())
-	parent := t.Get(above)
-	switch {
-	case parent == nil:
-		return Change{}, &Error{Code: CodeNoNode, Path: above, Detail: "the parent is absent; import it first"}
-	case t.Get(n.Path()) != nil:
-		return Change{}, &Error{Code: CodeNodeExists, Path: n.Path()}
-	case parent.Kind() == Ephemeral:
-		return Change{}, &Error{Code: CodeNoChildrenForEphemerals, Path: above, Detail: "import into an empty tree"}
+	parent, err := t.foreignParent(n)
+	if err != nil {
+		return Change{}, err
 	}
 	// The parent was imported with a creation count that already includes this child, so do not
 	// increment the count. Raise it only if it would be lower than the number of children.
@@ -99,4 +118,19 @@ func (t *Tree) linkForeign(zxid Zxid, n *Node) (Change, *Error) {
 	t.do(step{in: parent.at, new: n})
 	t.do(step{old: parent, new: after})
 	return Change{Type: Created, Path: n.Path(), New: n, OldParent: parent, NewParent: after}, nil
+}
+
+// foreignParent returns the parent to which n, a node returned by foreignNode, can be added.
+func (t *Tree) foreignParent(n *Node) (*Node, *Error) {
+	above := nodepath.Parent(n.Path())
+	parent := t.Get(above)
+	switch {
+	case parent == nil:
+		return nil, &Error{Code: CodeNoNode, Path: above, Detail: "the parent is absent; import it first"}
+	case t.Get(n.Path()) != nil:
+		return nil, &Error{Code: CodeNodeExists, Path: n.Path()}
+	case parent.Kind() == Ephemeral:
+		return nil, &Error{Code: CodeNoChildrenForEphemerals, Path: above, Detail: "import into an empty tree"}
+	}
+	return parent, nil
 }

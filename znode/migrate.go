@@ -33,7 +33,7 @@ func (t *Tree) Migrate(txn Txn, nodes []Record) *Error {
 func (t *Tree) dropSubtree(n *Node) { t.unlinkAll(&Txn{}, n.at.tree(n.at.size()), nil) }
 
 func (t *Tree) migrateNode(txn Txn, r Record) *Error {
-	n, err := t.foreignNode(txn, r)
+	n, err := t.foreignNode(txn, r, MaxDataBytes)
 	if err != nil {
 		return err
 	}

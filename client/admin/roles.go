@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
@@ -42,18 +41,15 @@ func (r Roles) Get(ctx context.Context, name string) ([]access.Grant, error) {
 
 // Put creates a role or replaces its grants. The change takes effect immediately.
 func (r Roles) Put(ctx context.Context, name string, grants ...access.Grant) error {
-	var text strings.Builder
-	for _, g := range grants {
-		text.WriteString(g.String() + "\n")
-	}
-	if _, err := access.ParseRole(name, text.String()); err != nil {
+	text := access.FormatRole(grants)
+	if _, err := access.ParseRole(name, text); err != nil {
 		return err
 	}
 	path := access.RoleRoot + "/" + name
-	if err := access.CheckStrict(path, []byte(text.String())); err != nil {
+	if err := access.CheckStrict(path, []byte(text)); err != nil {
 		return &client.Error{Code: wire.CodeBadArguments, Op: "set", Path: path, Detail: err.Error()}
 	}
-	err := change(ctx, r.c, access.RoleRoot, name, true, func(string) (string, error) { return text.String(), nil })
+	err := change(ctx, r.c, access.RoleRoot, name, true, func(string) (string, error) { return text, nil })
 	// The record is valid, so a cluster that rejects it does not know key grants.
 	if rejected, ok := errors.AsType[*client.Error](err); ok && rejected.Code == wire.CodeBadArguments && slices.ContainsFunc(grants, access.Grant.NamesKeys) {
 		rejected.Detail = "a grant on etcd keys needs feature level 16; see coxswain members level"

@@ -3,6 +3,7 @@
 //	/etcd                     or /namespaces/NAME/etcd for the members of a namespace
 //	├── keys/NAME             one node per key
 //	├── leases/ID             one TTL node per lease, named by 16 hex digits
+//	├── import                exists while an import from etcd is unfinished
 //	└── compacted             the revision of the latest compaction, in decimal
 //
 // Keys are siblings, and their names sort like the keys themselves. A key range is therefore a range

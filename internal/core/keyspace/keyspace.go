@@ -102,6 +102,9 @@ func (s Space) Lease(id int64) string { return znode.LeasePath(s.Keys, id) }
 // Compacted returns the path of the node that holds the compaction revision.
 func (s Space) Compacted() string { return nodepath.Join(nodepath.Parent(s.Keys), CompactedName) }
 
+// Import returns the path of the node that exists while an import from etcd is unfinished.
+func (s Space) Import() string { return nodepath.Join(nodepath.Parent(s.Keys), "import") }
+
 // CompactedAt returns the revision stored in n, a version of the node at [Space.Compacted], or 0 if
 // n is nil. Other protocols can write any value to the node, so the result is capped at its mzxid.
 func CompactedAt(n *znode.Node) znode.Zxid {

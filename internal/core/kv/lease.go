@@ -21,18 +21,27 @@ func (e *evaluation) lease(id int64) (*znode.Node, *znode.Error) {
 	return nil, nil
 }
 
-// LeaseDeadline returns the cluster time at which the TTL node n expires. If n is a lease, an
-// election at electedMS restarts its TTL. Repeated elections must not keep a dead client's locks
+// An Election is the latest leader election.
+type Election struct {
+	ClockMS int64 // its cluster time
+
+	// ImportedAt is the zxid of the first import from etcd since the election, or 0. An imported
+	// lease has a touch time in the past, but is newer than the election.
+	ImportedAt znode.Zxid
+}
+
+// LeaseDeadline returns the cluster time at which the TTL node n expires. If n is a lease, a
+// later election restarts its TTL. Repeated elections must not keep a dead client's locks
 // alive, so together they add at most one TTL. n may be nil.
-func LeaseDeadline(n *znode.Node, electedMS int64) (deadlineMS int64, restarted bool) {
+func LeaseDeadline(n *znode.Node, e Election) (deadlineMS int64, restarted bool) {
 	if n == nil || n.Kind() != znode.TTL {
 		return 0, false
 	}
 	r := n.Record()
-	if electedMS <= r.TouchMS || !keyspace.IsLease(r.Path) {
+	if e.ClockMS <= r.TouchMS || e.ImportedAt != 0 && r.Mzxid >= e.ImportedAt || !keyspace.IsLease(r.Path) {
 		return r.TouchMS + r.TTLMS, false
 	}
-	return min(electedMS, r.TouchMS+r.TTLMS) + r.TTLMS, true
+	return min(e.ClockMS, r.TouchMS+r.TTLMS) + r.TTLMS, true
 }
 
 func (e *evaluation) grant(op *Op, r *Result) *znode.Error {
@@ -59,7 +68,7 @@ func (e *evaluation) useLease(op *Op, r *Result) *znode.Error {
 	if op.Kind == Renew {
 		return e.changeLease(access.Write, znode.Op{Kind: znode.OpSet, Path: n.Path(), Data: n.Data()})
 	}
-	deadline, _ := LeaseDeadline(n, e.ElectedMS)
+	deadline, _ := LeaseDeadline(n, e.Election)
 	r.Remaining = min(max(deadline-e.ClockMS-1, 0)/1000, r.TTL)
 	if !op.Query.CountOnly {
 		r.Nodes = e.Tree.Leased(n.Path())

@@ -26,10 +26,10 @@ type View struct {
 	// Epoch is the zxid after the most recent jump in zxids. A revision from before the jump may
 	// have been issued by another cluster, so only Deletions can show that a range has not changed
 	// since then.
-	Epoch     znode.Zxid
-	Floor     znode.Zxid // earlier revisions count as compacted
-	ClockMS   int64      // cluster clock, padded like a node's touch time
-	ElectedMS int64      // see [LeaseDeadline]
+	Epoch    znode.Zxid
+	Floor    znode.Zxid // earlier revisions count as compacted
+	ClockMS  int64      // cluster clock, padded like a node's touch time
+	Election Election   // see [LeaseDeadline]
 }
 
 // Of returns a numeric field of the key at n, or 0 if n is nil.

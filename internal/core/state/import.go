@@ -42,6 +42,8 @@ func (s *State) importPart(by session.ID, p *wire.ImportPart) outcome {
 	}
 	i := &s.imported
 	switch caller := s.caller(by); {
+	case p.Keyspace != "":
+		return failure(s.importEtcd(by, p))
 	case p.ID == 0 && len(p.Nodes) == 0 && s.has(feature.Etcd):
 		return failure(s.continueAfter(by, p.Zxid))
 	case !caller.Administrator() && s.callers.table.Required():

@@ -123,7 +123,7 @@ const (
 	sectionInherited  = 18 // like sectionKey, for a key that a mirror copied from another cluster
 	sectionDeletion   = 19 // [19, prefix, newest, previous]: see [deletions.Entry]
 	sectionHead       = 20 // [20, root, revision, changed, [path, …]]: see heads
-	sectionElection   = 21 // [21, term, clock]
+	sectionElection   = 21 // [21, term, clock, import zxid?]
 	sectionSlack      = 22 // [22, ms]: the clock's slack beyond the default, if any
 	sectionOverdraft  = 23 // [23, path, limit, amount]: see [znode.Overdraft]
 	sectionItemTick   = 24 // [24, tick]: see [znode.Tree.ItemTick]
@@ -227,7 +227,7 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	n.heads.write(out)
 	n.reaped.write(out)
 	if n.election != (election{}) {
-		out.end(n.election.appendTo(out.begin(electionFields, sectionElection)))
+		out.end(n.election.appendTo(out.begin(n.election.fields(), sectionElection)))
 	}
 	if n.refills != 0 {
 		out.end(wire.AppendInt(out.begin(2, sectionRefills), int64(n.refills)))
@@ -460,7 +460,7 @@ func (l *restorer) value(d *wire.Decoder) error {
 		want = headFields
 		l.state.heads.decode(d)
 	case section == sectionElection && l.state.has(feature.Heads):
-		want, l.state.election = electionFields, election{d.Uint(), d.Int()}
+		want = l.state.election.decode(d, fields)
 	case section == sectionReaped && l.state.level == feature.Recipes:
 		want = reapedFields
 		l.state.reapedQueues.decode(d)

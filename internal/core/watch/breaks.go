@@ -23,6 +23,8 @@ func (r *Ring) Break(root string, first znode.Zxid) {
 	if root == "/" && first >= r.newest {
 		r.Reset(first)
 		r.breaks = nil
+	} else if last := len(r.breaks) - 1; last >= 0 && r.breaks[last].root == root {
+		r.breaks = r.breaks[:last] // the many parts of an import must not crowd out other breaks
 	} else if len(r.breaks) == breaksMax {
 		r.breaks = r.breaks[1:]
 		r.breaks[0].root = "/"

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -24,6 +25,10 @@ func TestRingBreakConcernsItsSubtree(t *testing.T) {
 	}
 	for range breaksMax {
 		s.ring.Break("/d", 1)
+	}
+	check(t, "a path outside repeated breaks", s.ring.Start("/c"), 0)
+	for i := range breaksMax {
+		s.ring.Break("/d/"+strconv.Itoa(i), 1)
 	}
 	check(t, "breaks", len(s.ring.breaks), breaksMax)
 	check(t, "a forgotten break", s.ring.Start("/a"), 1)

@@ -37,7 +37,9 @@ func (r *Reaper) Observe(st *state.State, effects []state.Effect) {
 	for i := range effects {
 		switch e := &effects[i]; e.Kind {
 		case state.Imported, state.Promoted:
-			r.Restored(st)
+			if e.Kind == state.Promoted || e.Detail == "/" { // an import from etcd has no containers
+				r.Restored(st)
+			}
 		case state.Raised:
 			if st.Level() > state.LevelFloor {
 				r.mu.Lock()
