@@ -147,8 +147,8 @@ var onlyIn = map[string][]string{
 	"github.com/jcmturner":      {"internal/ports/zookeeper/sasl/kerberos"},
 	"github.com/miekg/dns":      {"internal/ports/nameserver"},
 	"github.com/peterh/liner":   {"cmd/cox"},
-	"go.etcd.io":                {"internal/ports/etcd", "internal/test"},
-	"google.golang.org/grpc":    {"internal/ports/etcd", "recipes/grpcresolver", "internal/test"},
+	"go.etcd.io":                {"internal/ports/etcd", "cmd/coxswain/internal/etcdimport", "internal/test"},
+	"google.golang.org/grpc":    {"internal/ports/etcd", "cmd/coxswain/internal/etcdimport", "recipes/grpcresolver", "internal/test"},
 	"go.yaml.in/yaml/v3":        {"cmd/coxswain"},
 	"go.opentelemetry.io":       {"client/otelcoxswain", "cmd/coxswain/internal/tracing"}, // a program without traces does not link it
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -31,7 +32,7 @@ const (
 func importCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "import",
-		Usage: "import ZooKeeper data into a new cluster",
+		Usage: "import the data of ZooKeeper or etcd",
 		Description: `Import from a running ZooKeeper server:
 
    coxswain import --from-zookeeper 10.0.0.1:2181
@@ -52,16 +53,28 @@ reports them as persistent, so importing from it needs --accept-persistent.
 
 Unsupported nodes are reported before anything is written, and both sides are
 compared at the end. Rerun an interrupted import to resume it. The import
-needs about as much memory as the ZooKeeper server.`,
-		Flags: []cli.Flag{
+needs about as much memory as the ZooKeeper server.
+
+Import from a running etcd server:
+
+   coxswain import --from-etcd 10.0.0.1:2379
+
+The import checks the keys, copies the users and roles, and asks you to stop
+your applications. It then copies the keys with their versions and revisions,
+and the leases with their IDs and remaining TTLs. The cluster need not be
+empty. If it already has etcd keys, revisions keep only their order.
+
+The import fails if etcd changes meanwhile, or if it would let more clients use
+a key. Rerun a failed import to replace what it wrote.`,
+		Flags: append(etcdImportFlags(),
 			&cli.StringFlag{Name: "from-zookeeper", Usage: "read from the ZooKeeper server at `HOST:PORT`"},
 			&cli.BoolFlag{Name: "accept-persistent", Usage: "import from a running ZooKeeper even though its container and TTL nodes become persistent"},
 			&cli.StringFlag{Name: "zookeeper-auth-file", Usage: "read digest credentials (user:password) from the first line of `FILE`; use the superuser to read every node"},
-			&cli.BoolFlag{Name: "programs-stopped", Usage: "do not wait for Enter; all ZooKeeper writers are already stopped"},
+			&cli.BoolFlag{Name: "programs-stopped", Usage: "do not wait for Enter; all writers are already stopped"},
 			&cli.StringFlag{Name: "from-zookeeper-dir", Usage: "read from `DIR`, a stopped server's dataDir or a copy of it"},
 			&cli.StringFlag{Name: "from-zookeeper-log-dir", Usage: "read transaction logs from `DIR`, the server's dataLogDir"},
 			&cli.BoolFlag{Name: "allow-incomplete", Usage: "import the files even if transactions appear to be missing"},
-			&cli.StringSliceFlag{Name: "skip", Usage: "skip the subtree at `PATH`; can be repeated"},
+			&cli.StringSliceFlag{Name: "skip", Usage: "skip the subtree at `PATH`, or the etcd keys that start with it; can be repeated"},
 			&cli.StringFlag{Name: "servers", Aliases: []string{"server", "s"}, Value: "127.0.0.1:7181", DefaultText: "127.0.0.1:7181", EnvVars: []string{"COXSWAIN_SERVERS"}, Usage: "target cluster, as `HOST:PORT,…`"},
 			&cli.StringFlag{Name: "config", Usage: "instead of --servers, import through the local server with this configuration `FILE`"},
 			&cli.StringFlag{Name: "ca", EnvVars: []string{"COX_CA"}, Usage: "verify the servers with the CA in `FILE`"},
@@ -71,15 +84,16 @@ needs about as much memory as the ZooKeeper server.`,
 			&cli.StringFlag{Name: "password-file", EnvVars: []string{"COX_PASSWORD_FILE"}, Usage: "read the password from the first line of `FILE`"},
 			&cli.StringFlag{Name: "token-file", EnvVars: []string{"COX_TOKEN_FILE"}, Usage: "read a token from the first line of `FILE`"},
 			&cli.BoolFlag{Name: "insecure-login", Usage: "allow sending credentials to a remote server without TLS"},
-		},
+		),
 		OnUsageError: wrongUsage,
 		Action:       runImport,
 	}
 }
 
 func runImport(c *cli.Context) error {
-	if c.NArg() > 0 || c.IsSet("from-zookeeper") == c.IsSet("from-zookeeper-dir") {
-		return usageError{errors.New("usage: coxswain import --from-zookeeper HOST:PORT | --from-zookeeper-dir DIR [--servers HOST:PORT,…]")}
+	sources := slices.DeleteFunc([]string{"from-zookeeper", "from-zookeeper-dir", "from-etcd"}, func(flag string) bool { return !c.IsSet(flag) })
+	if c.NArg() > 0 || len(sources) != 1 {
+		return usageError{errors.New("usage: coxswain import --from-zookeeper HOST:PORT | --from-zookeeper-dir DIR | --from-etcd HOST:PORT [--servers HOST:PORT,…]")}
 	}
 	config, err := importClient(c)
 	if err != nil {
@@ -171,6 +185,12 @@ func (i *importer) left() string {
 }
 
 func (i *importer) run(c *cli.Context) error {
+	if c.IsSet("from-etcd") {
+		return i.fromEtcd(c)
+	}
+	if c.String("namespace") != "" {
+		return usageError{errors.New("only an import from etcd can use a namespace")}
+	}
 	if err := zkimport.Ready(i.ctx, i.cluster); errors.Is(err, client.ErrNotEmpty) {
 		i.note("The cluster is not empty: only an interrupted import can be resumed")
 	} else if err != nil {

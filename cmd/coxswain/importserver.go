@@ -30,7 +30,7 @@ func (i *importer) fromServer(c *cli.Context) error {
 	if err != nil {
 		return usageError{fmt.Errorf("--from-zookeeper: %w", err)}
 	}
-	credentials, err := zooKeeperCredentials(c.String("zookeeper-auth-file"))
+	credentials, err := readCredentials(c.String("zookeeper-auth-file"))
 	if err != nil {
 		return usageError{fmt.Errorf("--zookeeper-auth-file: %w", err)}
 	}
@@ -65,7 +65,7 @@ func (i *importer) fromServer(c *cli.Context) error {
 	return i.done(nodes)
 }
 
-func zooKeeperCredentials(file string) (string, error) {
+func readCredentials(file string) (string, error) {
 	if file == "" {
 		return "", nil
 	}
@@ -97,7 +97,7 @@ func (i *importer) read(c *cli.Context, source *zkimport.Reader, from string) (*
 			return nil, err
 		}
 		i.note("Read %s. Now stop all programs that use ZooKeeper, then press Enter", nodesText(int64(nodes.Len())))
-		if err := i.awaitEnter(source); err != nil {
+		if err := i.awaitEnter(func() error { _, err := source.KeepUp(); return err }); err != nil {
 			return nil, failed(err)
 		}
 	}
@@ -119,8 +119,8 @@ func (i *importer) read(c *cli.Context, source *zkimport.Reader, from string) (*
 	return nodes, i.check(c, nodes)
 }
 
-// awaitEnter keeps the copy up to date until the user presses Enter.
-func (i *importer) awaitEnter(source *zkimport.Reader) error {
+// awaitEnter calls meanwhile every second until the user presses Enter.
+func (i *importer) awaitEnter(meanwhile func() error) error {
 	entered := make(chan error, 1)
 	go func() {
 		// The read cannot be interrupted, so this goroutine may live until the process exits.
@@ -136,7 +136,7 @@ func (i *importer) awaitEnter(source *zkimport.Reader) error {
 			return nil
 		case <-time.After(time.Second):
 		}
-		if _, err := source.KeepUp(); err != nil {
+		if err := meanwhile(); err != nil {
 			return err
 		}
 	}

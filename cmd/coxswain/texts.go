@@ -12,11 +12,14 @@ func printJSON(w io.Writer, v any) error {
 	return e.Encode(v)
 }
 
-func nodesText(n int64) string {
+func nodesText(n int64) string { return countText(int(n), "node") }
+
+// countText formats a number with a noun, such as "1 key" or "2 keys".
+func countText(n int, noun string) string {
 	if n == 1 {
-		return "1 node"
+		return "1 " + noun
 	}
-	return fmt.Sprintf("%d nodes", n)
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // sizeText formats a byte count in decimal units, such as "1.5 MB".
