@@ -150,6 +150,9 @@ func drawRequest(t *rapid.T) Request {
 		r.If, r.Ops, r.Else = drawOps(t, []znode.OpKind{znode.OpCheck}), drawOps(t, allOps), drawOps(t, allOps)
 	case Import:
 		r.Import = ImportPart{ID: rapid.Uint64().Draw(t, "id"), Part: rapid.Uint64().Draw(t, "part"), Last: rapid.Bool().Draw(t, "last"), Zxid: zxid("newest")}
+		if rapid.Bool().Draw(t, "from etcd") {
+			r.Import.Keyspace, r.Import.Reserve = "/etcd", zxid("reserve")
+		}
 		for range rapid.IntRange(0, 4).Draw(t, "nodes") {
 			s := drawStat(t)
 			n := znode.Record{

@@ -46,6 +46,8 @@ type editor struct{ *znode.Editor }
 
 func (e editor) Do(op znode.Op) *znode.Error { return e.Editor.Do(&op) }
 
+func (e editor) DoPermitted(op znode.Op) *znode.Error { return e.Editor.DoPermitted(&op) }
+
 func (e editor) Delete(nodes []*znode.Node) *znode.Error {
 	_, err := e.Editor.Delete(nodes)
 	return err

@@ -52,6 +52,7 @@ var scenarios = []struct {
 	{"switch-overs", switchOvers, since(11)},
 	{"mirrored-users", mirroredUsers, since(12)},
 	{"etcd", etcd, since(9)},
+	{"etcd-moves", etcdMoves, since(15)},
 	{"large-values", largeValues, append(since(10), 1)},
 	{"large-trees", largeTrees, since(13)},
 	{"large-batches", largeBatches, since(13)},
