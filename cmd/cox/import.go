@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 )
 
 func importVerb() *verb {
@@ -20,7 +18,6 @@ func importVerb() *verb {
 			Name: "import", Args: "FILE|-", ArgsMin: 1, ArgsMax: 1,
 			Options: []parse.Option{
 				parse.Setting("", "to", "PATH", "import under this path instead of the original one"),
-				parse.Flag("", "etcd", "store an etcd export for etcd clients, under /etcd or --to"),
 				parse.Flag("", "replace", "overwrite existing nodes whose data differs"),
 				parse.Flag("", "delete", "delete existing nodes that are not in FILE"),
 				parse.Flag("", "yes", "with --delete: do not ask or warn if FILE may be truncated"),
@@ -35,8 +32,8 @@ func importVerb() *verb {
 		summary: "import nodes from an export file",
 		details: `FILE is the output of export, which you may edit, or - for standard input. The output of "etcdctl
 get --prefix -w json" and "consul kv export" is also accepted, and may be concatenated. Leased etcd
-keys are skipped. Missing pages and trailing data are errors. Keys become paths, unless you pass
---etcd: then clients of the etcd port find them, and revisions continue above the export's.
+keys are skipped. Missing pages and trailing data are errors. Keys become paths. For programs that
+keep their etcd client, use coxswain import --from-etcd instead.
 
 Missing nodes are created. If an existing node has different data, nothing is imported unless you
 pass --replace. Existing nodes keep their kind. Ephemeral and unreadable nodes are never changed or
@@ -50,7 +47,7 @@ says so. Rerun an interrupted import to resume it.
 
   cox import app.jsonl
   cox import --replace --delete --dry-run app.jsonl
-  etcdctl get --prefix "" -w json | cox import --etcd -
+  etcdctl get --prefix "" -w json | cox import --to /old -
   consul kv export | cox import --to /consul -`,
 		run: runImport, readOnly: func(c *call) bool { return c.Has("dry-run") },
 	}
@@ -91,12 +88,7 @@ func runImport(c *call) error {
 	if len(to) > 1 {
 		to = strings.TrimSuffix(to, "/") // tab completion appends a slash
 	}
-	options := export.Options{Root: to, DropFields: c.Has("drop-fields"), Etcd: c.Has("etcd")}
-	var space keyspace.Space
-	if options.Etcd {
-		space = keyspace.At(cmp.Or(to, keyspace.Root("")))
-		to, options.Root = space.Keys, space.Keys
-	}
+	options := export.Options{Root: to, DropFields: c.Has("drop-fields")}
 	if c.Has("skip") {
 		options.Skip = strings.Split(c.Values["skip"], ",")
 	}
@@ -132,11 +124,6 @@ func runImport(c *call) error {
 	if err := p.make(); err != nil {
 		return err
 	}
-	if options.Etcd {
-		if err := p.checkEtcdImport(space); err != nil {
-			return err
-		}
-	}
 	atomic := p.fitsOne()
 	if !atomic && c.Has("atomic") {
 		return fmt.Errorf("%s with %d bytes exceed the transaction limit; omit --atomic to import in batches",
@@ -146,11 +133,7 @@ func runImport(c *call) error {
 		return err
 	}
 	if !c.Has("dry-run") {
-		write := p.carryOut
-		if options.Etcd {
-			write = func() error { return p.carryOutForEtcd(space) }
-		}
-		if err := write(); err != nil {
+		if err := p.carryOut(); err != nil {
 			return err
 		}
 	}

@@ -8,19 +8,11 @@ import (
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
-func TestImportForEtcdNeedsItsNamespace(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1)
-	if status, _, stderr := cox(cluster, "", "create", "-p", "/namespaces/plain"); status != 0 {
-		t.Fatal(stderr)
-	}
-	for _, c := range []struct{ root, to string }{{"", "/namespaces/absent/etcd"}, {"", "/namespaces/plain/etcd"}, {"/namespaces/absent", "/etcd"}} {
-		var out strings.Builder
-		args := []string{"cox", "-s", cluster.Addrs()[0] + c.root, "import", "--etcd", "--to", c.to, "-"}
-		status := runCommandLine(args, strings.NewReader(`{"header":{"revision":7}}`), &out, &out)
-		if status == 0 || !strings.Contains(out.String(), "run cox namespace create first") {
-			t.Errorf("%v: status %d: %s", c, status, &out)
-		}
+func TestImportForEtcdNamesItsReplacement(t *testing.T) {
+	var out strings.Builder
+	status := runCommandLine([]string{"cox", "import", "--etcd", "-"}, strings.NewReader(`{"header":{"revision":7}}`), &out, &out)
+	if status == 0 || !strings.Contains(out.String(), "use coxswain import --from-etcd") {
+		t.Errorf("status %d: %s", status, &out)
 	}
 }
 
@@ -35,7 +27,7 @@ func TestLargestEtcdValueSurvivesExport(t *testing.T) {
 		return stdout
 	}
 	value := strings.Repeat("QUJD", nodepath.EtcdValueBytesMax/3)
-	run(`{"header":{"revision":7},"kvs":[{"key":"aw==","value":"`+value+`"}]}`, "import", "--etcd", "-")
+	run(`{"header":{"revision":7},"kvs":[{"key":"aw==","value":"`+value+`"}]}`, "import", "--to", "/etcd/keys", "-")
 	saved := run("", "export", "/etcd")
 	run("", "deleteall", "/etcd")
 	run(saved, "import", "-")

@@ -7,7 +7,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -79,10 +78,6 @@ func (f *File) checkFields(n *Node, value []byte) error {
 
 func (f *File) skips(path string) bool {
 	return slices.ContainsFunc(f.options.Skip, func(prefix string) bool {
-		if f.options.Etcd {
-			key, _ := keyspace.AppendKey(nil, path)
-			return strings.HasPrefix(string(key), prefix)
-		}
 		return strings.HasPrefix(path+"/", strings.TrimPrefix(prefix, "/"))
 	})
 }

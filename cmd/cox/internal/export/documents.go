@@ -12,13 +12,12 @@ import (
 
 // documents reads a sequence of etcd responses or Consul exports, up to the end of the input.
 type documents struct {
-	source      *source
-	in          *jsontext.Decoder // decodes the current document, through Read
-	start       int64             // offset of the current document
-	next        int64             // offset of the next byte for Read
-	limit       int64             // offset at which Read fails, so that no value exceeds valueMax
-	visit       func(value []byte, at int64) error
-	sawRevision func(json.RawMessage)
+	source *source
+	in     *jsontext.Decoder // decodes the current document, through Read
+	start  int64             // offset of the current document
+	next   int64             // offset of the next byte for Read
+	limit  int64             // offset at which Read fails, so that no value exceeds valueMax
+	visit  func(value []byte, at int64) error
 
 	previous etcdPage
 }
@@ -34,7 +33,7 @@ type etcdPage struct {
 // eachKey calls visit with the JSON value and offset of every key in the file.
 func (f *File) eachKey(form form, visit func(value []byte, at int64) error) error {
 	s := f.source
-	d := &documents{source: s, visit: visit, sawRevision: f.sawRevision}
+	d := &documents{source: s, visit: visit}
 	switch err := d.read(form); {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New(s.position(s.Size()) + ": the file is truncated")
@@ -150,13 +149,7 @@ func (d *documents) readEtcd() error {
 func (d *documents) readEtcdField(name string, page *etcdPage) error {
 	switch name {
 	case "header":
-		var text json.RawMessage
-		var header struct{ Revision json.RawMessage }
-		err := d.decodeField(name, &text)
-		if err == nil && json.Unmarshal(text, &header) == nil {
-			d.sawRevision(header.Revision)
-		}
-		return err
+		return d.decodeField(name, new(json.RawMessage))
 	case "more":
 		return d.decodeField(name, &page.more)
 	case "count":

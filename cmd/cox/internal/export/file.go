@@ -17,11 +17,10 @@ import (
 
 // A File is an indexed export file. Its nodes are read on demand.
 type File struct {
-	Root     string      // the path at which the subtree is imported
-	Zxid     client.Zxid // from the [Header]; 0 if the file has none
-	Foreign  string      // "etcd" or "Consul"; empty for a cox export
-	Leased   int         // count of leased etcd keys, which are skipped
-	Revision client.Zxid // the highest etcd revision in the file
+	Root    string      // the path at which the subtree is imported
+	Zxid    client.Zxid // from the [Header]; 0 if the file has none
+	Foreign string      // "etcd" or "Consul"; empty for a cox export
+	Leased  int         // count of leased etcd keys, which are skipped
 
 	Unreadable int // count of nodes that the exporting user could not read
 	Skipped    int // count of keys that match Options.Skip
@@ -38,9 +37,6 @@ type Options struct {
 	Root       string   // replaces the root in the file, unless empty
 	Skip       []string // prefixes of keys or relative paths to leave out
 	DropFields bool     // accept fields that nodes cannot store, such as Consul's flags
-	// Etcd imports an etcd export for use by etcd clients: each key becomes a direct child of Root,
-	// named so that those clients see the original key.
-	Etcd bool
 	// CompareOnly skips ACL validation, for a file that is only compared and never imported.
 	CompareOnly bool
 }
@@ -92,10 +88,8 @@ func (f *File) read() error {
 	case err != nil:
 		return err
 	case form == formEtcd:
-		f.Foreign, f.decode = "etcd", f.decodeEtcd
+		f.Foreign, f.decode = "etcd", decodeEtcd
 		each = func(visit func([]byte, int64) error) error { return f.eachKey(form, visit) }
-	case f.options.Etcd:
-		return errors.New(`--etcd needs the output of "etcdctl get --prefix -w json"`)
 	case form == formConsul:
 		f.Foreign, f.decode = "Consul", decodeConsul
 		each = func(visit func([]byte, int64) error) error { return f.eachKey(form, visit) }
@@ -139,10 +133,6 @@ func (f *File) read() error {
 	f.sort(&mistakes)
 	switch {
 	case mistakes.Count > 0 || len(f.index) > 0:
-	case f.options.Etcd && f.Revision > 0:
-		// The export has no keys, but the import must still raise the cluster's revision. Give it a
-		// root node instead of failing.
-		f.index = []entry{{implied: true}}
 	case f.Leased > 0:
 		return errors.New("all its keys have a lease, and leased keys are not imported")
 	default:

@@ -6,14 +6,10 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	json "github.com/go-json-experiment/json/v1"
-
-	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 )
 
 // form identifies the program that wrote a file.
@@ -54,11 +50,10 @@ func recognise(s *source) (form, error) {
 // of the source cluster.
 var errLeased = errors.New("the key has a lease")
 
-func (f *File) decodeEtcd(value []byte) (Node, error) {
+func decodeEtcd(value []byte) (Node, error) {
 	var kv struct {
 		Key, Value []byte
 		Lease      json.Number
-		Revision   json.RawMessage `json:"mod_revision"`
 	}
 	if err := json.Unmarshal(value, &kv); err != nil {
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Type == reflect.TypeOf(kv.Lease) {
@@ -66,22 +61,10 @@ func (f *File) decodeEtcd(value []byte) (Node, error) {
 		}
 		return Node{}, explainType(err)
 	}
-	f.sawRevision(kv.Revision)
-	switch {
-	case kv.Lease != "" && kv.Lease != "0":
+	if kv.Lease != "" && kv.Lease != "0" {
 		return Node{}, errLeased
-	case f.options.Etcd && len(kv.Key) > 0:
-		return Node{Path: keyspace.Name(string(kv.Key)), Data: kv.Value}, nil
 	}
 	return foreignNode(string(kv.Key), kv.Value)
-}
-
-// sawRevision raises f.Revision to number if that is higher. The number may be quoted, as by etcd's
-// HTTP gateway, or hexadecimal, as with etcdctl --hex.
-func (f *File) sawRevision(number json.RawMessage) {
-	if n, err := strconv.ParseInt(strings.Trim(string(number), `"`), 0, 64); err == nil && n > int64(f.Revision) {
-		f.Revision = client.Zxid(n)
-	}
 }
 
 func decodeConsul(value []byte) (Node, error) {

@@ -36,8 +36,8 @@ var subtreeCommands = []string{"deleteall", "cp", "mv", "export", "import", "dif
 // InsteadOfLease is the hint for users who look for etcd's leases.
 const InsteadOfLease = "use create -e for an ephemeral node, or create -t for a TTL"
 
-// foreignOptions maps etcdctl and consul options, keyed by "COMMAND OPTION", to hints about the cox
-// equivalent.
+// foreignOptions maps options of etcdctl, consul and earlier releases, keyed by "COMMAND OPTION", to
+// hints about their equivalents.
 var foreignOptions = map[string]string{
 	"get keys-only": "ls -R prints the paths of all nodes", "get count-only": "du counts the nodes", "get print-value-only": "get prints only the data",
 	"get limit": "use ls --page to limit the output", "watch rev": "--since begins after a transaction", "watch prev-kv": "--before prints the data before the change",
@@ -45,6 +45,7 @@ var foreignOptions = map[string]string{
 	"create file": "--data-file reads the data from a file",
 	"put lease":   InsteadOfLease,
 	"lock ttl":    "use --session to set how soon a dead holder loses the lock",
+	"import etcd": "use coxswain import --from-etcd HOST:PORT, which also keeps leases, versions and revisions",
 }
 
 // foreignOption returns a hint about what to use instead of name, an option from another tool such
