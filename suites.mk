@@ -191,8 +191,8 @@ bench-peers: build ## compare with ZooKeeper and etcd in PEER_ROUNDS=5 of PEER_D
 	@cd bench/peers && $(GO) build -trimpath -o ../../bin/coxpeers .
 	@bin/coxpeers --rounds $(PEER_ROUNDS) --duration $(PEER_DURATION) $(if $(PEER_ROWS),--only "$(PEER_ROWS)" --out bin/peers.md --json bin/peers-some.jsonl)
 
-bench-etcd: ## measure the etcd port's memory with many leases and large puts
-	$(GO) test -tags interop ./internal/test/etcdpeer -run '^$$' -bench . -benchtime 1x
+bench-etcd: ## measure the etcd port's memory with many leases and large puts, and the import from etcd
+	$(GO) test -tags interop ./internal/test/etcdpeer -run '^$$' -bench . -benchtime 1x -timeout 0
 
 stability: binaries ## measure slow disks and links, COUNT=1 times each; SCENARIO=failover selects (root)
 	$(GO) test ./internal/test/chaos -run '^$$' -bench 'Stability/$(SCENARIO)' -benchtime 1x -count $(COUNT) -timeout 0

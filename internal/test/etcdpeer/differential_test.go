@@ -211,14 +211,22 @@ func (d *differ) call(ctx context.Context, method string, request, want proto.Me
 	return wantErr
 }
 
+// connect connects each side to one of its servers.
+func (d *differ) connect() (disconnect func()) {
+	for _, s := range []*side{d.etcd, d.ours} {
+		s.conn = must(grpc.NewClient("passthrough:///"+s.addrs[d.IntN(len(s.addrs))], grpc.WithTransportCredentials(insecure.NewCredentials())))
+	}
+	return func() {
+		d.etcd.conn.Close()
+		d.ours.conn.Close()
+	}
+}
+
 // episode connects to another server, resumes the watches and makes some requests.
 func (d *differ) episode(theirs, ours []*follower) {
 	ctx, cancel := context.WithTimeout(d.Context(), 30*time.Second)
 	defer cancel()
-	for _, s := range []*side{d.etcd, d.ours} {
-		s.conn = must(grpc.NewClient("passthrough:///"+s.addrs[d.IntN(len(s.addrs))], grpc.WithTransportCredentials(insecure.NewCredentials())))
-		defer s.conn.Close()
-	}
+	defer d.connect()()
 	run := func(n int) {
 		for range n {
 			method, request, response := d.request()
@@ -265,19 +273,23 @@ func TestInteropDifferential(t *testing.T) {
 	t.Parallel()
 	_, addrs := startCoxswain(t)
 	d := &differ{
-		T: t, generator: generator{rand.New(rand.NewPCG(*seed, 0)), 1}, outcomes: map[string]int{},
+		T: t, generator: generator{Rand: rand.New(rand.NewPCG(*seed, 0)), revision: 1}, outcomes: map[string]int{},
 		etcd: &side{addrs: startEtcd(t, 1, "--unsafe-no-fsync")}, ours: &side{addrs: addrs, revisions: []int64{0, 1}},
 	}
+	d.run(*requests / episodeRequests)
+}
+
+// run runs episodes with new watches, and logs their outcomes.
+func (d *differ) run(episodes int) {
 	theirs, ours := make([]*follower, watchesPerSide), make([]*follower, watchesPerSide)
-	episodes := *requests / episodeRequests
 	for range episodes {
 		d.episode(theirs, ours)
 	}
-	t.Logf("%d requests, %d reconnects, %d revisions, no difference", episodes*episodeRequests, episodes, d.revision)
+	d.Logf("%d requests, %d reconnects, %d revisions, no difference", episodes*episodeRequests, episodes, d.revision)
 	for _, outcome := range slices.Sorted(maps.Keys(d.outcomes)) {
-		t.Logf("%7d %s", d.outcomes[outcome], outcome)
+		d.Logf("%7d %s", d.outcomes[outcome], outcome)
 	}
 	if d.outcomes["watch events"] == 0 || len(d.outcomes) < 10 {
-		t.Error("the requests cover too little")
+		d.Error("the requests cover too little")
 	}
 }

@@ -4,6 +4,7 @@ package etcdpeer
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
@@ -17,6 +18,9 @@ var keys = []string{"\x00", ".", "..", "/", "/a", "/a-b", "/a.b", "/a/", "/a/b",
 type generator struct {
 	*rand.Rand
 	revision int64 // the current one
+
+	// survivors lists, in order, the revisions up to the latest move that have a counterpart.
+	survivors []int64
 }
 
 func (g *generator) one(in int) bool { return g.IntN(in) == 0 }
@@ -37,6 +41,14 @@ func (g *generator) lease() int64  { return []int64{1, 2, 3, -5}[g.IntN(4)] }
 
 // recent returns a revision that is usually recent, and sometimes old or in the future.
 func (g *generator) recent() int64 {
+	revision := g.anyRecent()
+	if i, _ := slices.BinarySearch(g.survivors, revision); i < len(g.survivors) {
+		return g.survivors[i]
+	}
+	return revision
+}
+
+func (g *generator) anyRecent() int64 {
 	if g.one(10) {
 		return 1 + g.Int64N(g.revision)
 	}

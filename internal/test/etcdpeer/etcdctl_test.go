@@ -4,18 +4,13 @@ package etcdpeer
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
 )
@@ -113,38 +108,4 @@ func (s *shell) useEtcdctl() {
 	s.want("etcdctl endpoint status", "3.5.13")
 	s.want("etcdctl endpoint health", "is healthy")
 	s.want("! etcdctl user list", "use cox user")
-}
-
-func TestInteropImportKeepsKeysAndRevisions(t *testing.T) {
-	t.Parallel()
-	source := startEtcd(t, 1, "--unsafe-no-fsync")
-	cluster, addrs := startCoxswain(t)
-	theirs, ours, ctx := dial(t, source...), dial(t, addrs...), t.Context()
-	var last int64
-	for i := range 10 * len(keys) {
-		last = must(theirs.Put(ctx, keys[i%len(keys)], strings.Repeat("\xff", i))).Header.Revision
-	}
-	s := &shell{T: t, env: []string{"ETCDCTL_ENDPOINTS=" + source[0], "COXSWAIN_SERVERS=" + cluster.Addrs()[0]}}
-	for _, want := range []string{"13 created", "13 unchanged"} {
-		s.want(`etcdctl get --prefix "" -w json | cox import --etcd -`, want)
-	}
-	want, got := must(theirs.Get(ctx, "", clientv3.WithPrefix())).Kvs, must(ours.Get(ctx, "", clientv3.WithPrefix())).Kvs
-	if !slices.EqualFunc(got, want, func(got, want *mvccpb.KeyValue) bool {
-		return bytes.Equal(got.Key, want.Key) && bytes.Equal(got.Value, want.Value) && got.CreateRevision > last
-	}) {
-		t.Errorf("imported %v, want %v above revision %d", got, want, last)
-	}
-	// The source's revision still grows after the export, as leases expire.
-	for _, start := range []int64{last + 1, last + 1e6} {
-		if r := <-ours.Watch(ctx, "/", clientv3.WithRev(start)); r.CompactRevision <= last {
-			t.Errorf("a watch from the source's revision %d got %+v", start, r)
-		}
-	}
-	s.want(`! etcdctl get --prefix "" -w json | cox import --etcd --to /app -`, "cannot see /app")
-	s.want(`! etcdctl get --prefix "" -w json | cox import --etcd --to /namespaces/typo/etcd -`, "there is no namespace typo")
-	s.want(`! etcdctl get absent -w json | cox import --etcd --delete -`, "would delete all keys")
-	s.want(`etcdctl get absent -w json | cox import --etcd -`, "1 unchanged")
-	if r := <-ours.Watch(ctx, "/", clientv3.WithRev(got[0].ModRevision)); r.CompactRevision == 0 {
-		t.Errorf("a watch from before an empty import got %+v", r)
-	}
 }

@@ -75,14 +75,19 @@ func (c *etcdCluster) Run(i int) error {
 	return nil
 }
 
-func startEtcdCluster(t testing.TB, n int, flags ...string) *etcdCluster {
-	dir, addrs := t.TempDir(), must(ports.Free(2*n))
-	binary := filepath.Join(dir, "etcd")
+// buildEtcd returns the path of the etcd server that bench/peers pins.
+func buildEtcd(t testing.TB) string {
+	binary := filepath.Join(t.TempDir(), "etcd")
 	build := exec.Command("go", "build", "-o", binary, "tool")
 	build.Dir = "../../../bench/peers/etcd"
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building etcd: %v\n%s", err, output)
 	}
+	return binary
+}
+
+func startEtcdCluster(t testing.TB, n int, flags ...string) *etcdCluster {
+	binary, dir, addrs := buildEtcd(t), t.TempDir(), must(ports.Free(2*n))
 	c := &etcdCluster{t: t, addrs: addrs[:n]}
 	var members []string
 	for i, peer := range addrs[n:] {
