@@ -64,8 +64,8 @@ your applications. It then copies the keys with their versions and revisions,
 and the leases with their IDs and remaining TTLs. The cluster need not be
 empty. If it already has etcd keys, revisions keep only their order.
 
-The import fails if etcd changes meanwhile, or if it would let more clients use
-a key. Rerun a failed import to replace what it wrote.`,
+The import fails if etcd changes meanwhile, or if it would let more clients
+use a key. Rerun a failed import to replace what it wrote.`,
 		Flags: append(etcdImportFlags(),
 			&cli.StringFlag{Name: "from-zookeeper", Usage: "read from the ZooKeeper server at `HOST:PORT`"},
 			&cli.BoolFlag{Name: "accept-persistent", Usage: "import from a running ZooKeeper even though its container and TTL nodes become persistent"},
