@@ -154,5 +154,5 @@ func (c *Caller) Keyspaces() (roots []string) {
 // hidesKey reports whether path is that of an etcd key or below one, and c is confined by key
 // grants. As in etcd, c must not learn whether keys outside its grants exist.
 func (c *Caller) hidesKey(path string) bool {
-	return !c.open && strings.HasPrefix(path, keyspaceSuffix+keysSuffix+"/") && c.HasKeyGrant(All, keyspaceSuffix)
+	return strings.HasPrefix(path, keyspaceSuffix+keysSuffix+"/") && !c.openAt(path) && c.HasKeyGrant(All, keyspaceSuffix)
 }
