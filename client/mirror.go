@@ -17,6 +17,14 @@ func (c *Client) MirrorBatch(ctx context.Context, path string, source wire.Clust
 	return c.changes(ctx, &wire.Request{Kind: wire.Changes, Path: path, Source: source, Since: from.Zxid, After: from.Next})
 }
 
+// MirrorBatchWithLeases is like [Client.MirrorBatch], but also returns etcd's leases and their keys
+// if the cluster has feature level 16. See [wire.Checkpoint].Leases.
+func (c *Client) MirrorBatchWithLeases(ctx context.Context, path string, source wire.Cluster, from wire.Checkpoint) (wire.MirrorBatch, error) {
+	return c.changes(ctx, &wire.Request{
+		Kind: wire.Changes, Path: path, Source: source, Since: from.Zxid, After: from.Next, Leases: true, HasLeases: from.Leases,
+	})
+}
+
 // MirrorStamps is like [Client.MirrorBatch], but returns each node's zxids and age, as a
 // [znode.DeltaStamp], starting at the path next.
 func (c *Client) MirrorStamps(ctx context.Context, path string, source wire.Cluster, next string) (wire.MirrorBatch, error) {

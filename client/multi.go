@@ -56,6 +56,14 @@ func WithCounters(op Op, sequence, version int64) Op {
 	return op
 }
 
+// WithLease returns a copy of a create operation that attaches the new node, an etcd key, to an
+// existing etcd lease. It is for programs that copy nodes. A cluster below feature level 16 ignores
+// the lease, and creates a permanent key.
+func WithLease(op Op, lease int64) Op {
+	op.op.Lease = &lease
+	return op
+}
+
 // NullData returns a copy of a create or set operation that stores null data. Only ZooKeeper
 // clients distinguish null from empty.
 func NullData(op Op) Op {

@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // A DoubleBarrier synchronizes the start and end of a step across n processes. None starts until n
@@ -44,7 +45,7 @@ type DoubleBarrier struct {
 	n    int
 }
 
-const barrierPrefix = "member-"
+const barrierPrefix = layout.MemberPrefix
 
 // NewDoubleBarrier returns the n-member barrier at path, which need not exist. It does not contact
 // the service. Because transactions are limited to 1000 operations, n must be between 1 and 999.

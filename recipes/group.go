@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // A Group is a set of live processes. Each member is an ephemeral node containing its metadata:
@@ -34,7 +35,7 @@ type Group struct {
 }
 
 // memberPrefix is the prefix of service-assigned member names.
-const memberPrefix = "member-"
+const memberPrefix = layout.MemberPrefix
 
 // NewGroup returns the group at path, which need not exist. It does not contact the service.
 func NewGroup(c *client.Client, path string) *Group { return &Group{c: c, path: path} }

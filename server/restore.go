@@ -16,10 +16,11 @@ import (
 // Restore uses DataDir, ID, RaftAddr or AdvertiseRaftAddr, Members and Log; start the server with
 // the same values.
 //
-// Sessions and ephemeral nodes are dropped. Zxids continue above those of every earlier cluster
-// with this data; see [state.State.Refound]. Versions and sequence counters are unchanged, except
-// for the counters of queues. To avoid reusing values that lost writes may have issued, call
-// [state.State.SkipCounters] and then [RestoreState].
+// Sessions and ephemeral nodes are dropped, and leased etcd keys get new leases. Zxids continue
+// above those of every earlier cluster with this data; see [state.State.Refound].
+//
+// Versions and sequence counters are unchanged, except for the counters of queues. To avoid reusing
+// values that lost writes may have issued, call [state.State.SkipCounters] and then [RestoreState].
 func Restore(config Config, from io.Reader) (backup.Header, error) {
 	header, st, err := backup.ReadState(from)
 	if err != nil {

@@ -103,7 +103,7 @@
 // Trace.
 //
 //	 1 Create       [s path, b data, u mode, i ttl ms, acl, u flags, i sequence, i version,
-//	                 t provisional]
+//	                 t provisional, i lease]
 //	 2 Delete       [s path, guard]
 //	 3 Set          [s path, b data, guard, i sequence, i version]
 //	 5 Multi        [[u op, op body]…]
@@ -138,7 +138,7 @@
 //	45 OwnedBy      [u level, s prefix, s after, u limit, u at least, u session id]
 //	47 Namespaces   [u level, s path, s after, u limit, u at least]   containing path; all for "/"
 //	48 Usage        [u level, s path, u at least]
-//	49 Changes      [s path, b16 cluster, checkpoint, t stamps]   always linearizable; see MirrorBatch
+//	49 Changes      [s path, b16 cluster, checkpoint, t stamps, t leases]   always linearizable; see MirrorBatch
 //	50 Mirrors      [u level, s path, s after, u limit, u at least]   overlapping path
 //	51 Find         [u level, s path, u at least, u as of, s after, u selection]
 //	64 Ping         []
@@ -220,6 +220,9 @@
 //
 // If a Create or Set has a sequence and version, the node's counters are raised to at least those
 // values. Raising the sequence of an existing node needs permission to create its children.
+//
+// If a Create has a lease, the new node is an etcd key that this lease owns. Clusters below feature
+// level 16 ignore the field.
 //
 // Incr adds delta to the decimal integer stored in a node and returns the sum. Empty data counts as
 // 0. Non-numeric data fails with NotNumber, and a sum that does not fit in 64 bits with Overflow.

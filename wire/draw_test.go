@@ -170,7 +170,7 @@ func drawRequest(t *rapid.T) Request {
 	case Mirror:
 		s := drawStat(t)
 		r.Mirror = &MirrorCommand{Action: MirrorAction(rapid.Uint8().Draw(t, "action")), Path: anyText.Draw(t, "path"), Batch: MirrorBatch{
-			Fence: zxid("fence"), To: Checkpoint{zxid("to"), anyText.Draw(t, "next")},
+			Fence: zxid("fence"), To: Checkpoint{zxid("to"), anyText.Draw(t, "next"), rapid.Bool().Draw(t, "leases")},
 			Deltas: []znode.Delta{{Op: znode.DeltaPut, Record: znode.Record{
 				Path: anyText.Draw(t, "node"), Data: anyData.Draw(t, "data"), Version: s.Version, Created: s.Cversion, Kind: s.Kind, ACL: drawACL(t),
 			}}},

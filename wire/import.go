@@ -105,6 +105,9 @@ const recordFieldsMin = 15
 
 // RecordFields returns the number of values that [AppendRecord] appends for r.
 func RecordFields(r *znode.Record) int {
+	if r.Origin != (znode.Origin{}) {
+		return recordFieldsMin + 7
+	}
 	if r.Role != 0 {
 		return recordFieldsMin + 4
 	}
@@ -148,6 +151,10 @@ func AppendRecord(dst []byte, r *znode.Record) []byte {
 	if more >= 4 {
 		dst = AppendUint(dst, uint64(r.Role))
 	}
+	if more >= 7 {
+		dst = AppendUint(AppendUint(dst, uint64(r.Origin.Czxid)), uint64(r.Origin.Mzxid))
+		dst = AppendInt(dst, r.Origin.DeadlineMS)
+	}
 	return dst
 }
 
@@ -162,6 +169,10 @@ func (d *Decoder) Record(fields int) znode.Record {
 	}
 	if fields > fieldsWithACL+2 {
 		r.Role = d.role()
+	}
+	if fields >= fieldsWithACL+6 {
+		r.Origin = znode.Origin{Czxid: znode.Zxid(d.Uint()), Mzxid: znode.Zxid(d.Uint()), DeadlineMS: d.Int()}
+		fields -= 3
 	}
 	for range fields - fieldsWithACL - 3 {
 		d.Skip()

@@ -156,7 +156,7 @@ func requestMessages() []message {
 		requestMessage("mirror", Request{Kind: Mirror, Xid: 52, Seq: 4, Mirror: &MirrorCommand{
 			Action: MirrorApply, Path: "/standby", RequestedMS: 80, Batch: MirrorBatch{
 				Source: Cluster{1, 15: 2}, Path: "/app", Upstream: []Cluster{{3}}, Fence: 9,
-				From: Checkpoint{7, "/b"}, To: Checkpoint{Zxid: 9}, Listed: "/b", Current: true,
+				From: Checkpoint{Zxid: 7, Next: "/b"}, To: Checkpoint{Zxid: 9}, Listed: "/b", Current: true,
 				Deltas: []znode.Delta{
 					{Op: znode.DeltaCount, Record: znode.Record{Path: "/", Created: 3}},
 					{Op: znode.DeltaDelete, Record: znode.Record{Path: "/a"}},

@@ -65,21 +65,29 @@ func (m *MirrorState) ReadOnlyDetail() string {
 // A Successor identifies the standby subtree, in another cluster, that takes over from a mirror's
 // source in a switch-over, which is a planned failover that loses no writes.
 //
-//	successor [b16 cluster, s path, s address, u zxid]
+//	successor [b16 cluster, s path, s address, u zxid, t leases]
 type Successor struct {
 	Cluster Cluster
 	Path    string
 	Address string     // for error messages
 	Zxid    znode.Zxid // Cluster's latest known zxid
+
+	// Leases means that the successor has copied the leased etcd keys, so the switch-over waits only
+	// for leases that hold locks. Feature levels below 16 ignore it.
+	Leases bool
 }
 
 // A Checkpoint records a mirror's progress. The mirrored subtree holds all source nodes whose paths
 // sort before Next, as they were after the source's transaction Zxid.
 //
-//	checkpoint [u zxid, s next]
+//	checkpoint [u zxid, s next, t leases]
 type Checkpoint struct {
 	Zxid znode.Zxid
 	Next string // "/" if nothing has been copied, and "" if everything has
+
+	// Leases means that the copy includes etcd's leases, their keys apart from those of locks, and
+	// the revisions of all keys. It needs feature level 16 in both clusters, and is absent if false.
+	Leases bool
 }
 
 // Complete reports whether the subtree equals its source as of c.Zxid.
@@ -92,7 +100,7 @@ func (c Checkpoint) Complete() bool { return c.Next == "" }
 //	batch [b16 source, s path, [b16 upstream…], u fence, from, to, s listed, t current, [delta…],
 //	       u level, [[b16 hash, u sequence]…]]
 //	delta [u op, s path, i created, b? data, i version, i aversion, i ctime, i mtime, u kind,
-//	       i ttl, acl, t private, t namespaced, u role]
+//	       i ttl, acl, t private, t namespaced, u role, i lease, u czxid, u mzxid, i left]
 //	stamp [u op, s path, i age, u czxid, u mzxid, u pzxid]
 type MirrorBatch struct {
 	Source   Cluster
@@ -290,14 +298,31 @@ func (m *MirrorState) Outgoing() bool { return m.Phase == MirrorFrozen || m.Phas
 func (m *MirrorState) Moved() bool { return m.Successor != Successor{} && m.Phase != MirrorFrozen }
 
 func appendCheckpoint(dst []byte, c Checkpoint) []byte {
-	return AppendString(AppendUint(AppendArray(dst, 2), uint64(c.Zxid)), c.Next)
+	dst = AppendString(AppendUint(AppendArray(dst, optional(2, 1, c.Leases)), uint64(c.Zxid)), c.Next)
+	return appendIfTrue(dst, c.Leases)
 }
 
-func decodeCheckpoint(d *Decoder) Checkpoint {
+func decodeCheckpoint(d *Decoder, rules feature.Rules) Checkpoint {
 	fields := d.Array(2, FieldsMax)
-	c := Checkpoint{znode.Zxid(d.Uint()), d.String()}
-	d.skipFields(fields - 2)
-	return c
+	return Checkpoint{znode.Zxid(d.Uint()), d.String(), d.leasesField(fields-2, rules)}
+}
+
+func appendIfTrue(dst []byte, v bool) []byte {
+	if v {
+		return AppendBool(dst, true)
+	}
+	return dst
+}
+
+// leasesField consumes the last n fields of a message, of which the first is a flag of feature
+// level 16.
+func (d *Decoder) leasesField(n int, rules feature.Rules) (leases bool) {
+	if n > 0 && rules.Has(feature.MovedLeases) {
+		leases = d.Bool()
+		n--
+	}
+	d.skipFields(n)
+	return leases
 }
 
 // skipFields skips the n unknown fields at the end of a message.
@@ -323,20 +348,21 @@ func decodeClusters(d *Decoder) (all []Cluster) {
 }
 
 func appendSuccessor(dst []byte, s Successor) []byte {
-	dst = AppendBytes(AppendArray(dst, 4), s.Cluster[:])
+	dst = AppendBytes(AppendArray(dst, optional(4, 1, s.Leases)), s.Cluster[:])
 	dst = AppendString(AppendString(dst, s.Path), cut(s.Address, addressBytesMax))
-	return AppendUint(dst, uint64(s.Zxid))
+	return appendIfTrue(AppendUint(dst, uint64(s.Zxid)), s.Leases)
 }
 
-func decodeSuccessor(d *Decoder) Successor {
+func decodeSuccessor(d *Decoder, rules feature.Rules) Successor {
 	fields := d.Array(4, FieldsMax)
-	s := Successor{decodeCluster(d), d.String(), strings.Clone(cut(d.String(), addressBytesMax)), znode.Zxid(d.Uint())}
-	d.skipFields(fields - 4)
+	s := Successor{Cluster: decodeCluster(d), Path: d.String(), Address: strings.Clone(cut(d.String(), addressBytesMax)), Zxid: znode.Zxid(d.Uint())}
+	s.Leases = d.leasesField(fields-4, rules)
 	return s
 }
 
 const (
 	deltaFieldsMin, deltaFields = 3, 13
+	etcdDeltaFields             = 4 // after the role
 	stampFields                 = 6
 	batchFields                 = 9
 	mirrorCommandFields         = 7
@@ -350,8 +376,9 @@ func AppendDelta(dst []byte, v *znode.Delta) []byte {
 		return AppendUint(AppendUint(AppendUint(dst, uint64(v.Czxid)), uint64(v.Mzxid)), uint64(v.Pzxid))
 	}
 	put, fields := v.Op == znode.DeltaPut, deltaFieldsMin
+	etcd := v.Origin.Czxid != 0 || v.LeftMS != 0
 	if put {
-		fields = optional(deltaFields, 1, v.Role != 0)
+		fields = optional(optional(deltaFields, 1, v.Role != 0 || etcd), etcdDeltaFields, etcd)
 	}
 	dst = AppendArray(dst, fields)
 	dst = AppendInt(AppendString(AppendUint(dst, uint64(v.Op)), v.Path), v.Created)
@@ -364,8 +391,12 @@ func AppendDelta(dst []byte, v *znode.Delta) []byte {
 	}
 	dst = AppendACL(AppendInt(AppendUint(dst, uint64(v.Kind)), v.TTLMS), v.ACL)
 	dst = AppendBool(AppendBool(dst, v.Private), v.Namespaced)
-	if v.Role != 0 {
+	if v.Role != 0 || etcd {
 		dst = AppendUint(dst, uint64(v.Role))
+	}
+	if etcd {
+		dst = AppendUint(AppendUint(AppendInt(dst, int64(v.Owner)), uint64(v.Origin.Czxid)), uint64(v.Origin.Mzxid))
+		dst = AppendInt(dst, v.LeftMS)
 	}
 	return dst
 }
@@ -398,6 +429,12 @@ func decodeDelta(d *Decoder, rules feature.Rules) (v znode.Delta) {
 	if fields > deltaFields && rules.Has(feature.Roles) {
 		v.Role = d.role()
 		fields--
+	}
+	if fields >= deltaFields+etcdDeltaFields && rules.Has(feature.MovedLeases) {
+		v.Owner = uint64(d.Int())
+		v.Origin.Czxid, v.Origin.Mzxid, v.LeftMS = znode.Zxid(d.Uint()), znode.Zxid(d.Uint()), d.Int()
+		v.Leased = v.Owner != 0
+		fields -= etcdDeltaFields
 	}
 	d.skipFields(fields - deltaFields)
 	return v
@@ -435,7 +472,7 @@ func DecodeMirrorBatch(result []byte) (b MirrorBatch, err error) {
 func decodeMirrorBatch(d *Decoder, b *MirrorBatch, rules feature.Rules) error {
 	fields := d.Array(batchFields, FieldsMax)
 	b.Source, b.Path, b.Upstream, b.Fence = decodeCluster(d), d.String(), decodeClusters(d), znode.Zxid(d.Uint())
-	b.From, b.To, b.Listed, b.Current = decodeCheckpoint(d), decodeCheckpoint(d), d.String(), d.Bool()
+	b.From, b.To, b.Listed, b.Current = decodeCheckpoint(d, rules), decodeCheckpoint(d, rules), d.String(), d.Bool()
 	n, _ := d.arrayLength()
 	if n > MirrorDeltasMax {
 		return &Refusal{CodeTooMany, fmt.Sprintf("%d deltas in one batch, the limit is %d", n, MirrorDeltasMax)}
@@ -506,7 +543,7 @@ func decodeMirrorCommand(d *Decoder, r *Request) error {
 		return refusal
 	}
 	if r.Rules.Has(feature.Switch) && fields >= mirrorCommandFields+3 {
-		r.Mirror.Settled, r.Mirror.Successor, r.Mirror.WaitMS = znode.Zxid(d.Uint()), decodeSuccessor(d), d.Int()
+		r.Mirror.Settled, r.Mirror.Successor, r.Mirror.WaitMS = znode.Zxid(d.Uint()), decodeSuccessor(d, r.Rules), d.Int()
 		fields -= 3
 		if r.Rules.Has(feature.Progress) && fields > mirrorCommandFields {
 			r.Mirror.KeepVersions = d.Bool()
@@ -526,24 +563,25 @@ func decodeMirrorCommand(d *Decoder, r *Request) error {
 }
 
 func appendChanges(dst []byte, r *Request) []byte {
-	dst = AppendBytes(AppendString(AppendArray(dst, optional(3, 1, r.Stamps)), r.Path), r.Source[:])
-	dst = appendCheckpoint(dst, Checkpoint{r.Since, r.After})
-	if r.Stamps {
-		dst = AppendBool(dst, true)
+	dst = AppendArray(dst, optional(optional(3, 1, r.Stamps || r.Leases), 1, r.Leases))
+	dst = AppendBytes(AppendString(dst, r.Path), r.Source[:])
+	dst = appendCheckpoint(dst, Checkpoint{r.Since, r.After, r.HasLeases})
+	if r.Stamps || r.Leases {
+		dst = AppendBool(dst, r.Stamps)
 	}
-	return dst
+	return appendIfTrue(dst, r.Leases)
 }
 
 func decodeChanges(d *Decoder, r *Request) {
 	fields := d.Array(3, FieldsMax)
 	r.Path, r.Source = d.String(), decodeCluster(d)
-	from := decodeCheckpoint(d)
-	r.Since, r.After = from.Zxid, from.Next
+	from := decodeCheckpoint(d, r.Rules)
+	r.Since, r.After, r.HasLeases = from.Zxid, from.Next, from.Leases
 	if r.Rules.Has(feature.Progress) && fields > 3 {
 		r.Stamps = d.Bool()
 		fields--
 	}
-	d.skipFields(fields - 3)
+	r.Leases = d.leasesField(fields-3, r.Rules)
 }
 
 // AppendMirrorState appends m, as listed by a Mirrors request and stored in snapshots.
@@ -607,7 +645,7 @@ func (d *Decoder) MirrorState() MirrorState {
 	fields := d.Array(mirrorStateFields, FieldsMax)
 	m := MirrorState{
 		Path: d.String(), Phase: MirrorPhase(d.Choice()), Source: decodeCluster(d), SourcePath: d.String(),
-		Upstream: decodeClusters(d), Fence: znode.Zxid(d.Uint()), Checkpoint: decodeCheckpoint(d), Settled: znode.Zxid(d.Uint()),
+		Upstream: decodeClusters(d), Fence: znode.Zxid(d.Uint()), Checkpoint: decodeCheckpoint(d, feature.Newest.Rules()), Settled: znode.Zxid(d.Uint()),
 		Problem: d.String(), Unreleased: d.String(), RejectedPath: d.String(), RejectedUser: d.String(),
 		SyncedMS: d.Int(), Resyncs: d.Int(), SequenceGap: d.Int(), Rejected: d.Int(), RejectedMS: d.Int(),
 	}
@@ -620,7 +658,7 @@ func (d *Decoder) MirrorState() MirrorState {
 		fields--
 	}
 	if fields >= mirrorStateFields+3 {
-		m.Successor, m.Drained, m.Access = decodeSuccessor(d), d.Bool(), d.Bool()
+		m.Successor, m.Drained, m.Access = decodeSuccessor(d, feature.Newest.Rules()), d.Bool(), d.Bool()
 		fields -= 3
 		if fields > mirrorStateFields {
 			m.KeepVersions = d.Bool()

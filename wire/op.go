@@ -25,11 +25,13 @@ func appendOp(dst []byte, op *znode.Op) []byte {
 	switch op.Kind {
 	case znode.OpCreate:
 		counters := op.Counters
-		if op.Provisional && counters == nil {
+		extended := op.Provisional || op.Lease != nil
+		if extended && counters == nil {
 			counters = &znode.Counters{} // the fields must be present, and zeros have no effect
 		}
 		hasFlags := op.Flags != 0 || counters != nil
-		dst = AppendArray(dst, optional(optional(optional(5, 1, hasFlags), 2, counters != nil), 1, op.Provisional))
+		fields := optional(optional(5, 1, hasFlags), 2, counters != nil)
+		dst = AppendArray(dst, optional(optional(fields, 1, extended), 1, op.Lease != nil))
 		dst = AppendString(dst, op.Path)
 		dst = appendData(dst, op.Data, op.Null)
 		dst = AppendUint(dst, uint64(op.Mode))
@@ -39,8 +41,11 @@ func appendOp(dst []byte, op *znode.Op) []byte {
 			dst = AppendUint(dst, uint64(op.Flags))
 		}
 		dst = appendCounters(dst, counters)
-		if op.Provisional {
-			dst = AppendBool(dst, true)
+		if extended {
+			dst = AppendBool(dst, op.Provisional)
+		}
+		if op.Lease != nil {
+			dst = AppendInt(dst, *op.Lease)
 		}
 		return dst
 	case znode.OpSet:
@@ -313,6 +318,9 @@ func decodeOp(d *Decoder, r *Request, op *znode.Op) (hasACL bool) {
 	}
 	if op.Kind == znode.OpCreate && r.Rules.Has(feature.Provisional) && f.Next() {
 		op.Provisional = d.Bool()
+	}
+	if op.Kind == znode.OpCreate && r.Rules.Has(feature.MovedLeases) && f.Next() {
+		op.Lease = new(d.Int())
 	}
 	f.End()
 	return hasACL

@@ -41,6 +41,9 @@ type Request struct {
 	Source   Cluster        // Changes: expected cluster or zero; Since and After are the checkpoint
 	Stamps   bool           // Changes: list a [znode.DeltaStamp] for each node from After onward
 
+	Leases    bool // Changes: the copy should include leases; see [Checkpoint].Leases
+	HasLeases bool // Changes: the checkpoint already includes them
+
 	Idempotency Idempotency // writes; see [Kind.TakesKey]
 
 	// ZooKeeper makes Decode accept up to znode.MaxOpsZooKeeper operations, and treat the kinds

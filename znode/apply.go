@@ -104,7 +104,9 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 func (t *Tree) veto(txn *Txn, results []Result, changes []Change) *Error {
 	check := txn.Veto.Veto
 	for i := range changes {
-		if c := &changes[i]; txn.Rules.Has(feature.Switch) && c.Type == Deleted && (c.Old.Kind() == Ephemeral || t.HasLeased(c.Path)) {
+		c := &changes[i]
+		releases := c.Type == Deleted && (c.Old.Kind() == Ephemeral || t.HasLeased(c.Path))
+		if releases && txn.Rules.Has(feature.Switch) && txn.Veto.MayRelease(c.Old) {
 			continue
 		}
 		if err := check(changes[i].Path); err != nil {

@@ -4,15 +4,11 @@ package znode
 // order of their paths (rules S-6, S-7, M-7), and appends the changes. It cannot fail,
 // because ephemeral nodes have no children.
 func (t *Tree) CloseOwner(txn Txn, owner uint64, changes []Change) []Change {
-	return t.unlinkOwned(&txn, t.owners[owner], changes)
-}
-
-// unlinkOwned deletes a set of ephemeral nodes, which may be nil.
-func (t *Tree) unlinkOwned(txn *Txn, set *places, changes []Change) []Change {
+	set := t.owners[owner]
 	if set == nil {
 		return changes
 	}
-	changes = t.unlink(txn, changes, set.all()...)
+	changes = t.unlink(&txn, changes, set.all()...)
 	t.keep()
 	return changes
 }

@@ -45,5 +45,14 @@ func (n *Node) metaHash() uint64 {
 	} {
 		binary.LittleEndian.PutUint64(b[i*8:], v)
 	}
-	return xxhash.Sum64(b[:]) + x.acl.hash(n.at.path) + uint64(x.dueZxid)
+	return xxhash.Sum64(b[:]) + x.acl.hash(n.at.path) + x.seldom.hash()
+}
+
+func (s *seldom) hash() uint64 {
+	if s == nil {
+		return 0
+	}
+	// The odd factors keep changes to different fields from canceling out.
+	return uint64(s.dueZxid) + uint64(s.origin.Czxid)*0x9e3779b185ebca87 + uint64(s.origin.Mzxid)*0xc2b2ae3d27d4eb4f +
+		uint64(s.origin.DeadlineMS)*0x165667b19e3779f9
 }

@@ -129,7 +129,7 @@ func (t *Tree) foreignParent(n *Node) (*Node, *Error) {
 		return nil, &Error{Code: CodeNoNode, Path: above, Detail: "the parent is absent; import it first"}
 	case t.Get(n.Path()) != nil:
 		return nil, &Error{Code: CodeNodeExists, Path: n.Path()}
-	case parent.Kind() == Ephemeral:
+	case parent.Kind() == Ephemeral, parent.Origin().DeadlineMS != 0:
 		return nil, &Error{Code: CodeNoChildrenForEphemerals, Path: above, Detail: "import into an empty tree"}
 	}
 	return parent, nil

@@ -47,6 +47,7 @@ func (l *Loader) Add(r Record) *Error {
 	if n.extra != nil {
 		t.aclBytes += t.acls.move(nil, n)
 		t.deadlines.move(nil, n)
+		t.countOrigins(nil, n)
 	}
 	t.ready.move(nil, n)
 	if n.IsQueue() {

@@ -53,7 +53,29 @@ type extra struct {
 	pzxid    Zxid  // 0 if it equals czxid
 	created  int64 // children ever created (C in rule S-1); the next sequential suffix
 	children int64 // current number of children
-	dueZxid  Zxid  // see [Record].DueZxid
+
+	seldom *seldom // nil if all its fields are zero
+}
+
+// seldom holds the fields that most extras do not need, which keeps an extra at 80 bytes. It is
+// immutable.
+type seldom struct {
+	dueZxid Zxid // see [Record].DueZxid
+	origin  Origin
+}
+
+func newSeldom(dueZxid Zxid, origin Origin) *seldom {
+	if dueZxid == 0 && origin == (Origin{}) {
+		return nil
+	}
+	return &seldom{dueZxid, origin}
+}
+
+func (s *seldom) get() seldom {
+	if s == nil {
+		return seldom{}
+	}
+	return *s
 }
 
 // ordinary is the zero extra, which rare returns for nodes whose extra is nil.

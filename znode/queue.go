@@ -27,7 +27,7 @@ func (n *Node) availableSince() Zxid {
 	if n.hasBecomeDue() {
 		return n.pzxid()
 	}
-	return max(n.czxid, n.rare().dueZxid)
+	return max(n.czxid, n.rare().seldom.get().dueZxid)
 }
 
 // keepPlace prepares n for a new child and returns the version of n to use as the parent. It
@@ -40,7 +40,7 @@ func (t *Tree) keepPlace(txn *Txn, n *Node) *Node {
 		return n
 	}
 	next, x := *n, *n.extra
-	x.dueZxid = n.pzxid()
+	x.seldom = newSeldom(n.pzxid(), n.Origin())
 	next.extra = &x
 	next.hash = n.hash - n.metaHash() + next.metaHash()
 	t.do(step{old: n, new: &next})

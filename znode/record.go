@@ -25,6 +25,7 @@ type Record struct {
 	Leased      bool        // Owner is a lease; see [Node.Lease]
 	Role        Role        // Container, since feature level 16
 	DueZxid     Zxid        // when a delayed queue item became due; 0 until it is first claimed
+	Origin      Origin      // an etcd key or lease in a standby
 }
 
 // Record returns the content of n. It may be called without a lock.
@@ -49,7 +50,8 @@ func (n *Node) Record() Record {
 		NumChildren: n.children(),
 		ACL:         n.ACL(),
 		Leased:      x.leased,
-		DueZxid:     x.dueZxid,
+		DueZxid:     x.seldom.get().dueZxid,
+		Origin:      n.Origin(),
 		Role:        x.role,
 	}
 }
@@ -67,7 +69,7 @@ func nodeWithACL(r *Record, list *acl) *Node {
 	}
 	n.setExtra(extra{
 		owner: r.Owner, ttlMS: r.TTLMS, touchMS: r.TouchMS, aversion: r.Aversion, kind: r.Kind, leased: r.Leased, acl: list,
-		pzxid: r.Pzxid, created: r.Created, children: r.NumChildren, dueZxid: r.DueZxid, role: r.Role,
+		pzxid: r.Pzxid, created: r.Created, children: r.NumChildren, seldom: newSeldom(r.DueZxid, r.Origin), role: r.Role,
 	})
 	n.hash = n.contentHash() + n.metaHash()
 	return n
@@ -104,6 +106,8 @@ func (r *Record) fault(dataMax int) string {
 		return "ephemeral nodes never have children"
 	case r.Mzxid < r.Czxid || r.Pzxid < r.Czxid:
 		return "it was changed before it was created"
+	case !r.Origin.fits(r):
+		return "its origin does not fit its kind"
 	case r.Path == "/" && r.Kind != Persistent:
 		return "the root is persistent"
 	}

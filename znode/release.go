@@ -24,7 +24,8 @@ type Stamps struct {
 // and their counters advance by gap. Since [feature.Breaks], their zxids are also set to txn.Zxid,
 // because the source cluster may have used their old zxids for other transactions. If there are
 // stamps, Release ends at stamps.To, and takes zxids and the ages of TTL nodes from them. A TTL
-// node without a stamp has then expired in the source.
+// node without a stamp has then expired in the source. Nodes keep their [Origin], and leases still
+// do not expire, until [Tree.Adopt].
 func (t *Tree) Release(txn Txn, root, from string, gap int64, stamps Stamps) Replicated {
 	p := replicator{Tree: t, txn: txn}
 	var nodes []*Node
@@ -39,7 +40,12 @@ func (t *Tree) Release(txn Txn, root, from string, gap int64, stamps Stamps) Rep
 	for _, old := range nodes {
 		n := *old
 		txn.skipCounters(&n, gap)
-		if n.Kind().Expires() {
+		switch isLease := n.Origin().DeadlineMS != 0; {
+		case isLease && stamps.ByPath != nil && stamps.ByPath[n.at.path] == nil:
+			n.setOrigin(Origin{DeadlineMS: endedMS})
+		case isLease && stamps.ByPath != nil:
+			n.setOrigin(Origin{DeadlineMS: max(txn.ClockMS+n.extra.ttlMS-stamps.ageMS(old), 1)})
+		case !isLease && n.Kind().Expires():
 			x := *n.extra
 			x.touchMS = txn.ClockMS - stamps.ageMS(old)
 			n.extra = &x
@@ -87,7 +93,8 @@ func (txn *Txn) skipCounters(n *Node, gap int64) {
 	if txn.skipsSequence(n) {
 		x.created = min(x.created+gap, maxCounter)
 	}
-	if txn.Rules.Has(feature.Skips) && !txn.KeepsVersions && n.Kind() != Ephemeral {
+	survives := n.Kind() != Ephemeral || n.Lease() != 0 && txn.Rules.Has(feature.MovedLeases)
+	if txn.Rules.Has(feature.Skips) && !txn.KeepsVersions && survives {
 		n.version = min(n.version+gap, maxCounter)
 		if x.acl != nil || x.aversion > 0 {
 			x.aversion = min(x.aversion+gap, maxCounter)
@@ -130,6 +137,10 @@ func (t *Tree) rewrite(root string, selected func(*Node) bool, change func(*Node
 		}
 		return true
 	})
+	t.rewriteAll(places, change)
+}
+
+func (t *Tree) rewriteAll(places []*place, change func(*Node)) {
 	for _, at := range places {
 		n := *at.node
 		change(&n)
@@ -143,6 +154,6 @@ func (t *Tree) rewrite(root string, selected func(*Node) bool, change func(*Node
 func (n *Node) renumber(z Zxid) {
 	n.czxid, n.mzxid = z, z
 	x := *n.rare()
-	x.pzxid, x.dueZxid = z, 0
+	x.pzxid, x.seldom = z, newSeldom(0, n.Origin())
 	n.setExtra(x)
 }

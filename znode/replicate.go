@@ -36,8 +36,8 @@ const (
 )
 
 // A Delta brings one node up to date with its counterpart in another cluster. [Tree.Replicate]
-// ignores the record's zxids, TouchMS, Owner and NumChildren, because they have no meaning in this
-// cluster.
+// ignores the record's zxids, TouchMS and NumChildren, and an Owner that is not a lease, because they
+// have no meaning in this cluster.
 type Delta struct {
 	Op DeltaKind
 	Record
@@ -46,6 +46,17 @@ type Delta struct {
 	Namespaced bool // the source node is in a namespace, where its ACL has no effect
 
 	AgeMS int64 // DeltaStamp: at least this much of a TTL node's lifetime has passed
+
+	LeftMS int64 // DeltaPut: the time that an etcd lease has left; 0 for other nodes
+}
+
+// fitsKind reports whether r can overwrite n in place. A key can gain or lose its lease, but other
+// kinds cannot change, because the tree indexes nodes by kind.
+func (r *Record) fitsKind(n *Node) bool {
+	if r.Leased {
+		return n.Lease() != 0 || n.Kind() == Persistent && n.children() == 0
+	}
+	return r.Kind == n.Kind() || r.Kind == Persistent && n.Lease() != 0 && r.Origin.Czxid != 0
 }
 
 // shrinks reports whether d has less data than n, or the same amount and a shorter ACL. n may be
@@ -163,7 +174,7 @@ func (p *replicator) prune(r *Replication) *Error {
 			return &Error{Code: CodeBadArguments, Path: d.Path, Detail: "it cannot be mirrored: a counter is out of range"}
 		}
 		listed[d.Path] = d.Op == DeltaPut
-		if n := p.Get(d.Path); n != nil && (d.Op == DeltaDelete || d.Op == DeltaPut && d.Kind != n.Kind() && !p.pinned(d.Path)) {
+		if n := p.Get(d.Path); n != nil && (d.Op == DeltaDelete || d.Op == DeltaPut && !d.fitsKind(n) && !p.pinned(d.Path)) {
 			doomed = append(doomed, n)
 		}
 	}
@@ -229,9 +240,12 @@ func (p *replicator) drop(path string) (all bool, _ *Error) {
 func (p *replicator) overwrite(root string, d *Delta) *Error {
 	r, old := d.Record, p.Get(d.Path)
 	r.Czxid, r.Mzxid, r.Pzxid = p.txn.Zxid, p.txn.Zxid, p.txn.Zxid
-	r.Owner, r.NumChildren, r.Created, r.TouchMS, r.ACL = 0, 0, 0, 0, nil
+	r.NumChildren, r.Created, r.TouchMS, r.ACL, r.Origin = 0, 0, 0, nil, d.origin(p.txn.ClockMS)
 	if p.pinned(r.Path) {
-		r.Kind, r.TTLMS, r.Role = Persistent, 0, 0
+		r.Kind, r.TTLMS, r.Role, r.Leased, r.Origin = Persistent, 0, 0, false, Origin{}
+	}
+	if !r.Leased {
+		r.Owner = 0
 	}
 	if r.Role == 0 && old != nil && old.Kind() == r.Kind { // the source or the mirror predates roles
 		r.Role = old.rare().role
@@ -242,9 +256,8 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 	if broken := r.fault(p.txn.storedBytesMax()); broken != "" {
 		return &Error{Code: CodeBadArguments, Path: r.Path, Detail: "it cannot be mirrored: " + broken}
 	}
-	// The kinds differ only if prune could not remove the old node. A node's kind cannot change in
-	// place, because the tree indexes nodes by kind.
-	if old != nil && old.Kind() != r.Kind {
+	// The kind does not fit only if prune could not remove the old node.
+	if old != nil && !r.fitsKind(old) {
 		return &Error{Code: CodeBadArguments, Path: r.Path, Detail: "it cannot be mirrored: its kind cannot change"}
 	}
 	list, err := p.resolve(p.txn.Caller, &Op{Path: r.Path, ACL: d.ACL})
@@ -256,7 +269,14 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 		return p.insert(root, n)
 	}
 	n.at, n.czxid = old.at, old.czxid
-	n.setChildren(old.pzxid(), old.Created(), old.children())
+	created := old.Created()
+	if r.Leased {
+		created = 0 // as in [Tree.bind]
+	}
+	n.setChildren(old.pzxid(), created, old.children())
+	if n.hasOrigin() && n.Origin() == old.Origin() {
+		n.extra.seldom = old.extra.seldom // so that the extras compare as equal
+	}
 	set := n.version != old.version || n.mtimeMS != old.mtimeMS || n.Null() != old.Null() || !bytes.Equal(n.Data(), old.Data())
 	if p.txn.Rules.Has(feature.Breaks) && n.ctimeMS != old.ctimeMS { // the source has recreated the node
 		n.renumber(p.txn.Zxid)

@@ -49,6 +49,7 @@ func (t *Tree) put(s step) {
 			unpin(t.deadlines.set, &t.expired, n)
 		}
 	}
+	t.countOrigins(s.old, s.new)
 	t.ready.move(s.old, s.new)
 	t.followQueues(s)
 	t.aclBytes += t.acls.move(s.old, s.new)

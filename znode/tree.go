@@ -29,6 +29,8 @@ type Tree struct {
 	ready      readyItems // the ready items of all queues
 	evictable  evictable  // the empty queues that a write may evict
 
+	withOrigin int64 // number of nodes that have an [Origin]
+
 	itemTick int64    // see [Tree.ItemTick]
 	obsolete Obsolete // see [Tree.TakeObsolete]
 

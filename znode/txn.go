@@ -17,7 +17,7 @@ type Txn struct {
 	ClockMS int64  // the cluster clock, ms; expiry depends on it alone (M-11)
 	Owner   uint64 // the writing session, which owns any ephemeral nodes created
 
-	SlackMS int32  // for OpReserve: how far ClockMS is padded beyond the cluster clock
+	SlackMS int32  // how far ClockMS is padded beyond the cluster clock
 	Cluster uint32 // for OpReserve: distinguishes ClockMS from other clusters' clocks
 
 	Caller *access.Caller // the writer's identity; nil may write any path that is not reserved
@@ -66,7 +66,12 @@ type Txn struct {
 	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with
 	// the path of each node that is created, deleted, set or given an ACL. Veto is an interface
 	// because a func field would make Txn incomparable.
-	Veto interface{ Veto(path string) *Error }
+	Veto interface {
+		Veto(path string) *Error
+		// MayRelease reports whether n, an ephemeral node or a lease that owns nodes, can be deleted
+		// without a call of Veto.
+		MayRelease(n *Node) bool
+	}
 }
 
 // version returns v as this transaction's guards compare it: truncated to 31 bits for ZooKeeper.
@@ -193,7 +198,8 @@ type Op struct {
 	Delta int64 // OpIncr: the amount to add. OpDraw: the number of tokens
 
 	// Lease, if not nil, makes an OpCreate or OpSet bind the node to that lease, or unbind it if
-	// the ID is 0. See [Node.Lease]. The native protocol does not carry this field.
+	// the ID is 0. See [Node.Lease]. The native protocol carries this field only for an OpCreate,
+	// since feature level 16.
 	Lease *int64
 
 	// Counters, if not nil, makes an OpCreate or OpSet raise the node's counters to at least these

@@ -28,6 +28,9 @@ func (op *Op) validate(admin bool, etcdMax, pathMax int) *Error {
 		if err := validateWritePath(op.Path, op.Mode.Sequential(), admin, pathMax); err != nil {
 			return err
 		}
+		if op.Lease != nil && nodepath.Name(nodepath.Parent(op.Path)) != KeysName {
+			return &Error{Code: CodeBadArguments, Path: op.Path, Detail: "only the children of a node named " + KeysName + " can have a lease"}
+		}
 		return op.validateData(etcdMax)
 	case OpDelete, OpDeleteTree:
 		if err := validateWritePath(op.Path, false, admin, pathMax); err != nil {

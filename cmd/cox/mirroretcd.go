@@ -24,6 +24,9 @@ func (c *call) warnOfOmittedKeyspaces(m *mirror.Mirror) {
 	if c.Args[0] != "run" || !nodepath.Within(path, keyspace.Root("")) {
 		return
 	}
+	if nodepath.Within(path, keyspace.At(keyspace.Root("")).Keys) {
+		c.out.Note("warning: %s does not contain etcd's leases; mirror %s, or a failover loses the leased keys", path, keyspace.Root(""))
+	}
 	var once sync.Once
 	dial := m.Source.Dial
 	m.Source.Dial = func(ctx context.Context) (*client.Client, error) {

@@ -25,5 +25,5 @@
 //   - Nodes whose names encode no key are hidden, as are the children of keys. A range with a limit
 //     or count_only includes hidden nodes in its count.
 //   - A key with children cannot be deleted or leased through the etcd port. A lease with children
-//     neither expires nor is revoked, even by a restore.
+//     neither expires nor is revoked, and a restore does not replace it.
 package keyspace

@@ -15,7 +15,7 @@ const (
 
 	// KeysName and CompactedName are the names of two children of a keyspace's root: the parent of
 	// all keys, and the node that stores the compaction revision.
-	KeysName, CompactedName = "keys", "compacted"
+	KeysName, CompactedName = znode.KeysName, "compacted"
 )
 
 // Root returns the root of the keyspace for a namespace's members, or for all other clients if
@@ -147,9 +147,8 @@ func LeaseOf(path string, id int64) string {
 // is the ID of the key's lease in hexadecimal. The result is the path of the key "PREFIX/", which
 // need not exist.
 func LockOf(path string, lease int64) string {
-	var digits [17]byte
-	lock, ok := strings.CutSuffix(path, string(strconv.AppendInt(digits[:0], lease, 16)))
-	if !ok || lease == 0 || !IsLock(lock) {
+	lock, ok := znode.CutLockKey(path, lease)
+	if !ok || !IsLock(lock) {
 		return ""
 	}
 	return lock
@@ -164,9 +163,17 @@ func IsLock(path string) bool {
 	return ok
 }
 
-// Transient reports whether a node must be left out of copies of the data. That applies to
-// ephemeral nodes, including leased keys, and to leases. If a lease were copied, its holder could
-// renew it although its keys are gone.
+// Moves reports whether n is a leased key that a mirror of the subtree at root copies. The key of a
+// lock stays behind, and so does a key whose lease is outside the subtree.
+func Moves(n *znode.Node, root string) bool {
+	_, isKey := Of(n.Path())
+	return n.Lease() != 0 && (isKey || n.Origin().Czxid != 0) && !n.IsLockKey() &&
+		nodepath.Within(nodepath.Parent(nodepath.Parent(n.Path())), root)
+}
+
+// Transient reports whether a node cannot be copied as it is. That applies to ephemeral nodes,
+// including leased keys, and to leases. If a lease were copied with its ID, its holder could renew
+// it although its locks are gone.
 func Transient(path string, kind znode.Kind) bool {
 	return kind == znode.Ephemeral || kind == znode.TTL && IsLease(path)
 }

@@ -32,12 +32,16 @@ type Election struct {
 
 // LeaseDeadline returns the cluster time at which the TTL node n expires. If n is a lease, a
 // later election restarts its TTL. Repeated elections must not keep a dead client's locks
-// alive, so together they add at most one TTL. n may be nil.
+// alive, so together they add at most one TTL. A lease in a standby has its source's deadline. n may
+// be nil.
 func LeaseDeadline(n *znode.Node, e Election) (deadlineMS int64, restarted bool) {
 	if n == nil || n.Kind() != znode.TTL {
 		return 0, false
 	}
 	r := n.Record()
+	if r.Origin.DeadlineMS != 0 {
+		return r.Origin.DeadlineMS, false
+	}
 	if e.ClockMS <= r.TouchMS || e.ImportedAt != 0 && r.Mzxid >= e.ImportedAt || !keyspace.IsLease(r.Path) {
 		return r.TouchMS + r.TTLMS, false
 	}

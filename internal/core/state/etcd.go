@@ -1,6 +1,8 @@
 package state
 
 import (
+	"iter"
+
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
@@ -77,31 +79,46 @@ func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
 	return v
 }
 
-// revokeLeases revokes all etcd leases for [State.Refound]. A lock holder could otherwise renew its
-// lease, and never learn that the restore had lost its lock.
-func (s *State) revokeLeases() {
+// Keyspaces iterates in path order over the etcd keyspaces that have a parent node for keys or leases.
+func (s *State) Keyspaces() iter.Seq[keyspace.Space] {
+	return func(yield func(keyspace.Space) bool) {
+		visit := func(namespace string, _ *znode.Node) bool {
+			space := keyspace.At(keyspace.Root(namespace))
+			return s.tree.Get(space.Keys) == nil && s.tree.Get(space.Leases()) == nil || yield(space)
+		}
+		if visit("", nil) {
+			s.tree.Children(access.NamespaceParent, "", visit)
+		}
+	}
+}
+
+// LeaseLeftMS returns how long the etcd lease n has left. The result is negative if the lease is
+// about to be deleted.
+func (s *State) LeaseLeftMS(n *znode.Node) int64 {
+	deadline, _ := kv.LeaseDeadline(n, s.election.Election)
+	return min(deadline-int64(s.sessions.Clock()), n.Stat().TTLMS)
+}
+
+// replaceLeases gives the leased keys new leases for [State.Refound]. A lock holder could otherwise
+// renew its lease, and never learn that the restore had lost its lock.
+func (s *State) replaceLeases() {
 	if !s.has(feature.Etcd) {
 		return
 	}
-	namespaces := []string{""}
-	s.tree.Children(access.NamespaceParent, "", func(name string, _ *znode.Node) bool {
-		namespaces = append(namespaces, name)
-		return true
-	})
-	var revoke []znode.Op
-	for _, namespace := range namespaces {
-		s.tree.Children(keyspace.At(keyspace.Root(namespace)).Leases(), "", func(_ string, n *znode.Node) bool {
-			if keyspace.Transient(n.Path(), n.Kind()) {
-				revoke = append(revoke, znode.Op{Kind: znode.OpDelete, Path: n.Path()})
+	var leases []*znode.Node
+	for space := range s.Keyspaces() {
+		s.tree.Children(space.Leases(), "", func(_ string, n *znode.Node) bool {
+			// A lease with children stays, so that their data is not lost. A standby's leases are
+			// replaced when it is promoted.
+			if n.Kind() == znode.TTL && keyspace.IsLease(n.Path()) && n.Stat().NumChildren == 0 && n.Origin() == (znode.Origin{}) {
+				leases = append(leases, n)
 			}
 			return true
 		})
 	}
-	for i := range revoke {
-		// The delete fails only if the lease node has children. Keep such a lease, so that their
-		// data is not lost.
-		_, changes, _ := s.tree.Apply(znode.Txn{Zxid: s.zxid, Rules: feature.First.Rules()}, revoke[i:i+1], nil, nil)
-		s.tree.EndLeases(s.zxid, changes)
+	txn := znode.Txn{Zxid: s.zxid, ClockMS: int64(s.paddedClock())}
+	for _, n := range leases {
+		s.tree.ReplaceLease(txn, n, s.LeaseLeftMS(n))
 	}
 }
 
@@ -125,12 +142,21 @@ func (s *State) continueAfter(by session.ID, revision znode.Zxid) *znode.Error {
 		return nil
 	case revision > zxidMax/2:
 		return &znode.Error{Code: znode.CodeBadArguments, Detail: "the other service cannot have revision " + revision.String()}
+	case s.has(feature.MovedLeases) && revision <= shortZxid(txn.TimeMS) && s.mayStartMirror(by):
+		// Starting a mirror would advance the zxid as far.
 	case !txn.Caller.Administrator() && (revision > foreignRevisionMax || s.Access().Required() || s.NamespaceOf(by) != ""):
 		return &znode.Error{Code: znode.CodeNoAuth, Path: "/", Detail: "advancing the cluster's revision needs an administrator"}
 	}
 	txn.Zxid = revision
 	s.commit(txn, nil)
 	return nil
+}
+
+// mayStartMirror reports whether the cluster is open to everyone, or the session administers its
+// namespace.
+func (s *State) mayStartMirror(by session.ID) bool {
+	namespace := s.NamespaceOf(by)
+	return !s.Access().Required() || namespace != "" && s.caller(by).AllowedThroughout(access.Admin, access.NamespacePath(namespace))
 }
 
 // ListEtcdKeys sets whether [State.LastWrite] includes an operation for each key that an etcd range

@@ -150,7 +150,7 @@ func TestOnlyAdministratorSkipsToHugeRevision(t *testing.T) {
 	}
 }
 
-func TestRefoundRevokesLeasesAndStartsEpoch(t *testing.T) {
+func TestRefoundReplacesLeasesAndStartsEpoch(t *testing.T) {
 	r := newReplicaAt(t, feature.Etcd)
 	namespaces := []string{"", "pay"}
 	for _, namespace := range namespaces {
@@ -165,8 +165,9 @@ func TestRefoundRevokesLeasesAndStartsEpoch(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, namespace := range namespaces {
-		if space := keyspace.At(keyspace.Root(namespace)); r.s.Tree().Get(space.Keys+"/b") == nil || r.s.Tree().Len() != before-4 {
-			t.Errorf("%s: %d of %d nodes are left, want all but two leases and their keys", space.Keys, r.s.Tree().Len(), before)
+		if space := keyspace.At(keyspace.Root(namespace)); r.s.Tree().Len() != before || r.s.Tree().Get(space.Lease(7)) != nil ||
+			r.s.Tree().Get(space.Lease(r.s.Tree().Get(space.Keys+"/a").Lease())) == nil {
+			t.Errorf("%s: %d of %d nodes are left, want all, and a new lease", space.Keys, r.s.Tree().Len(), before)
 		}
 	}
 	r.restoreFromSnapshot()

@@ -214,6 +214,9 @@ func (s *State) checkLoop(c *wire.MirrorCommand) *znode.Error {
 // applyBatch applies c.Batch and advances m's checkpoint in one transaction.
 func (s *State) applyBatch(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
 	b := &c.Batch
+	if b.Source == m.Source && m.Checkpoint.Leases && !b.From.Leases && b.From.Zxid >= m.Checkpoint.Zxid && !b.To.Leases {
+		return mirrorError(wire.CodeUnimplemented, m.Path, "the standby has leased etcd keys, which this mirror would not update; upgrade cox")
+	}
 	if b.Source != m.Source || b.Path != m.SourcePath || b.From != m.Checkpoint {
 		return mirrorError(wire.CodeMismatch, m.Path, "the batch does not start at the checkpoint")
 	}

@@ -99,6 +99,8 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 	s.recordMetadata(done.Before)
 	m.Unreleased = done.Unfinished
 	if m.Unreleased == "" {
+		// In a switch-over, the stamps have already put the keys in order.
+		s.skipTo(s.tree.Adopt(txn, m.Path, c.Order == 0))
 		m.Phase, m.Revoked = wire.MirrorPromoted, nil
 		s.breakHistory(Promoted, m.Path, s.zxid)
 	}

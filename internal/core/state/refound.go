@@ -2,8 +2,12 @@ package state
 
 import (
 	"errors"
+	"strconv"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/session"
@@ -27,6 +31,34 @@ func (s *State) SkipCounters(root string, gap int64) {
 	if gap > 0 {
 		s.tree.SkipCounters(root, gap, func(path string) bool { return !access.Reserved(path) && s.readOnlyAt(path) == nil })
 	}
+}
+
+// FindSequential returns the path of a node in the subtree at root whose number a restore could issue
+// again, or "". That is a node whose name ends with a number that its parent's counter has passed,
+// unless it belongs to a recipe or a standby.
+func (s *State) FindSequential(root string) (path string) {
+	s.tree.WalkFrom(root, root, func(n *znode.Node) bool {
+		name := n.Name()
+		number, err := strconv.ParseUint(name[max(len(name)-layout.SequenceDigits, 0):], 10, 64)
+		if err != nil || len(name) < layout.SequenceDigits || int64(number) >= s.tree.Get(nodepath.Parent(n.Path())).Created() {
+			return true
+		}
+		_, isKey := keyspace.Of(n.Path())
+		if !isKey && !keyspace.IsLease(n.Path()) && !access.Reserved(n.Path()) && s.readOnlyAt(n.Path()) == nil && !isRecipeNode(n) {
+			path = n.Path()
+		}
+		return path == ""
+	})
+	return path
+}
+
+// isRecipeNode reports whether n, whose name ends with a number, belongs to a recipe. Recipes do not
+// rely on such numbers being unique across a break in history.
+func isRecipeNode(n *znode.Node) bool {
+	if n.Kind() == znode.Ephemeral {
+		return n.Contends() || strings.HasPrefix(n.Name(), layout.MemberPrefix) || strings.HasPrefix(n.Name(), layout.TicketPrefix)
+	}
+	return layout.IsItem(n.Path()) || layout.ParseVersion(n.Name()) != 0
 }
 
 // itemIDGap is how many item IDs a restore skips in each queue. Promoting a standby skips the same
@@ -58,7 +90,7 @@ func (s *State) RaiseZxid(z znode.Zxid) { s.zxid = max(s.zxid, z) }
 // it first starts at wall clock time nowMS.
 func (s *State) FirstZxid(nowMS int64) znode.Zxid { return s.zxidAfterBreak(s.zxid, nowMS) }
 
-// Refound turns the state into that of a new cluster: it closes all sessions and revokes all etcd
+// Refound turns the state into that of a new cluster: it closes all sessions and replaces all etcd
 // leases in one transaction, and forgets all servers. The result depends only on the state, so
 // members that are restored separately agree. The first log entry then moves the zxid past those of
 // earlier clusters and makes the identity unique.
@@ -79,7 +111,7 @@ func (s *State) Refound() error {
 		s.callers.forget(id)
 		s.tree.EndLeases(s.zxid, s.tree.CloseOwner(znode.Txn{Zxid: s.zxid, Owner: uint64(id), Rules: feature.First.Rules()}, uint64(id), nil))
 	}
-	s.revokeLeases()
+	s.replaceLeases()
 	s.supersedeFrozen()
 	clock, _, _, tombstones := s.sessions.Snapshot()
 	var err error

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -19,6 +20,10 @@ import (
 // and lets the others release their nodes. Those that remain cannot renew: a lease's renewal is a
 // write, and a session is disconnected and cannot attach again. Both then expire by the usual rules,
 // which already guarantee that their clients have given up.
+//
+// If the successor copies leases ([wire.Successor].Leases), a lease whose keys all move is not a
+// holder. Its keys last at least as long in the successor, so they cannot be taken over early. They
+// cannot be deleted meanwhile either, because the successor would not learn of that.
 
 // switchOver applies one step of a switch-over. Its sender has read the mirror record at c.Path. A
 // step can be delayed arbitrarily, so it applies only if the record's Settled zxid is still the one
@@ -67,7 +72,7 @@ func (s *State) freeze(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand
 	if err := cmp.Or(s.checkRoom(c.Path, true), s.checkReplaceable(txn.Caller, c)); err != nil {
 		return err
 	}
-	for _, n := range s.tree.Holders(c.Path) {
+	for _, n := range s.holders(c.Path, next) {
 		if n.Lease() == 0 && !s.mayEvict(session.ID(txn.Owner), session.ID(n.Stat().Owner)) {
 			return mirrorError(wire.CodeNoAuth, c.Path, "only an administrator may disconnect the session that owns %s", n.Path())
 		}
@@ -82,6 +87,33 @@ func (s *State) freeze(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand
 	s.commit(txn, nil)
 	m.Phase, m.Settled, m.Successor = wire.MirrorFrozen, txn.Zxid, next
 	return nil
+}
+
+// holders returns one node for each holder in the subtree at root, which is moving to next.
+func (s *State) holders(root string, next wire.Successor) []*znode.Node {
+	return slices.DeleteFunc(s.tree.Holders(root), func(n *znode.Node) bool {
+		return next.Leases && n.Lease() != 0 && s.leaseMoves(znode.LeasePath(nodepath.Parent(n.Path()), n.Lease()), root)
+	})
+}
+
+// leaseMoves reports whether a mirror of root copies all keys of the lease at path.
+func (s *State) leaseMoves(path, root string) bool {
+	return !slices.ContainsFunc(s.tree.Leased(path), func(n *znode.Node) bool { return !keyspace.Moves(n, root) })
+}
+
+// MayRelease reports whether a client may delete n although its subtree may be read-only. See
+// [znode.Txn].Veto.
+func (w directWriter) MayRelease(n *znode.Node) bool {
+	m := w.state.readOnlyAt(n.Path())
+	switch {
+	case n.Origin() != znode.Origin{}:
+		return false
+	case m == nil || !m.Successor.Leases:
+		return true
+	case n.Kind() == znode.Ephemeral:
+		return !keyspace.Moves(n, m.Path)
+	}
+	return !w.state.leaseMoves(n.Path(), m.Path)
 }
 
 // mayEvict reports whether session by may disconnect the session holder. It may if it could kill
@@ -111,7 +143,7 @@ func (s *State) expiresWithin(n *znode.Node, root string) (ms int64) {
 // subtree has ephemeral nodes whose owners would expire within c.WaitMS. With c.Force, it also
 // disconnects the sessions that own ephemeral nodes there.
 func (s *State) supersede(m *wire.MirrorState, c *wire.MirrorCommand) (err *znode.Error) {
-	for _, n := range s.tree.Holders(m.Path) {
+	for _, n := range s.holders(m.Path, m.Successor) {
 		if c.Force && n.Lease() == 0 {
 			s.effects = append(s.effects, Effect{Kind: Evicted, Session: session.ID(n.Stat().Owner), Detail: evictedDetail(m)})
 		}

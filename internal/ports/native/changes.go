@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/core/visible"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -92,8 +93,12 @@ func (r *Responder) redactMirror(tree *znode.Tree, m *wire.MirrorState) {
 // changes serves a mirror's request for the next batch of changes after its checkpoint.
 func (r *Responder) changes(tree *znode.Tree, req *wire.Request) {
 	b := batcher{View: &r.view, tree: tree, stamps: req.Stamps, anonymous: r.view.State.CallerOf(access.Identity{}), MirrorBatch: wire.MirrorBatch{
-		Source: wire.Cluster(r.view.State.Cluster()), Path: req.Path, Fence: r.zxid, From: wire.Checkpoint{Zxid: req.Since, Next: req.After},
+		Source: wire.Cluster(r.view.State.Cluster()), Path: req.Path, Fence: r.zxid, From: wire.Checkpoint{Zxid: req.Since, Next: req.After, Leases: req.HasLeases},
 	}}
+	b.leases = req.Leases && r.view.State.Level() >= state.LevelNewest
+	if m := r.view.State.Superseded(req.Path, false); req.Stamps && m != nil {
+		b.leases = m.Successor.Leases
+	}
 	var err *znode.Error
 	switch {
 	case b.Source == wire.Cluster{}:
@@ -132,6 +137,7 @@ type batcher struct {
 	tree      *znode.Tree
 	anonymous *access.Caller
 	stamps    bool // list only the zxids and age of each node; see [znode.DeltaStamp]
+	leases    bool // see [wire.Checkpoint].Leases
 
 	bytes   int    // encoded size of the deltas and keys so far
 	scratch []byte // buffer for measuring encoded deltas
@@ -154,8 +160,11 @@ func (b *batcher) fill() *znode.Error {
 	case b.stamps:
 		b.To.Zxid = b.State.Zxid()
 	case b.From.Next == "/" || b.From.Zxid < settled || !b.resumable():
-		b.To = wire.Checkpoint{Zxid: b.State.Zxid(), Next: "/"}
+		b.To = wire.Checkpoint{Zxid: b.State.Zxid(), Next: "/", Leases: b.leases}
 		b.addKeys()
+	case b.leases && !b.From.Leases:
+		b.rewindToKeys()
+		return nil
 	default:
 		if err := b.addHistory(); err != nil {
 			return err
@@ -171,13 +180,32 @@ func (b *batcher) fill() *znode.Error {
 	return b.addListing()
 }
 
+// rewindToKeys makes a mirror that has not copied leases so far list the nodes again, from the first
+// etcd keyspace onward.
+func (b *batcher) rewindToKeys() {
+	b.To.Leases = true
+	for space := range b.State.Keyspaces() {
+		if !nodepath.Overlap(space.Keys, b.Path) {
+			continue
+		}
+		next := "/"
+		if nodepath.Within(space.Keys, b.Path) && visible.Path(b.Caller, b.tree, space.Keys) {
+			next = nodepath.Rebase(space.Keys, b.Path, "/")
+		}
+		if b.To.Complete() || nodepath.Compare(next, b.To.Next) < 0 {
+			b.To.Next = next
+		}
+		return
+	}
+}
+
 // mayContinue returns an error if the path at which the client asks to continue (the checkpoint's
 // Next) lies below a node that it may not read. Otherwise the client could discover the names of
 // that node's children by trying different paths.
 func (b *batcher) mayContinue() (err *znode.Error) {
 	for next := cmp.Or(b.From.Next, "/"); next != "/"; {
 		next = nodepath.Parent(next)
-		if n := durable(b.tree.Get(nodepath.Rebase(next, "/", b.Path))); n != nil && !visible.Node(b.Caller, n) {
+		if n := b.durable(b.tree.Get(nodepath.Rebase(next, "/", b.Path))); n != nil && !visible.Node(b.Caller, n) {
 			err = b.unreadable(n) // report the highest such node, which reveals the least
 		}
 	}
@@ -265,9 +293,9 @@ func (b *batcher) addHistory() *znode.Error {
 	past, _ := b.History.Past(b.tree, b.Path, b.To.Zxid, b.State.Zxid()) // cannot fail, because fill has checked that the history reaches this far
 	deleted := ""
 	for _, path := range slices.SortedFunc(maps.Keys(touched), nodepath.Compare) {
-		t, n := touched[path], durable(past.Get(b.tree, path))
+		t, n := touched[path], b.durable(past.Get(b.tree, path))
 		var deltas []znode.Delta
-		if old := durable(t.old); old != nil && (n == nil || n.Stat().Czxid > b.From.Zxid) && (deleted == "" || !nodepath.Within(path, deleted)) {
+		if old := b.durable(t.old); old != nil && (n == nil || n.Stat().Czxid > b.From.Zxid) && (deleted == "" || !nodepath.Within(path, deleted)) {
 			if !visible.Node(b.Caller, old) {
 				return b.skipUnreadable(b.unreadable(old))
 			}
@@ -299,7 +327,7 @@ func (b *batcher) skipUnreadable(failure *znode.Error) (err *znode.Error) {
 	b.To.Next = nodepath.Rebase(failure.Path, b.Path, "/") // safe, because failure.Path is a name that the client may learn
 	visited := 0
 	b.tree.WalkFrom(b.Path, failure.Path, func(n *znode.Node) bool {
-		if durable(n) != nil {
+		if b.durable(n) != nil {
 			err = b.mayCopy(n)
 		}
 		visited++
@@ -318,7 +346,7 @@ func (b *batcher) addListing() (err *znode.Error) {
 		if visited == 1 {
 			limit = wire.MirrorBatchBytesMax
 		}
-		if durable(n) == nil {
+		if b.durable(n) == nil {
 			// Do not end the batch at a node that the client may not read, because To.Next would
 			// reveal its name.
 			fits = fits || !visible.Node(b.Caller, n)
@@ -335,10 +363,15 @@ func (b *batcher) addListing() (err *znode.Error) {
 	return err
 }
 
-// durable returns n, or nil if n is ephemeral. An etcd lease and the nodes below it count as
-// ephemeral.
-func durable(n *znode.Node) *znode.Node {
-	if n == nil || n.Kind() == znode.Ephemeral {
+// durable returns n, or nil if the mirror does not copy it. It never copies a session's nodes, the
+// keys of etcd locks, or the nodes below a lease.
+func (b *batcher) durable(n *znode.Node) *znode.Node {
+	switch {
+	case n == nil:
+		return nil
+	case b.leases && (keyspace.Moves(n, b.Path) || isLease(n)):
+		return n
+	case n.Kind() == znode.Ephemeral:
 		return nil
 	}
 	for path := n.Path(); strings.Contains(path, "/"+znode.LeasesName+"/"); path = nodepath.Parent(path) {
@@ -349,18 +382,34 @@ func durable(n *znode.Node) *znode.Node {
 	return n
 }
 
+// isLease reports whether n is an etcd lease, or a standby's copy of one at any path.
+func isLease(n *znode.Node) bool {
+	return n.Kind() == znode.TTL && (keyspace.IsLease(n.Path()) || n.Origin().DeadlineMS != 0)
+}
+
 func (b *batcher) put(n *znode.Node) znode.Delta {
 	if b.stamps {
 		d := znode.Delta{Op: znode.DeltaStamp, Record: n.Record()}
-		if d.Kind == znode.TTL {
+		if isLease(n) {
+			d.AgeMS = d.TTLMS - b.State.LeaseLeftMS(n)
+		} else if d.Kind == znode.TTL {
 			d.AgeMS = int64(b.State.Sessions().Clock()) - d.TouchMS
 		}
 		return d
 	}
-	return znode.Delta{
+	d := znode.Delta{
 		Op: znode.DeltaPut, Record: n.Mirrored(),
 		Private: !b.anonymous.Allowed(access.Read, n.Path(), n.ACL()), Namespaced: b.State.Access().NamespaceAt(n.Path()) != "",
 	}
+	switch _, isKey := keyspace.Of(n.Path()); {
+	case !b.leases:
+		d.Origin = znode.Origin{}
+	case isLease(n):
+		d.LeftMS = max(b.State.LeaseLeftMS(n), 1)
+	case isKey && d.Origin.Czxid == 0 && (n.Kind() == znode.Persistent || d.Leased):
+		d.Origin = znode.Origin{Czxid: d.Czxid, Mzxid: d.Mzxid}
+	}
+	return d
 }
 
 // add appends deltas to the batch, converting their absolute paths to paths relative to the

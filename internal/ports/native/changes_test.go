@@ -88,18 +88,25 @@ func (c *cluster) mirror(action wire.MirrorAction, root string, b wire.MirrorBat
 	return c.send(wire.Request{Kind: wire.Mirror, Mirror: &wire.MirrorCommand{Action: action, Path: root, Batch: b, SequenceGap: 1000}})
 }
 
-func (c *cluster) requestBatch(root string, from wire.Checkpoint) ([]byte, wire.Code) {
-	out, code, _ := new(Responder).Respond(nil, View{State: c.State, History: c.history, Caller: c.reader},
-		&wire.Request{Kind: wire.Changes, Path: root, Since: from.Zxid, After: from.Next})
+func (c *cluster) respond(req *wire.Request) ([]byte, wire.Code) {
+	out, code, _ := new(Responder).Respond(nil, View{State: c.State, History: c.history, Caller: c.reader}, req)
 	return out, code
 }
 
+func (c *cluster) requestBatch(root string, from wire.Checkpoint) ([]byte, wire.Code) {
+	return c.respond(&wire.Request{Kind: wire.Changes, Path: root, Since: from.Zxid, After: from.Next})
+}
+
 func (c *cluster) batch(root string, from wire.Checkpoint) wire.MirrorBatch {
-	out, code := c.requestBatch(root, from)
+	return c.batchFor(&wire.Request{Kind: wire.Changes, Path: root, Since: from.Zxid, After: from.Next})
+}
+
+func (c *cluster) batchFor(req *wire.Request) wire.MirrorBatch {
+	out, code := c.respond(req)
 	reply, _ := wire.DecodeServerFrame(out[4:])
 	b, err := wire.DecodeMirrorBatch(reply.Result)
 	if code != wire.CodeOK || err != nil {
-		c.Fatalf("batch from %v: %v, %v", from, code, err)
+		c.Fatalf("batch from %v at %q: %v, %v", req.Since, req.After, code, err)
 	}
 	return b
 }
@@ -395,6 +402,11 @@ func FuzzMirrorBatch(f *testing.F) {
 		{Op: znode.DeltaDelete, Record: znode.Record{Path: "/0/1"}},
 		{Op: znode.DeltaPut, Record: znode.Record{Path: "/0", Kind: znode.TTL, TTLMS: 1}},
 		{Op: znode.DeltaCount, Record: znode.Record{Path: "/0", Created: 2}},
+	}}))
+	f.Add(wire.AppendMirrorBatch(nil, &wire.MirrorBatch{Path: "/app", From: wire.Checkpoint{Next: "/"}, To: wire.Checkpoint{Leases: true}, Deltas: []znode.Delta{
+		{Op: znode.DeltaPut, Record: znode.Record{Path: "/0/1", Kind: znode.Ephemeral, Owner: 7, Origin: znode.Origin{Czxid: 1, Mzxid: 2}}},
+		{Op: znode.DeltaPut, Record: znode.Record{Path: "/leases"}},
+		{Op: znode.DeltaPut, Record: znode.Record{Path: "/leases/0000000000000007", Kind: znode.TTL, TTLMS: 9000}, LeftMS: 5000},
 	}}))
 	f.Fuzz(func(t *testing.T, encoded []byte) {
 		b, err := wire.DecodeMirrorBatch(encoded)

@@ -13,8 +13,8 @@ const (
 // Changes tells operators what [Newest] changes.
 const Changes = "a recipe's parent keeps its data and ACL, idle queues give way to any write, " +
 	"a session may always delete its own ephemeral nodes, a lock has one holder across libraries, " +
-	"etcd can be imported and roles can name its keys, " +
-	"etcd keys and leases cannot have children, errors carry a reason code, and rate limiters reject the clients of 0.8.0 and earlier"
+	"etcd can be imported and roles can name its keys, etcd keys and leases cannot have children, " +
+	"standbys keep leased etcd keys, errors carry a reason code, and rate limiters reject the clients of 0.8.0 and earlier"
 
 // The changes to Apply, and the level at which each takes effect.
 const (
@@ -85,8 +85,9 @@ const (
 	ClosedSubtrees Level = 16 // a mirror can make a standby require logins in an open cluster
 	EtcdLeaves     Level = 16 // etcd keys and leases have no children, and only a lease ends a key
 
-	KeyGrants  Level = 16 // a role can name an etcd key or key prefix
-	EtcdImport Level = 16 // etcd keys and leases can be imported with their revisions
+	KeyGrants   Level = 16 // a role can name an etcd key or key prefix
+	EtcdImport  Level = 16 // etcd keys and leases can be imported with their revisions
+	MovedLeases Level = 16 // standbys and imports keep leased etcd keys, and the order of revisions
 )
 
 // Rules is the set of changes that are in effect at some level. The zero value has all of them.

@@ -16,6 +16,7 @@ const (
 	PermitsName   = "permits"   // parent of a semaphore's permits
 	PermitPrefix  = "permit-"   // a child of PermitsName
 	ConsumersName = "consumers" // parent of a queue's waiting consumers
+	MemberPrefix  = "member-"   // a member of a group or double barrier
 	TicketPrefix  = "ticket-"   // a consumer that is about to claim an item
 	ClaimName     = "claim"     // child of a claimed queue item
 	DelayName     = "delay"     // child of a lock that has a lock-delay

@@ -15,7 +15,8 @@
 //
 //   - The checkpoint has a zxid and a path, Next. The nodes that sort before Next equal the
 //     source's as of that zxid, apart from ephemeral nodes and the nodes' zxids. If Next is empty,
-//     that holds for the whole subtree.
+//     that holds for the whole subtree. Leased etcd keys count as ephemeral only if they contend for a
+//     lock, or if a cluster is below feature level 16.
 //   - A batch applies only at the checkpoint where it starts, and so at most once.
 //   - Nothing else changes the subtree until it is promoted, and no batch applies afterwards.
 //   - A standby with the same quotas and limits as its source can always catch up, if necessary by
@@ -46,7 +47,7 @@
 //	promote    superseded   writable
 //	reverse    standby      writable
 //
-// Holders are the sessions and leases that still own ephemeral nodes in the source. Supersede is
+// Holders are the sessions and leases that still own nodes that the target lacks. Supersede is
 // the commit point. The source accepts either a supersede or a thaw, and the target is promoted
 // only after a supersede, so the two are never writable at the same time. Each step names the
 // record for which it was planned, and so has no effect if it arrives late. TestSwitchModel checks
@@ -75,6 +76,13 @@
 //
 // The rows apply with the roles exchanged too, so a mirror also acts on a failover that its source
 // has recorded. TestFailoverModel checks them.
+//
+// # etcd keys
+//
+// A standby stores each key's revisions in the source, and each lease's deadline (see znode.Origin).
+// The last step of a promotion ranks the keys by those revisions, and replaces every lease by one with
+// a new ID and the remaining time. A mirror whose checkpoint predates feature level 16 copies the keys
+// again once both clusters have that level. TestLeasedKeysModel in internal/ports/native checks this.
 //
 // # Limits
 //

@@ -24,6 +24,9 @@ const (
 	// heartbeatInterval is how often an idle mirror advances its checkpoint, which keeps the reported
 	// lag current and the checkpoint within the source's history.
 	heartbeatInterval = time.Second
+
+	// leasesLevel is the feature level at which a standby can hold etcd's leases.
+	leasesLevel = 16
 )
 
 // batch is a fetched batch.
@@ -41,6 +44,7 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 	if err := guard.begin(ctx, state.Source); err != nil {
 		return err
 	}
+	l.readTargetLevel(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	batches := make(chan batch)
 	fetcher, fetching := errgroup.WithContext(ctx)
@@ -86,20 +90,32 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 	return fetcher.Wait()
 }
 
-// reportLevels warns once if the source's feature level stores something that the target's cannot.
-func (l *link) reportLevels(ctx context.Context, sourceLevel uint64) {
-	if sourceLevel == l.comparedLevel {
+// readTargetLevel updates l.targetLevel, unless the target is known to hold leases. It ignores a
+// failure, because the mirror adds the leases to its copy after a later attempt.
+func (l *link) readTargetLevel(ctx context.Context) {
+	if l.targetLevel.Load() >= leasesLevel {
 		return
 	}
 	back := &link{Mirror: l.Reversed(), source: l.target}
-	target, err := back.fetch(ctx, wire.Cluster{}, wire.Checkpoint{Zxid: l.target.LastZxid()})
-	if err != nil {
-		return // the next check tries again
+	if target, err := back.fetch(ctx, wire.Cluster{}, wire.Checkpoint{Zxid: l.target.LastZxid()}); err == nil {
+		l.targetLevel.Store(target.Level)
+	}
+}
+
+// reportLevels warns once if the source's feature level stores something that the target's cannot.
+func (l *link) reportLevels(ctx context.Context, sourceLevel uint64) {
+	if l.targetLevel.Load() < sourceLevel {
+		l.readTargetLevel(ctx)
+	}
+	targetLevel := l.targetLevel.Load()
+	if sourceLevel == l.comparedLevel || targetLevel == 0 {
+		return
 	}
 	l.comparedLevel = sourceLevel
-	if target.Level < sourceLevel {
+	if targetLevel < sourceLevel {
 		l.Notify(Event{"level", fmt.Sprintf("the standby has feature level %d and its source %d; after a promotion at that level, "+
-			"a recipe's parent would be deleted with its data and ACL once it is empty; see coxswain members level", target.Level, sourceLevel)})
+			"a recipe's parent would be deleted with its data and ACL once it is empty, and etcd's leased keys and order of revisions "+
+			"would be lost; see coxswain members level", targetLevel, sourceLevel)})
 	}
 }
 
@@ -136,7 +152,11 @@ func (l *link) fetch(ctx context.Context, source wire.Cluster, from wire.Checkpo
 		return b, err
 	}
 	b.requested = time.Now()
-	b.MirrorBatch, err = l.source.MirrorBatch(ctx, l.Source.Path, source, from)
+	read := l.source.MirrorBatch
+	if from.Leases || l.targetLevel.Load() >= leasesLevel {
+		read = l.source.MirrorBatchWithLeases
+	}
+	b.MirrorBatch, err = read(ctx, l.Source.Path, source, from)
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == wire.CodeMismatch {
 		return b, fmt.Errorf("%w: it follows cluster %v, and %s", ErrOtherSource, source, e.Detail)
 	} else if err != nil {
@@ -169,6 +189,8 @@ func (l *link) announceResync(b *wire.MirrorBatch) {
 	switch {
 	case b.Listed == "/" && b.From.Next != "/":
 		resyncing("the source's history no longer reaches back to the checkpoint; comparing all nodes")
+	case b.From.Complete() && !b.To.Complete() && b.To.Leases != b.From.Leases:
+		resyncing("both clusters have reached feature level 16; copying etcd's keys again, with their leases")
 	case b.From.Complete() && !b.To.Complete():
 		resyncing("a source transaction exceeds one request; copying it in parts")
 	case !b.To.Complete() && l.last.Kind != string(standby.Resynchronizing):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -151,6 +152,8 @@ type link struct {
 	// last attempt to copy them succeeded.
 	accessChanges *client.PersistentWatch
 	accessFirst   bool // set by a reset, which copies users before nodes
+
+	targetLevel atomic.Uint64 // the target's feature level when it was last read; 0 if unknown
 }
 
 func (m *Mirror) connected(ctx context.Context, f func(*link, context.Context) error) error {
@@ -222,6 +225,7 @@ func (l *link) run(ctx context.Context) error {
 // start sends the first batch to the target with the given action, which makes the target a
 // standby. settled is passed on as [wire.MirrorCommand].Settled.
 func (l *link) start(ctx context.Context, action wire.MirrorAction, settled client.Zxid) error {
+	l.readTargetLevel(ctx)
 	b, err := l.fetch(ctx, wire.Cluster{}, wire.Checkpoint{Next: "/"})
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -15,6 +16,7 @@ import (
 // prepare does as much as possible while the source is still writable. It checks the preconditions
 // and lets the target catch up, so that draining takes only a moment.
 func (s *switchOver) prepare(ctx context.Context) error {
+	s.readTargetLevel(ctx)
 	now, err := s.probe(ctx)
 	if err != nil {
 		return err
@@ -30,7 +32,7 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	if err := s.send(ctx, wire.MirrorCommand{Action: wire.MirrorReport}); err != nil {
 		return err
 	}
-	for s.to.is(wire.MirrorStandby) && !s.to.holds(now.Fence) {
+	for s.to.is(wire.MirrorStandby) && (!s.to.holds(now.Fence) || now.To.Leases && !s.to.record.Checkpoint.Leases) {
 		if err := s.carry(ctx); err != nil && !errors.Is(err, client.ErrMismatch) {
 			return err
 		}
@@ -68,6 +70,7 @@ func (s *switchOver) announceLeftovers(ctx context.Context) {
 		case err != nil:
 			announce("any ephemeral nodes and leased keys, and any locks outside %s; listing them failed: %v", s.Source.Path, err)
 			return
+		case s.copiesKey(e):
 		case e.Stat.Kind == znode.Ephemeral && nodepath.Within(e.Path, s.Source.Path):
 			inside = append(inside, e.Path)
 		case (e.Stat.Kind == znode.Ephemeral || e.Stat.Kind == znode.TTL) && !nodepath.Within(e.Path, s.Source.Path):
@@ -80,6 +83,13 @@ func (s *switchOver) announceLeftovers(ctx context.Context) {
 	if len(outside) > 0 {
 		announce("ephemeral and TTL nodes outside %s, whose locks can get a second holder at %s: %s", s.Source.Path, s.Target.Address, sample(outside))
 	}
+}
+
+// copiesKey reports whether e is a leased etcd key that the target has; see [keyspace.Moves].
+func (s *switchOver) copiesKey(e client.Entry) bool {
+	lease := keyspace.LeaseOf(e.Path, int64(e.Stat.Owner))
+	return s.to.record.Checkpoint.Leases && lease != "" && keyspace.LockOf(e.Path, int64(e.Stat.Owner)) == "" &&
+		nodepath.Within(e.Path, s.Source.Path) && nodepath.Within(lease, s.Source.Path)
 }
 
 // sample lists the first few paths or names.

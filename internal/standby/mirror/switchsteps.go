@@ -116,6 +116,7 @@ func (s *switchOver) tellSource(ctx context.Context, c wire.MirrorCommand) error
 
 func (s *switchOver) freeze(ctx context.Context) error {
 	next := wire.Successor{Cluster: s.to.cluster, Path: s.Target.Path, Address: s.Target.Address, Zxid: s.target.LastZxid()}
+	next.Leases = s.to.record.Checkpoint.Leases
 	err := s.tellSource(ctx, wire.MirrorCommand{Action: wire.MirrorFreeze, Successor: next, Force: s.Force})
 	switch e, _ := errors.AsType[*client.Error](err); {
 	case errors.Is(err, client.ErrNotEmpty):

@@ -58,7 +58,7 @@ func (s *servers) restore(file []byte) *servers {
 		s.fail("B1: a healthy cluster has no backup to restore: %v", err)
 		return nil
 	}
-	want := imageOf(st.Tree(), "/").durable()
+	want := imageOf(st.Tree(), "/").restored(st)
 	if err := st.Refound(); err != nil {
 		s.fail("B2: %v", err)
 		return nil
@@ -73,7 +73,7 @@ func (s *servers) restore(file []byte) *servers {
 		}
 		n.mount()
 	}
-	if got := imageOf(st.Tree(), "/"); !maps.Equal(got, want) || st.Sessions().Len() > 0 {
+	if got := imageOf(st.Tree(), "/").withoutLeases(); !maps.Equal(got, want) || st.Sessions().Len() > 0 {
 		s.fail("B2: a restored cluster has %d sessions and differs from its backup: %s", st.Sessions().Len(), got.difference(want))
 	}
 	issued := s.truth.st.Zxid()

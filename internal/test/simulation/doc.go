@@ -78,7 +78,7 @@
 //	J2  A rate limit holds across elections and switch-overs. A restored or promoted cluster refills
 //	    a bucket for the time that has passed.
 //	B1  A backup is a state of its cluster from no earlier than its request.
-//	B2  A restored cluster has the backup's durable nodes, a new identity and higher zxids.
+//	B2  A restored cluster has the backup's durable nodes and leased keys, a new identity and higher zxids.
 //	B3  A cluster that is recovered from one member has every write that this member has synced,
 //	    and higher zxids. The other members exit.
 //	M1  A standby equals its source as of its checkpoint, also at the end of a chain.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -39,6 +41,21 @@ func (m image) durable() image {
 	maps.DeleteFunc(m, func(path string, n nodeImage) bool {
 		return n.Kind == znode.Ephemeral || strings.HasPrefix(path, etcdSpace.Leases()+"/")
 	})
+	return m
+}
+
+// restored returns what a restore of st keeps of m, an image of its whole tree, apart from the leases.
+func (m image) restored(st *state.State) image {
+	maps.DeleteFunc(m, func(path string, n nodeImage) bool {
+		key := st.Tree().Get(path)
+		return n.Kind == znode.Ephemeral && (!keyspace.Moves(key, "/") || st.LeaseLeftMS(st.Tree().Get(etcdSpace.Lease(key.Lease()))) < 0)
+	})
+	return m.withoutLeases()
+}
+
+// withoutLeases removes the etcd leases, and the count of those that were ever granted.
+func (m image) withoutLeases() image {
+	maps.DeleteFunc(m, func(path string, _ nodeImage) bool { return nodepath.Within(path, etcdSpace.Leases()) })
 	return m
 }
 

@@ -4,8 +4,10 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -107,6 +109,20 @@ func restores(r *run) {
 }
 
 func (r *run) refound() {
+	// The recorded releases deleted the leases and their keys. A restore is not part of the log, so
+	// this release need not do the same.
+	tree, txn := r.s.Tree(), znode.Txn{Zxid: r.s.Zxid() + 1, Rules: feature.First.Rules()}
+	var revoke []znode.Op
+	tree.Walk("/", "", func(n *znode.Node) bool {
+		if n.Kind() == znode.TTL && keyspace.IsLease(n.Path()) && r.s.Level() >= feature.Etcd {
+			revoke = append(revoke, znode.Op{Kind: znode.OpDelete, Path: n.Path()})
+		}
+		return true
+	})
+	for i := range revoke {
+		_, changes, _ := tree.Apply(txn, revoke[i:i+1], nil, nil) // a lease with children stays
+		tree.EndLeases(txn.Zxid, changes)
+	}
 	if err := r.s.Refound(); err != nil {
 		r.t.Fatal(err)
 	}
