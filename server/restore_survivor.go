@@ -62,6 +62,9 @@ func (s *Survivor) Census(ctx context.Context, files consensus.TLSFiles) consens
 	return s.directory.Census(ctx, files)
 }
 
+// Rights returns the server's users and roles.
+func (s *Survivor) Rights() *state.Rights { return s.state.Rights() }
+
 // SkipCounters advances versions and sequence counters by gap, so that the recovered cluster does
 // not reuse values that lost writes may have issued.
 func (s *Survivor) SkipCounters(gap int64) { s.state.SkipCounters("/", gap) }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -41,7 +42,12 @@ old one in size and hosts. If FILE is a --backup-dir, its newest backup is
 restored, unless it holds backups of different clusters.
 
 Sessions and ephemeral nodes are not restored; existing clients must open new
-sessions. Never restart a server from the old cluster.`,
+sessions. Leased etcd keys get new leases. Never restart a server from the
+old cluster.
+
+If the backup has sequential nodes, choose a --sequence-gap, which may be 0.
+With --replace, the command also stops if the backup has users, tokens or
+permissions that were revoked later, and lists them for --revoke.`,
 		Flags: []cli.Flag{
 			configFlag(),
 			envFlag("data-dir", dataDirDefault, "restore into `DIR`, which must be new or empty"),
@@ -52,6 +58,8 @@ sessions. Never restart a server from the old cluster.`,
 			&cli.BoolFlag{Name: "force", Usage: "with --replace: restore a cluster of one although a majority of the old cluster is available"},
 			envFlag("zxid-above", "", "continue above this `ZXID` or fence, identical on every server; 0 lets fences fall"),
 			sequenceGapFlag(),
+			&cli.StringFlag{Name: "revoke", Usage: "remove these `RIGHTS,…` from the backup, identical on every server; all removes those that the replaced data lacks"},
+			&cli.StringFlag{Name: "revive", Usage: "with --replace: restore these `RIGHTS,…`, or all, although they were revoked later"},
 		},
 		OnUsageError: wrongUsage,
 		Action:       func(c *cli.Context) error { return restore(c, stderr) },
@@ -81,9 +89,10 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	}
 	defer dir.giveToOwner()
 	var replaced znode.Zxid
+	var replacedRights *state.Rights
 	if c.Bool("replace") && dir.hasData {
 		// Load the old data before the backup, so that only one of them is in memory at a time.
-		if replaced, err = checkReplaced(c, o, config); err != nil {
+		if replaced, replacedRights, err = checkReplaced(c, o, config); err != nil {
 			return err
 		}
 	}
@@ -105,13 +114,11 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	if err != nil {
 		return err
 	}
-	gap, err := sequenceGap(c)
-	if err != nil {
-		return err
-	}
+	// Report every missing decision at once, because each attempt loads the data twice.
+	revoked, rightsErr := keepRevocations(c, st, replacedRights)
+	gap, gapErr := skipCounters(c, st, "/")
 	st.RaiseZxid(znode.Zxid(floor))
-	st.SkipCounters("/", gap)
-	if err := keepFences(st, replaced, config); err != nil {
+	if err := errors.Join(rightsErr, gapErr, keepFences(st, replaced, config)); err != nil {
 		return err
 	}
 	if c.Bool("replace") && dir.hasData {
@@ -122,7 +129,7 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	if err := server.RestoreState(config, st); err != nil {
 		return errors.Join(err, dir.moveDataBack())
 	}
-	return describeRestore(os.Stdout, config, header, dir.aside, gap)
+	return describeRestore(os.Stdout, config, header, dir.aside, gap, revoked)
 }
 
 // restoreConfig returns the settings that the restored directory records.
@@ -134,31 +141,32 @@ func restoreConfig(c *cli.Context, o *options) server.Config {
 	return config
 }
 
-// checkReplaced returns the zxid of the data that a restore replaces, or 0 with a warning if that
+// checkReplaced returns the zxid and the rights of the data that a restore replaces, or warns if that
 // data is unreadable. It refuses to create a single-server cluster while the replaced data's
 // cluster is still running. A multi-server restore detects that later, when it first contacts its
 // peers.
-func checkReplaced(c *cli.Context, o *options, config server.Config) (znode.Zxid, error) {
+func checkReplaced(c *cli.Context, o *options, config server.Config) (znode.Zxid, *state.Rights, error) {
 	dir := config.DataDir
 	old, err := server.OpenSurvivor(dir, zerolog.Nop())
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "coxswain: cannot compare fences with the data in %s; if they were higher, restore with --zxid-above (%v)\n", dir, err)
-		return 0, nil
+		fmt.Fprintf(os.Stderr, "coxswain: cannot compare fences with the data in %s; if they were higher, restore with --zxid-above. "+
+			"Rights that were revoked after the backup return, unless --revoke names them (%v)\n", dir, err)
+		return 0, nil, nil
 	}
 	defer old.Close()
 	if err := checkConfiguredMembers(c, o, old); err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	if len(config.Members) <= 1 && !c.Bool("force") {
 		switch census := o.census(c.Context, old); {
 		case census.Majority():
-			return 0, fmt.Errorf("nothing was changed: the data in %s belongs to a cluster that has a majority with this server and the running ones (%s), "+
+			return 0, nil, fmt.Errorf("nothing was changed: the data in %s belongs to a cluster that has a majority with this server and the running ones (%s), "+
 				"so there would be two clusters. Stop them first, or start this server again; --force restores anyway", dir, idsText(census.Running))
 		case census.PossibleMajority():
-			return 0, silentPeersError(census)
+			return 0, nil, silentPeersError(census)
 		}
 	}
-	return old.Zxid, nil
+	return old.Zxid, old.Rights(), nil
 }
 
 // keepFences ensures that the restored cluster's zxids, which serve as fencing tokens, continue
@@ -178,7 +186,7 @@ func keepFences(st *state.State, replaced znode.Zxid, config server.Config) erro
 	return nil
 }
 
-func describeRestore(w io.Writer, config server.Config, header backup.Header, aside string, gap int64) error {
+func describeRestore(w io.Writer, config server.Config, header backup.Header, aside string, gap int64, revoked []string) error {
 	text := fmt.Sprintf("%s has the data of %s (%s), for server %d: start it when all servers of the new cluster are restored\n",
 		config.DataDir, header.Time.Local().Format("2006-01-02 15:04:05"), nodesText(header.Nodes), config.ID)
 	if len(config.Members) > 1 {
@@ -187,22 +195,12 @@ func describeRestore(w io.Writer, config server.Config, header backup.Header, as
 		text += "It is the only member. For a larger cluster, restore with --members or --config.\n"
 	}
 	text += "The nodes' " + mirror.Skipped(gap, true) + ".\n" + skippedIDsNote
+	if len(revoked) > 0 {
+		text += "These rights stay revoked: " + strings.Join(revoked, ", ") + ". Issue any replacements again.\n"
+	}
 	if aside != "" {
 		text += "The previous data is in " + aside + ".\n"
 	}
 	_, err := io.WriteString(w, text)
 	return err
-}
-
-func sequenceGapFlag() cli.Flag {
-	return &cli.StringFlag{Name: "sequence-gap", Value: "0", DefaultText: "0",
-		Usage: "skip this `NUMBER` of versions and sequence numbers in each node, which lost writes may have issued"}
-}
-
-func sequenceGap(c *cli.Context) (int64, error) {
-	gap, err := usertext.Int(c.String("sequence-gap"))
-	if err != nil || gap < 0 || gap > state.SequenceGapMax {
-		return 0, usageError{fmt.Errorf("--sequence-gap takes a number from 0 to %d, not %q", state.SequenceGapMax, c.String("sequence-gap"))}
-	}
-	return gap, nil
 }

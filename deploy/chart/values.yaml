@@ -90,6 +90,11 @@ restore:
   file: ""
   # For restore --zxid-above. Quote it in a file, or YAML rounds it.
   zxidAbove: ""
+  # For --sequence-gap, which a backup with sequential nodes needs. It may be 0.
+  sequenceGap: ""
+  # For restore --revoke and --revive: lists of the rights that the restore pods' logs name, or [all].
+  revoke: []
+  revive: []
   # The number of the pod from which to recover after quorum loss.
   survivor: 0
   # For members recover --force.

@@ -339,6 +339,20 @@ func TestRecoveryCanBeForced(t *testing.T) {
 	}
 }
 
+func TestRestoreTakesDecisions(t *testing.T) {
+	for values, want := range map[string]string{
+		restoring + "-,restore.sequenceGap=0": "restore|--replace|--sequence-gap=0|-",
+		restoring + "latest,restore.sequenceGap=1000000,restore.revoke={user web token ci,user bob},restore.revive={all}": "restore|--replace|" +
+			"--sequence-gap=1000000|--revoke=user web token ci,user bob|--revive=all|/backups",
+		"stopped=true,restore.survivor=2,restore.sequenceGap=7": "members|recover|--sequence-gap=7|--yes",
+	} {
+		pod := render(t, values)["Pod/coxswain-restore-2"].(*corev1.Pod)
+		if got := strings.Join(pod.Spec.Containers[0].Args, "|"); got != want {
+			t.Errorf("%q: the pod runs %s", values, got)
+		}
+	}
+}
+
 func TestFullnameOverrideReplacesReleaseName(t *testing.T) {
 	values := everything + "," + restoring + "latest"
 	manifest, stderr, err := helm(t, "template", "shop", "--set", values+",fullnameOverride=coxswain")

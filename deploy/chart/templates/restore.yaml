@@ -10,6 +10,16 @@
 {{- fail "set either restore.file or restore.survivor" }}
 {{- end }}
 {{- $mounted := and $file (ne $file "-") }}
+{{- $gap := "" }}
+{{- if toString .Values.restore.sequenceGap }}
+{{- $gap = printf "--sequence-gap=%d, " (int64 .Values.restore.sequenceGap) }}
+{{- end }}
+{{- $options := $gap }}
+{{- range $flag := list "revoke" "revive" }}
+{{- with index $.Values.restore $flag }}
+{{- $options = printf "%s%q, " $options (print "--" $flag "=" (join "," .)) }}
+{{- end }}
+{{- end }}
 {{- range $n := ternary (list $survivor) (untilStep 1 (add1 .Values.replicas | int) 1) (gt $survivor 0) }}
 ---
 apiVersion: v1
@@ -27,11 +37,11 @@ spec:
     - name: restore
       {{- include "coxswain.container" $ | nindent 6 }}
       {{- if $survivor }}
-      args: [members, recover, --yes{{ if $.Values.restore.force }}, --force{{ end }}]
+      args: [members, recover, {{ $gap }}--yes{{ if $.Values.restore.force }}, --force{{ end }}]
       {{- else if $mounted }}
-      args: [restore, --replace, {{ eq $file "latest" | ternary "/backups" (print "/backups/" $file) | quote }}]
+      args: [restore, --replace, {{ $options }}{{ eq $file "latest" | ternary "/backups" (print "/backups/" $file) | quote }}]
       {{- else }}
-      args: [restore, --replace, "-"]
+      args: [restore, --replace, {{ $options }}"-"]
       stdin: true
       stdinOnce: true
       {{- end }}

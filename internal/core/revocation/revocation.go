@@ -82,6 +82,28 @@ func Between(path string, old, next []byte) (revoked []string, grants bool) {
 	return slices.Compact(revoked), false
 }
 
+// Missing returns the names of the rights that the record old has and next lacks, apart from tokens
+// that have expired by nowMS. Unlike [Between], it accepts that next has new rights too.
+func Missing(path string, old, next []byte, nowMS int64) (names []string) {
+	kept := map[right]bool{}
+	for line := range strings.Lines(string(next)) {
+		for _, r := range rightsOf(path, line) {
+			kept[r] = true
+		}
+	}
+	for line := range strings.Lines(string(old)) {
+		if u, _ := access.ParseUser(nodepath.Name(path), line); len(u.Tokens) > 0 && u.Tokens[0].EndMS <= nowMS {
+			continue
+		}
+		for _, r := range rightsOf(path, line) {
+			if !kept[r] {
+				names = append(names, r.name)
+			}
+		}
+	}
+	return names
+}
+
 // Strip returns a user or role without the rights for which revoked returns true.
 func Strip(path string, data []byte, revoked func(name string) bool) (stripped []byte) {
 	for line := range strings.Lines(string(data)) {
