@@ -8,7 +8,6 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 )
 
 func diffVerb() *verb {
@@ -44,12 +43,13 @@ func runDiff(c *call) error {
 	}
 	var sides [2]iter.Seq2[export.Node, error]
 	var unreadable [2][]string
+	withLeased := true // false if a file's format has no leased keys
 	for i, name := range c.Args {
 		if strings.HasPrefix(name, "/") {
 			if len(name) > 1 {
 				name = strings.TrimSuffix(name, "/") // tab completion appends a slash
 			}
-			sides[i] = withoutEphemerals(name, c.nodes(name, &unreadable[i], asOf...))
+			sides[i] = c.exportable(name, c.nodes(name, &unreadable[i], asOf...), &withLeased)
 			asOf = nil // --as-of applies only to FROM
 			continue
 		}
@@ -58,7 +58,7 @@ func runDiff(c *call) error {
 			return err
 		}
 		defer file.Close()
-		sides[i] = file.Nodes()
+		sides[i], withLeased = file.Nodes(), withLeased && file.Version > 1
 	}
 	// unknown is the most recent path that an export marks as unreadable.
 	unknown := ""
@@ -86,12 +86,15 @@ func runDiff(c *call) error {
 	return c.out.Flush()
 }
 
-// withoutEphemerals filters out the nodes that exports also omit, such as ephemeral ones; see
-// [keyspace.Transient].
-func withoutEphemerals(root string, nodes iter.Seq2[export.Node, error]) iter.Seq2[export.Node, error] {
+// exportable filters out the nodes that an export omits, and also leased keys unless *withLeased is
+// set when the iteration runs.
+func (c *call) exportable(root string, nodes iter.Seq2[export.Node, error], withLeased *bool) iter.Seq2[export.Node, error] {
 	return func(yield func(export.Node, error) bool) {
 		for n, err := range nodes {
-			if !keyspace.Transient(nodepath.Join(root, n.Path), n.Kind) && !yield(n, err) {
+			if !*withLeased {
+				n.Key.Lease = 0
+			}
+			if !n.Omitted(c.shell.wholePath(nodepath.Join(root, n.Path))) && !yield(n, err) {
 				return
 			}
 		}

@@ -2,19 +2,22 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/core/keyspace"
-	"github.com/coxswain-io/coxswain/internal/schema/layout"
+	"github.com/coxswain-io/coxswain/internal/frontend/exportline"
+	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
+	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -24,7 +27,7 @@ func exportVerb() *verb {
 			Name: "export", Args: "[PATH]", ArgsMax: 1, Paths: 1,
 			Options: slices.Concat([]parse.Option{
 				parse.Flag("", "zxids", "include zxids, so that import does not overwrite later changes"),
-				parse.Flag("", "counters", "include versions and sequence counters, so that a copy never repeats them"),
+				parse.Flag("", "counters", "include versions too, so that a copy never repeats them"),
 				parse.Flag("", "skip-unreadable", "omit unreadable nodes; import leaves them untouched"),
 				parse.AsOf,
 			}, parse.Freshness),
@@ -32,15 +35,14 @@ func exportVerb() *verb {
 		timeoutPerRequest: true, group: "Trees",
 		summary: "export a subtree as JSON lines",
 		details: `Prints one JSON object per node, with its path relative to PATH and its data as text or base64. The
-export is a consistent snapshot sorted by path, so two exports can be compared with diff. PATH
-defaults to the root. Without --skip-unreadable, an unreadable node fails the export and import
-rejects the partial file.
+export is a consistent snapshot sorted by path. PATH defaults to the root. The last line marks the
+export as complete, and import rejects a file that lacks it. Without --skip-unreadable, an
+unreadable node fails the export.
 
-Data, kinds, TTLs and ACLs are preserved. Ephemeral nodes are omitted. Without --counters, import
-resets versions, and continues each sequence after the highest name in the file; queues always keep
-their counters. Use --counters for other sequences beyond 100 million.
-To export users and roles, name /coxswain/access explicitly. The
-last example reverts every change after transaction 0x1e.
+Data, kinds, TTLs, ACLs, sequence counters, namespaces and quotas are preserved, and so are etcd's
+leased keys and the order of its revisions. Ephemeral nodes and the keys of etcd locks are omitted.
+Without --counters, import resets versions, except those of etcd keys. To export users and roles,
+name /coxswain/access explicitly. The last example reverts every change after transaction 0x1e.
 
   cox export /app > app.jsonl
   cox export /app | cox -s other:7181 import --to /copy -
@@ -50,65 +52,176 @@ last example reverts every change after transaction 0x1e.
 }
 
 func runExport(c *call) error {
-	root := cmp.Or(c.Arg(0), "/")
-	options, err := c.asOf()
+	e := exporter{call: c, root: cmp.Or(c.Arg(0), "/")}
+	err := e.run()
+	if err != nil && e.begun {
+		// Record the reason, which import shows when it rejects the file.
+		_ = c.out.PrintJSON(export.Incomplete{Reason: err.Error()})
+	}
+	return cmp.Or(err, c.out.Flush())
+}
+
+// An exporter prints one export.
+type exporter struct {
+	*call
+	root      string
+	zxid      client.Zxid     // of the snapshot
+	begun     bool            // the header has been printed
+	namespace namespace.Scope // the latest one that a node's path has named
+	leases    leaseTimes
+	omitted   int64 // number of ephemeral nodes
+}
+
+func (e *exporter) run() error {
+	options, err := e.asOf()
 	if err != nil {
 		return err
 	}
-	var zxid client.Zxid
 	var unreadable []string
-	begun, ephemerals := false, int64(0)
-	for n, err := range c.nodes(root, &unreadable, append(options, client.WithZxid(&zxid))...) {
+	for n, err := range e.nodes(e.root, &unreadable, append(options, client.WithZxid(&e.zxid))...) {
+		if err == nil && !e.begun {
+			err = e.begin()
+		}
+		if err == nil {
+			err = e.printNode(n)
+		}
 		if err != nil {
-			if begun {
-				// Mark the partial output as incomplete, so that a reader cannot mistake it for a
-				// full export.
-				_ = c.out.PrintJSON(export.Incomplete{Reason: err.Error()})
-				_ = c.out.Flush() // a flush error is ignored in favor of err
-			}
-			return err
-		}
-		if !c.Has("zxids") {
-			zxid, n.Mzxid = 0, 0
-		}
-		if !c.Has("counters") {
-			n.Counters.Version = 0
-			if n.Kind != znode.Container || !layout.MayHoldItems(nodepath.Join(root, n.Path)) {
-				n.Counters.Sequence = 0
-			}
-		}
-		if !begun {
-			begun = true
-			if err := c.out.PrintJSON(export.NewHeader(root, zxid)); err != nil {
-				return err
-			}
-		}
-		if keyspace.Transient(nodepath.Join(root, n.Path), n.Kind) {
-			ephemerals++
-			continue
-		}
-		if err := c.out.PrintJSON(export.NewLine(&n)); err != nil {
 			return err
 		}
 	}
-	if len(unreadable) > 0 && !c.Has("skip-unreadable") {
-		err := notReadable(unreadable, "--skip-unreadable exports the others")
-		_ = c.out.PrintJSON(export.Incomplete{Reason: err.Error()})
-		_ = c.out.Flush() // a flush error is ignored in favor of err
-		return err
+	if len(unreadable) > 0 && !e.Has("skip-unreadable") {
+		return notReadable(unreadable, "--skip-unreadable exports the others")
 	}
 	for _, path := range unreadable {
-		if err := c.out.PrintJSON(export.Line{Path: nodepath.Relative(path, root), Unreadable: true}); err != nil {
+		if err := e.out.PrintJSON(export.Line{Path: nodepath.Relative(path, e.root), Unreadable: true}); err != nil {
 			return err
 		}
 	}
 	if len(unreadable) > 0 {
-		c.out.Note("%s skipped for lack of read permission: %s", render.Count(int64(len(unreadable)), "node"), some(unreadable))
+		e.out.Note("%s skipped for lack of read permission: %s", render.Count(int64(len(unreadable)), "node"), some(unreadable))
 	}
-	if ephemerals > 0 {
-		c.out.Note("%s skipped: ephemeral nodes are not exported", render.Count(ephemerals, "ephemeral node"))
+	if e.omitted > 0 {
+		e.out.Note("%s skipped: ephemeral nodes are not exported", render.Count(e.omitted, "ephemeral node"))
 	}
-	return c.out.Flush()
+	if err := e.printQuotas(); err != nil {
+		return err
+	}
+	return e.out.PrintJSON(exportline.EndRecord(e.zxid))
+}
+
+// begin prints the header.
+func (e *exporter) begin() error {
+	cl, err := e.client()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := e.requestContext()
+	defer cancel()
+	who, err := cl.WhoAmI(ctx)
+	if err != nil {
+		return err
+	}
+	e.begun, e.leases = true, leaseTimes{call: e.call, client: cl}
+	var guard client.Zxid
+	if e.Has("zxids") {
+		guard = e.zxid
+	}
+	return e.out.PrintJSON(export.NewHeader(e.root, guard, who.LoginRequired))
+}
+
+func (e *exporter) printNode(n export.Node) (err error) {
+	path := e.root
+	if n.Path != "" {
+		path = nodepath.Join(e.root, n.Path)
+	}
+	if err := e.printNamespace(namespace.At(e.shell.wholePath(path))); err != nil {
+		return err
+	}
+	if n.Key.Lease != 0 {
+		if n.Key.LeaseMS, err = e.leases.of(path, n.Key.Lease, e.zxid); err != nil {
+			return err
+		}
+	}
+	if n.Key.LeaseMS == 0 {
+		n.Key.Lease = 0 // the owner, if any, is a session
+	}
+	if n.Omitted(e.shell.wholePath(path)) {
+		if n.Kind == znode.Ephemeral {
+			e.omitted++
+		}
+		return nil
+	}
+	if !e.Has("zxids") {
+		n.Mzxid = 0
+	}
+	if !e.Has("counters") && n.Key == (export.Key{}) {
+		n.Counters.Version = 0
+	}
+	return e.out.PrintJSON(export.NewLine(&n))
+}
+
+// printNamespace prints the named namespace before its first node, if it exists.
+func (e *exporter) printNamespace(name namespace.Scope) error {
+	if name == "" || name == e.namespace {
+		return nil
+	}
+	e.namespace = name
+	n, exists, err := e.lookUpNamespace(string(name))
+	if !exists {
+		return err
+	}
+	return e.out.PrintJSON(exportline.NamespaceRecord(n, e.shell.wholePath(e.root)))
+}
+
+// printQuotas prints the current quotas at and below the root.
+func (e *exporter) printQuotas() error {
+	cluster, _, err := e.scopedCluster()
+	if err != nil {
+		return err
+	}
+	root := e.shell.wholePath(e.root)
+	var quotas []access.Quota
+	ctx, cancel := e.requestContext()
+	defer cancel()
+	for record, err := range cluster.List(ctx, access.QuotaRoot, client.WithData()) {
+		if errors.Is(err, client.ErrNoAuth) {
+			quotas, err = e.readableQuotas(ctx)
+		}
+		if err != nil && !errors.Is(err, client.ErrNoNode) {
+			return err
+		}
+		if q, err := access.ParseQuota(record.Path, string(record.Data)); err == nil && !q.None() {
+			quotas = append(quotas, q)
+		}
+	}
+	slices.SortFunc(quotas, func(a, b access.Quota) int { return nodepath.Compare(a.Path, b.Path) })
+	for _, q := range quotas {
+		if !nodepath.Within(q.Path, root) {
+			continue
+		}
+		if err := e.out.PrintJSON(exportline.QuotaRecord(q, root)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readableQuotas returns the quotas at and below the root that a user who is not an administrator
+// can see, with their paths in the cluster.
+func (e *exporter) readableQuotas(ctx context.Context) (quotas []access.Quota, _ error) {
+	view, err := e.leases.client.Chroot(e.root)
+	if err != nil {
+		return nil, err
+	}
+	usage, err := view.Usage(ctx)
+	if len(usage.Quotas) == wire.UsageEntriesMax {
+		e.out.Note("only the %d fullest quotas are exported; an administrator can export all", wire.UsageEntriesMax)
+	}
+	for _, q := range usage.Quotas {
+		q.Path = nodepath.Rebase(q.Path, "/", e.shell.wholePath(e.root))
+		quotas = append(quotas, q.Quota)
+	}
+	return quotas, err
 }
 
 // notReadable returns the error for a command that needs a whole subtree when the user lacks
@@ -142,7 +255,7 @@ func (c *call) nodes(root string, unreadable *[]string, with ...client.ReadOptio
 			n := export.Node{
 				Path: nodepath.Relative(e.Path, root),
 				Data: e.Data, Null: e.Null, Kind: e.Stat.Kind, TTLMS: e.Stat.TTLMS, Mzxid: e.Stat.Mzxid, ACL: e.ACL,
-				Counters: countersOf(e.Stat),
+				Counters: countersOf(e.Stat), Key: exportline.KeyOf(c.shell.wholePath(e.Path), e.Stat),
 			}
 			if !yield(n, nil) {
 				return errStopped

@@ -44,6 +44,12 @@ func everyKind(n int) []client.Op {
 	return ops
 }
 
+// withoutEnd removes the last line of an export, which has the cluster's zxid.
+func withoutEnd(export string) string {
+	nodes, _, _ := strings.Cut(export, `{"end":`)
+	return nodes
+}
+
 var exportNodes = flag.Int("export.nodes", 0, "nodes to export and import; 0: 20,000, fewer with -short")
 
 // An export that was imported elsewhere is exported as the same file. This test is not parallel,
@@ -65,7 +71,7 @@ func TestExportImportExportIsTheSame(t *testing.T) {
 		}
 	}
 	status, first, stderr := cox(cluster, "", "export", "/from")
-	if status != exitDone || strings.Count(first, "\n") != nodes+1 {
+	if status != exitDone || strings.Count(first, "\n") != nodes+2 {
 		t.Fatalf("export: exit status %d, %d lines, %s", status, strings.Count(first, "\n"), stderr)
 	}
 	other := servertest.Start(t, 1)
@@ -74,7 +80,7 @@ func TestExportImportExportIsTheSame(t *testing.T) {
 	if status != exitDone || stdout != want {
 		t.Fatalf("import: exit status %d, %q, %s", status, stdout, stderr)
 	}
-	if status, second, stderr := cox(other, "", "export", "/from"); status != exitDone || second != first {
+	if status, second, stderr := cox(other, "", "export", "/from"); status != exitDone || withoutEnd(second) != withoutEnd(first) {
 		t.Errorf("the second export differs: exit status %d, %d bytes, the first has %d; %s", status, len(second), len(first), stderr)
 	}
 	if status, stdout, stderr := cox(other, first, "diff", "-", "/from"); status != exitDone || stdout != "" {
@@ -90,13 +96,13 @@ func TestExportKeepsNullData(t *testing.T) {
 	if _, err := c.Multi(t.Context(), client.CreateOp("/from", nil), client.NullData(client.CreateOp("/from/null", nil)), client.CreateOp("/from/set", nil)); err != nil {
 		t.Fatal(err)
 	}
-	const want = `{"coxswain_export":1,"root":"/from"}
-{"path":"."}
+	const want = `{"coxswain_export":2,"root":"/from"}
+{"path":".","sequence":2}
 {"path":"null","null":true}
 {"path":"set"}
 `
 	_, first, stderr := cox(cluster, "", "export", "/from")
-	if first != want {
+	if withoutEnd(first) != want {
 		t.Errorf("%s, %s", first, stderr)
 	}
 	if status, _, stderr := cox(cluster, first, "import", "--to", "/copy", "-"); status != exitDone {

@@ -20,7 +20,9 @@ func importVerb() *verb {
 				parse.Setting("", "to", "PATH", "import under this path instead of the original one"),
 				parse.Flag("", "replace", "overwrite existing nodes whose data differs"),
 				parse.Flag("", "delete", "delete existing nodes that are not in FILE"),
-				parse.Flag("", "yes", "with --delete: do not ask or warn if FILE may be truncated"),
+				parse.Flag("", "yes", "with --delete: accept a FILE in format 1, which may be truncated"),
+				parse.Flag("", "allow-exposure", "import nodes that will be less protected than in their source"),
+				parse.Flag("", "allow-lower-fences", "import without raising the cluster's zxid to that of FILE"),
 				parse.Flag("", "delete-acls", "with --replace: remove the ACL of nodes that have none in FILE"),
 				parse.Setting("", "skip", "PREFIX,…", "skip keys or paths in FILE that start with a PREFIX"),
 				parse.Flag("", "drop-fields", "discard fields that nodes cannot store, such as Consul's flags"),
@@ -39,11 +41,12 @@ Missing nodes are created. If an existing node has different data, nothing is im
 pass --replace. Existing nodes keep their kind. Ephemeral and unreadable nodes are never changed or
 deleted. If FILE was exported with --zxids, nodes modified since then are not overwritten.
 
-If --delete would remove nodes that sort after the last one in FILE, FILE may be truncated. import
-then warns, and asks for confirmation if its input and output are a terminal.
+import rejects a truncated export, and one whose nodes would lose their protection. It creates
+missing namespaces and quotas, and raises sequence counters and the zxid to those in FILE.
 
 The import is atomic if it fits in one transaction. Otherwise it runs in batches, and the output
-says so. Rerun an interrupted import to resume it.
+says so. New etcd keys take one transaction per revision, unless you pass --atomic, which loses
+their order. Rerun an interrupted import to resume it.
 
   cox import app.jsonl
   cox import --replace --delete --dry-run app.jsonl
@@ -108,6 +111,10 @@ func runImport(c *call) error {
 	if file.Foreign != "" && c.Has("delete") && to == "" {
 		return c.Misuse("--delete needs --to for the keys of %s: it would delete everything else", file.Foreign)
 	}
+	if file.Version == 1 && c.Has("delete") && !c.Has("yes") && !c.Has("dry-run") {
+		return errors.New("the export has format 1, which does not show whether it is complete; nothing was imported. " +
+			"Check it with --dry-run, and add --yes to delete the nodes that it lacks")
+	}
 	if file.Leased > 0 {
 		c.out.Note("%s skipped: leased etcd keys are not imported", render.Count(int64(file.Leased), "key"))
 	}
@@ -120,50 +127,28 @@ func runImport(c *call) error {
 	p := importPlan{
 		call: c, file: file, replace: c.Has("replace"), delete: c.Has("delete"),
 		deleteACLs: c.Has("delete-acls"), dryRun: c.Has("dry-run"),
+		atomic: c.Has("atomic"), allowExposure: c.Has("allow-exposure"),
 	}
 	if err := p.make(); err != nil {
 		return err
 	}
-	atomic := p.fitsOne()
+	atomic := p.fitsOne() && len(p.destination.missing) == 0
+	if missing := p.destination.missing; len(missing) > 0 && c.Has("atomic") {
+		return fmt.Errorf("namespace %s does not exist; create it first, or omit --atomic", missing[0].Name)
+	}
 	if !atomic && c.Has("atomic") {
 		return fmt.Errorf("%s with %d bytes exceed the transaction limit; omit --atomic to import in batches",
 			render.Count(int64(len(p.steps)), "change"), p.bytes)
 	}
-	if err := p.confirmTrailingDeletes(); err != nil {
-		return err
-	}
 	if !c.Has("dry-run") {
+		if err := p.prepare(); err != nil {
+			return err
+		}
 		if err := p.carryOut(); err != nil {
 			return err
 		}
 	}
 	return c.print(&importRecord{file.Root, p.created, p.set, p.deleted, p.unchanged, atomic, c.Has("dry-run")})
-}
-
-// confirmTrailingDeletes warns, and on a terminal asks for confirmation, if --delete would remove
-// nodes that sort after the last one in the file. An export is sorted and has no end marker, so
-// such nodes are the only sign that the file was truncated at a line boundary.
-func (p *importPlan) confirmTrailingDeletes() error {
-	c := p.call
-	if len(p.trailing) == 0 || p.file.Foreign != "" || c.Has("yes") {
-		return nil
-	}
-	c.out.Note("warning: the export may be truncated: --delete removes %s after its last path: %s",
-		render.Count(int64(len(p.trailing)), "node"), some(p.trailing))
-	if p.dryRun || !c.out.Interactive {
-		return nil
-	}
-	state, release := c.shell.promptTerminal()
-	if state == nil {
-		return nil
-	}
-	defer release()
-	answer, err := state.Prompt("Import anyway? [y/N] ")
-	answer = strings.ToLower(strings.TrimSpace(answer))
-	if err != nil || answer != "y" && answer != "yes" {
-		return errors.New("not confirmed; nothing was imported (--yes skips the question)")
-	}
-	return nil
 }
 
 // readExport opens an export file, or standard input for "-". If the file has several mistakes, it

@@ -1,69 +1,134 @@
 package main
 
 import (
-	"os"
-	"os/exec"
-	"path/filepath"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
-func TestImportGuardsAgainstTruncatedExport(t *testing.T) {
+// TestCutExportChangesNothing cuts an export at every line and at random bytes. Each import must fail
+// without a write, and the whole file must then replace the destination.
+func TestCutExportChangesNothing(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, 1)
-	const (
-		export  = `{"coxswain_export":1,"root":"/app"}` + "\n" + `{"path":"m"}` + "\n"
-		warning = "may be truncated: --delete removes 1 node after its last path: /app/z"
-	)
-	file := filepath.Join(t.TempDir(), "app.jsonl")
-	if err := os.WriteFile(file, []byte(export), 0o600); err != nil {
+	source, target := servertest.Start(t, 1), servertest.Start(t, 1)
+	c := source.Client(t)
+	fillKeys(t, c)
+	if _, err := c.Multi(t.Context(), everyKind(40)...); err != nil {
 		t.Fatal(err)
 	}
-	put := func(path string) {
-		if status, _, stderr := cox(cluster, "", "put", "-p", path, "x"); status != exitDone {
-			t.Fatal(stderr)
+	file := mustCox(t, source, "", "export", "/")
+	mustCox(t, target, file, "import", "-")
+	for _, change := range [][]string{{"set", "/from", "changed"}, {"create", "/a-first"}, {"create", "/z-last"}, {"deleteall", "/etcd"}} {
+		mustCox(t, target, "", change...)
+	}
+	cuts := []int{0}
+	for line := range strings.Lines(file) {
+		cuts = append(cuts, cuts[len(cuts)-1]+len(line))
+	}
+	lastLine := cuts[len(cuts)-2]
+	cuts = cuts[:len(cuts)-1]
+	for cut := lastLine; cut < len(file)-1; cut++ { // without its last newline, the file is complete
+		cuts = append(cuts, cut)
+	}
+	for r := rand.New(rand.NewPCG(1, 2)); len(cuts) < 250; {
+		cuts = append(cuts, r.IntN(len(file)-1))
+	}
+	snapshot := func() string {
+		_, nodes, _ := strings.Cut(withoutEnd(mustCox(t, target, "", "export", "--zxids", "--counters", "/")), "\n")
+		return nodes
+	}
+	before := snapshot()
+	for _, cut := range cuts {
+		if status, stdout, _ := cox(target, file[:cut], "import", "--replace", "--delete", "--yes", "-"); status != exitFailed {
+			t.Fatalf("cut after %d of %d bytes: exit status %d, %s", cut, len(file), status, stdout)
 		}
 	}
-
-	// A script gets only a warning, and none for a deletion that truncation cannot explain.
-	for path, warns := range map[string]bool{"/app/a": false, "/app/z": true} {
-		put(path)
-		status, stdout, stderr := cox(cluster, export, "import", "--delete", "-")
-		if status != exitDone || !strings.Contains(stdout, "1 deleted") || (stderr != "") != warns {
-			t.Errorf("%s: exit status %d, %q, %q", path, status, stdout, stderr)
-		}
+	if after := snapshot(); after != before {
+		t.Fatalf("the destination has changed from\n%s\nto\n%s", before, after)
 	}
+	mustCox(t, target, file, "import", "--replace", "--delete", "-")
+	mustCox(t, target, file, "diff", "-", "/")
+	wantKeys(t, target.Client(t))
+}
 
-	for _, c := range []struct {
-		option, answer, want string
-		status               int
-		deletes              bool
-	}{
-		{"--replace", "\r", "nothing was imported", exitFailed, false},
-		{"--replace", "\x03", "nothing was imported", exitFailed, false},
-		{"--replace", "y\r", "Imported /app", exitDone, true},
-		{"--yes", "", "Imported /app", exitDone, true},
-		{"--json", "", warning, exitDone, true},
-		{"--dry-run", "", warning, exitDone, false},
-	} {
-		put("/app/z")
-		cmd := exec.CommandContext(t.Context(), "cox", "-s", cluster.Addrs()[0], "import", "--delete", c.option, file)
-		cmd.Env = append(os.Environ(), "TERM=xterm", "GORACE="+goRace)
-		u := openTerminal(t, cmd)
-		if c.answer != "" {
-			u.expects(warning)
-			u.expects("[y/N]")
-			u.types(" ") // until the editor echoes, Ctrl-C would be a signal
-			u.expects("  ")
-			u.types(c.answer)
-		}
-		u.expects(c.want)
-		err := cmd.Wait()
+func TestDeletingWithFormat1NeedsYes(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.Start(t, 1)
+	const file = `{"coxswain_export":1,"root":"/app"}` + "\n" + `{"path":"m"}` + "\n"
+	for _, test := range []struct {
+		option  string
+		status  int
+		deletes bool
+	}{{"--replace", exitFailed, false}, {"--dry-run", exitDone, false}, {"--yes", exitDone, true}} {
+		mustCox(t, cluster, "", "put", "-p", "/app/z", "x")
+		status, _, stderr := cox(cluster, file, "import", "--delete", test.option, "-")
 		exists, _, _ := cox(cluster, "", "exists", "/app/z")
-		if deleted := exists != exitDone; deleted != c.deletes || cmd.ProcessState.ExitCode() != c.status {
-			t.Errorf("%s, answer %q: deleted = %t, exit: %v", c.option, c.answer, deleted, err)
+		if deleted := exists != exitDone; status != test.status || deleted != test.deletes {
+			t.Errorf("%s: exit status %d, deleted: %t, %s", test.option, status, deleted, stderr)
+		}
+	}
+}
+
+func TestExposureRules(t *testing.T) {
+	bob, err := access.ParseList("user:bob:r")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var open protection
+	team, secured := protection{namespaced: true}, protection{loginsRequired: true}
+	for _, test := range []struct {
+		was, is protection
+		want    string
+	}{
+		{open, open, ""},
+		{open, team, ""},
+		{team, team, ""},
+		{team, open, "it was in a namespace"},
+		{team, secured, "it was in a namespace"},
+		{secured, secured, ""},
+		{secured, team, ""},
+		{secured, open, "anonymous clients"},
+		{secured, protection{acl: bob}, ""},
+		{secured, protection{acl: access.Open()}, "anonymous clients"},
+		{protection{acl: bob}, protection{acl: bob}, ""},
+		{protection{acl: bob}, protection{acl: bob, namespaced: true}, "its ACL"},
+		{protection{acl: access.Open()}, team, ""},
+		{protection{acl: bob, namespaced: true}, team, ""},
+	} {
+		if got := exposure(test.was, test.is); !strings.HasPrefix(got, test.want) || test.want == "" && got != "" {
+			t.Errorf("from %+v to %+v: %q, want %q", test.was, test.is, got, test.want)
+		}
+	}
+}
+
+func TestImportContinuesSequencesAndFences(t *testing.T) {
+	t.Parallel()
+	source, target := servertest.Start(t, 1), servertest.Start(t, 1)
+	mustCox(t, target, "", "create", "-p", "/app/existing")
+	from, to := source.Client(t), target.Client(t)
+	issue := func(c *client.Client, parent string) (string, client.Zxid) {
+		path, stat, err := c.Create(t.Context(), parent+"/id-", nil, client.Sequential(), client.Parents())
+		if err == nil {
+			err = c.Delete(t.Context(), path)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return path, stat.Czxid
+	}
+	var fence client.Zxid
+	for range 20 {
+		issue(from, "/app/existing")
+		_, fence = issue(from, "/app/new")
+	}
+	mustCox(t, target, mustCox(t, source, "", "export", "/app"), "import", "-")
+	for _, parent := range []string{"/app/existing", "/app/new"} {
+		if path, next := issue(to, parent); path != parent+"/id-0000000020" || next <= fence {
+			t.Errorf("the copy issues %s with fence %v, after fence %v", path, next, fence)
 		}
 	}
 }

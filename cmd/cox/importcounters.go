@@ -2,9 +2,11 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"strconv"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
@@ -26,6 +28,8 @@ type importParent struct {
 	creates   int64 // number of children that the import creates
 	named     int64 // one more than the highest sequence number in a child's name
 	recorded  int64 // the counter in the file
+	exact     bool  // the file's format records every counter
+	children  bool  // the file has children of the node
 
 	prefix     string // name prefix of the latest child that matched paddedName
 	number     int64  // that child's number
@@ -64,24 +68,31 @@ func (p *importParent) sequenceOf(path string) (sequence int64, ok bool) {
 
 // planCounters plans the version and sequence counters for one node in the file. Unless the node is
 // unchanged, step must be the next one appended to p.steps. A parent's sequence counter is planned
-// to continue after both the counter in the file and every child name that looks sequential.
+// to continue after the counter in the file and, unless that is exact, after every child name that
+// looks sequential.
 func (p *importPlan) planCounters(pair export.Pair, step *importStep) {
 	p.finishParents(step.path)
 	if n := len(p.parents); n > 0 && p.parents[n-1].path == nodepath.Parent(step.path) {
 		parent := &p.parents[n-1]
-		if sequence, ok := parent.sequenceOf(step.path); ok && p.file.Foreign == "" {
+		if sequence, ok := parent.sequenceOf(step.path); ok && p.file.Foreign == "" && !(parent.exact && parent.recorded > 0) {
 			parent.named = max(parent.named, sequence+1)
 		}
+		parent.children = true
 		if step.change == created {
 			parent.creates++
 		}
 	}
 	node := importParent{path: step.path, step: -1, container: pair.New.Kind == client.KindContainer, recorded: pair.New.Counters.Sequence}
+	node.exact = p.file.Version > 1
+	if pair.New.Key != (export.Key{}) || access.Reserved(p.wholePath(pair.New.Path)) {
+		node.recorded = 0 // such nodes have no sequential children
+	}
 	if step.change == created || step.change == set {
 		node.step = len(p.steps)
 	}
 	if pair.Old != nil {
 		node.had = pair.Old.Counters.Sequence
+		node.container = pair.Old.Kind == client.KindContainer || node.container
 	} else if step.change == created {
 		node.isNew, step.counters.Version = true, pair.New.Counters.Version
 	}
@@ -109,10 +120,11 @@ func (p *importPlan) finishParents(next string) {
 	}
 }
 
-// needs reports whether the parent's counter must be raised to sequence. An existing node's counter
-// is raised only if the import adds children and a later sequential create would repeat a name. A
-// queue's counter is always raised if it is lower, so that the IDs of finished items are not reused
-// either.
+// needs reports whether the parent's counter must be raised to sequence. A queue's counter is
+// always raised if it is lower, so that the IDs of finished items are not reused. Another container
+// without children keeps its counter, because it would otherwise expire at once. An existing node's
+// counter is raised to the one in an exact file, and otherwise only if the import adds children and a
+// later sequential create would repeat a name.
 func (p importParent) needs(sequence int64) bool {
 	has := p.had + p.creates
 	if p.container && layout.MayHoldItems(p.path) {
@@ -121,18 +133,20 @@ func (p importParent) needs(sequence int64) bool {
 	if p.isNew {
 		return has < sequence && (p.creates > 0 || !p.container)
 	}
-	return has < p.named && p.creates > 0
+	return has < p.named && p.creates > 0 || p.exact && has < p.recorded && (p.children || !p.container)
 }
 
 // raiseCounters raises the sequence counters listed in p.raises. If permission is denied or a node
-// changes concurrently, it prints a note instead of failing, since the nodes are already imported.
+// changes concurrently, it only prints a note for a file in format 1, whose counters are guesses.
 func (p *importPlan) raiseCounters() error {
 	for _, step := range p.raises {
 		err := p.raise(step)
-		if errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrMismatch) {
+		switch {
+		case err == nil, errors.Is(err, client.ErrNoNode):
+		case p.file.Version == 1 && (errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrMismatch)):
 			p.call.out.Note("sequential creates may fail; cannot raise the counter: %v", err)
-		} else if err != nil && !errors.Is(err, client.ErrNoNode) {
-			return err
+		default:
+			return fmt.Errorf("the nodes are imported, but sequence numbers may repeat until you run the import again: %w", err)
 		}
 	}
 	return nil
@@ -165,7 +179,11 @@ func (s *importStep) withCounters(op client.Op) client.Op {
 // unsupported cluster does without an error.
 func checkCounters(steps []importStep, results []client.Result) error {
 	for _, s := range steps {
-		if c := countersOf(results[0].Stat); c.Sequence < s.counters.Sequence || c.Version < s.counters.Version {
+		own := results[0]
+		if s.leased() {
+			own = results[s.ops()-1]
+		}
+		if c := countersOf(own.Stat); c.Sequence < s.counters.Sequence || c.Version < s.counters.Version {
 			return errors.New("the cluster is too old to import counters; upgrade it, run coxswain members level, delete the nodes and import again")
 		}
 		results = results[s.ops():]

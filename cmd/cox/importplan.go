@@ -24,12 +24,15 @@ type importPlan struct {
 	delete     bool // delete nodes that the file does not have
 	deleteACLs bool // remove ACLs that the file does not have
 	dryRun     bool // print each change
+	atomic     bool // use one transaction, even for etcd keys
+
+	allowExposure bool
+	destination   destination
+	fresh         []export.Namespace // created by this import, so their roots may be overwritten
 
 	steps                            []importStep
 	bytes                            int // total size of all steps
 	created, set, deleted, unchanged int64
-
-	trailing []string // deleted nodes that sort after the last node in the file
 
 	// kept holds the paths that are never deleted: ephemeral and unreadable nodes, and their
 	// ancestors.
@@ -41,6 +44,7 @@ type importPlan struct {
 	parents    []importParent  // stack of the current node and its ancestors
 	raises     []importStep    // sequence counters to raise after the steps
 	otherKind  int64           // count of nodes whose kind or TTL differs from the file's
+	liveKeys   int64           // count of existing leased keys whose data differs from the file's
 }
 
 // An importStep is the change to one node.
@@ -53,6 +57,8 @@ type importStep struct {
 	acl    bool        // set the existing node's ACL to the file's
 
 	counters znode.Counters
+	key      export.Key  // from the file
+	revision client.Zxid // if not 0, steps with another revision need another transaction
 }
 
 type change uint8
@@ -62,12 +68,16 @@ const (
 	created
 	set
 	protected // the data is unchanged, and only the ACL is set
+	rewritten // an etcd key is set to the same data, to give it its mod revision
 	deleted
 )
 
 // make builds the plan by comparing the file with the existing nodes. It fails on conflicts.
 func (p *importPlan) make() error {
 	if err := p.findKept(); err != nil {
+		return err
+	}
+	if err := p.inspectDestination(); err != nil {
 		return err
 	}
 	var deletes []importStep
@@ -79,8 +89,8 @@ func (p *importPlan) make() error {
 		step := importStep{change: p.change(pair)}
 		if pair.New != nil {
 			node++
-			p.trailing = nil
 			step.path, step.node, step.bytes = p.file.Path(pair.New), node, len(pair.New.Data)
+			step.key = pair.New.Key
 		}
 		if pair.Old != nil {
 			step.path, step.mzxid = p.file.Path(pair.Old), pair.Old.Mzxid
@@ -90,6 +100,9 @@ func (p *importPlan) make() error {
 			step.bytes += len(pair.New.ACL.String())
 		}
 		step.bytes += len(step.path) + importOpBytes
+		if step.leased() {
+			step.bytes += len(step.path) + importOpBytes
+		}
 		if pair.New != nil {
 			p.planCounters(pair, &step)
 		}
@@ -98,8 +111,10 @@ func (p *importPlan) make() error {
 			continue
 		case deleted:
 			deletes = append(deletes, step)
-			p.trailing = append(p.trailing, step.path)
 		default:
+			if err := p.checkExposure(pair); err != nil {
+				return err
+			}
 			p.steps = append(p.steps, step)
 		}
 		p.bytes += step.bytes
@@ -110,6 +125,7 @@ func (p *importPlan) make() error {
 		}
 	}
 	p.finishParents("")
+	p.orderKeys()
 	slices.Reverse(deletes) // delete children before their parents
 	p.steps = append(p.steps, deletes...)
 	return p.report()
@@ -132,11 +148,24 @@ func (p *importPlan) change(pair export.Pair) change {
 			return unchanged
 		}
 		return p.refuse(after, "already exists and is not readable")
+	case before == nil && after.Key.Lease != 0 && p.file.Zxid != 0:
+		return unchanged // its lease has ended since the export
+	case before == nil && after.Key.Lease != 0 && nodepath.Name(nodepath.Parent(p.file.Path(after))) != keyspace.KeysName:
+		return p.refuse(after, "has a lease, so its parent must be named "+keyspace.KeysName)
 	case before == nil && after.Mzxid != 0 && p.file.Zxid != 0:
 		return p.refuse(after, "was deleted after the export")
 	case before == nil:
 		p.created++
 		return created
+	case awaitsRewrite(pair):
+		p.set++
+		return rewritten
+	case before.Kind == client.KindEphemeral && after != nil && after.Key.Lease != 0:
+		p.unchanged++ // a running program may own the key
+		if !before.SameData(after) {
+			p.liveKeys++
+		}
+		return unchanged
 	case before.Kind == client.KindEphemeral:
 		return p.refuse(before, "is an ephemeral node")
 	case after != nil && (after.Implied || before.SameData(after) && !p.otherACL(pair)):
@@ -151,6 +180,7 @@ func (p *importPlan) change(pair export.Pair) change {
 		}
 		p.unchanged++
 		return unchanged
+	case after != nil && p.isFresh(after):
 	case after != nil && !p.replace && p.otherACL(pair):
 		return p.refuse(before, "has a different ACL (--replace overwrites it)")
 	case after != nil && !p.replace:
@@ -195,8 +225,12 @@ func (p *importPlan) report() error {
 			p.call.out.Note("%s", conflict)
 		}
 		return fmt.Errorf("%d nodes must not be changed; nothing was imported", p.conflict)
-	case p.otherKind > 0:
+	}
+	if p.otherKind > 0 {
 		p.call.out.Note("%s kept a kind or TTL that differs from the file", render.Count(p.otherKind, "node"))
+	}
+	if p.liveKeys > 0 {
+		p.call.out.Note("%s kept a value that differs from the file, because existing leased keys are never changed", render.Count(p.liveKeys, "key"))
 	}
 	return nil
 }

@@ -1,13 +1,48 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
+	"github.com/coxswain-io/coxswain/wire"
 )
+
+// prepare does what must precede the plan's steps.
+func (p *importPlan) prepare() error {
+	if err := p.checkLeaseSupport(); err != nil {
+		return err
+	}
+	if err := p.raiseZxid(); err != nil || len(p.destination.missing) == 0 {
+		return err
+	}
+	if err := p.createNamespaces(); err != nil {
+		return err
+	}
+	// The namespaces' roots exist now, so plan again. They have no data that could be lost.
+	*p = importPlan{call: p.call, file: p.file, replace: p.replace, delete: p.delete, deleteACLs: p.deleteACLs, allowExposure: p.allowExposure,
+		fresh: p.destination.missing}
+	return p.make()
+}
+
+// raiseZxid raises the cluster's zxid to the file's, so that its fences continue above the source's.
+func (p *importPlan) raiseZxid() error {
+	cl := p.call.shell.client
+	if p.file.Fence <= cl.LastZxid() || p.call.Has("allow-lower-fences") {
+		return nil
+	}
+	ctx, cancel := p.call.requestContext()
+	defer cancel()
+	err := cl.ImportPart(ctx, &wire.ImportPart{Zxid: p.file.Fence})
+	if errors.Is(err, client.ErrNoAuth) {
+		return fmt.Errorf("the export has zxid %v, so this cluster's fences would be lower; nothing was imported. "+
+			"Import as an administrator, or add --allow-lower-fences", p.file.Fence)
+	}
+	return err
+}
 
 // carryOut applies the plan, in one transaction if it fits.
 func (p *importPlan) carryOut() error {
@@ -35,7 +70,10 @@ func (p *importPlan) carryOut() error {
 	if len(p.steps) > 0 && !p.fitsOne() {
 		p.call.out.ShowProgress("")
 	}
-	return p.raiseCounters()
+	if err := p.raiseCounters(); err != nil {
+		return err
+	}
+	return p.createQuotas()
 }
 
 // fitsOne reports whether all changes fit in one transaction.
@@ -44,10 +82,12 @@ func (p *importPlan) fitsOne() bool { return p.nextPart(0, importOpsMax) == len(
 // nextPart returns how many steps, starting at index first, fit in one transaction.
 func (p *importPlan) nextPart(first, opsMax int) int {
 	n, ops, bytes := 0, 0, 0
+	var revision client.Zxid
 	for _, step := range p.steps[first:] {
 		ops += step.ops()
 		bytes += step.bytes
-		if ops > opsMax || n > 0 && bytes > importBytesMax {
+		revision = cmp.Or(revision, step.revision)
+		if n > 0 && (ops > opsMax || bytes > importBytesMax) || step.revision > revision {
 			break
 		}
 		n++
@@ -71,7 +111,7 @@ func (p *importPlan) write(steps []importStep) error {
 	}
 	rejected, ok := errors.AsType[*client.Error](err)
 	for _, changed := range []error{
-		client.ErrNodeExists, client.ErrNoNode, client.ErrMismatch, client.ErrNotEmpty, client.ErrNoChildrenForEphemerals,
+		client.ErrNodeExists, client.ErrNoNode, client.ErrMismatch, client.ErrBadVersion, client.ErrNotEmpty, client.ErrNoChildrenForEphemerals,
 	} {
 		if ok && errors.Is(err, changed) {
 			rejected.Detail = "modified by another session during the import; run it again"
@@ -82,7 +122,10 @@ func (p *importPlan) write(steps []importStep) error {
 
 // ops returns the number of operations that s needs.
 func (s *importStep) ops() int {
-	if s.acl {
+	switch {
+	case s.leased() && s.change == rewritten:
+		return 3
+	case s.acl, s.leased():
 		return 2
 	}
 	return 1
@@ -106,6 +149,8 @@ func (p *importPlan) operations(s *importStep) ([]client.Op, error) {
 		return []client.Op{overwrite(), client.SetACLOp(s.path, n.ACL)}, nil
 	case s.change == set:
 		return []client.Op{overwrite()}, nil
+	case s.change == rewritten:
+		return p.rewrite(s.path, &n), nil
 	}
 	options := []client.CreateOption{client.WithACL(n.ACL)}
 	if n.Path == "" {
@@ -119,7 +164,11 @@ func (p *importPlan) operations(s *importStep) ([]client.Op, error) {
 	case client.KindTTL:
 		options = append(options, client.TTL(time.Duration(n.TTLMS)*time.Millisecond))
 	}
-	return []client.Op{s.withCounters(data(&n, client.CreateOp(s.path, n.Data, options...)))}, nil
+	create := s.withCounters(data(&n, client.CreateOp(s.path, n.Data, options...)))
+	if s.leased() {
+		return p.leasedOps(s.path, &n, create), nil
+	}
+	return []client.Op{create}, nil
 }
 
 // data returns op, changed to write null instead of empty data if n's data is null.

@@ -64,7 +64,7 @@ func setUpScript(e *testscript.Env) error {
 		return servertest.Start(t, 1, func(c *server.Config) { c.SuperUserFile = super }).Addrs()[0]
 	}
 	e.Setenv("COXSWAIN_SERVERS", start())
-	if strings.Contains(t.Name(), "/mirror") {
+	if strings.Contains(t.Name(), "/mirror") || strings.HasSuffix(t.Name(), "/move") {
 		e.Setenv("SOURCE", start())
 	}
 	nobody := ports.Refusing(t, 2)

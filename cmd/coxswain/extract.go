@@ -2,16 +2,19 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/frontend/exportline"
 	"github.com/coxswain-io/coxswain/internal/service/backup"
 	"github.com/coxswain-io/coxswain/znode"
@@ -24,7 +27,8 @@ func extractCommand() *cli.Command {
 
    coxswain backup extract app.backup /app | cox import -
 
-The export includes versions and sequence counters.`,
+The export includes versions and sequence counters. If the subtree has
+sequential nodes, choose a --sequence-gap, which may be 0.`,
 		Flags:        []cli.Flag{sequenceGapFlag()},
 		OnUsageError: wrongUsage,
 		Action: func(c *cli.Context) error {
@@ -37,12 +41,11 @@ The export includes versions and sequence counters.`,
 				if st.Tree().Get(path) == nil {
 					return fmt.Errorf("the backup does not contain %s", nodepath.Printable(path))
 				}
-				gap, err := sequenceGap(c)
+				gap, err := skipCounters(c, st, path)
 				if err != nil {
 					return err
 				}
-				st.SkipCounters(path, gap)
-				ephemerals, err := writeExport(os.Stdout, st.Tree(), path, gap)
+				ephemerals, err := writeExport(os.Stdout, st, path, gap)
 				if gap > 0 {
 					fmt.Fprintf(os.Stderr, "coxswain: versions and sequence counters above 0 skip %d values\n", gap)
 				}
@@ -50,7 +53,7 @@ The export includes versions and sequence counters.`,
 					fmt.Fprintf(os.Stderr, "coxswain: ephemeral nodes skipped: %d\n", ephemerals)
 				}
 				if path == "/" && st.Tree().Get(access.ReservedRoot) != nil {
-					fmt.Fprintf(os.Stderr, "coxswain: users, roles and quotas skipped; extract %s or %s, or use backup diff\n", access.Root, access.QuotaRoot)
+					fmt.Fprintf(os.Stderr, "coxswain: users and roles skipped; extract %s, or use backup diff\n", access.Root)
 				}
 				return err
 			})
@@ -72,35 +75,48 @@ func usedCounters(n *znode.Node, gap int64) (c znode.Counters) {
 
 // writeExport writes a subtree in the format of cox export. It skips ephemeral nodes and returns
 // their number. gap is passed to usedCounters.
-func writeExport(w io.Writer, tree *znode.Tree, root string, gap int64) (ephemerals int, err error) {
-	out := bufio.NewWriter(w)
+func writeExport(w io.Writer, st *state.State, root string, gap int64) (ephemerals int, err error) {
+	tree, out := st.Tree(), bufio.NewWriter(w)
 	lines := json.NewEncoder(out)
 	lines.SetEscapeHTML(false)
-	if err := lines.Encode(exportline.NewHeader(root, 0)); err != nil {
-		return 0, err
+	write := func(line any) {
+		if err == nil {
+			err = lines.Encode(line)
+		}
 	}
-	var write func(path string, node *znode.Node) bool
-	write = func(path string, node *znode.Node) bool {
-		stat := node.Stat()
-		if keyspace.Transient(path, stat.Kind) {
+	write(exportline.NewHeader(root, 0, st.Access().Required()))
+	for n := range st.Namespaces("") {
+		if nodepath.Overlap(access.NamespacePath(n.Name), root) {
+			write(exportline.NamespaceRecord(n, root))
+		}
+	}
+	tree.WalkFrom(root, root, func(node *znode.Node) bool {
+		path, stat := node.Path(), node.Stat()
+		n := exportline.Node{
+			Path: nodepath.Relative(path, root), Data: node.Data(), Null: node.Null(), Kind: stat.Kind, TTLMS: stat.TTLMS, ACL: node.ACL(),
+			Counters: usedCounters(node, gap), Key: exportline.KeyOf(path, stat),
+		}
+		if lease := tree.Get(keyspace.LeaseOf(path, node.Lease())); lease != nil && lease.Kind() == znode.TTL {
+			n.Key.LeaseMS = max(st.LeaseLeftMS(lease), 1)
+		} else {
+			n.Key.Lease = 0
+		}
+		switch {
+		case root == "/" && access.Reserved(path): // users and roles are exported only when named
+		case !n.Omitted(path):
+			write(exportline.NewLine(&n))
+		case stat.Kind == znode.Ephemeral:
 			ephemerals++
-			return true
 		}
-		n := exportline.Node{Path: nodepath.Relative(path, root), Data: node.Data(), Null: node.Null(), Kind: stat.Kind, TTLMS: stat.TTLMS, ACL: node.ACL()}
-		n.Counters = usedCounters(node, gap)
-		if err = lines.Encode(exportline.NewLine(&n)); err != nil {
-			return false
-		}
-		tree.Children(path, "", func(name string, child *znode.Node) bool {
-			below := nodepath.Join(path, name)
-			// Reserved nodes, such as users and roles, are exported only when named explicitly.
-			return root == "/" && access.Reserved(below) || write(below, child)
-		})
 		return err == nil
+	})
+	quotas := tree.AllQuotas()
+	slices.SortFunc(quotas, func(a, b znode.QuotaUse) int { return nodepath.Compare(a.Path, b.Path) })
+	for _, q := range quotas {
+		if nodepath.Within(q.Path, root) {
+			write(exportline.QuotaRecord(q.Quota, root))
+		}
 	}
-	write(root, tree.Get(root))
-	if err != nil {
-		return ephemerals, err
-	}
-	return ephemerals, out.Flush()
+	write(exportline.EndRecord(st.Zxid()))
+	return ephemerals, cmp.Or(err, out.Flush())
 }

@@ -1,45 +1,52 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/coxswain-io/coxswain/znode"
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/client/admin"
 )
 
 func TestExtractWritesASubtreeLikeCoxExport(t *testing.T) {
-	tree := znode.NewTree()
-	create := func(path, data string, mode znode.Mode) {
-		t.Helper()
-		txn := znode.Txn{Zxid: znode.Zxid(tree.Len() + 1), Owner: 7}
-		if _, _, err := tree.Apply(txn, []znode.Op{{Kind: znode.OpCreate, Path: path, Data: []byte(data), Mode: mode}}, nil, nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-	create("/app", "<text>", znode.ModePersistent)
-	create("/app/b", "", znode.ModePersistent)
-	create("/app/b-c", "\xff", znode.ModePersistent)
-	create("/app/b/c", "", znode.ModePersistent)
-	create("/app/live", "", znode.ModeEphemeral)
-	create("/apple", "", znode.ModePersistent)
-
-	var out strings.Builder
-	const gap = 100
-	tree.SkipCounters("/app", gap, func(string) bool { return true })
-	if version := tree.Get("/apple").Stat().Version; version != 0 {
-		t.Errorf("a node beside the subtree has version %d", version)
-	}
-	ephemerals, err := writeExport(&out, tree, "/app", gap)
-	if err != nil || ephemerals != 1 {
-		t.Errorf("%d ephemeral nodes were left out, want 1: %v", ephemerals, err)
-	}
-	want := `{"coxswain_export":1,"root":"/app"}
+	t.Parallel()
+	s, ctx := startRestoreSite(t), t.Context()
+	const pay = "/namespaces/pay"
+	s.must(admin.NamespacesOf(s.root).Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay", Sessions: 9}, Nodes: 50, Bytes: 900}))
+	_, err := s.root.Multi(ctx,
+		client.CreateOp("/app", []byte("<text>")), client.CreateOp("/app/b", nil), client.CreateOp("/app/b-c", []byte("\xff")),
+		client.CreateOp("/app/b/c", nil), client.CreateOp("/app/live", nil, client.Ephemeral()), client.CreateOp("/apple", nil),
+		client.CreateOp(pay+"/etcd/leases/0000000000000007", nil, client.TTL(time.Hour), client.Parents()),
+		client.WithLease(client.CreateOp(pay+"/etcd/keys/token", nil, client.Parents()), 7),
+		client.WithLease(client.CreateOp(pay+"/etcd/keys/lock.~7", nil), 7))
+	s.must(err, admin.Require(ctx, s.root, true))
+	file := s.backUp()
+	for root, want := range map[string]string{
+		"/app": `{"coxswain_export":2,"root":"/app","logins_required":true}
 {"path":".","sequence":103,"data":"<text>"}
 {"path":"b","sequence":101}
 {"path":"b/c"}
 {"path":"b-c","base64":"/w=="}
-`
-	if out.String() != want {
-		t.Errorf("got\n%swant\n%s", &out, want)
+{"end":{"zxid":"…"}}
+`,
+		pay: `{"coxswain_export":2,"root":"/namespaces/pay","logins_required":true}
+{"namespace":{"name":"pay","path":".","sessions":9}}
+{"path":".","sequence":101}
+{"path":"etcd","sequence":102}
+{"path":"etcd/keys","sequence":102}
+{"path":"etcd/keys/token","kind":"leased","create_revision":"…","mod_revision":"…","lease":"7","lease_ms":3…}
+{"path":"etcd/leases","sequence":101}
+{"quota":{"path":".","nodes_hard":50,"bytes_hard":900}}
+{"end":{"zxid":"…"}}
+`,
+	} {
+		status, text := runProgram(t, "backup", "extract", file, root, "--sequence-gap", "100")
+		pattern := strings.ReplaceAll(regexp.QuoteMeta(want), "…", "[0-9a-fx]+")
+		if status != 0 || !regexp.MustCompile(pattern).MatchString(text) || !strings.Contains(text, "ephemeral nodes skipped: 1") {
+			t.Errorf("status %d, got\n%swant\n%s", status, text, want)
+		}
 	}
 }

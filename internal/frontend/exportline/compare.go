@@ -34,14 +34,14 @@ type Difference struct {
 	To   *Line `json:"to,omitempty"`
 }
 
-// Difference converts p to export lines, omitting the mzxid and the counters.
+// Difference converts p to export lines, omitting zxids, counters and leases.
 func (p Pair) Difference() Difference {
 	line := func(n *Node) *Line {
 		if n == nil {
 			return nil
 		}
 		plain := *n
-		plain.Mzxid, plain.Counters = 0, znode.Counters{}
+		plain.Mzxid, plain.Counters, plain.Key = 0, znode.Counters{}, Key{}
 		l := NewLine(&plain)
 		return &l
 	}

@@ -23,6 +23,7 @@ type Node struct {
 	ACL   access.List // nil if the node has no ACL
 
 	Counters znode.Counters // zero if the export omits them
+	Key      Key
 
 	// Implied is set if the file has no line for the node, but has one for a descendant. An implied
 	// node matches any existing node.
@@ -50,11 +51,14 @@ type Header struct {
 	// Zxid is the transaction as of which the subtree was exported. If it is set, an import refuses
 	// to overwrite nodes that have changed since.
 	Zxid string `json:"zxid,omitempty"`
+
+	// LoginsRequired means that anonymous clients could read none of the nodes.
+	LoginsRequired bool `json:"logins_required,omitempty"`
 }
 
 // NewHeader returns the first line of an export of root. A zxid of 0 is omitted.
-func NewHeader(root string, zxid znode.Zxid) Header {
-	h := Header{Version: Version, Root: root}
+func NewHeader(root string, zxid znode.Zxid, loginsRequired bool) Header {
+	h := Header{Version: Version, Root: root, LoginsRequired: loginsRequired}
 	if zxid != 0 {
 		h.Zxid = zxid.String()
 	}
@@ -62,7 +66,7 @@ func NewHeader(root string, zxid znode.Zxid) Header {
 }
 
 // Version is the format version. It is incremented when an older cox would misread a file.
-const Version = 1
+const Version = 2
 
 // Incomplete is the last line of an export that has failed.
 type Incomplete struct {
@@ -71,12 +75,18 @@ type Incomplete struct {
 
 // A Line is the JSON encoding of one node.
 type Line struct {
-	Path       string `json:"path"`
-	Kind       string `json:"kind,omitempty"`
-	TTLMS      int64  `json:"ttl_ms,omitempty"`
-	Mzxid      string `json:"mzxid,omitempty"`
-	Sequence   int64  `json:"sequence,omitempty"`
-	Version    int64  `json:"version,omitempty"`
+	Path     string `json:"path"`
+	Kind     string `json:"kind,omitempty"`
+	TTLMS    int64  `json:"ttl_ms,omitempty"`
+	Mzxid    string `json:"mzxid,omitempty"`
+	Sequence int64  `json:"sequence,omitempty"`
+	Version  int64  `json:"version,omitempty"`
+
+	CreateRevision string `json:"create_revision,omitempty"`
+	ModRevision    string `json:"mod_revision,omitempty"`
+	Lease          string `json:"lease,omitempty"`
+	LeaseMS        int64  `json:"lease_ms,omitempty"`
+
 	ACL        string `json:"acl,omitempty"` // in the format of [access.ParseList]
 	Data       string `json:"data,omitempty"`
 	Base64     []byte `json:"base64,omitempty"`
@@ -95,9 +105,12 @@ func NewLine(n *Node) Line {
 	if n.Path == "" {
 		l.Path = rootPath
 	}
-	if n.Kind != znode.Persistent {
+	if n.Kind == znode.Ephemeral {
+		l.Kind = leasedKind
+	} else if n.Kind != znode.Persistent {
 		l.Kind = n.Kind.String()
 	}
+	l.setKey(n.Key)
 	if n.Mzxid != 0 {
 		l.Mzxid = n.Mzxid.String()
 	}
@@ -139,8 +152,10 @@ func (l *Line) Node() (Node, error) {
 		n.Kind = znode.Container
 	case "ttl":
 		n.Kind = znode.TTL
+	case leasedKind:
+		n.Kind = znode.Ephemeral
 	default:
-		return n, fmt.Errorf(`"kind" is persistent, container or ttl, not %q`, l.Kind)
+		return n, fmt.Errorf(`"kind" is persistent, container, ttl or leased, not %q`, l.Kind)
 	}
 	switch {
 	case n.Kind != znode.TTL && l.TTLMS != 0:
@@ -149,6 +164,9 @@ func (l *Line) Node() (Node, error) {
 		return n, fmt.Errorf(`"ttl_ms" is a number from 1 to %d, not %d`, int64(znode.MaxTTLMS), l.TTLMS)
 	}
 	var err error
+	if n.Key, err = l.key(); err != nil {
+		return n, err
+	}
 	if l.ACL != "" {
 		if n.ACL, err = access.ParseList(l.ACL); err != nil {
 			return n, fmt.Errorf(`"acl": %w`, err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -29,7 +30,7 @@ func openFiles(t *testing.T, r release) {
 	})
 	atEachLevel(t, "backup", func(t *testing.T, reachLevel func(*site)) {
 		s := newSite(t, r)
-		s.run("coxswain restore $TESTDATA/cluster.backup")
+		s.run("coxswain restore $TESTDATA/cluster.backup --sequence-gap 0")
 		s.start()
 		reachLevel(s)
 		s.checkState()
@@ -44,7 +45,8 @@ func openFiles(t *testing.T, r release) {
 }
 
 func (s *site) checkExport() {
-	if got, want := s.run("cox export /app"), s.load("export.jsonl"); got != want {
+	got, want := asFormat1(s.run("cox export /app")), s.load("export.jsonl")
+	if !slices.EqualFunc(strings.Split(got, "\n"), strings.Split(want, "\n"), compatibleLine) {
 		s.Errorf("export:\n%s\nreleased:\n%s", got, want)
 	}
 }
@@ -73,7 +75,7 @@ func recordFiles(t *testing.T, r release) {
 	first.run("coxswain backup first.backup")
 
 	s := newSite(t, r)
-	s.run("coxswain restore " + filepath.Join(first.dir, "first.backup"))
+	s.run("coxswain restore " + filepath.Join(first.dir, "first.backup") + " --sequence-gap 0")
 	s.start()
 	if r.level >= standbyLevel {
 		s.request("POST", "/v3/kv/put", `{"key":"L2FwcC9r","value":"b25l"}`) // /app/k, one
@@ -102,7 +104,7 @@ func recordFiles(t *testing.T, r release) {
 	s.zip("datadir.zip", "1")
 
 	restored := newSite(t, r)
-	restored.run("coxswain restore $TESTDATA/cluster.backup")
+	restored.run("coxswain restore $TESTDATA/cluster.backup --sequence-gap 0")
 	restored.start()
 	restored.replay("state.txt")
 }

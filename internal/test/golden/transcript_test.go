@@ -42,12 +42,24 @@ func checkInterfaces(t *testing.T, r release) {
 // dnsRole is the role that the raise to level 16 adds to a cluster that requires logins.
 const dnsRole = `{"role":"coxswain.dns","grants":["r /services"]},`
 
+// exportRecord matches the lines that an export in format 2 has besides its header and nodes.
+var exportRecord = regexp.MustCompile(`(?m)^\{"(namespace|quota|end)":\{.*\n`)
+
+// asFormat1 converts an export to the format of release 0.10.0, apart from additional fields. It
+// returns other text unchanged.
+func asFormat1(text string) string {
+	if rest, ok := strings.CutPrefix(text, `{"coxswain_export":2,`); ok {
+		return `{"coxswain_export":1,` + exportRecord.ReplaceAllString(rest, "")
+	}
+	return text
+}
+
 // replay runs the steps of a transcript and compares their results.
 func (s *site) replay(name string) {
 	var transcript strings.Builder
 	for _, step := range strings.Split("\n"+strings.TrimSuffix(s.load(name), "\n"), "\n$ ")[1:] {
 		line, want, _ := strings.Cut(step, "\n")
-		got := strings.Replace(mask(s.result(s.split(line))), dnsRole, "", 1)
+		got := asFormat1(strings.Replace(mask(s.result(s.split(line))), dnsRole, "", 1))
 		fmt.Fprintf(&transcript, "$ %s\n%s\n", line, got)
 		if *record == "" && !slices.EqualFunc(strings.Split(got, "\n"), strings.Split(want, "\n"), compatibleLine) {
 			s.Errorf("%s\ngot:\n%s\nreleased:\n%s", line, got, want)

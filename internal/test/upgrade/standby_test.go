@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os/exec"
@@ -63,6 +64,9 @@ func raiseBesideStandby(t *testing.T, sourceServer, standbyServer, coxProgram st
 			got, _ = command(to, "export", "/app").Output()
 			// Level 15 stores a limiter as a persistent node, and level 16 as a container.
 			want, got = limiterKind.ReplaceAll(want, []byte("$1")), limiterKind.ReplaceAll(got, []byte("$1"))
+			// The last line has the cluster's own zxid.
+			want, _, _ = bytes.Cut(want, []byte(`{"end":`))
+			got, _, _ = bytes.Cut(got, []byte(`{"end":`))
 			return slices.Equal(got, want) && strings.Contains(string(got), step) &&
 				command(to, "mirror", "status", "--max-lag", "1m").Run() == nil
 		})

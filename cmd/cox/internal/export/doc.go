@@ -4,23 +4,19 @@
 // # Format
 //
 // A file has one JSON object per line. The first line holds the format version and the exported
-// path. Every other line is a node. Parents precede their children and siblings are in byte order,
-// so that two files can be compared line by line.
+// path, and the last is an end marker. Readers reject a file that lacks it. Parents precede their
+// children and siblings are in byte order, so that two files can be compared line by line.
 //
-//	{"coxswain_export":1,"root":"/app"}
-//	{"path":"."}
+//	{"coxswain_export":2,"root":"/app"}
+//	{"path":".","sequence":3}
 //	{"path":"box","kind":"container"}
 //	{"path":"db/url","data":"postgres://db"}
 //	{"path":"key","kind":"ttl","ttl_ms":60000,"base64":"/wA="}
+//	{"quota":{"path":".","nodes_hard":1000}}
+//	{"end":{"zxid":"0x1f"}}
 //
-//	path     relative to root; "." is the root itself
-//	kind     container or ttl; absent for a persistent node
-//	ttl_ms   only with kind ttl
-//	data     the node's data if it is valid UTF-8; absent if empty
-//	base64   the node's data if it is not valid UTF-8
-//	null     true if a ZooKeeper client wrote null instead of empty data
-//	acl      the access control list, such as user:alice:rw,world:anyone:r; absent if the node has none
-//	mzxid    only with export --zxids, which also adds "zxid" to the first line: see [Header]
+// docs/shell-json.md lists the fields of nodes, namespaces and quotas. Format 1 has only the first
+// line and nodes.
 //
 // A line {"path": PATH, "unreadable": true} stands for a node that the exporting user could not
 // read. Any of its descendants that are not in the file are unknown too.

@@ -40,7 +40,7 @@ func newEntry(n *Node, value []byte, at int64) entry {
 		path: n.Path, at: at, length: int32(len(value)), sum: crc32.ChecksumIEEE(value),
 		implied: n.Implied, unreadable: n.Unreadable,
 	}
-	if n.Null || n.Kind != znode.Persistent || n.Mzxid != 0 || n.ACL != nil || n.Unreadable || n.Counters != (znode.Counters{}) {
+	if n.Null || n.Kind != znode.Persistent || n.Mzxid != 0 || n.ACL != nil || n.Unreadable || n.Counters != (znode.Counters{}) || n.Key != (Key{}) {
 		return e
 	}
 	text, encoding := n.Data, encodedVerbatim

@@ -16,7 +16,7 @@ func TestLoadReturnsWhatWasWritten(t *testing.T) {
 	pieces := []string{"", "path", `"`, "\xff", "n1", "\n", "YQ==", "a", strings.Repeat("x", readAheadBytes/3)}
 	var text strings.Builder
 	out := json.NewEncoder(&text)
-	_ = out.Encode(NewHeader("/", 0)) // a strings.Builder has no errors
+	_ = out.Encode(Header{Version: 1, Root: "/"}) // a strings.Builder has no errors
 	want := map[string]*Node{}
 	for _, i := range random.Perm(500) {
 		n := &Node{Path: fmt.Sprint("n", i)}

@@ -22,6 +22,12 @@ type File struct {
 	Foreign string      // "etcd" or "Consul"; empty for a cox export
 	Leased  int         // count of leased etcd keys, which are skipped
 
+	Version        int         // of the format; 0 for a foreign file
+	Fence          client.Zxid // the source's zxid, from the end marker; 0 if unknown
+	LoginsRequired bool        // see [Header]
+	Namespaces     []Namespace // their paths are like those of nodes
+	Quotas         []Quota
+
 	Unreadable int // count of nodes that the exporting user could not read
 	Skipped    int // count of keys that match Options.Skip
 	Stripped   int // count of keys that lost a field to Options.DropFields
@@ -30,6 +36,10 @@ type File struct {
 	source  *source
 	decode  func(value []byte) (Node, error)
 	index   []entry // sorted by path, deduplicated, and including all ancestors
+
+	exportedRoot string
+	namespaced   map[string]bool // the paths of all namespaces, including skipped ones
+	ended        bool            // the file has an end marker
 }
 
 // Options control how a file is read.
@@ -53,7 +63,7 @@ func Read(in io.Reader, options Options) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &File{Root: options.Root, options: options, source: source}
+	f := &File{Root: options.Root, options: options, source: source, namespaced: map[string]bool{}}
 	if err := f.read(); err != nil {
 		f.Close()
 		return nil, err
@@ -102,6 +112,12 @@ func (f *File) read() error {
 	}
 	var mistakes Mistakes
 	err := each(func(value []byte, at int64) error {
+		if f.Version > 1 && recordStart.Match(value) {
+			if err := f.readRecord(value); err != nil {
+				mistakes.add(f.source, at, err)
+			}
+			return nil
+		}
 		n, err := f.decode(value)
 		if errors.Is(err, errLeased) {
 			f.Leased++
@@ -132,6 +148,8 @@ func (f *File) read() error {
 	}
 	f.sort(&mistakes)
 	switch {
+	case mistakes.Count == 0 && f.Version > 1 && !f.ended:
+		return errTruncated
 	case mistakes.Count > 0 || len(f.index) > 0:
 	case f.Leased > 0:
 		return errors.New("all its keys have a lease, and leased keys are not imported")
@@ -172,7 +190,7 @@ func (f *File) readHeader(line []byte) error {
 	if err := decodeStrictly(line, &h); err != nil {
 		return err
 	}
-	if h.Version == 0 {
+	if h.Version < 1 {
 		return errUnknownForm
 	}
 	zxid, err := exportline.ParseZxid("zxid", h.Zxid)
@@ -182,6 +200,7 @@ func (f *File) readHeader(line []byte) error {
 	if err := checkRoot(h.Root); err != nil {
 		return err
 	}
+	f.Version, f.LoginsRequired, f.exportedRoot = h.Version, h.LoginsRequired, h.Root
 	if f.Root == "" || f.Root == h.Root {
 		// Keep the zxid only if the subtree is imported at its original root. It is meaningless
 		// elsewhere.

@@ -14,6 +14,9 @@ type (
 	Line       = exportline.Line
 	Incomplete = exportline.Incomplete
 	Pair       = exportline.Pair
+	Key        = exportline.Key
+	Namespace  = exportline.Namespace
+	Quota      = exportline.Quota
 )
 
 var (

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
+	"github.com/coxswain-io/coxswain/internal/frontend/exportline"
 )
 
 const header = `{"coxswain_export":1,"root":"/app"}` + "\n"
@@ -95,7 +96,7 @@ func TestReadSaysWhatIsWrongAndWhere(t *testing.T) {
 		header:                               "the file contains no nodes",
 		`{"header":{}}`:                      "the file contains no nodes",
 		`{"kvs":[{"key":"YQ==","lease":1}]}`: "all its keys have a lease",
-		`{"coxswain_export":2,"root":"/","new":1}`:                            "line 1, column 1: the export has format 2, this cox reads up to 1",
+		`{"coxswain_export":3,"root":"/","new":1}`:                            "line 1, column 1: the export has format 3, this cox reads up to 2",
 		`{"coxswain_export":1,"root":"app"}`:                                  `nothing can be imported to "app": a path starts with "/"`,
 		header + `{"path":"a","dta":"x"}`:                                     `line 2, column 1: unknown field "dta"`,
 		header + `{"path":"é",x}`:                                             "line 2, column 13: ",
@@ -104,7 +105,7 @@ func TestReadSaysWhatIsWrongAndWhere(t *testing.T) {
 		header + `{"path":"a","data":5}`:                                      `line 2, column 1: "data" cannot be a number`,
 		header + `{"path":"a","data":"\ud800"}`:                               "line 2, column 21: half of a surrogate pair",
 		header + `{"path":"a","data":"x","base64":"/w=="}`:                    `"data" and "base64" exclude each other`,
-		header + `{"path":"a","kind":"ephemeral"}`:                            `"kind" is persistent, container or ttl, not "ephemeral"`,
+		header + `{"path":"a","kind":"ephemeral"}`:                            `"kind" is persistent, container, ttl or leased, not "ephemeral"`,
 		header + `{"path":"a","ttl_ms":5}`:                                    `"ttl_ms" needs "kind":"ttl"`,
 		header + `{"path":"a","kind":"ttl"}`:                                  `"ttl_ms" is a number from 1 to `,
 		header + `{"data":"a"}`:                                               `"path" is missing`,
@@ -145,7 +146,12 @@ func TestReadForAnotherRoot(t *testing.T) {
 // Any text is rejected, or has nodes that can be written and read again.
 func FuzzRead(f *testing.F) {
 	for _, text := range []string{"", header, header + `{"path":"a/b","data":"x"}`, header + `{"path":".","base64":"/w=="}`, header + `{"path":"a","kind":"ttl","ttl_ms":1}`,
-		`{"kvs":[{"key":"Zm9v","value":"YmFy"}]}`, `[{"key":"a/","value":""},{"key":"a/b"}]`, "\xff\xfe{\x00", `[{"key":"a"}`, `{"kvs":5}`, `[5]`} {
+		`{"kvs":[{"key":"Zm9v","value":"YmFy"}]}`, `[{"key":"a/","value":""},{"key":"a/b"}]`, "\xff\xfe{\x00", `[{"key":"a"}`, `{"kvs":5}`, `[5]`,
+		`{"coxswain_export":2,"root":"/"}
+{"namespace":{"name":"pay","path":"namespaces/pay"}}
+{"path":"etcd/keys/a","kind":"leased","create_revision":"0x1","mod_revision":"0x2","lease":"7","lease_ms":5}
+{"quota":{"path":".","nodes_hard":1}}
+{"end":{"zxid":"0x2"}}`} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -155,11 +161,12 @@ func FuzzRead(f *testing.F) {
 		}
 		var again strings.Builder
 		encode := json.NewEncoder(&again)
-		_ = encode.Encode(export.NewHeader(file.Root, file.Zxid)) // a strings.Builder has no errors
+		_ = encode.Encode(export.NewHeader(file.Root, file.Zxid, file.LoginsRequired)) // a strings.Builder has no errors
 		for i := range nodes {
 			nodes[i].Implied = false
 			_ = encode.Encode(export.NewLine(&nodes[i]))
 		}
+		_ = encode.Encode(exportline.EndRecord(file.Fence))
 		_, back, err := read(t, again.String(), "")
 		if err != nil || len(back) != len(nodes) {
 			t.Fatalf("%q is written as %q: %v", text, again.String(), err)
@@ -170,4 +177,30 @@ func FuzzRead(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestReadRejectsInvalidFormat2(t *testing.T) {
+	const head, node, end = `{"coxswain_export":2,"root":"/app"}` + "\n", `{"path":"."}` + "\n", `{"end":{}}` + "\n"
+	for lines, want := range map[string]string{
+		node:                 "the export is incomplete",
+		node + end + end:     "a file has one end",
+		end:                  "no nodes",
+		end + `{"end":null}`: "a line holds one",
+		end + `{"quota":{"path":"."},"namespace":{"name":"pay"}}`:     "a line holds one",
+		end + `{"quota":{"nodes_hard":1}}`:                            `"path" is missing`,
+		end + `{"quota":{"path":"../up"}}`:                            "not a valid node path",
+		end + `{"quota":{"path":".","bytes_hard":-1}}`:                "negative",
+		end + `{"namespace":{"name":"Pay","path":"."}}`:               "invalid namespace name",
+		end + `{"path":"a","lease":"7","lease_ms":1}`:                 `need "kind":"leased"`,
+		end + `{"path":"a","kind":"leased","lease_ms":1}`:             "nonzero ID",
+		end + `{"path":"a","kind":"leased","lease":"7"}`:              `"lease_ms" is a number`,
+		end + `{"path":"a","create_revision":"2","mod_revision":"1"}`: "not higher",
+	} {
+		if _, _, err := read(t, head+lines, ""); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", lines, err, want)
+		}
+	}
+	if _, nodes, err := read(t, head+end+node, ""); err != nil || len(nodes) != 1 {
+		t.Errorf("a node that was appended to an export: %v, %v", nodes, err)
+	}
 }
