@@ -294,7 +294,7 @@ func (s *site) backUp() {
 var restoreAdvice = regexp.MustCompile(`(--members|--zxid-above)(?:, such as)? (\d[\d=.:,]*\d)`)
 
 // restore follows docs/backup.md, but relies on the command to notice an outdated member list as long
-// as any server has data.
+// as any server has data. The operator accepts losing the revocations that the backup lacks.
 func (s *site) restore() {
 	s.kill(s.servers...)
 	b := pick(s.drill, s.backups)
@@ -310,7 +310,7 @@ func (s *site) restore() {
 		flags = []string{"--members=" + strings.Join(members, ",")}
 	}
 	for rest := order; len(rest) > 0; {
-		r := s.coxswain(append([]string{"restore", b.file, "--replace", "--config", rest[0].config}, flags...)...)
+		r := s.coxswain(append([]string{"restore", b.file, "--replace", "--revive=all", "--config", rest[0].config}, flags...)...)
 		if m := restoreAdvice.FindStringSubmatch(r.output); !r.ok && m != nil && !slices.Contains(flags, m[1]+"="+m[2]) {
 			flags = append(flags, m[1]+"="+m[2])
 			rest = order

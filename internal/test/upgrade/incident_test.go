@@ -137,7 +137,7 @@ func (s *site) restore() error {
 	file := filepath.Join(s.t.TempDir(), "backup")
 	s.operate("backup", file)
 	check(s.t, s.cluster.Stop(0))
-	s.operate("restore", "--replace", "--raft-addr", s.places[0].Raft, file)
+	s.operate("restore", "--replace", "--sequence-gap", "0", "--raft-addr", s.places[0].Raft, file)
 	check(s.t, s.cluster.Run(0))
 	if err := s.cluster.WaitReady(s.ctx, 0); err != nil {
 		return fmt.Errorf("starting the restored server: %w", err)
