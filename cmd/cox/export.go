@@ -68,8 +68,10 @@ type exporter struct {
 	zxid      client.Zxid     // of the snapshot
 	begun     bool            // the header has been printed
 	namespace namespace.Scope // the latest one that a node's path has named
-	leases    leaseTimes
-	omitted   int64 // number of ephemeral nodes
+	omitted   int64           // number of ephemeral nodes
+
+	leasesDir string          // the parent of the latest keyspace's leases
+	leases    map[int64]int64 // their remaining times in ms, by ID
 }
 
 func (e *exporter) run() error {
@@ -121,7 +123,7 @@ func (e *exporter) begin() error {
 	if err != nil {
 		return err
 	}
-	e.begun, e.leases = true, leaseTimes{call: e.call, client: cl}
+	e.begun = true
 	var guard client.Zxid
 	if e.Has("zxids") {
 		guard = e.zxid
@@ -138,7 +140,7 @@ func (e *exporter) printNode(n export.Node) (err error) {
 		return err
 	}
 	if n.Key.Lease != 0 {
-		if n.Key.LeaseMS, err = e.leases.of(path, n.Key.Lease, e.zxid); err != nil {
+		if n.Key.LeaseMS, err = e.leaseLeftMS(path, n.Key.Lease); err != nil {
 			return err
 		}
 	}
@@ -185,7 +187,7 @@ func (e *exporter) printQuotas() error {
 	defer cancel()
 	for record, err := range cluster.List(ctx, access.QuotaRoot, client.WithData()) {
 		if errors.Is(err, client.ErrNoAuth) {
-			quotas, err = e.readableQuotas(ctx)
+			quotas, err = e.readableQuotas(ctx, cluster, root)
 		}
 		if err != nil && !errors.Is(err, client.ErrNoNode) {
 			return err
@@ -206,10 +208,10 @@ func (e *exporter) printQuotas() error {
 	return nil
 }
 
-// readableQuotas returns the quotas at and below the root that a user who is not an administrator
+// readableQuotas returns the quotas at and below root that a user who is not an administrator
 // can see, with their paths in the cluster.
-func (e *exporter) readableQuotas(ctx context.Context) (quotas []access.Quota, _ error) {
-	view, err := e.leases.client.Chroot(e.root)
+func (e *exporter) readableQuotas(ctx context.Context, cluster *client.Client, root string) (quotas []access.Quota, _ error) {
+	view, err := cluster.Chroot(root)
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +220,7 @@ func (e *exporter) readableQuotas(ctx context.Context) (quotas []access.Quota, _
 		e.out.Note("only the %d fullest quotas are exported; an administrator can export all", wire.UsageEntriesMax)
 	}
 	for _, q := range usage.Quotas {
-		q.Path = nodepath.Rebase(q.Path, "/", e.shell.wholePath(e.root))
+		q.Path = nodepath.Rebase(q.Path, "/", root)
 		quotas = append(quotas, q.Quota)
 	}
 	return quotas, err

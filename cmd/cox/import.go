@@ -27,6 +27,7 @@ func importVerb() *verb {
 				parse.Setting("", "skip", "PREFIX,…", "skip keys or paths in FILE that start with a PREFIX"),
 				parse.Flag("", "drop-fields", "discard fields that nodes cannot store, such as Consul's flags"),
 				parse.Flag("n", "dry-run", "print the changes in diff format without applying them"),
+				parse.Flag("", "unordered", "write etcd keys in batches, which is faster but loses their order"),
 				parse.Flag("", "atomic", "fail instead of importing in batches"),
 			},
 		},
@@ -45,8 +46,8 @@ import rejects a truncated export, and one whose nodes would lose their protecti
 missing namespaces and quotas, and raises sequence counters and the zxid to those in FILE.
 
 The import is atomic if it fits in one transaction. Otherwise it runs in batches, and the output
-says so. New etcd keys take one transaction per revision, unless you pass --atomic, which loses
-their order. Rerun an interrupted import to resume it.
+says so. New etcd keys take one transaction per revision, unless you pass --unordered or
+--atomic. Rerun an interrupted import to resume it.
 
   cox import app.jsonl
   cox import --replace --delete --dry-run app.jsonl
@@ -127,7 +128,7 @@ func runImport(c *call) error {
 	p := importPlan{
 		call: c, file: file, replace: c.Has("replace"), delete: c.Has("delete"),
 		deleteACLs: c.Has("delete-acls"), dryRun: c.Has("dry-run"),
-		atomic: c.Has("atomic"), allowExposure: c.Has("allow-exposure"),
+		unordered: c.Has("atomic") || c.Has("unordered"), allowExposure: c.Has("allow-exposure"),
 	}
 	if err := p.make(); err != nil {
 		return err

@@ -43,8 +43,8 @@ func (p *importPlan) orderKeys() {
 	}
 	replays := len(keys) > 1 && slices.ContainsFunc(keys, func(s importStep) bool { return s.change == created || s.change == rewritten })
 	switch {
-	case replays && p.atomic:
-		p.call.out.Note("with --atomic, all etcd keys get the same revision")
+	case replays && p.unordered:
+		p.call.out.Note("etcd keys that are written together get the same revision, so their order is lost")
 	case replays:
 		for i := range len(keys) {
 			s := &keys[i]

@@ -96,9 +96,17 @@ func TestExportKeepsLeasedKeysAndRevisionOrder(t *testing.T) {
 	mustCox(t, target, file, "import", "-")
 	wantKeys(t, c)
 
-	mustCox(t, target, "", "deleteall", "/etcd")
-	if status, stdout, stderr := cox(target, file, "import", "--atomic", "-"); status != exitDone || strings.Contains(stdout, "in parts") || !strings.Contains(stderr, "same revision") {
-		t.Errorf("--atomic: exit status %d, %s%s", status, stdout, stderr)
+	for _, option := range []string{"--atomic", "--unordered"} {
+		mustCox(t, target, "", "deleteall", "/etcd")
+		status, stdout, stderr := cox(target, file, "import", option, "-")
+		if status != exitDone || strings.Contains(stdout, "in parts") || !strings.Contains(stderr, "order is lost") {
+			t.Errorf("%s: exit status %d, %s%s", option, status, stdout, stderr)
+		}
+	}
+
+	// A stale export cannot ask for the remaining time, and has the whole TTL.
+	if got := mustCox(t, source, "", "--stale", "export", "/etcd"); !strings.Contains(got, `"lease":"7","lease_ms":86400000`) {
+		t.Errorf("a stale export:\n%s", got)
 	}
 }
 

@@ -24,7 +24,7 @@ type importPlan struct {
 	delete     bool // delete nodes that the file does not have
 	deleteACLs bool // remove ACLs that the file does not have
 	dryRun     bool // print each change
-	atomic     bool // use one transaction, even for etcd keys
+	unordered  bool // do not keep the order of etcd revisions
 
 	allowExposure bool
 	destination   destination

@@ -23,8 +23,10 @@ func (p *importPlan) prepare() error {
 		return err
 	}
 	// The namespaces' roots exist now, so plan again. They have no data that could be lost.
-	*p = importPlan{call: p.call, file: p.file, replace: p.replace, delete: p.delete, deleteACLs: p.deleteACLs, allowExposure: p.allowExposure,
-		fresh: p.destination.missing}
+	*p = importPlan{
+		call: p.call, file: p.file, replace: p.replace, delete: p.delete, deleteACLs: p.deleteACLs,
+		unordered: p.unordered, allowExposure: p.allowExposure, fresh: p.destination.missing,
+	}
 	return p.make()
 }
 
