@@ -81,8 +81,9 @@
 //
 // A standby stores each key's revisions in the source, and each lease's deadline (see znode.Origin).
 // The last step of a promotion ranks the keys by those revisions, and replaces every lease by one with
-// a new ID and the remaining time. A mirror whose checkpoint predates feature level 16 copies the keys
-// again once both clusters have that level. TestLeasedKeysModel in internal/ports/native checks this.
+// a new ID and the remaining time. That step handles all keys at once. A mirror whose checkpoint
+// predates feature level 16 copies the keys again once both clusters have that level.
+// TestLeasedKeysModel in internal/ports/native checks this.
 //
 // # Limits
 //
