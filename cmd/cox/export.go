@@ -128,7 +128,7 @@ func (e *exporter) begin() error {
 	if e.Has("zxids") {
 		guard = e.zxid
 	}
-	return e.out.PrintJSON(export.NewHeader(e.root, guard, who.LoginRequired))
+	return e.out.PrintJSON(export.NewHeader(e.root, guard).WithLogins(modeOf(who), e.shell.wholePath(e.root)))
 }
 
 func (e *exporter) printNode(n export.Node) (err error) {

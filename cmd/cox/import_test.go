@@ -2,11 +2,14 @@ package main
 
 import (
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -130,5 +133,32 @@ func TestImportContinuesSequencesAndFences(t *testing.T) {
 		if path, next := issue(to, parent); path != parent+"/id-0000000020" || next <= fence {
 			t.Errorf("the copy issues %s with fence %v, after fence %v", path, next, fence)
 		}
+	}
+}
+
+func TestImportProtectsClosedSubtree(t *testing.T) {
+	t.Parallel()
+	super := filepath.Join(t.TempDir(), "super")
+	if err := os.WriteFile(super, []byte("root:rootpass\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	password := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(password, []byte("rootpass\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cluster := servertest.Start(t, 1, func(c *server.Config) { c.SuperUserFile = super })
+	root := func(args ...string) []string {
+		return append([]string{"--user", "root", "--password-file", password}, args...)
+	}
+	mustCox(t, cluster, "", "create", "-p", "/app/closed/key")
+	mustCox(t, cluster, "", "create", "/app/open")
+	mustCox(t, cluster, "", root("put", "-p", access.Root, access.Mode{Closed: []string{"/app/closed"}}.String())...)
+	for _, path := range []string{"/app", "/app/closed/key"} {
+		file := mustCox(t, cluster, "", root("export", path)...)
+		if status, _, stderr := cox(cluster, file, root("import", "--to", "/copy", "-")...); status != exitFailed || !strings.Contains(stderr, "anonymous clients") {
+			t.Errorf("%s: exit status %d, %s", path, status, stderr)
+		}
+		mustCox(t, cluster, "", root("deleteall", path)...)
+		mustCox(t, cluster, file, root("import", "-")...)
 	}
 }

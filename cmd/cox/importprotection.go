@@ -37,9 +37,13 @@ func exposure(was, is protection) string {
 
 // A destination is what an import knows about the protection in its cluster.
 type destination struct {
-	loginsRequired bool
-	namespaces     map[string]bool // whether each namespace exists, or will once missing is created
-	missing        []export.Namespace
+	mode       access.Mode
+	namespaces map[string]bool // whether each namespace exists, or will once missing is created
+	missing    []export.Namespace
+}
+
+func modeOf(who client.Identity) access.Mode {
+	return access.Mode{Required: who.LoginRequired, Closed: who.Closed}
 }
 
 // inspectDestination finds the file's namespaces that the cluster lacks. The import creates those that
@@ -55,7 +59,7 @@ func (p *importPlan) inspectDestination() error {
 	if err != nil {
 		return err
 	}
-	p.destination = destination{loginsRequired: who.LoginRequired, namespaces: map[string]bool{}}
+	p.destination = destination{mode: modeOf(who), namespaces: map[string]bool{}}
 	for _, n := range p.file.Namespaces {
 		path := p.wholePath(n.Path)
 		switch exists, err := p.inNamespace(path); {
@@ -115,11 +119,11 @@ func (p *importPlan) checkExposure(pair export.Pair) (err error) {
 	if p.allowExposure || p.file.Foreign != "" || access.Reserved(path) || path == access.NamespaceParent && len(n.Data) == 0 {
 		return nil
 	}
-	was := protection{p.file.Namespaced(n), p.file.LoginsRequired, n.ACL}
+	was := protection{p.file.Namespaced(n), p.file.Header.RequiredLogin(n), n.ACL}
 	if p.file.Version == 1 {
 		was.acl = nil // the file does not say whether the ACL had an effect
 	}
-	is := protection{loginsRequired: p.destination.loginsRequired, acl: n.ACL}
+	is := protection{loginsRequired: p.destination.mode.RequiredAt(path), acl: n.ACL}
 	if pair.Old != nil && !p.otherACL(pair) {
 		is.acl = pair.Old.ACL
 	}

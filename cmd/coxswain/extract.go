@@ -84,7 +84,7 @@ func writeExport(w io.Writer, st *state.State, root string, gap int64) (ephemera
 			err = lines.Encode(line)
 		}
 	}
-	write(exportline.NewHeader(root, 0, st.Access().Required()))
+	write(exportline.NewHeader(root, 0).WithLogins(st.Access().Mode(), root))
 	for n := range st.Namespaces("") {
 		if nodepath.Overlap(access.NamespacePath(n.Name), root) {
 			write(exportline.NamespaceRecord(n, root))

@@ -2,31 +2,35 @@ package state
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/core/revocation"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// AnonymousRight is the name of the right to use a cluster without a login. Package revocation names
-// the other rights.
-const AnonymousRight = "anonymous access"
+// anonymousRight is the name of the right to use a cluster without a login. Followed by a path, it names
+// that right in a mirrored subtree. Package revocation names the other rights.
+const anonymousRight = "anonymous access"
 
 // Rights holds the users and roles of a state, so that a restore can compare its backup with the data
 // that it replaces after that data has been unloaded.
 type Rights struct {
-	cluster  wire.Cluster
-	zxid     znode.Zxid
-	required bool
-	records  map[string][]byte // by path
+	cluster wire.Cluster
+	zxid    znode.Zxid
+	mode    access.Mode
+	mirrors []string          // the roots of the subtrees that a mirror can close
+	records map[string][]byte // by path
 }
 
 // Rights returns the current users and roles.
 func (s *State) Rights() *Rights {
-	r := &Rights{wire.Cluster(s.cluster), s.zxid, s.Access().Required(), map[string][]byte{}}
+	r := &Rights{cluster: wire.Cluster(s.cluster), zxid: s.zxid, mode: s.Access().Mode(), records: map[string][]byte{}}
+	for i := range s.mirrors {
+		r.mirrors = append(r.mirrors, s.mirrors[i].Path)
+	}
 	for _, n := range s.rightRecords() {
 		r.records[n.Path()] = n.Data()
 	}
@@ -52,8 +56,13 @@ func (r *Rights) Precedes(later *Rights) bool {
 // MissingFrom returns the sorted names of the rights that r has and other lacks, apart from tokens that
 // have expired by nowMS.
 func (r *Rights) MissingFrom(other *Rights, nowMS int64) (names []string) {
-	if other.required && !r.required {
-		names = append(names, AnonymousRight)
+	if other.mode.Required && !r.mode.Required {
+		names = append(names, anonymousRight)
+	}
+	for _, root := range r.mirrors {
+		if !other.mode.Required && other.mode.RequiredAt(root) && !r.mode.RequiredAt(root) {
+			names = append(names, anonymousRight+" "+root)
+		}
 	}
 	for path, data := range r.records {
 		if next, exists := other.records[path]; exists {
@@ -78,15 +87,21 @@ func (s *State) Revoke(revoked func(name string) bool) error {
 			ops = append(ops, znode.Op{Kind: znode.OpSet, Path: n.Path(), Data: stripped})
 		}
 	}
-	if !s.Access().Required() && revoked(AnonymousRight) {
+	mode := s.Access().Mode()
+	mode.Required = mode.Required || revoked(anonymousRight)
+	for i := range s.mirrors {
+		if root := s.mirrors[i].Path; s.has(feature.ClosedSubtrees) && revoked(anonymousRight+" "+root) {
+			mode.Closed = append(slices.Clip(mode.Closed), root)
+		}
+	}
+	if mode.String() != s.Access().Mode().String() {
 		ops = append(ops, znode.Op{Kind: znode.OpCreate, Path: access.Root, Flags: znode.CreateParents | znode.CreateIfAbsent},
-			znode.Op{Kind: znode.OpSet, Path: access.Root, Data: []byte(access.Required)})
+			znode.Op{Kind: znode.OpSet, Path: access.Root, Data: []byte(mode.String())})
 	}
 	for batch := range slices.Chunk(ops, znode.MaxOps) {
-		before := s.zxid
 		s.results, s.changes = nil, nil
-		if s.commitAsService(batch...); s.zxid == before {
-			return fmt.Errorf("cannot change the users and roles from %s onward", batch[0].Path)
+		if err := s.commitAsService(batch...); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -52,17 +53,36 @@ type Header struct {
 	// to overwrite nodes that have changed since.
 	Zxid string `json:"zxid,omitempty"`
 
-	// LoginsRequired means that anonymous clients could read none of the nodes.
-	LoginsRequired bool `json:"logins_required,omitempty"`
+	// LoginsRequired means that anonymous clients could read none of the nodes. Otherwise, Closed lists
+	// the subtrees for which that held, relative to Root.
+	LoginsRequired bool     `json:"logins_required,omitempty"`
+	Closed         []string `json:"closed,omitempty"`
 }
 
 // NewHeader returns the first line of an export of root. A zxid of 0 is omitted.
-func NewHeader(root string, zxid znode.Zxid, loginsRequired bool) Header {
-	h := Header{Version: Version, Root: root, LoginsRequired: loginsRequired}
+func NewHeader(root string, zxid znode.Zxid) Header {
+	h := Header{Version: Version, Root: root}
 	if zxid != 0 {
 		h.Zxid = zxid.String()
 	}
 	return h
+}
+
+// WithLogins returns h with the part of the cluster's mode that applies at or below root, the full
+// path of the exported subtree.
+func (h Header) WithLogins(mode access.Mode, root string) Header {
+	h.LoginsRequired = mode.RequiredAt(root)
+	for _, path := range mode.Closed {
+		if !h.LoginsRequired && nodepath.Within(path, root) {
+			h.Closed = append(h.Closed, nodepath.Relative(path, root))
+		}
+	}
+	return h
+}
+
+// RequiredLogin reports whether n could be read only with a login.
+func (h *Header) RequiredLogin(n *Node) bool {
+	return h.LoginsRequired || slices.ContainsFunc(h.Closed, func(path string) bool { return nodepath.Within("/"+n.Path, "/"+path) })
 }
 
 // Version is the format version. It is incremented when an older cox would misread a file.

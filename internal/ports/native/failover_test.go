@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/core/state"
@@ -205,5 +206,22 @@ func TestPromotionKeepsVersionsSinceItsLevel(t *testing.T) {
 			}
 			return true
 		})
+	}
+}
+
+func TestRestoreCanKeepStandbyClosed(t *testing.T) {
+	source, standby := newCluster(t, 1, state.LevelNewest), newCluster(t, 2, state.LevelNewest)
+	source.fill("/app", 1)
+	standby.follow(source)
+	before, backup := standby.Rights(), standby.State
+	standby.restart()
+	standby.want("close", standby.mirror(wire.MirrorClose, "/app", wire.MirrorBatch{}), wire.CodeOK)
+	names := before.MissingFrom(standby.Rights(), 0)
+	if !before.Precedes(standby.Rights()) || !slices.Equal(names, []string{"anonymous access /app"}) {
+		t.Fatalf("the revoked rights are %q", names)
+	}
+	err := backup.Revoke(func(name string) bool { return name == names[0] })
+	if mode := backup.Access().Mode(); err != nil || mode.Required || !mode.RequiredAt("/app") {
+		t.Errorf("the restored mode is %+v: %v", mode, err)
 	}
 }

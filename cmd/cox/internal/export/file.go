@@ -22,11 +22,11 @@ type File struct {
 	Foreign string      // "etcd" or "Consul"; empty for a cox export
 	Leased  int         // count of leased etcd keys, which are skipped
 
-	Version        int         // of the format; 0 for a foreign file
-	Fence          client.Zxid // the source's zxid, from the end marker; 0 if unknown
-	LoginsRequired bool        // see [Header]
-	Namespaces     []Namespace // their paths are like those of nodes
-	Quotas         []Quota
+	Version    int         // of the format; 0 for a foreign file
+	Fence      client.Zxid // the source's zxid, from the end marker; 0 if unknown
+	Header     Header      // as it is in the file
+	Namespaces []Namespace // their paths are like those of nodes
+	Quotas     []Quota
 
 	Unreadable int // count of nodes that the exporting user could not read
 	Skipped    int // count of keys that match Options.Skip
@@ -37,9 +37,8 @@ type File struct {
 	decode  func(value []byte) (Node, error)
 	index   []entry // sorted by path, deduplicated, and including all ancestors
 
-	exportedRoot string
-	namespaced   map[string]bool // the paths of all namespaces, including skipped ones
-	ended        bool            // the file has an end marker
+	namespaced map[string]bool // the paths of all namespaces, including skipped ones
+	ended      bool            // the file has an end marker
 }
 
 // Options control how a file is read.
@@ -200,7 +199,7 @@ func (f *File) readHeader(line []byte) error {
 	if err := checkRoot(h.Root); err != nil {
 		return err
 	}
-	f.Version, f.LoginsRequired, f.exportedRoot = h.Version, h.LoginsRequired, h.Root
+	f.Version, f.Header = h.Version, h
 	if f.Root == "" || f.Root == h.Root {
 		// Keep the zxid only if the subtree is imported at its original root. It is meaningless
 		// elsewhere.

@@ -38,7 +38,7 @@ func recognise(s *source) (form, error) {
 		return 0, errUnknownForm
 	}
 	switch name, _ := start.Token(); name {
-	case "coxswain_export", "root", "zxid", "logins_required":
+	case "coxswain_export", "root", "zxid", "logins_required", "closed":
 		return formCox, nil
 	case "header", "kvs", "count", "more":
 		return formEtcd, nil

@@ -161,7 +161,7 @@ func FuzzRead(f *testing.F) {
 		}
 		var again strings.Builder
 		encode := json.NewEncoder(&again)
-		_ = encode.Encode(export.NewHeader(file.Root, file.Zxid, file.LoginsRequired)) // a strings.Builder has no errors
+		_ = encode.Encode(export.NewHeader(file.Root, file.Zxid)) // a strings.Builder has no errors
 		for i := range nodes {
 			nodes[i].Implied = false
 			_ = encode.Encode(export.NewLine(&nodes[i]))

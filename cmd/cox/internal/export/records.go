@@ -62,7 +62,7 @@ func (f *File) checkRecord(path *string, limits ...int64) error {
 // that, so there it is assumed of every node that had such a path.
 func (f *File) Namespaced(n *Node) bool {
 	if f.Version == 1 {
-		return namespace.At(nodepath.Join(f.exportedRoot, n.Path)) != ""
+		return namespace.At(nodepath.Join(f.Header.Root, n.Path)) != ""
 	}
 	for path := "/" + n.Path; !f.namespaced[path[1:]]; path = nodepath.Parent(path) {
 		if path == "/" {
