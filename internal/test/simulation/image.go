@@ -8,7 +8,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -22,6 +21,7 @@ type nodeImage struct {
 	Version, Aversion, Ctime, Mtime, TTLMS int64
 	Counter                                int64      // the next sequence number
 	Czxid                                  znode.Zxid // a copy has its own
+	Leased                                 bool       // an etcd key that has a lease and is no lock
 }
 
 func imageOf(tree *znode.Tree, root string) image {
@@ -30,16 +30,31 @@ func imageOf(tree *znode.Tree, root string) image {
 		if r := n.Record(); !access.Reserved(r.Path) {
 			all[nodepath.Rebase(r.Path, root, "/")] = nodeImage{
 				string(r.Data), r.ACL.String(), r.Kind, r.Version, r.Aversion, r.CtimeMS, r.MtimeMS, r.TTLMS, r.Created, r.Czxid,
+				r.Leased && !n.IsLockKey(),
 			}
 		}
 	}
 	return all
 }
 
-// durable removes what belongs to sessions and etcd leases, and returns m.
-func (m image) durable() image {
+// durable returns the nodes that a mirror copies, with or without etcd's leases and their keys.
+func (m image) durable(leases bool) image {
+	m = maps.Clone(m)
 	maps.DeleteFunc(m, func(path string, n nodeImage) bool {
-		return n.Kind == znode.Ephemeral || strings.HasPrefix(path, etcdSpace.Leases()+"/")
+		if n.Leased || strings.HasPrefix(path, etcdSpace.Leases()+"/") {
+			return !leases
+		}
+		return n.Kind == znode.Ephemeral
+	})
+	return m
+}
+
+// keptIn returns m without the leased keys that promoted lacks, because their leases may have expired.
+func (m image) keptIn(promoted image) image {
+	m = m.withoutLeases()
+	maps.DeleteFunc(m, func(path string, n nodeImage) bool {
+		_, kept := promoted[path]
+		return n.Leased && !kept
 	})
 	return m
 }
@@ -47,14 +62,14 @@ func (m image) durable() image {
 // restored returns what a restore of st keeps of m, an image of its whole tree, apart from the leases.
 func (m image) restored(st *state.State) image {
 	maps.DeleteFunc(m, func(path string, n nodeImage) bool {
-		key := st.Tree().Get(path)
-		return n.Kind == znode.Ephemeral && (!keyspace.Moves(key, "/") || st.LeaseLeftMS(st.Tree().Get(etcdSpace.Lease(key.Lease()))) < 0)
+		return n.Kind == znode.Ephemeral && (!n.Leased || st.LeaseLeftMS(st.Tree().Get(etcdSpace.Lease(st.Tree().Get(path).Lease()))) < 0)
 	})
 	return m.withoutLeases()
 }
 
-// withoutLeases removes the etcd leases, and the count of those that were ever granted.
+// withoutLeases returns m without the etcd leases and their parent, which a break in history changes.
 func (m image) withoutLeases() image {
+	m = maps.Clone(m)
 	maps.DeleteFunc(m, func(path string, _ nodeImage) bool { return nodepath.Within(path, etcdSpace.Leases()) })
 	return m
 }

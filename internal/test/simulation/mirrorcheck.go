@@ -44,7 +44,7 @@ type sourceState struct {
 // checkMirror checks the next mirror between two sites until stop is called.
 func checkMirror(source, standby site) (_ *mirrorChecker, stop func()) {
 	m := &mirrorChecker{world: source.world, source: source, standby: standby}
-	m.past = []sourceState{{0, time.Now(), source.image().durable()}}
+	m.past = []sourceState{{0, time.Now(), source.image().durable(true)}}
 	stopSource, stopStandby := source.truth.observe(m.followSource), standby.truth.observe(m.followStandby)
 	return m, func() {
 		stopSource()
@@ -64,7 +64,7 @@ func (m *mirrorChecker) followSource(s *step) {
 			changed = e.Zxid
 		}
 	}
-	if now := m.source.image().durable(); !maps.Equal(now, m.past[len(m.past)-1].image) {
+	if now := m.source.image().durable(true); !maps.Equal(now, m.past[len(m.past)-1].image) {
 		m.past = append(m.past, sourceState{changed, time.Now(), now})
 	}
 }
@@ -116,7 +116,7 @@ func (m *mirrorChecker) checkCopy(was wire.MirrorState) {
 		m.count("standby resynchronized")
 	}
 	i := m.position(at.Zxid)
-	switch difference := m.copy.before(at.Next).difference(m.past[i].before(at.Next)); {
+	switch difference := m.copy.before(at.Next).difference(m.past[i].durable(at.Leases).before(at.Next)); {
 	case at.Zxid < was.Checkpoint.Zxid || at.Zxid > m.source.truth.st.Zxid():
 		m.fail("M1: the checkpoint moves from %+v to %+v, with the source at %d", was.Checkpoint, at, m.source.truth.st.Zxid())
 	case difference != "":
@@ -149,7 +149,7 @@ func (m *mirrorChecker) checkIdentities(was wire.MirrorState, before image) {
 
 // checkPromotion checks a command since the promotion began. before is the standby until then.
 func (m *mirrorChecker) checkPromotion(was wire.MirrorState, before image) {
-	unskipped := maps.Clone(m.copy)
+	unskipped := m.copy.withoutLeases()
 	for path, n := range unskipped {
 		if !m.record.KeepVersions && n.Version == before[path].Version+m.record.SequenceGap {
 			n.Version = before[path].Version
@@ -159,7 +159,7 @@ func (m *mirrorChecker) checkPromotion(was wire.MirrorState, before image) {
 		}
 		unskipped[path] = n
 	}
-	if difference := unskipped.difference(before); difference != "" {
+	if difference := unskipped.difference(before.keptIn(m.copy)); difference != "" {
 		m.fail("M3: the subtree changes during its promotion: %s", difference)
 	}
 	if was.Phase == wire.MirrorStandby {
@@ -179,6 +179,9 @@ func (m *mirrorChecker) checkPromotion(was wire.MirrorState, before image) {
 		if n.Czxid < m.record.Fence {
 			m.fail("M7: %s keeps czxid %d, which an earlier holder may use as its guard", path, n.Czxid)
 		}
+		if _, old := before[path]; old && nodepath.Parent(path) == etcdSpace.Leases() {
+			m.fail("M7: the former holder of %s can renew it", path)
+		}
 	}
 	if was.Checkpoint.Complete() {
 		m.checkSequences(m.past[m.position(was.Checkpoint.Zxid):])
@@ -189,7 +192,7 @@ func (m *mirrorChecker) checkPromotion(was wire.MirrorState, before image) {
 // checkpoint. Only a mirrored parent that has had children is certain to skip the source's numbers.
 // A later node at its path may be a copy. The numbers that it inherits were issued elsewhere.
 func (m *mirrorChecker) checkSequences(since []sourceState) {
-	for path, n := range m.copy {
+	for path, n := range m.copy.withoutLeases() {
 		mirrored := since[0].image[path]
 		for _, s := range since {
 			if later := s.image[path]; m.record.PromotedMS != 0 && !m.record.KeepVersions && later.Czxid == mirrored.Czxid && n.Version <= later.Version {

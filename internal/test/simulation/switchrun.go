@@ -141,7 +141,7 @@ func (w *switching) follow(i int, st *step) {
 	switch {
 	case now == was:
 	case now == wire.MirrorFrozen:
-		w.frozen = s.image().durable()
+		w.frozen = s.image().durable(s.truth.st.Mirrors()[0].Successor.Leases)
 	case was == wire.MirrorFrozen && now == wire.MirrorPromoted:
 		w.count("switch-over undone")
 	case was == wire.MirrorStandby:
@@ -155,16 +155,17 @@ func (w *switching) follow(i int, st *step) {
 
 // checkPromotion checks the first step of a promotion. Only expiry may have changed the frozen source.
 func (w *switching) checkPromotion(source, standby site) {
-	promoted, want := standby.image(), maps.Clone(w.frozen)
+	promoted := standby.image()
+	want := w.frozen.keptIn(promoted)
 	maps.DeleteFunc(want, func(path string, n nodeImage) bool {
 		_, kept := promoted[path]
 		return !kept && n.Kind.Expires()
 	})
-	if difference := promoted.difference(want); difference != "" {
+	if difference := promoted.withoutLeases().difference(want); difference != "" {
 		w.fail("M10: the promoted standby differs from its frozen source: %s", difference)
 	}
 	for n := range walk(source.truth.st.Tree(), source.root) {
-		if n.Kind() == znode.Ephemeral {
+		if n.Kind() == znode.Ephemeral && !promoted[nodepath.Rebase(n.Path(), source.root, "/")].Leased {
 			w.fail("M10: the standby is promoted while its source has %s", n.Path())
 		}
 	}
