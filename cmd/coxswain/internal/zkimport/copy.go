@@ -89,8 +89,8 @@ func (c *Copy) Problems(most int) (first []Problem, count int) {
 			found.add(path, c.unreadable[path])
 		}
 	}
-	_, unsupported := c.Quotas()
-	for _, p := range unsupported {
+	quotas, unsupported := c.Quotas()
+	for _, p := range append(unsupported, c.exceeded(quotas)...) {
 		found.add(p.Path, p.Reason)
 	}
 	for r := range c.Nodes() {

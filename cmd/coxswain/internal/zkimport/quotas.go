@@ -37,6 +37,34 @@ func (c *Copy) Quotas() (quotas []access.Quota, unsupported []Problem) {
 	return QuotasOf(nodes)
 }
 
+// exceeded returns the quotas whose subtrees are already above a hard limit. ZooKeeper does not
+// enforce such limits by default, so applications would fail only after the move.
+func (c *Copy) exceeded(quotas []access.Quota) (problems []Problem) {
+	if len(quotas) == 0 {
+		return nil
+	}
+	type usage struct{ nodes, bytes int64 }
+	used := map[string]*usage{}
+	for _, q := range quotas {
+		used[q.Path] = new(usage)
+	}
+	for r := range c.Nodes() {
+		for path := r.Path; path != "/"; path = nodepath.Parent(path) {
+			if u := used[path]; u != nil {
+				u.nodes++
+				u.bytes += int64(len(r.Data))
+			}
+		}
+	}
+	for _, q := range quotas {
+		if u := used[q.Path]; q.Nodes.Hard > 0 && u.nodes > q.Nodes.Hard || q.Bytes.Hard > 0 && u.bytes > q.Bytes.Hard {
+			reason := fmt.Sprintf("the subtree's %d nodes and %d bytes exceed a hard limit, which coxswain would enforce", u.nodes, u.bytes)
+			problems = append(problems, Problem{quotaRoot + q.Path, reason})
+		}
+	}
+	return problems
+}
+
 func (c *Copy) writeQuotas(ctx context.Context, cl *client.Client) error {
 	quotas, _ := c.Quotas()
 	for _, q := range quotas {

@@ -46,6 +46,16 @@ func TestQuotasAreSkippedOrReported(t *testing.T) {
 	}
 }
 
+func TestExceededHardLimitIsReported(t *testing.T) {
+	for limit, want := range map[string]int{"2": 1, "3": 0, "-1": 0} {
+		c := copyOf("/app", "/app/a", "/app/a/b", "/other")
+		c.quotaNodes = map[string][]byte{"/zookeeper/quota/app/zookeeper_limits": []byte("count=1,bytes=-1=;byteHardLimit=-1;countHardLimit=" + limit)}
+		if problems, count := c.Problems(10); count != want {
+			t.Errorf("limit %s: got %v", limit, problems)
+		}
+	}
+}
+
 func TestQuotasOfRunningServer(t *testing.T) {
 	addr := zookeeperserver.Start(t)
 	const limits = "/zookeeper/quota/app/zookeeper_limits"
