@@ -101,7 +101,7 @@ func runImport(c *cli.Context) error {
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer cancel()
-	i := importer{ctx: ctx, out: os.Stdout, notes: os.Stderr, progress: newProgress(os.Stderr)}
+	i := importer{ctx: ctx, target: config, out: os.Stdout, notes: os.Stderr, progress: newProgress(os.Stderr)}
 	dialing, stop := context.WithTimeout(ctx, importDialMax)
 	defer stop()
 	if i.cluster, err = client.Dial(clientenv.WithoutNamespace(dialing), config); err != nil {
@@ -163,6 +163,7 @@ type importer struct {
 	ctx        context.Context
 	out, notes io.Writer
 	progress   *progress
+	target     client.Config
 	cluster    *client.Client
 	writing    bool // writing has begun, so the cluster may have some nodes
 	incomplete bool // --allow-incomplete overrode a failed verification

@@ -98,6 +98,9 @@ func TestZooKeeperPortsAwaitImport(t *testing.T) {
 	s.await(t, "ZooKeeper clients are rejected")
 	s.await(t, "ready")
 	expectServing("before the import", false)
+	if _, out := runProgram(t, "import", "--from-etcd", plain, "--servers", native); !strings.Contains(out, "must be imported first") {
+		t.Errorf("an import from etcd prints: %s", out)
+	}
 	if exit, out := runProgram(t, strings.Fields(command)...); exit != 0 {
 		t.Fatal(out)
 	}

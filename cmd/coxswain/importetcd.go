@@ -74,7 +74,7 @@ type etcdImporter struct {
 
 	snapshot *etcdimport.Snapshot
 	plan     *etcdimport.Plan
-	accounts *etcdimport.Accounts // nil if no users are copied
+	accounts *etcdimport.Accounts // nil if access is neither checked nor copied
 }
 
 // fromEtcd imports the keys, leases, users and roles of a running etcd.
@@ -87,6 +87,9 @@ func (i *importer) fromEtcd(c *cli.Context) (err error) {
 		return usageError{errors.New("--skip: a prefix is empty")}
 	}
 	if err := etcdimport.Ready(i.ctx, i.cluster, c.String("namespace")); err != nil {
+		return err
+	}
+	if err := i.checkNotAwaitingZooKeeper(); err != nil {
 		return err
 	}
 	if e.source, err = etcdimport.Dial(e.config); err != nil {
@@ -118,6 +121,21 @@ func (i *importer) fromEtcd(c *cli.Context) (err error) {
 	return err
 }
 
+// checkNotAwaitingZooKeeper fails if the cluster waits for ZooKeeper's data. The etcd keys would end
+// that wait, and only an empty cluster can import ZooKeeper.
+func (i *importer) checkNotAwaitingZooKeeper() error {
+	cluster, err := client.Health(i.ctx, i.target)
+	if err != nil {
+		return err
+	}
+	for _, s := range cluster.Servers {
+		if s.Report != nil && s.Report.Unimported {
+			return fmt.Errorf("server %d has ZooKeeper data that must be imported first; see cox status", s.ID)
+		}
+	}
+	return nil
+}
+
 // prepare reads etcd, checks that all of it can be imported, and copies its users and roles.
 func (e *etcdImporter) prepare() (err error) {
 	e.note("Reading %s for %s", e.config.Addr, keyspace.Root(e.flags.String("namespace")))
@@ -141,7 +159,7 @@ func (e *etcdImporter) prepare() (err error) {
 	if e.plan.Renumbered {
 		e.note("%s already has keys, so the imported keys get new revisions in the same order", e.plan.Root())
 	}
-	if err := e.checkAccess(); err != nil || e.accounts == nil {
+	if err := e.checkAccess(); err != nil || e.accounts == nil || e.snapshot.Auth == nil {
 		return err
 	}
 	if err := e.accounts.Write(e.ctx); err != nil {
@@ -166,19 +184,21 @@ func (e *etcdImporter) checkAccess() error {
 		return err
 	}
 	hasUsers, allowed := e.snapshot.Auth != nil, e.flags.Bool("allow-wider-access")
+	protected := hasUsers || e.flags.IsSet("etcd-cert")
 	switch open := !who.LoginRequired && e.flags.String("namespace") == ""; {
-	case open && !allowed && (hasUsers || e.flags.IsSet("etcd-cert")):
+	case open && !allowed && protected:
 		return errors.New("etcd needs a login or a certificate, but the cluster does not, so no key was written; " +
 			"run cox access required first, or pass --allow-wider-access")
 	case open && hasUsers:
 		e.note("The cluster does not require logins, so etcd's users and roles are not copied")
 		return nil
-	case !hasUsers:
+	case open, !protected:
 		return nil
 	}
 	if e.accounts, err = e.plan.Accounts(e.ctx, who.User); err != nil {
 		return err
 	}
+	e.list(e.accounts.Notes)
 	if e.list(e.accounts.Unsupported) && !e.flags.Bool("drop-unsupported") {
 		return errors.New("these permissions cannot be copied, so no key was written; change them, or leave them out with --drop-unsupported")
 	}

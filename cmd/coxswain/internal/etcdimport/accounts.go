@@ -29,6 +29,7 @@ var perms = map[authpb.Permission_Type]access.Perms{
 type Accounts struct {
 	Unsupported   []string // the grants, roles and users that are left out, and why
 	Wider         []string // who would get access that it has in neither cluster now
+	Notes         []string // differences that need no decision
 	NeedPasswords []string // the copied users that have neither a password nor a token
 
 	plan  *Plan
@@ -39,18 +40,22 @@ type Accounts struct {
 	oldUsers map[string]access.UserRecord
 }
 
-// Accounts translates the users and roles of the snapshot, which must have some. It writes nothing.
-// self is the importing administrator.
+// Accounts translates the users and roles of the snapshot, if it has any. It writes nothing. self
+// is the importing administrator.
 func (p *Plan) Accounts(ctx context.Context, self string) (*Accounts, error) {
 	a := &Accounts{plan: p, roles: map[string][]access.Grant{}, users: map[string][]string{}}
 	if err := a.readExisting(ctx); err != nil {
 		return nil, err
 	}
-	auth := p.snapshot.Auth
-	a.addRole(rootRole, []access.Grant{
-		{Perms: perms[authpb.READWRITE], Pattern: p.Root(), Prefix: true},
-		{Perms: access.Write, Pattern: p.space.Compacted()},
-	})
+	if auth := p.snapshot.Auth; auth != nil {
+		a.translate(auth, self)
+	}
+	a.findWiderAccess()
+	return a, nil
+}
+
+func (a *Accounts) translate(auth *Auth, self string) {
+	a.addRole(rootRole, []access.Grant{{Perms: perms[authpb.READWRITE], Pattern: a.plan.Root(), Prefix: true}})
 	for _, name := range slices.Sorted(maps.Keys(auth.Roles)) {
 		if name != rootRole {
 			a.addRole(name, a.grantsOf(name))
@@ -59,8 +64,6 @@ func (p *Plan) Accounts(ctx context.Context, self string) (*Accounts, error) {
 	for _, name := range slices.Sorted(maps.Keys(auth.Users)) {
 		a.addUser(name, name == self || slices.Contains(a.oldUsers[name].Roles, access.AdminRole))
 	}
-	a.findWiderAccess()
-	return a, nil
 }
 
 func (a *Accounts) readExisting(ctx context.Context) error {
@@ -136,6 +139,10 @@ func grantOf(p Permission, root string) (g access.Grant, ok bool) {
 
 func (a *Accounts) addRole(etcdName string, grants []access.Grant) {
 	name := a.roleName(etcdName)
+	// etcd 3.4 lets every user compact. That affects all keys, so only their writers keep the right.
+	if slices.ContainsFunc(grants, func(g access.Grant) bool { return g.Prefix && g.Key == "" && g.Perms&access.Write != 0 }) {
+		grants = append(grants, access.Grant{Perms: access.Write, Pattern: a.plan.space.Compacted()})
+	}
 	parsed, err := access.ParseRole(name, access.FormatRole(grants))
 	switch old, exists := a.oldRoles[name]; {
 	case len(grants) == 0:
@@ -160,11 +167,17 @@ func (a *Accounts) addUser(name string, admin bool) {
 	slices.Sort(roles)
 	old, exists := a.oldUsers[name]
 	switch err := access.CheckName(name); {
-	case len(roles) == 0, admin && a.plan.namespace == "":
+	case len(roles) == 0:
+	case admin && slices.Contains(roles, a.roleName(rootRole)):
+		note := "user " + name + " is not copied, because it administers both clusters"
+		if a.plan.namespace != "" {
+			note += "; its etcd clients do not see the namespace"
+		}
+		a.Notes = append(a.Notes, note)
 	case err != nil:
 		a.unsupported("user %q: %v", name, err)
 	case admin:
-		a.unsupported("user %q: the cluster has an administrator of that name, whose etcd clients do not see the namespace", name)
+		a.unsupported("user %q: the cluster has an administrator of that name", name)
 	case exists && !slices.Equal(old.Roles, roles):
 		a.unsupported("user %q: the cluster has a user of that name with other roles; if they are the same, run cox user delete %[1]s", name)
 	default:

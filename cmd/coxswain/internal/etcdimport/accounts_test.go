@@ -73,11 +73,12 @@ func TestAccountsWidenNothing(t *testing.T) {
 			},
 			users: "app",
 		},
-		"too many grants": {prepare: func(_ *target, a *Auth) { a.Roles["r"] = slices.Repeat(a.Roles["r"], 513) }, unsupported: "more than 512 lines"},
-		"same user name":  {prepare: func(t *target, _ *Auth) { user(t, "app") }, unsupported: "a user of that name"},
-		"same role name":  {prepare: func(t *target, _ *Auth) { role(t, "etcd_r", "all /") }, unsupported: "a different role etcd_r"},
-		"administrator in a namespace": {
-			namespace: "team", prepare: func(*target, *Auth) {}, unsupported: `user "root": the cluster has an administrator`, users: "app",
+		"too many grants":     {prepare: func(_ *target, a *Auth) { a.Roles["r"] = slices.Repeat(a.Roles["r"], 513) }, unsupported: "more than 512 lines"},
+		"same user name":      {prepare: func(t *target, _ *Auth) { user(t, "app") }, unsupported: "a user of that name"},
+		"same role name":      {prepare: func(t *target, _ *Auth) { role(t, "etcd_r", "all /") }, unsupported: "a different role etcd_r"},
+		"root in a namespace": {namespace: "team", prepare: func(*target, *Auth) {}, users: "app"},
+		"reader named like an administrator": {
+			prepare: func(t *target, _ *Auth) { user(t, "app", access.AdminRole) }, unsupported: `user "app": the cluster has an administrator`,
 		},
 		"reader of all": {
 			prepare: func(t *target, _ *Auth) { role(t, "all", "r /"); user(t, "old", "all") }, wider: "user old", users: "app",
@@ -120,4 +121,27 @@ func TestAccountsWidenNothing(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAccountsFindReadersOfEtcdWithoutUsers(t *testing.T) {
+	testTarget(t, func(t *target) {
+		must(0, admin.RolesOf(t.cl).Put(t.ctx, "all", access.Grant{Perms: access.Read, Pattern: "/"}))
+		must(0, admin.UsersOf(t.cl).Put(t.ctx, "old", "all"))
+		t.wantOne(must(t.inspect("", snapshotOf(2, "")).Accounts(t.ctx, "root")).Wider, "user old")
+	})
+}
+
+func TestAccountsLetOnlyWritersOfAllKeysCompact(t *testing.T) {
+	testTarget(t, func(t *target) {
+		s := snapshotOf(2, "")
+		s.Auth = &Auth{Roles: map[string][]Permission{
+			"writer": {{authpb.READWRITE, allKeys, allKeys}}, "reader": {{authpb.READ, allKeys, allKeys}}, "app": {{authpb.READWRITE, "/k/", "/k0"}},
+		}}
+		roles := must(t.inspect("", s).Accounts(t.ctx, "root")).roles
+		for role, want := range map[string]bool{"etcd_root": true, "etcd_writer": true, "etcd_reader": false, "etcd_app": false} {
+			if got := slices.ContainsFunc(roles[role], func(g access.Grant) bool { return g.Covers("/etcd/compacted") }); got != want {
+				t.Errorf("%s may compact: %t", role, got)
+			}
+		}
+	})
 }
