@@ -64,7 +64,8 @@ var blockingCalls = []subject{
 		"ListPage": {"/", "", 1}, "May": {"", access.Read, "/node"}, "MultiRead": {[]client.ReadOp{client.ExistsOf("/node")}},
 		"Ping": {}, "Quotas": {"/"}, "Sessions": {}, "SessionsAfter": {1}, "Sync": {}, "Usage": {}, "WhoAmI": {},
 		"Find": {"/", wire.FindTransient}, "Mirrors": {"/"}, "MirrorBatch": {"/node", wire.Cluster{}, wire.Checkpoint{Next: "/"}},
-		"AddWatch": {"/node"}, "WatchTransactions": {"/node"}, "Namespace": {"none", rejected{}}, "MirrorStamps": {"/node", wire.Cluster{}, "/"},
+		"MirrorBatchWithLeases": {"/node", wire.Cluster{}, wire.Checkpoint{Next: "/"}},
+		"AddWatch":              {"/node"}, "WatchTransactions": {"/node"}, "Namespace": {"none", rejected{}}, "MirrorStamps": {"/node", wire.Cluster{}, "/"},
 		"Outcome": {late(func(s *scene) any {
 			ctx, cancel := context.WithTimeout(s.ctx, time.Nanosecond) // shorter than a round trip
 			defer cancel()
