@@ -78,8 +78,9 @@ func (c *etcdCluster) Run(i int) error {
 // buildEtcd returns the path of the etcd server that bench/peers pins.
 func buildEtcd(t testing.TB) string {
 	binary := filepath.Join(t.TempDir(), "etcd")
-	build := exec.Command("go", "build", "-o", binary, "tool")
-	build.Dir = "../../../bench/peers/etcd"
+	// Unlike go build, go run caches the executable, so the tests share one link step.
+	build := exec.Command("go", "run", "-exec", `sh -c 'cp "$0" "$DESTINATION"'`, "go.etcd.io/etcd/server/v3")
+	build.Dir, build.Env = "../../../bench/peers/etcd", append(os.Environ(), "DESTINATION="+binary)
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building etcd: %v\n%s", err, output)
 	}
