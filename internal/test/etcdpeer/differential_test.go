@@ -41,23 +41,56 @@ type side struct {
 	conn  *grpc.ClientConn
 	// revisions[r] is this side's revision when etcd got to r. It is nil for etcd.
 	revisions []int64
+	// leaseIDs maps the ID of a replaced lease to its successor's, and back.
+	leaseIDs map[int64]int64
+	// successors has the TTLs of the leases that replaced others, by etcd's ID.
+	successors map[int64]grantedTTLs
 }
 
-// rewrite replaces every positive revision in m.
-func rewrite(m proto.Message, replace func(int64) int64) {
+// grantedTTLs are the TTLs of one lease on both sides, in seconds.
+type grantedTTLs struct{ etcd, ours int64 }
+
+// rewriteFields replaces every int64 in m whose field name ends with one of the suffixes.
+func rewriteFields(m proto.Message, replace func(int64) int64, suffixes ...string) {
 	_ = protorange.Range(m.ProtoReflect(), func(p protopath.Values) error { // it returns only our errors
-		if field := p.Path.Index(-1).FieldDescriptor(); field != nil && strings.HasSuffix(string(field.Name()), "revision") {
-			if revision := p.Index(-1).Value.Int(); revision > 0 {
-				p.Index(-2).Value.Message().Set(field, protoreflect.ValueOfInt64(replace(revision)))
-			}
+		field := p.Path.Index(-1).FieldDescriptor()
+		if field == nil || field.Kind() != protoreflect.Int64Kind {
+			return nil
+		}
+		if slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(string(field.Name()), s) }) {
+			p.Index(-2).Value.Message().Set(field, protoreflect.ValueOfInt64(replace(p.Index(-1).Value.Int())))
 		}
 		return nil
 	})
 }
 
-// outbound returns a request with this side's revisions.
+// rewrite replaces every positive revision in m.
+func rewrite(m proto.Message, replace func(int64) int64) {
+	rewriteFields(m, func(revision int64) int64 {
+		if revision <= 0 {
+			return revision
+		}
+		return replace(revision)
+	}, "revision")
+}
+
+// swapLeaseIDs translates the lease IDs in m from etcd's to this side's, or back.
+func (s *side) swapLeaseIDs(m proto.Message) {
+	rewriteFields(m, func(id int64) int64 { return cmp.Or(s.leaseIDs[id], id) }, "lease", "ID")
+}
+
+// etcdTTL translates the granted TTL of the lease that etcd knows as id.
+func (s *side) etcdTTL(id, ttl int64) int64 {
+	if granted := s.successors[id]; ttl == granted.ours {
+		return granted.etcd
+	}
+	return ttl
+}
+
+// outbound returns a request with this side's revisions and lease IDs.
 func (s *side) outbound(request proto.Message) proto.Message {
 	request = proto.Clone(request)
+	s.swapLeaseIDs(request)
 	if s.revisions != nil {
 		rewrite(request, func(r int64) int64 {
 			if r >= int64(len(s.revisions)) {
@@ -69,9 +102,10 @@ func (s *side) outbound(request proto.Message) proto.Message {
 	return request
 }
 
-// normalize gives a response etcd's revisions, and removes what identifies a server, depends on
-// time or has no defined order.
+// normalize gives a response etcd's revisions and leases, and removes what identifies a server,
+// depends on time or has no defined order.
 func (s *side) normalize(response proto.Message) {
+	s.swapLeaseIDs(response)
 	if s.revisions != nil {
 		rewrite(response, func(r int64) int64 {
 			above, _ := slices.BinarySearch(s.revisions, r+1)
@@ -82,8 +116,12 @@ func (s *side) normalize(response proto.Message) {
 		h.ClusterId, h.MemberId, h.RaftTerm = 0, 0, 0
 	}
 	switch r := response.(type) {
+	case *pb.LeaseGrantResponse:
+		delete(s.successors, r.ID)
+	case *pb.LeaseKeepAliveResponse:
+		r.TTL = s.etcdTTL(r.ID, r.TTL)
 	case *pb.LeaseTimeToLiveResponse:
-		r.TTL = min(r.TTL, 1)
+		r.TTL, r.GrantedTTL = min(r.TTL, 1), s.etcdTTL(r.ID, r.GrantedTTL)
 		slices.SortFunc(r.Keys, bytes.Compare)
 	case *pb.LeaseLeasesResponse:
 		slices.SortFunc(r.Leases, func(a, b *pb.LeaseStatus) int { return cmp.Compare(a.ID, b.ID) })

@@ -21,6 +21,9 @@ type generator struct {
 
 	// survivors lists, in order, the revisions up to the latest move that have a counterpart.
 	survivors []int64
+
+	// leasesReplaced is set once the sides have different lease IDs, whose order differs too.
+	leasesReplaced bool
 }
 
 func (g *generator) one(in int) bool { return g.IntN(in) == 0 }
@@ -119,6 +122,9 @@ func (g *generator) compare() *pb.Compare {
 		c.TargetUnion = &pb.Compare_Value{Value: g.value()}
 	default:
 		c.TargetUnion = &pb.Compare_Lease{Lease: g.sometimes(2, g.lease)}
+		if g.leasesReplaced && c.Result != pb.Compare_EQUAL {
+			c.Result = pb.Compare_NOT_EQUAL
+		}
 	}
 	return c
 }

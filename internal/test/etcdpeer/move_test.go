@@ -3,22 +3,40 @@
 package etcdpeer
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 )
+
+// lockPrefix starts the keys of locks. The generator creates no such key.
+const lockPrefix = "lock/"
 
 // A mover takes etcd's data through stages, such as an import, and compares the cluster with etcd
 // after each of them.
 type mover struct {
 	*differ
-	cluster *process.Cluster // the one that d.ours is connected to
+	cluster      *process.Cluster // the one that d.ours is connected to
+	standby      *process.Cluster
+	standbyAddrs []string // its etcd ports
+	lastLease    int64    // the latest that addLeases granted, which has a lock and another key
 }
 
 // A stage leaves the current data in m.cluster, whose etcd ports are m.ours.addrs. It reports
@@ -32,26 +50,76 @@ type stage struct {
 // after each stage makes the same ones to both sides.
 func TestInteropMove(t *testing.T) {
 	t.Parallel()
-	for i, stages := range [][]stage{
-		{{"import", (*mover).importAll}, {"restart", (*mover).restart}},
-		{{"import beside a key", (*mover).importBesideKey}},
+	var (
+		importAll = stage{"import", (*mover).importAll}
+		beside    = stage{"import beside a key", (*mover).importBesideKey}
+		restart   = stage{"restart", (*mover).restart}
+		restore   = stage{"restore", (*mover).restore}
+		mirror    = stage{"start of the mirror", (*mover).startMirror}
+		failover  = stage{"failover", (*mover).failOver}
+	)
+	for i, test := range []struct {
+		name   string
+		stages []stage
+		// idle omits the random requests between the stages, which overwrite the imported keys.
+		idle bool
+	}{
+		{"import", []stage{importAll, restart, restore, mirror, failover}, false},
+		{"import beside a key", []stage{beside, mirror, failover, restore}, false},
+		{"restore of imported keys", []stage{importAll, restore, mirror, failover}, true},
+		{"failover of imported keys", []stage{importAll, mirror, failover}, true},
 	} {
-		t.Run(stages[0].name, func(t *testing.T) {
+		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			cluster, addrs := startCoxswain(t)
-			m := &mover{cluster: cluster, differ: &differ{
+			m := &mover{cluster: cluster, lastLease: 0xa0, differ: &differ{
 				T: t, generator: generator{Rand: rand.New(rand.NewPCG(*seed, uint64(i+1)))},
-				etcd: &side{addrs: startEtcd(t, 1, "--unsafe-no-fsync")}, ours: &side{addrs: addrs},
+				etcd: &side{addrs: startEtcd(t, 1, "--unsafe-no-fsync")},
+				ours: &side{addrs: addrs, leaseIDs: map[int64]int64{}, successors: map[int64]grantedTTLs{}},
 			}}
 			m.fillEtcd()
-			for _, s := range stages {
+			for j, s := range test.stages {
 				t.Log("after the", s.name)
 				m.outcomes = map[string]int{}
+				m.addLeases()
 				m.realign(s.run(m))
-				m.run(*requests / episodeRequests / 2)
+				if !test.idle || j == len(test.stages)-1 {
+					m.run(*requests / episodeRequests / 2)
+				}
 			}
 		})
 	}
+}
+
+// addLeases creates a lease for each row of the table in docs/etcd.md: one without keys, one with
+// only a lock, one with a lock and another key, and one that the generator uses.
+func (m *mover) addLeases() {
+	defer m.connect()()
+	send := func(method string, request, response proto.Message) error {
+		if m.ours.revisions != nil {
+			return m.call(m.Context(), method, request, response)
+		}
+		return m.etcd.conn.Invoke(m.Context(), method, request, response) // not imported yet
+	}
+	grant := func(id int64) error {
+		return send(pb.Lease_LeaseGrant_FullMethodName, &pb.LeaseGrantRequest{ID: id, TTL: 3600}, new(pb.LeaseGrantResponse))
+	}
+	put := func(key string, lease int64) {
+		response := new(pb.PutResponse)
+		must(0, send(pb.KV_Put_FullMethodName, &pb.PutRequest{Key: []byte(key), Value: m.value(), Lease: lease}, response))
+		m.revision = response.Header.Revision
+	}
+	drawn := m.lease()
+	_ = grant(drawn) // it may exist
+	put(keys[2], drawn)
+	for i := range 3 {
+		m.lastLease++
+		must(0, grant(m.lastLease))
+		if i > 0 {
+			put(fmt.Sprintf("%s%x", lockPrefix, m.lastLease), m.lastLease)
+		}
+	}
+	put(keys[3], m.lastLease)
 }
 
 func (m *mover) importAll() bool {
@@ -73,16 +141,123 @@ func (m *mover) runImport(want string) {
 }
 
 func (m *mover) restart() bool {
+	m.kill()
+	m.start()
+	return true
+}
+
+func (m *mover) kill() {
 	for i := range m.cluster.Len() {
 		must(0, m.cluster.Kill(i))
 	}
+}
+
+func (m *mover) start() {
 	for i := range m.cluster.Len() {
 		must(0, m.cluster.Run(i))
 	}
 	for i := range m.cluster.Len() {
 		must(0, m.cluster.WaitReady(m.Context(), i))
 	}
+}
+
+func (m *mover) restore() bool {
+	s, backup := &shell{T: m.T}, filepath.Join(m.TempDir(), "backup")
+	var members []string
+	for i := range m.cluster.Len() {
+		members = append(members, fmt.Sprintf("%d=%s", i+1, m.cluster.RaftAddr(i)))
+	}
+	m.breakHistory(func() {
+		s.want("coxswain backup "+backup+" --data-dir "+m.cluster.DataDir(0), "")
+		m.kill()
+		for i := range m.cluster.Len() {
+			s.want(fmt.Sprintf("coxswain restore %s --replace --data-dir %s --id %d --members %s",
+				backup, m.cluster.DataDir(i), i+1, strings.Join(members, ",")), "")
+		}
+		m.start()
+	})
 	return true
+}
+
+// startMirror is a stage of its own, so that the standby gets a first copy and then follows the
+// random requests.
+func (m *mover) startMirror() bool {
+	m.standby, m.standbyAddrs = startCoxswain(m)
+	start(m, exec.Command(binaries.Path(m, "cox"), "-s", strings.Join(m.standby.Addrs(), ","),
+		"mirror", "run", "/etcd", "--from", strings.Join(m.cluster.Addrs(), ",")))
+	m.waitForStandby()
+	return true
+}
+
+// waitForStandby waits until the standby has the last write of addLeases, in a complete copy.
+func (m *mover) waitForStandby() {
+	s, standby := &shell{T: m.T}, dial(m, m.standbyAddrs...)
+	poll.Eventually(m, "the standby to catch up", func() bool {
+		r, err := standby.Get(m.Context(), keys[3])
+		return err == nil && len(r.Kvs) == 1 && r.Kvs[0].Lease == m.lastLease &&
+			s.command("cox -s "+m.standby.Addrs()[0]+" mirror status --max-lag 1m").Run() == nil
+	})
+}
+
+func (m *mover) failOver() bool {
+	m.waitForStandby()
+	m.breakHistory(func() {
+		m.kill()
+		s := &shell{T: m.T}
+		s.want("! cox -s "+m.standby.Addrs()[0]+" mirror promote /etcd --from "+m.cluster.Addrs()[0], "this cluster is promoted")
+		m.cluster, m.ours.addrs = m.standby, m.standbyAddrs
+	})
+	return false
+}
+
+// breakHistory runs a restore or failover, and checks that it has replaced the leases. It then
+// removes from etcd what must be gone, and pairs the remaining leases with their successors.
+func (m *mover) breakHistory(run func()) {
+	ctx, etcd, ours := m.Context(), dial(m, m.etcd.addrs...), dial(m, m.ours.addrs...)
+	poll.Eventually(m, "a lease to age by more than the rounding error", func() bool {
+		lease := must(ours.TimeToLive(ctx, clientv3.LeaseID(m.lastLease)))
+		return lease.TTL < lease.GrantedTTL-3
+	})
+	began, left := time.Now(), map[int64]int64{}
+	for _, lease := range must(ours.Leases(ctx)).Leases {
+		left[int64(lease.ID)] = must(ours.TimeToLive(ctx, lease.ID)).TTL
+	}
+	run()
+	elapsed := int64(time.Since(began).Seconds()) + 1
+
+	defer m.connect()()
+	ours = dial(m, m.ours.addrs...)
+	for id := range left {
+		if _, err := ours.KeepAliveOnce(ctx, clientv3.LeaseID(id)); !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+			m.Fatalf("seed %d: renewing the old lease %x: got %v, want %v", *seed, id, err, rpctypes.ErrLeaseNotFound)
+		}
+	}
+	locks := must(etcd.Delete(ctx, lockPrefix, clientv3.WithPrefix()))
+	m.revision, m.leasesReplaced = locks.Header.Revision, true
+	replaced := 0
+	for _, status := range must(etcd.Leases(ctx)).Leases {
+		lease := must(etcd.TimeToLive(ctx, status.ID, clientv3.WithAttachedKeys()))
+		if len(lease.Keys) == 0 {
+			must(etcd.Revoke(ctx, lease.ID))
+			continue
+		}
+		kvs := must(ours.Get(ctx, string(lease.Keys[0]))).Kvs
+		if len(kvs) == 0 || kvs[0].Lease == 0 {
+			m.Fatalf("seed %d: got %v, want the key %q with a lease", *seed, kvs, lease.Keys[0])
+		}
+		id, successor := int64(lease.ID), kvs[0].Lease
+		old := cmp.Or(m.ours.leaseIDs[id], id)
+		// TTLs are rounded down to seconds, and each cluster clock may be up to a second off.
+		ttl := must(ours.TimeToLive(ctx, clientv3.LeaseID(successor))).GrantedTTL
+		if ttl > left[old]+2 || ttl < left[old]-elapsed-2 {
+			m.Errorf("seed %d: lease %x had %d s left at most %d s ago, but its successor has a TTL of %d s", *seed, old, left[old], elapsed, ttl)
+		}
+		delete(m.ours.leaseIDs, old)
+		m.ours.leaseIDs[id], m.ours.leaseIDs[successor] = successor, id
+		m.ours.successors[id] = grantedTTLs{etcd: lease.GrantedTTL, ours: ttl}
+		replaced++
+	}
+	m.Logf("%d of %d leases replaced, %d lock keys gone", replaced, len(left), locks.Deleted)
 }
 
 func (m *mover) allKeys(s *side) *pb.RangeResponse {
@@ -113,14 +288,22 @@ func (m *mover) realign(keepsRevisions bool) {
 	if len(ours.Kvs) != len(theirs.Kvs) {
 		m.Fatalf("seed %d:\n    etcd: %v\ncoxswain: %v", *seed, theirs, ours)
 	}
-	pairs := map[int64]int64{m.revision: ours.Header.Revision}
+	pairs := map[int64]int64{}
+	pair := func(etcd, coxswain int64) {
+		if other, ok := pairs[etcd]; ok && other != coxswain {
+			m.Fatalf("seed %d: revision %d has become both %d and %d", *seed, etcd, other, coxswain)
+		}
+		pairs[etcd] = coxswain
+	}
 	for i, kv := range theirs.Kvs {
-		pairs[kv.CreateRevision], pairs[kv.ModRevision] = ours.Kvs[i].CreateRevision, ours.Kvs[i].ModRevision
+		pair(kv.CreateRevision, ours.Kvs[i].CreateRevision)
+		pair(kv.ModRevision, ours.Kvs[i].ModRevision)
 		expected := m.ours.outbound(kv).(*mvccpb.KeyValue)
 		if keepsRevisions && (ours.Kvs[i].CreateRevision != expected.CreateRevision || ours.Kvs[i].ModRevision != expected.ModRevision) {
 			m.Errorf("seed %d: got %v, want %v", *seed, ours.Kvs[i], expected)
 		}
 	}
+	pairs[m.revision] = cmp.Or(pairs[m.revision], ours.Header.Revision)
 	// A revision without a counterpart is never drawn. It repeats the next one to keep the order.
 	m.survivors, m.ours.revisions = slices.Sorted(maps.Keys(pairs)), []int64{0}
 	for _, revision := range m.survivors {
@@ -137,6 +320,9 @@ func (m *mover) realign(keepsRevisions bool) {
 	for _, lease := range leases.Leases {
 		must(0, m.call(ctx, pb.Lease_LeaseTimeToLive_FullMethodName, &pb.LeaseTimeToLiveRequest{ID: lease.ID, Keys: true}, new(pb.LeaseTimeToLiveResponse)))
 	}
+	// With the locks, there would be too many keys for etcd to sort stably.
+	locks := &pb.DeleteRangeRequest{Key: []byte(lockPrefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(lockPrefix)), PrevKv: true}
+	must(0, m.call(ctx, pb.KV_DeleteRange_FullMethodName, locks, new(pb.DeleteRangeResponse)))
 	must(0, m.call(ctx, pb.KV_Put_FullMethodName, &pb.PutRequest{Key: []byte(keys[1])}, new(pb.PutResponse)))
 	must(0, m.call(ctx, pb.KV_Compact_FullMethodName, &pb.CompactionRequest{Revision: m.revision}, new(pb.CompactionResponse)))
 	m.compacted = m.revision
