@@ -49,7 +49,7 @@ func (c *cluster) side(path string) mirror.Side {
 	}}
 }
 
-func TestPromotedStandbyDropsLeasesAndSourceRevisions(t *testing.T) {
+func TestPromotedStandbyReplacesLeasesAndDropsSourceRevisions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		source, c := start(t, 1), start(t, 1)
 		from, e, native, ctx := source.etcd(0), c.etcd(0), c.Client(t), c.ctx
@@ -61,8 +61,8 @@ func TestPromotedStandbyDropsLeasesAndSourceRevisions(t *testing.T) {
 		go func() {
 			stopped <- (&mirror.Mirror{Source: source.side("/etcd"), Target: c.side("/etcd"), Timeout: time.Minute, Notify: func(mirror.Event) {}}).Run(mirroring)
 		}()
-		poll.Eventually(t, "only the key without a lease is mirrored", func() bool {
-			return must(e.Get(ctx, "", clientv3.WithPrefix())).Count == 1
+		poll.Eventually(t, "both keys are mirrored", func() bool {
+			return must(e.Get(ctx, "", clientv3.WithPrefix())).Count == 2
 		})
 		c.wantError(errorOf(e.Put(ctx, "a", "")), "read-only standby")
 		stop()
@@ -78,6 +78,9 @@ func TestPromotedStandbyDropsLeasesAndSourceRevisions(t *testing.T) {
 			t.Errorf("a watch that resumed before the promotion got %v", got)
 		}
 		c.wantError(errorOf(e.KeepAliveOnce(ctx, lease)), "lease not found")
+		if kept := must(e.Get(ctx, "leased")).Kvs; len(kept) != 1 || kept[0].Lease == 0 || kept[0].Lease == int64(lease) {
+			t.Errorf("the leased key is %v", kept)
+		}
 		wantCompacted := func() {
 			t.Helper()
 			c.wantError(errorOf(e.Get(ctx, "a", clientv3.WithRev(lost))), "compacted")

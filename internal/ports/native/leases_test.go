@@ -122,7 +122,7 @@ func (c *cluster) movedKeys() (keys map[string]movedKey, leases []int64) {
 		k := movedKey{value: fmt.Sprint(len(n.Data()), n.Data()[:min(len(n.Data()), 1)]), version: n.Stat().Version, created: rank(n.Stat().Czxid), modified: rank(n.Stat().Mzxid)}
 		if id := n.Lease(); id != 0 {
 			first[id] = cmp.Or(first[id], n.Name())
-			deadline, _ := kv.LeaseDeadline(c.Tree().Get(space.Lease(id)), c.Keyspace(keyspace.Root(""), nil).ElectedMS)
+			deadline, _ := kv.LeaseDeadline(c.Tree().Get(space.Lease(id)), c.Keyspace(keyspace.Root(""), nil).Election)
 			k.firstOfLease, k.leftMS = first[id], deadline-int64(c.Sessions().Clock())
 		}
 		keys[n.Name()] = k
