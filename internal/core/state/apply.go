@@ -17,7 +17,7 @@ import (
 // cannot be decoded or violates its [Order] has no commands.
 func (s *State) Begin(entry []byte) (Header, int) {
 	s.decoder.Reset(entry)
-	s.reaped = ""
+	s.reaped, s.join = "", join{}
 	var err error
 	s.header, s.left, s.capacity, err = decodeHeader(&s.decoder)
 	if err != nil {
@@ -26,6 +26,7 @@ func (s *State) Begin(entry []byte) (Header, int) {
 	if s.has(feature.Pipelined) && !s.positions.admit(s.header) {
 		s.left = 0
 	}
+	s.uploads.hear(s.header, s.sessions.Clock())
 	return s.header, s.left
 }
 
@@ -57,9 +58,11 @@ func (s *State) Step() []Effect {
 	kind, want := commandKind(d.Uint8()), 0
 	if kind > commandRaise && !s.has(feature.ZooKeeper) || kind > commandIdentify && !s.has(feature.Observers) ||
 		kind > commandObserve && !s.has(feature.Migration) || kind > commandMigrate && !s.has(feature.Etcd) ||
-		kind > commandEtcd && !s.has(feature.Heads) {
+		kind > commandEtcd && !s.has(feature.Heads) || kind > commandElected && !s.has(feature.Parts) {
 		kind = 0 // at this level, treat the command as unknown, as earlier releases do
 	}
+	joined := s.join
+	s.join = join{}
 	switch kind {
 	case commandWrite:
 		want = 4
@@ -70,7 +73,7 @@ func (s *State) Step() []Effect {
 			attempt = session.Attempt(d.Uint())
 		}
 		if d.Err() == nil && (attempt == 0 || !s.overtaken(id, attempt)) {
-			s.write(id, refusal, request, false)
+			s.writeJoined(joined, id, refusal, request, false)
 		}
 	case commandOpen:
 		want = 4
@@ -169,7 +172,7 @@ func (s *State) Step() []Effect {
 		want = 5
 		id, attempt, refusal, request := session.ID(d.Uint()), session.Attempt(d.Uint()), wire.Code(d.Int()), d.Bytes()
 		if d.Err() == nil && !s.overtaken(id, attempt) {
-			s.write(id, refusal, request, true)
+			s.writeJoined(joined, id, refusal, request, true)
 		}
 	case commandIdentify:
 		want = 5
@@ -190,8 +193,11 @@ func (s *State) Step() []Effect {
 		}
 	case commandEtcd:
 		want = 6
-		number, client, who, root, request := d.Uint(), session.ID(d.Uint()), d.Identity(), d.String(), d.Bytes()
-		if d.Err() == nil {
+		number, client, who, root, front := d.Uint(), session.ID(d.Uint()), d.Identity(), d.String(), d.Bytes()
+		if d.Err() != nil {
+			break
+		}
+		if request, ok := s.joinedRequest(joined, front); ok {
 			s.writeEtcd(number, client, who, root, request)
 		}
 	case commandElected:
@@ -199,11 +205,35 @@ func (s *State) Step() []Effect {
 		if term := d.Uint(); d.Err() == nil {
 			s.elected(term)
 		}
+	case commandOpenUpload:
+		want = 8
+		number, user, key, from := d.Uint(), d.String(), decodeFingerprint(d), Resumable{decodePosition(d), int(min(d.Uint(), UploadBytesMax+1))}
+		if d.Err() == nil {
+			s.openUpload(number, user, key, from)
+		}
+	case commandPart:
+		want = 4
+		if number, uploaded, part := d.Uint(), d.Uint(), d.Bytes(); d.Err() == nil {
+			s.addPart(number, uploaded, part)
+		}
+	case commandJoin:
+		want = 3
+		if number, uploaded := d.Uint(), d.Uint(); d.Err() == nil {
+			s.joinUpload(number, uploaded)
+		}
+	case commandCloseUpload:
+		want = 2
+		if number := d.Uint(); d.Err() == nil {
+			s.closeUpload(number)
+		}
 	default:
 		want = 1
 	}
 	for range max(fields, want) - want {
 		d.Skip()
+	}
+	if !s.join.wanted { // the upload that a Join has closed must outlast the next command
+		s.uploads.prune(s.sessions.Clock())
 	}
 	s.zxid = max(s.zxid, s.reserved)
 	return s.effects

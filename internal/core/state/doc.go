@@ -22,16 +22,18 @@
 //   - A session's recorded replies, including the reply to its close, remain readable for some time
 //     after it ends ([session.Table.Outcomes]).
 //   - Commands are idempotent, so any server may propose one again at any time. Writes have a
-//     sequence number. Open, Beat and Etcd are numbered by the server, and Attach by the client.
-//     Expire carries the attachment's attempt number, Advance the old clock value, and Reap the
-//     node's version.
+//     sequence number. Open, OpenUpload, Beat and Etcd are numbered by the server, and Attach by the
+//     client. Expire carries the attachment's attempt number, Advance the old clock value, Part the
+//     upload's size, and Reap the node's version.
+//   - A write that is replicated in parts takes effect with its last command, or not at all; see
+//     [Batch.Join].
 //   - The [Level], not a server's release, determines how an entry is applied. Raise names both the
 //     old and the new level.
 //   - Replicas that applied the same entries have the same [State.Digest]. Advance carries the
 //     proposer's digest, and a replica that disagrees reports [Diverged].
 //   - All memory is charged to an owner. Quotas count nodes, and a ledger charges the rest to users
 //     and their namespaces. Both are derived from the rest of the state, so a restored replica has
-//     the same usage.
+//     the same usage. Uploads are bounded per server, and count only toward [State.Footprint].
 //   - A snapshot captures one point in time, although writes continue while it is written. Older
 //     formats remain readable and keep their digest, because newer fields do not affect the digest
 //     while they are empty.

@@ -27,6 +27,11 @@ const (
 	commandMigrate // since feature.Migration
 	commandEtcd    // since feature.Etcd
 	commandElected // since feature.Heads
+
+	commandOpenUpload // this and all later kinds require feature.Parts
+	commandPart
+	commandJoin
+	commandCloseUpload
 )
 
 // Header identifies the server that proposed an entry, and when.

@@ -32,6 +32,7 @@ func FuzzEntryOnState(f *testing.F) {
 		f.Add(g.next(used))
 	}
 	v := newVisiting(f)
+	v.do(func(b *Batch) { b.Raise(v.s.Level(), LevelNewest, goldenCluster) })
 	v.imports(part(0, false, foreign[:2]...))
 	for number := range uint64(3) {
 		next := wire.Request{Kind: wire.Import, Seq: 2, Ack: 1, Import: part(number, number == 1, foreign[2:]...)}
@@ -41,6 +42,14 @@ func FuzzEntryOnState(f *testing.F) {
 		b.WriteBrief(v.id, 1, wire.CodeOK, request(wire.Create, 2, create("/locks/n-", znode.ModeEphemeralSequential)))
 		b.Identify(v.id, 1, 3, &alice)
 		b.Observe(0, 4, true)
+	}))
+	front := v.upload(1, "", "key", largeCreate(2, "/large"))
+	f.Add(v.entry(func(b *Batch) {
+		b.Join(1, testPartBytes)
+		b.Write(v.id, 0, wire.CodeOK, front)
+		b.ResumeUpload(2, "", "key", Resumable{position{1, 1, 1}, testPartBytes})
+		b.Part(2, 0, front)
+		b.CloseUpload(2)
 	}))
 	before := [][]byte{snapshotOf(f, used), snapshotOf(f, v.s)}
 	f.Fuzz(func(t *testing.T, entry []byte) {
@@ -92,6 +101,10 @@ func FuzzRestoreValues(f *testing.F) {
 		snapshot := snapshotOf(f, s)
 		f.Add(snapshot[len(snapshotMagic)+chunkHeadBytes : len(snapshot)-chunkHeadBytes])
 	}
+	uploading := newReplicaAt(f, LevelNewest)
+	uploading.upload(1, "ann", "key", largeCreate(1, "/large"))
+	snapshot := snapshotOf(f, uploading.s)
+	f.Add(snapshot[len(snapshotMagic)+chunkHeadBytes : len(snapshot)-chunkHeadBytes])
 	f.Fuzz(func(t *testing.T, values []byte) {
 		if len(values) == 0 || len(values) > snapshotChunkBytesMax {
 			return

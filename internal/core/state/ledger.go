@@ -106,7 +106,7 @@ func (s *State) Footprint() int64 {
 	if !s.has(feature.Accounts) {
 		return s.tree.Footprint()
 	}
-	return s.tree.Footprint() + s.tree.ACLFootprint() + s.ledger.total.sum() + s.inherited.bytes
+	return s.tree.Footprint() + s.tree.ACLFootprint() + s.ledger.total.sum() + s.inherited.bytes + s.UploadBytes()
 }
 
 // SessionsFootprint estimates the memory of the sessions that have an identity, in bytes.

@@ -66,6 +66,23 @@ const (
 	// acquires), because the reply to a queue claim contains the item, of up to 1 MiB.
 	fullClaimReserveBytes = 8 << 20
 
+	// UploadBytesMax is the size limit of an upload. It exceeds the largest request of any protocol.
+	UploadBytesMax = 4 << 20
+
+	// FrontBytesMin is how much of a request must be left for the command that follows a
+	// [Batch.Join]. It covers the request's header.
+	FrontBytesMin = 64
+
+	// openUploadsMax limits the open uploads of one server, and closedUploadsMax the closed ones
+	// of the whole cluster.
+	openUploadsMax   = 8
+	closedUploadsMax = 4
+
+	// An upload is idle after uploadSilenceMS without an entry from its server. It is removed
+	// uploadRetentionMS after that entry, or after it was closed.
+	uploadSilenceMS   = 3000
+	uploadRetentionMS = 30_000
+
 	// changesKeepMax is the largest capacity of the change and result buffers that is kept between
 	// two commands.
 	changesKeepMax = 1024

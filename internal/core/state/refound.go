@@ -119,7 +119,7 @@ func (s *State) Refound() error {
 		return err
 	}
 	s.recount()
-	s.imported, s.observers = imported{}, observers{}
+	s.imported, s.observers, s.uploads = imported{}, observers{}, uploads{}
 	s.migration = s.migration.Restored()
 	s.refoundCluster()
 	s.mark = Mark{Clock: clock, Digest: s.Digest()}

@@ -57,6 +57,7 @@ type Snapshot struct {
 	election   election
 	overdrafts []znode.Overdraft
 	itemTick   int64
+	uploads    uploads
 }
 
 // Snapshot returns a snapshot, which must be closed. It copies the session table but not the tree,
@@ -69,7 +70,7 @@ func (s *State) Snapshot() *Snapshot {
 	n.callers, n.imported, n.observers = maps.Clone(s.callers.known), s.imported, s.observers
 	n.keys, n.refounding = s.keys.all(), s.refounding
 	n.overdrafts, n.itemTick = s.tree.Overdrafts(), s.tree.ItemTick()
-	n.positions = slices.Clone(s.positions)
+	n.positions, n.uploads = slices.Clone(s.positions), s.uploads.clone()
 	n.migration, n.mirrors = s.migration, slices.Clone(s.mirrors)
 	n.forgotten, n.inherited = slices.Clone(s.forgotten), s.inherited.all()
 	n.deletions, n.heads, n.election = s.deletions.Entries(), s.heads.clone(), s.election
@@ -129,6 +130,8 @@ const (
 	sectionItemTick   = 24 // [24, tick]: see [znode.Tree.ItemTick]
 	sectionRefills    = 25 // [25, clock]: when all token buckets are full
 	sectionReaped     = 26 // [26, generation, hash]: see reapedQueues
+	sectionUploader   = 27 // [27, server, boot, number]: a server's latest upload
+	sectionUpload     = 28 // [28, server, boot, number, user, key, clock, closed, [part, …]]
 )
 
 // WriteTo writes the snapshot to w in the format described in chunk.go. It holds shared only while
@@ -226,6 +229,7 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	}
 	n.heads.write(out)
 	n.reaped.write(out)
+	n.uploads.write(out)
 	if n.election != (election{}) {
 		out.end(n.election.appendTo(out.begin(n.election.fields(), sectionElection)))
 	}
@@ -472,6 +476,10 @@ func (l *restorer) value(d *wire.Decoder) error {
 		want, l.overdrafts = overdraftFields, append(l.overdrafts, decodeOverdraft(d))
 	case section == sectionItemTick && l.state.has(feature.Recipes):
 		want, l.itemTick = 2, d.Int()
+	case section == sectionUploader && l.state.has(feature.Parts):
+		want, l.state.uploads.newest = positionFields, append(l.state.uploads.newest, decodePosition(d))
+	case section == sectionUpload && l.state.has(feature.Parts):
+		want, l.state.uploads.all = uploadFields, append(l.state.uploads.all, decodeUpload(d))
 	case section == sectionTombstone:
 		want = tombstoneFields
 		if fields > want && l.state.has(feature.Accounts) {

@@ -36,6 +36,7 @@ type State struct {
 	deletions deletions.Record // where nodes were recently deleted; empty below feature.Breaks
 	heads     heads
 	election  election
+	uploads   uploads
 
 	reapedQueues reapedQueues
 	refillsUntil session.Clock            // when all token buckets will be full; see trackRefills
@@ -52,6 +53,7 @@ type State struct {
 	decoder  wire.Decoder
 	left     int    // number of commands that are not applied yet
 	reaped   string // path of the entry's latest Reap command
+	join     join   // set if the previous command was a Join
 	request  wire.Request
 	body     wire.Decoder // decodes request
 	results  []znode.Result
@@ -99,12 +101,12 @@ func (s *State) ReplacedACLs() []*znode.Node { return s.replacedACLs }
 func (s *State) ReplacedAt() znode.Zxid { return s.replacedAt }
 
 // NeedsClock reports whether the cluster clock must run: there are sessions, containers, TTL nodes,
-// idempotency keys or refilling token buckets. Otherwise an idle cluster writes nothing to its log,
-// and keeps session tombstones for longer. A migration stops the clock while the cluster does not
-// serve.
+// idempotency keys, uploads or refilling token buckets. Otherwise an idle cluster writes nothing to
+// its log, and keeps session tombstones for longer. A migration stops the clock while the cluster
+// does not serve.
 func (s *State) NeedsClock() bool {
 	return s.serves() && (s.sessions.Len() > 0 || s.tree.HasExpiring() || len(s.keys.records)+len(s.inherited.records) > 0 ||
-		s.isRefilling())
+		len(s.uploads.all) > 0 || s.isRefilling())
 }
 
 // Digest returns a hash of the whole replicated state. It is always current, and independent of the
@@ -166,6 +168,7 @@ func (s *State) Digest() uint64 {
 	if tick := s.tree.ItemTick(); tick != 0 {
 		b = wire.AppendInt(b, tick)
 	}
+	b = s.uploads.appendDigest(b)
 	if s.refounding {
 		b = wire.AppendBool(b, true)
 	}
