@@ -53,6 +53,7 @@ var scenarios = []struct {
 	{"mirrored-users", mirroredUsers, since(12)},
 	{"etcd", etcd, since(9)},
 	{"etcd-moves", etcdMoves, since(15)},
+	{"uploads", uploads, since(16)},
 	{"large-values", largeValues, append(since(10), 1)},
 	{"large-trees", largeTrees, since(13)},
 	{"large-batches", largeBatches, since(13)},
