@@ -176,8 +176,17 @@ func (l *Log) DiskStalled() bool {
 // should be considered lost.
 func (l *Log) CommitTimeout() time.Duration { return l.pacer.commitTimeout(0, 0) }
 
-// Round estimates how long the leader takes to commit a small command.
-func (l *Log) Round() time.Duration { return l.pacer.conditions.Load().Round() }
+// Round estimates how long a command of this replica takes to commit, apart from its transfer time.
+func (l *Log) Round() time.Duration {
+	c := l.pacer.conditions.Load()
+	round := c.Round()
+	for _, p := range c.Peers {
+		if p.ID == c.Leader {
+			round += p.BaseRTT
+		}
+	}
+	return round
+}
 
 // Timing returns this replica's measurements and the election timeout derived from them.
 func (l *Log) Timing() *health.Timing {

@@ -21,6 +21,11 @@ const (
 	// rate.
 	bandwidthMin = 125_000
 
+	// largeCommandBytes is the size above which a late command is resent only after its loss has
+	// been confirmed. On a narrow link it is usually just queued behind other replicas' commands,
+	// and a second copy would double the delay.
+	largeCommandBytes = 16 << 10
+
 	// QueueBytesDefault is the default for Config.QueueBytes: several times what a fast network
 	// carries between two elections. It also limits Dragonboat's message queues, although the
 	// transport's flow control normally keeps those far smaller.

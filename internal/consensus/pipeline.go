@@ -63,7 +63,7 @@ type submission struct {
 	buffer    *[]byte                // from entryPool; nil after Close
 	via       *transport.EntrySender // sends the first copy to the leader; if nil, Raft forwards it
 	pipelined bool
-	large     bool // the command is too large to pack, and is counted in submissions.large
+	large     bool // the command exceeds largeCommandBytes, and is counted in submissions.large
 	timeouts  int  // number of proposals that timed out
 
 	// The remaining fields describe the latest copy.
@@ -86,7 +86,7 @@ func (s *submitter) newSubmission(cmd []byte, via *transport.EntrySender) (*subm
 	from := origin{replica: s.cfg.ReplicaID, boot: s.boot, seq: s.submissions.last.Add(1)}
 	buffer := entryPool.Get().(*[]byte)
 	*buffer = appendEntry((*buffer)[:0], from, cmd)
-	large := len(cmd) > pack.EntryBytesMax
+	large := len(cmd) > largeCommandBytes
 	if large {
 		s.submissions.large.Add(1)
 	}
