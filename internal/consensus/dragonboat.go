@@ -40,7 +40,7 @@ func (c Config) storeConfig(store config.LogDBFactory, snapshotFailed func(error
 			LogDBFactory: store,
 			LogDB:        disk.LogDBConfig(),
 			FS:           disk.NewRaftFS(c.fileSystem, c.Log, snapshotFailed),
-			Engine:       config.EngineConfig{ExecShards: 4, CommitShards: 4, ApplyShards: 4, SnapshotShards: 4, CloseShards: 4},
+			Engine:       config.EngineConfig{ExecShards: 4, CommitShards: 4, ApplyShards: 1, SnapshotShards: 4, CloseShards: 4},
 		},
 	}
 }

@@ -62,6 +62,9 @@ func (l *messageLink) SendMessageBatch(batch raftpb.MessageBatch) error {
 	now, control, queued := time.Now(), batch.Requests[:0], false
 	for i := range batch.Requests {
 		m := &batch.Requests[i]
+		if m.Type == raftpb.RateLimit {
+			continue // it would only wake the leader; see Transport.throttle
+		}
 		if m.Type == raftpb.HeartbeatResp {
 			l.t.annotate(m)
 		}
