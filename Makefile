@@ -189,8 +189,8 @@ test-core: ## run the full models of the deterministic core, and the other tests
 	@$(MAKE) --no-print-directory test-long PACKAGES='$(CORE)'
 	$(TEST) -run 'TestEveryCall(HonoursItsContext|IsFlat)' ./recipes
 
-test-model: ## check the Spin model of offers, and that it needs each of its rules (needs spin and gcc)
-	$(TEST) -tags spin -timeout 30m -v -run TestModel ./internal/consensus/internal/offers
+test-model: ## check the Spin models of offers and uploads, and that they need each rule (needs spin and gcc)
+	$(TEST) -tags spin -timeout 30m -v -run '^TestModel(IsSafe|NeedsEachRule)$$' ./internal/consensus/internal/offers ./internal/core/state
 
 test-system: ## run test-e2e with the tests and their Go clients under the race detector (needs gcc)
 	$(RACE_TEST) -exec 'env CGO_ENABLED=0' -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))

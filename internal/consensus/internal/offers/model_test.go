@@ -5,12 +5,9 @@ package offers
 import (
 	"cmp"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/test/spin"
 )
 
 // bounds are the parameters of offers.pml.
@@ -34,43 +31,18 @@ var (
 	}
 )
 
-// search returns Spin's report on the model without a rule, or with all if without is "0".
-func search(t *testing.T, b bounds, without string) string {
-	model, err := os.ReadFile("offers.pml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "offers.pml"), model, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	defines := fmt.Sprintf("#define SERVERS %d\n#define VOTERS %d\n#define TERMS %d\n#define LOG %d\n#define CHANGES %d\n#define FALLBACKS %d\n"+
-		"#define CANDIDATES %d\n#define MOVABLE %d\n#define WITHIN %s\n#define WITHOUT %s\n#include \"offers.pml\"\n",
+// defines configures the model without a rule, or with all if without is "0".
+func (b bounds) defines(without string) string {
+	return fmt.Sprintf("#define SERVERS %d\n#define VOTERS %d\n#define TERMS %d\n#define LOG %d\n#define CHANGES %d\n#define FALLBACKS %d\n"+
+		"#define CANDIDATES %d\n#define MOVABLE %d\n#define WITHIN %s\n#define WITHOUT %s",
 		b.servers, b.voters, b.terms, b.log, b.changes, b.fallbacks, b.candidates, b.movable, cmp.Or(b.within, "true"), without)
-	if err := os.WriteFile(filepath.Join(dir, "main.pml"), []byte(defines), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	var report []byte
-	for _, command := range []string{"spin -a main.pml", "gcc -O2 -w -DSAFETY -DNOREDUCE -DMEMLIM=4000 -o pan pan.c", "./pan -E -n -w25"} {
-		args := strings.Fields(command)
-		cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
-		cmd.Dir = dir
-		if report, err = cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", command, err, report)
-		}
-	}
-	return string(report)
 }
 
 func TestModelIsSafe(t *testing.T) {
 	for name, b := range map[string]bounds{"three voters and an observer": withObserver, "shrinking": shrinking, "four terms": figure8, "fallback": fallback} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			report := search(t, b, "0")
-			if !strings.Contains(report, "errors: 0") || strings.Contains(report, "not completed") || strings.Contains(report, "too small") {
-				t.Fatal(report)
-			}
-			t.Log(regexp.MustCompile(`\d+ states, stored`).FindString(report))
+			spin.WantSafe(t, "offers.pml", b.defines("0"))
 		})
 	}
 }
@@ -83,9 +55,7 @@ func TestModelNeedsEachRule(t *testing.T) {
 	} {
 		t.Run(rule, func(t *testing.T) {
 			t.Parallel()
-			if report := search(t, b, rule); !strings.Contains(report, "assertion violated") {
-				t.Fatal(report)
-			}
+			spin.WantViolation(t, "offers.pml", b.defines(rule))
 		})
 	}
 }
