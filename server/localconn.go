@@ -55,6 +55,12 @@ func (l *localConn) Delegate() (net.Conn, error) {
 	return l.server.connectAdministrator(l.conn.principal.Membership().User)
 }
 
+// Exists reports whether this server knows a node at path. It ignores permissions.
+func (l *localConn) Exists(path string) (exists bool) {
+	l.server.replica.read(func(st *store) { exists = st.Tree().Get(path) != nil })
+	return exists
+}
+
 // ValueBytes returns the size of a node's value. It ignores permissions.
 func (l *localConn) ValueBytes(path string) (bytes int) {
 	l.server.replica.read(func(st *store) {

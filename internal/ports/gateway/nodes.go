@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"errors"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -129,7 +130,7 @@ func putNode(r *request) error {
 	// Try a set and then a create. A single transaction with both branches would contain the value
 	// twice, and could exceed the size limit.
 	for {
-		result, err := r.writeGuarded(func(guards ...client.WriteOption) client.Op { return client.SetOp(path, data, guards...) })
+		result, err := r.setNode(path, data)
 		create := errors.Is(err, client.ErrNoNode) && !r.conditional()
 		if create {
 			result, err = r.writeOne(client.CreateOp(path, data, options...))
@@ -141,6 +142,40 @@ func putNode(r *request) error {
 			return err
 		}
 	}
+}
+
+// probeBytesMin is the value size from which a PUT avoids replicating its value in a set that is
+// likely to fail.
+const probeBytesMin = 8 << 10
+
+// setNode sets the value for a PUT. If the value is large and this server does not know the node,
+// it sends a probe instead: a set without a value, which can only fail. A read would not do, because
+// the idempotency key must record that the node was absent; see [request.nextKey]. setNode returns
+// [client.ErrNodeExists] if the probe has found the node.
+func (r *request) setNode(path string, data []byte) (client.Result, error) {
+	set := func() (client.Result, error) {
+		return r.writeGuarded(func(guards ...client.WriteOption) client.Op { return client.SetOp(path, data, guards...) })
+	}
+	if len(data) < probeBytesMin || r.conditional() {
+		return set()
+	}
+	probe := func() (client.Result, error) {
+		result, err := r.writeOne(client.SetOp(path, nil, client.IfMzxid(math.MaxInt64)))
+		if errors.Is(err, client.ErrMismatch) {
+			err = client.ErrNodeExists
+		}
+		return result, err
+	}
+	first, second := set, probe
+	if !r.shared.peer().Exists(r.absolute(path)) {
+		first, second = probe, set
+	}
+	result, err := first()
+	if errors.Is(err, client.ErrKeyReused) { // an earlier attempt may have made the other choice
+		r.writes--
+		return second()
+	}
+	return result, err
 }
 
 func postNode(r *request) error {
