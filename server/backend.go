@@ -21,7 +21,8 @@ type backend struct {
 	replica   *replica
 	watches   *watchTable
 	proposer  *proposer.Proposer[waiter]
-	gate      *bulk.Gate
+	window    *bulk.Window
+	uploader  *uploader
 	lease     *lease.Lease
 	attacher  *attacher
 	freshness *freshness
@@ -45,25 +46,10 @@ type reporter interface {
 	watchers(context.Context) clusterWatchers
 }
 
-// largeWriteGrace is the minimum result of [backend.leaseGrace] while a large write is being
-// replicated and a leader is known. Together, the lease duration and this grace period cover the
-// 6.7 s that a ZooKeeper client with a 10 s session waits for a response.
-const largeWriteGrace = 4 * time.Second
-
 // leaseGrace is how long clients stay connected, unserved, after the server's lease has lapsed. It
 // is zero while commits are fast. When commits are slow, a client would need longer to reattach
-// elsewhere than to wait for the late lease renewal. Moving does not help during a large write
-// either, because that write delays all servers alike.
-func (b *backend) leaseGrace() time.Duration {
-	grace := 2 * b.raft.slowness()
-	if !b.gate.Busy() {
-		return grace
-	}
-	if _, _, known := b.raft.Leader(); !known {
-		return grace
-	}
-	return max(grace, largeWriteGrace)
-}
+// elsewhere than to wait for the late lease renewal.
+func (b *backend) leaseGrace() time.Duration { return 2 * b.raft.slowness() }
 
 // checkEtcd returns why the server cannot serve etcd clients at all, or nil.
 func (b *backend) checkEtcd() error {

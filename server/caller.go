@@ -9,6 +9,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/metric"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/core/visible"
 	"github.com/coxswain-io/coxswain/internal/service/audit"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
@@ -212,11 +213,16 @@ func (c *caller) lookup(path string) (n *znode.Node) {
 
 // loadOf describes a write to the scheduler. cost is its [proposer.Cost].
 func (c *caller) loadOf(req *wire.Request, size, cost int) tenant.Write {
-	return tenant.Write{Namespace: c.namespace(), Cost: tenant.Cost(operations(req), size+cost), Bytes: size, Release: tenant.Releases(req, size)}
+	return tenant.Write{
+		Namespace: c.namespace(), Cost: tenant.Cost(operations(req), size+cost), Bytes: size,
+		Release: tenant.Releases(req, size), Divisible: state.AcceptsParts(c.replica.level()),
+	}
 }
 
-// hold leaves it to the scheduler to propose w.
-func (c *caller) hold(client *tenant.Client, w *tenant.Write) {
+// hold leaves it to the scheduler to propose w. u uploads its request if that is large.
+func (c *caller) hold(client *tenant.Client, w *tenant.Write, u *upload) {
+	u.caller, u.user = c, c.principal.Membership().User
+	w.Upload = u
 	c.scheduler.Hold(client, w)
 	c.counters.Inc(metric.WritesHeld)
 }

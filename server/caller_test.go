@@ -44,7 +44,7 @@ func TestCallerAppliesLimitsWithoutAConnection(t *testing.T) {
 		write, proposed := create("/a"), make(chan struct{})
 		load := c.loadOf(&write, 100, 0)
 		load.Propose = func(*bulk.Permit) { close(proposed) }
-		c.hold(&c.scheduled, &load)
+		c.hold(&c.scheduled, &load, new(upload))
 		<-proposed
 	})
 }

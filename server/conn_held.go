@@ -24,7 +24,8 @@ func (c *conn) holdWrite(w proposal, load tenant.Write) {
 		c.omitUnusedPayload(&w)
 		c.propose(&w, permit)
 	}
-	c.hold(&c.scheduled, &load)
+	w.upload = &upload{request: w.body, key: w.retryKey()}
+	c.hold(&c.scheduled, &load, w.upload)
 }
 
 // drainHeld gives the held writes of a client that has left their hangUpGrace. It returns when they

@@ -1,11 +1,28 @@
 package server
 
 import (
+	"fmt"
+
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
 func (w *proposal) large() bool { return len(w.body) > bulk.SmallBytesMax }
+
+// joins reports whether w's command needs the parts that have been uploaded for it.
+func (w *proposal) joins() bool { return w.large() && w.upload.started() }
+
+// retryKey returns what a large write has in common with its retries: its idempotency key, or else
+// its position in its session.
+func (w *proposal) retryKey() string {
+	switch {
+	case !w.large():
+		return ""
+	case w.key.Key != "":
+		return fmt.Sprint("key ", w.key.Sequence, " ", w.key.Key)
+	}
+	return fmt.Sprint("session ", w.session, " ", w.seq)
+}
 
 // omitUnusedPayload reduces a large write to its header if its outcome no longer depends on the
 // payload. The header still goes through the log, to consume or acknowledge sequence numbers.

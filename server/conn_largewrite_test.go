@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,7 +18,12 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-var megabyte = bytes.Repeat([]byte("x"), 1_000_000)
+// megabyte does not repeat, so that a misplaced part changes it.
+var megabyte = func() []byte {
+	b := make([]byte, 1_000_000)
+	rand.NewChaCha8([32]byte{}).Read(b)
+	return b
+}()
 
 // narrowCluster has three servers with limited uplinks, and a lock holder at each.
 type narrowCluster struct {
@@ -68,6 +74,13 @@ func (c narrowCluster) wantCopies(want int64) {
 	}
 }
 
+func (c narrowCluster) wantValue(reader *client.Client, path string) {
+	c.t.Helper()
+	if n, err := reader.Get(c.t.Context(), path); err != nil || !bytes.Equal(n.Data, megabyte) {
+		c.t.Errorf("reading %s: %v", path, err)
+	}
+}
+
 func TestLargeWriteIsReplicatedOnce(t *testing.T) {
 	runNarrow(t, 4, func(t *testing.T, c narrowCluster) {
 		writer := c.clientAt(c.follower)
@@ -103,9 +116,7 @@ func TestLargeKeyedRetryIsNotReplicated(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if n, err := second.Get(t.Context(), path); err != nil || !bytes.Equal(n.Data, megabyte) {
-					t.Errorf("reading %s: %v", path, err)
-				}
+				c.wantValue(second, path)
 				if _, _, err := second.Create(keyed, "/large-", megabyte[1:], client.Sequential()); !errors.Is(err, client.ErrKeyReused) {
 					t.Errorf("another value under the same key: %v", err)
 				}
@@ -113,6 +124,39 @@ func TestLargeKeyedRetryIsNotReplicated(t *testing.T) {
 			})
 		})
 	}
+}
+
+// No attempt lasts long enough to send the whole value.
+func TestLargeWriteResumesAfterEachTimeout(t *testing.T) {
+	runNarrow(t, 4, func(t *testing.T, c narrowCluster) {
+		keyed := client.WithIdempotencyKey(t.Context(), "key")
+		for attempt := range 10 {
+			writer := c.clientAt(attempt % 3)
+			ctx, cancel := context.WithTimeout(keyed, 1500*time.Millisecond)
+			_, _, err := writer.Create(ctx, "/large", megabyte)
+			cancel()
+			writer.Detach()
+			if err == nil {
+				c.wantValue(c.Client(t), "/large")
+				return
+			}
+		}
+		t.Error("no attempt has succeeded")
+	})
+}
+
+func TestLargeWriteResumesAfterItsServerCrashes(t *testing.T) {
+	runNarrow(t, 4, func(t *testing.T, c narrowCluster) {
+		writer := c.clientAt(c.follower)
+		time.AfterFunc(3*time.Second, func() { c.Kill(c.follower) })
+		if _, _, err := writer.Create(t.Context(), "/large", megabyte); err != nil {
+			t.Fatal(err)
+		}
+		if sent := c.bulkBytes.Load(); sent > 3*int64(len(megabyte)) {
+			t.Errorf("the servers have sent %d bytes", sent)
+		}
+		c.wantValue(writer, "/large")
+	})
 }
 
 // The session records only an error code for such a retry, which a resend must not reveal.
@@ -132,7 +176,7 @@ func TestLargeKeyedRetrySurvivesLostResponse(t *testing.T) {
 	})
 }
 
-func TestLargeWritesDelayALockByAboutOne(t *testing.T) {
+func TestLargeWritesDelaySmallOnesBriefly(t *testing.T) {
 	slow.Skip(t)
 	for _, megabits := range []int64{4, 20} {
 		t.Run(fmt.Sprint(megabits, " Mbit"), func(t *testing.T) { testSteadyLargeWrites(t, megabits) })
@@ -156,14 +200,13 @@ func testSteadyLargeWrites(t *testing.T, megabits int64) {
 				}
 			})
 		}
-		oneWrite := 3 * time.Second * 8 / time.Duration(megabits) // to the leader, and to two followers
 		for range 30 {
 			began := time.Now()
 			if _, _, err := locker.Create(t.Context(), "/small-", nil, client.Sequential()); err != nil {
 				t.Fatal(err)
 			}
-			if took := time.Since(began); took > oneWrite+time.Second {
-				t.Errorf("a small write took %v, and a large one takes %v", took, oneWrite)
+			if took := time.Since(began); took > 1500*time.Millisecond {
+				t.Errorf("a small write took %v", took)
 			}
 			time.Sleep(300 * time.Millisecond)
 		}

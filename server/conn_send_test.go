@@ -262,7 +262,7 @@ func TestAnswersDoNotWaitForTheLog(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s, log := startSlowLog(t, 0)
 		p, q := open(t, s), open(t, s)
-		widenGate(s)
+		widenWindow(s)
 		log.stall()
 		q.ask(create("/b", make([]byte, znode.MaxDataBytes)...))
 		q.ask(create("/c", make([]byte, znode.MaxDataBytes)...))

@@ -35,7 +35,8 @@ type proposal struct {
 
 	// For large writes.
 	key    wire.Idempotency
-	repeat []byte // the reply that is recorded under key
+	repeat []byte  // the reply that is recorded under key
+	upload *upload // nil unless the write is held
 }
 
 // handleWrite queues and proposes the write in c.request. Like the other handle methods, it returns
@@ -119,12 +120,17 @@ func (c *conn) propose(w *proposal, permit *bulk.Permit) bool {
 }
 
 func (c *conn) waiterFor(w *proposal, permit *bulk.Permit) waiter {
-	return waiter{conn: c, audit: w.audit, permit: permit, repeat: w.repeat, seq: w.seq, closes: w.closes, proposed: w.readAt}
+	return waiter{
+		conn: c, audit: w.audit, permit: permit, joins: w.joins(), repeat: w.repeat, seq: w.seq, closes: w.closes, proposed: w.readAt,
+	}
 }
 
 // encode appends the command for w. It runs under the proposer's lock.
 func (c *conn) encode(b *batch, w *proposal) {
 	b.Cost += w.cost
+	if w.joins() {
+		w.body = w.upload.join(b)
+	}
 	switch {
 	case w.identity != nil:
 		b.Commands.Identify(w.session, w.attempt, w.seq, w.identity)

@@ -22,7 +22,8 @@
 //   - turnScheduler lets lagging watchers fetch their events, one watcher at a time. Each such
 //     fetch is called a turn.
 //   - proposer batches commands into log entries.
-//   - gate limits the large writes in flight to what the network can replicate (package bulk).
+//   - window limits the bytes of large writes in flight to what the network can replicate (package
+//     bulk), and an upload sends one such write in parts.
 //   - scheduler decides whose write goes next, and tenants accounts for namespace usage.
 //   - authenticator verifies and revokes logins; loginPolicy decides when they need a read barrier.
 //   - resources tracks disk space and memory, and freshness the staleness of the state.
@@ -32,7 +33,7 @@
 //
 // The lock order is replica.mu (the state lock), then caller.mu, then the lock of one other
 // component. Component locks may also nest in these pairs, outer lock first: proposer then lease,
-// backlog then watch table, scheduler then gate, and gate then proposer.
+// backlog then watch table, and scheduler then window.
 //
 // # Writes
 //
@@ -41,10 +42,12 @@
 // and responses to the outboxes. An entry that may have been lost is proposed again. Applying
 // it twice is harmless, because each session numbers its writes (see package session).
 //
-// The scheduler holds a write while its tenant has used its share, or while a large write has no
-// permit from the gate. It then also holds the connection's later writes, but heartbeats are still
-// served. A permit is issued only as its write is proposed, and [waiter.end] ends it. A retried
-// write whose outcome is already recorded needs no permit, because only its header is proposed.
+// The scheduler holds a write while its tenant has used its share, or while a large write does not
+// fit the window. It then also holds the connection's later writes, but heartbeats are still
+// served. A write that exceeds the window is uploaded in parts, between which other writes commit.
+// Its own command carries the last part, and is ordered, withdrawn and applied like any other. Each
+// part or whole write has a permit from the window, which [waiter.end] ends. A retried write whose
+// outcome is already recorded needs no permit, because only its header is proposed.
 //
 // A write is abandoned when its client stops waiting for it, for example by closing the connection
 // or canceling the etcd call. An abandoned write is not sent to a leader (C-4). As an exception, it

@@ -210,7 +210,8 @@ type etcdWrite struct {
 	client    *etcdClient
 	number    uint64 // see [state.Batch.Etcd]
 	root      string
-	body      []byte // nil once it is encoded
+	body      []byte  // nil once it is encoded
+	upload    *upload // nil unless the write is held
 	bytes     int
 	cost      int            // see [proposer.Cost]
 	arrived   time.Duration  // from [measure.Now]

@@ -12,8 +12,9 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
-// submit proposes w, or leaves that to the scheduler. For a large write it waits for the permit and
-// returns how long that took. If it returns an error, w is finished and was not proposed.
+// submit proposes w, or leaves that to the scheduler. For a large write it waits until the last
+// part is admitted, and returns how long that took. If it returns an error, w is finished and was
+// not proposed.
 func (w *etcdWrite) submit(outline *wire.Request) (waited time.Duration, err error) {
 	c := w.client
 	if w.bytes <= bulk.SmallBytesMax {
@@ -24,8 +25,7 @@ func (w *etcdWrite) submit(outline *wire.Request) (waited time.Duration, err err
 	if held == nil {
 		return 0, nil
 	}
-	withdrawn := !w.awaitPermit(granted) && c.scheduler.Withdraw(&c.scheduledLarge, held)
-	if withdrawn && !w.hurry(held) {
+	if !w.awaitPermit(granted) && !w.drain(granted) && c.scheduler.Withdraw(&c.scheduledLarge, held) {
 		w.finish(nil, nil)
 		return 0, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
 	}
@@ -50,9 +50,14 @@ func (w *etcdWrite) schedule(queue *tenant.Client, outline *wire.Request) (held 
 	admitted := make(chan struct{})
 	load.Propose = func(permit *bulk.Permit) {
 		close(admitted)
-		w.propose(&c.writer, queue, permit)
+		from := &c.writer
+		if permit != nil && from.Closed() { // see drain
+			from = &c.uploader.writer
+		}
+		w.propose(from, queue, permit)
 	}
-	c.hold(queue, &load)
+	w.upload = &upload{request: w.body}
+	c.hold(queue, &load, w.upload)
 	return &load, admitted
 }
 
@@ -76,23 +81,23 @@ func (w *etcdWrite) awaitPermit(granted <-chan struct{}) bool {
 	}
 }
 
-// hurry proposes a large write whose connection has closed within hangUpGrace, if the gate allows
-// that at once. A later attempt could overwrite the caller's next write. So could any attempt for a
-// call that was merely canceled, because the next write may already be on its way.
-func (w *etcdWrite) hurry(load *tenant.Write) (proposed bool) {
+// drain gives a large write whose connection has closed the rest of its hangUpGrace, and reports
+// whether granted closes in that time. A later attempt could overwrite the caller's next write. So
+// could any attempt for a call that was merely canceled, because the next write may already be on
+// its way.
+func (w *etcdWrite) drain(granted <-chan struct{}) bool {
 	c := w.client
-	if c.owner.closing.Err() == nil || measure.Now()-w.arrived >= hangUpGrace {
+	left := w.arrived + hangUpGrace - measure.Now()
+	if c.owner.closing.Err() == nil || left <= 0 {
 		return false
 	}
-	load.Disconnected = true
-	c.submitting.Lock()
-	defer c.submitting.Unlock()
-	permit, admitted := c.scheduler.Admit(&c.scheduledLarge, load)
-	if admitted {
-		// The client's own writer is closed.
-		w.propose(&proposer.Writer{Closed: func() bool { return false }, Blocked: func(bool) {}}, &c.scheduledLarge, permit)
+	c.scheduler.MarkDisconnected(&c.scheduledLarge)
+	select {
+	case <-granted:
+		return true
+	case <-time.After(left):
+		return false
 	}
-	return admitted
 }
 
 // propose adds w to the open batch. scheduled is the queue in which it was admitted, or nil.
@@ -101,9 +106,12 @@ func (w *etcdWrite) propose(from *proposer.Writer, scheduled *tenant.Client, per
 	w.scheduled = scheduled
 	added := c.proposeWrite(from, 0, waiter{etcd: w, permit: permit, proposed: w.arrived}, func(b *batch) {
 		b.Cost += w.cost
+		if w.upload.started() {
+			w.body = w.upload.join(b)
+		}
 		w.number = c.owner.server.writes.Add(1)
 		b.Commands.Etcd(w.number, c.number, c.principal.Identity(), w.root, w.body)
-		w.body = nil
+		w.body, w.upload = nil, nil
 	})
 	if !added {
 		w.finish(nil, &znode.Error{Code: znode.Code(wire.CodeDraining), Detail: drainingDetail})

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -48,10 +49,9 @@ func (l *slowLog) stall()  { <-l.gate }
 func (l *slowLog) resume() { l.gate <- struct{}{} }
 
 // Every entry must pass through Submit, and the real log's speed must not matter.
-func (l *slowLog) Window() consensus.Window                          { return consensus.Window{} }
-func (l *slowLog) Round() time.Duration                              { return 0 }
-func (l *slowLog) CommitTimeout() time.Duration                      { return 0 }
-func (l *slowLog) SubmitAside(ctx context.Context, cmd []byte) error { return l.Submit(ctx, cmd) }
+func (l *slowLog) Window() consensus.Window     { return consensus.Window{} }
+func (l *slowLog) Round() time.Duration         { return 0 }
+func (l *slowLog) CommitTimeout() time.Duration { return 0 }
 
 func (l *slowLog) Submit(ctx context.Context, cmd []byte) error {
 	select {
@@ -89,10 +89,11 @@ func startSlowLog(t *testing.T, delay time.Duration, change ...func(*Config)) (*
 	return s, slow
 }
 
-// widenGate makes the log seem fast, so that large writes fill the open batch.
-func widenGate(s *Server) {
+// widenWindow makes the log seem fast, so that large writes fill the open batch.
+func widenWindow(s *Server) {
 	const committed = 64 << 20
-	s.gate.AdmitDisconnected(committed).End(committed)
+	s.window.Admit(bulk.Request{Bytes: committed}).End(committed)
+	s.window.Admit(bulk.Request{Bytes: 1}) // never ends, so the window does not narrow as an idle one does
 }
 
 // TestWritesTakeNoRoomFromTime: while clients write so much that each log entry is full, the cluster clock goes on, the lease is
@@ -108,7 +109,7 @@ func TestWritesTakeNoRoomFromTime(t *testing.T) {
 		p.want("1 OK", "2 OK", "3 OK", "4 OK")
 		// Replies precede the end of their entry, which must not be mistaken for the next one below.
 		poll.Eventually(t, "no entry is in flight", func() bool { made, applied := s.Proposals(); return made == applied })
-		widenGate(s)
+		widenWindow(s)
 		before := s.Status()
 
 		<-slow.gate

@@ -11,7 +11,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/lease"
 	"github.com/coxswain-io/coxswain/session"
 )
@@ -90,7 +89,7 @@ func TestLateRenewalHoldsRequests(t *testing.T) {
 		"slow commits, not renewed": {timedLog{timeout: time.Minute}, false, false},
 		"fast commits":              {timedLog{}, true, false},
 	} {
-		c := &conn{caller: caller{backend: &backend{env: testEnv(Config{}), raft: &raftLog{Log: tc.log}, lease: new(lease.Lease), gate: bulk.NewGate(1, bulk.Log{})}}}
+		c := &conn{caller: caller{backend: &backend{env: testEnv(Config{}), raft: &raftLog{Log: tc.log}, lease: new(lease.Lease)}}}
 		synctest.Test(t, func(t *testing.T) {
 			began := c.now() - session.LeaseMS
 			c.lease.Start(1, 1, began)

@@ -20,7 +20,6 @@ const attachTimeout = 1500 * time.Millisecond
 // substitute another with [Config].OpenLog.
 type Log interface {
 	Submit(ctx context.Context, cmd []byte) error
-	SubmitAside(ctx context.Context, cmd []byte) error
 	Pipeline(cmd []byte) (consensus.Submission, error)
 	Window() consensus.Window
 	Barrier(w consensus.Waiter)

@@ -21,7 +21,7 @@ import (
 // applyTargets are the components that applied entries affect.
 type applyTargets struct {
 	proposer  *proposer.Proposer[waiter]
-	gate      *bulk.Gate
+	window    *bulk.Window
 	conns     *connections
 	watches   *watchTable
 	lease     *lease.Lease
@@ -75,7 +75,7 @@ func (r *replica) replayTime() time.Duration {
 // applyEntry executes the commands of one entry and delivers their effects.
 func (r *replica) applyEntry(entry []byte) {
 	header, commands := r.st.Begin(entry)
-	r.observeNotice(header, entry)
+	r.window.ObserveEntry(len(entry))
 	waiters := r.claimWaiters(header, commands)
 	for i := range commands {
 		var w waiter
@@ -104,6 +104,9 @@ func (r *replica) applyEntry(entry []byte) {
 func (r *replica) claimWaiters(header state.Header, commands int) (waiters []waiter) {
 	if header.Number != 0 && header.Server == r.me && header.Boot == r.boot && commands > 0 {
 		waiters, r.meter.proposed = r.proposer.Claim(header.Number)
+		if r.meter.proposed != 0 {
+			r.window.ObserveCommit(measure.Now() - r.meter.proposed)
+		}
 	}
 	return waiters
 }
@@ -262,6 +265,9 @@ func (r *replica) closeRevoked() {
 // may be applied later without a waiter. The audit log therefore records an unknown outcome.
 func (r *replica) withdrawn(w waiter) {
 	r.audit.forgotten(w, r.st.Zxid())
+	if w.joins && !w.conn.done.Load() { // responses are matched by position, so none may be skipped
+		r.closeConn(w.conn, wire.CodeBusy, "the parts of a large write expired before it was complete; reconnect and retry it")
+	}
 	if w.etcd != nil {
 		w.etcd.finish(nil, &znode.Error{Code: znode.Code(wire.CodeForgotten)})
 	}

@@ -45,17 +45,6 @@ func (r *replica) observe(before baseline, effects []state.Effect, timeMS int64,
 	r.reportExpiries(effects)
 }
 
-// observeNotice passes an entry's notice about large writes, if any, to the gate.
-func (r *replica) observeNotice(header state.Header, entry []byte) {
-	if header.Number != 0 { // entries from a proposer contain no notice
-		return
-	}
-	if notice, ok := state.NoticeOf(entry); ok {
-		observer, _ := r.st.Observes(header.Server)
-		r.gate.Observe(header, observer, notice)
-	}
-}
-
 // observeLoad reports an applied write, or the end of a session, to the scheduler.
 func (r *replica) observeLoad(effects []state.Effect) {
 	if len(effects) == 0 {

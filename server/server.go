@@ -53,13 +53,14 @@ func newServer(e *env, ports *listeners) *Server {
 		env: e, cluster: s, raft: new(raftLog), lease: new(lease.Lease), proposer: proposer.New[waiter](),
 		conns: newConnections(e), watches: newWatchTable(e.limits.Load(), &e.budget), meter: newMeter(e),
 	}
-	s.gate = bulk.NewGate(e.me, bulk.Log{Round: func() time.Duration { return s.raft.Round() }, Backlog: s.proposer.Backlog, Term: s.raft.term})
-	s.scheduler = tenant.NewScheduler(measure.Now, s.gate)
+	s.window = bulk.NewWindow(bulk.Log{Round: func() time.Duration { return s.raft.Round() }, Term: s.raft.term})
+	s.uploader = newUploader()
+	s.scheduler = tenant.NewScheduler(measure.Now, s.window)
 	auth := newAuthenticator(login.Config{SuperUserFile: e.config.SuperUserFile, Log: e.log})
 	s.audit = &auditor{env: e, conns: s.conns}
 	s.replica = newReplica(e, applyTargets{
 		proposer: s.proposer, conns: s.conns, watches: s.watches, lease: s.lease, auth: auth, audit: s.audit, meter: s.meter,
-		gate: s.gate, scheduler: s.scheduler, spareDisk: func() uint64 { return s.resources.spareDisk() },
+		window: s.window, scheduler: s.scheduler, spareDisk: func() uint64 { return s.resources.spareDisk() },
 	})
 	s.freshness = newFreshness(e, s.raft, s.replica, s.proposer)
 	s.logins = &loginPolicy{env: e, auth: auth, audit: s.audit, replica: s.replica, freshness: s.freshness}
@@ -165,7 +166,6 @@ func (s *Server) startTasks(ctx context.Context) {
 	s.tasks.Go(func() {
 		stopped(s.proposer.Run(ctx, s.replica.header(), keeper.finishBatch, s.raft.forProposer(s.replica.serves)))
 	})
-	s.tasks.Go(func() { stopped(s.gate.Run(ctx, s.announce)) })
 	for _, task := range []func(context.Context){
 		s.keepLevel, keeper.run, s.monitor.run, s.logins.closeExpired, s.resources.collectWhileLow, s.keepBackups,
 		s.scheduler.Run, s.tenants.run, s.monitor.watchLinks,
@@ -272,14 +272,4 @@ func (s *Server) Close() error {
 		}
 	})
 	return s.closeErr
-}
-
-// announce implements [bulk.Announce].
-func (s *Server) announce(ctx context.Context, n state.Notice, renew bool) error {
-	var b state.Batch
-	b.Notice(n)
-	if renew {
-		b.Beat(s.lease.Beat(s.now()), s.resources.blocksWrites())
-	}
-	return s.raft.SubmitAside(ctx, b.Entry(nil, s.replica.header()))
 }

@@ -189,7 +189,7 @@ func TestHeldWriteThatWaitedDuringStallGetsNoGrace(t *testing.T) {
 			clock := &jumpingClock{Clock: bubble.Clock{Start: time.Now()}}
 			s, _ := startSlowLog(t, 0, withZooKeeper, withEtcd, func(c *Config) { c.Clock = clock })
 			start, leave, applied := open(t, s, 300_000)
-			defer takeTurnElsewhere(t, s)()
+			defer occupyWindow(s, 1)()
 			clock.skipped.Add(int64(time.Second))
 			start()
 			synctest.Wait()
@@ -206,7 +206,7 @@ func TestCloseSessionFollowsHeldWriteAfterStall(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		clock := &jumpingClock{Clock: bubble.Clock{Start: time.Now()}}
 		s, _ := startSlowLog(t, 0, withZooKeeper, func(c *Config) { c.Clock = clock })
-		defer takeTurnElsewhere(t, s)()
+		defer occupyWindow(s, 1)()
 		large := jute.Request{Op: jute.OpCreate, Path: "/a", Data: make([]byte, 300_000), ACL: openToAll}
 		c := openJute(t, s)
 		do(t, c, jute.Request{Op: jute.OpCreate, Path: "/e", Mode: 1, ACL: openToAll}, jute.CodeOK)
@@ -269,19 +269,19 @@ func TestLargeEtcdWriteWaitsWhileSmallOnesPass(t *testing.T) {
 			_, _, err := client.Do(ctx, &kv.Op{Kind: kv.Put, Span: kv.Span{Key: "k"}, Value: make([]byte, bytes)}, false, time.Second)
 			return err
 		}
-		endTurn := takeTurnElsewhere(t, s)
+		release := occupyWindow(s, 1)
 		waited := make(chan error, 1)
 		go func() { waited <- put(t.Context(), 400_000) }()
 		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if put(impatient, 400_000) == nil {
-			t.Error("a large write has passed the gate")
+			t.Error("a large write has passed a full window")
 		}
 		if err := put(t.Context(), 100); err != nil {
 			t.Errorf("a small write: %v", err)
 		}
 		time.Sleep(etcd.RequestTimeout - time.Second/2) // with the other, beyond the request timeout
-		endTurn()
+		release()
 		if err := <-waited; err != nil {
 			t.Errorf("the waiting write: %v", err)
 		}

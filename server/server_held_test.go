@@ -8,28 +8,18 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
-	"github.com/coxswain-io/coxswain/session"
 )
 
-// takeTurnElsewhere makes another voter keep the turn for large writes until end is called.
-func takeTurnElsewhere(t *testing.T, s *Server) (end func()) {
-	ctx, end := context.WithCancel(t.Context())
-	go func() {
-		other, number := state.Header{Server: 9, Boot: 1}, uint64(1)
-		for ; ctx.Err() == nil; number++ {
-			s.gate.Observe(other, false, state.Notice{Number: number, Queued: true, Rank: 1})
-			_ = sleep.For(ctx, time.Second) // the loop checks ctx
-		}
-		s.gate.Observe(other, false, state.Notice{Number: number})
-	}()
-	synctest.Wait()
-	return end
+// occupyWindow puts the given number of windows in flight until release is called. Behind one
+// window, a write proceeds only if its client disconnects. Behind eight, none does.
+func occupyWindow(s *Server, windows int) (release func()) {
+	permit := s.window.Admit(bulk.Request{Bytes: windows * s.window.Size()})
+	return func() { permit.End(0) }
 }
 
 func withEtcd(c *Config) { c.EtcdAddr = "127.0.0.1:2379" }
@@ -89,20 +79,20 @@ var leavingWriters = map[string]leavingWriter{
 	"etcd call": etcdLeavingWriter(false), "etcd connection": etcdLeavingWriter(true), "ZooKeeper": zooKeeperLeavingWriter,
 }
 
-func TestWriteThatWaitsForTurnIsSentOnlyWithinGrace(t *testing.T) {
+func TestWriteThatWaitsForWindowIsSentOnlyWithinGrace(t *testing.T) {
 	for protocol, open := range leavingWriters {
 		for waited, want := range map[time.Duration]bool{0: true, hangUpGrace * 9 / 10: true, hangUpGrace: false, 2 * time.Second: false} {
 			t.Run(fmt.Sprint(protocol, " after ", waited), func(t *testing.T) {
 				bubble.Test(t, func(t *testing.T) {
 					s, _ := startSlowLog(t, 0, withZooKeeper, withEtcd)
 					start, leave, applied := open(t, s, 300_000)
-					endTurn := takeTurnElsewhere(t, s)
+					release := occupyWindow(s, 1)
 					start()
 					time.Sleep(waited)
 					synctest.Wait()
 					leave()
 					synctest.Wait()
-					endTurn()
+					release()
 					time.Sleep(5 * time.Second)
 					if want := want && protocol != "etcd call"; applied() != want { // its next write would not wait
 						t.Errorf("applied = %t", !want)
@@ -119,12 +109,12 @@ func TestGraceOfHeldWriteCountsFromItsArrival(t *testing.T) {
 		t.Run(protocol, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				s, log := startSlowLog(t, 0, withZooKeeper, withEtcd)
-				start, leave, applied := open(t, s, 200_000)
-				ahead := s.gate.Admit(s.gate.Window())
+				start, leave, applied := open(t, s, 100_000)
+				release := occupyWindow(s, 1)
 				start()
 				time.Sleep(time.Second)
 				log.stall()
-				ahead.End(0)
+				release()
 				synctest.Wait()
 				leave()
 				synctest.Wait()
@@ -143,7 +133,7 @@ func TestCloseSessionFollowsDroppedHeldWrite(t *testing.T) {
 		s, _ := startSlowLog(t, 0, withZooKeeper)
 		c := openJute(t, s)
 		do(t, c, jute.Request{Op: jute.OpCreate, Path: "/e", Mode: 1, ACL: openToAll}, jute.CodeOK)
-		defer takeTurnElsewhere(t, s)()
+		defer occupyWindow(s, 1)()
 		for _, r := range []jute.Request{{Op: jute.OpCreate, Path: "/b", Data: make([]byte, 400_000), ACL: openToAll}, createA, {Op: jute.OpCloseSession}} {
 			if err := c.Send(&r); err != nil {
 				t.Fatal(err)
@@ -174,25 +164,27 @@ func TestServerIsIdleAfterHangUpAtEachStage(t *testing.T) {
 		ticketed bool
 		enter    func(*testing.T, *Server, *slowLog) (resume func())
 	}{
-		"waiting for the window": {200_000, false, func(_ *testing.T, s *Server, _ *slowLog) func() {
-			ahead := s.gate.AdmitDisconnected(2 << 20)
-			return func() { ahead.End(0) }
-		}},
-		"waiting for a turn": {400_000, false, func(t *testing.T, s *Server, _ *slowLog) func() { return takeTurnElsewhere(t, s) }},
-		"queueing for a turn": {400_000, false, func(_ *testing.T, s *Server, log *slowLog) func() {
-			stall(s, log)
-			return log.resume
-		}},
-		"blocked at a full batch": {200_000, true, func(_ *testing.T, s *Server, log *slowLog) func() {
+		"waiting for the window":    {200_000, false, func(_ *testing.T, s *Server, _ *slowLog) func() { return occupyWindow(s, 8) }},
+		"able to exceed the window": {400_000, false, func(_ *testing.T, s *Server, _ *slowLog) func() { return occupyWindow(s, 1) }},
+		"blocked at a full batch": {100_000, true, func(_ *testing.T, s *Server, log *slowLog) func() {
 			stall(s, log)
 			s.proposer.Add(func(b *batch) { b.Cost, b.Periodic = proposer.BatchBytesMax, proposer.Beat })
 			return log.resume
 		}},
-		"in the open batch": {200_000, true, func(_ *testing.T, s *Server, log *slowLog) func() {
+		"in the open batch": {100_000, true, func(_ *testing.T, s *Server, log *slowLog) func() {
 			stall(s, log)
 			return log.resume
 		}},
-		"in the log": {200_000, true, func(_ *testing.T, _ *Server, log *slowLog) func() {
+		"in the log": {100_000, true, func(_ *testing.T, _ *Server, log *slowLog) func() {
+			log.stall()
+			return log.resume
+		}},
+		"a part is blocked at a full batch": {1_000_000, true, func(_ *testing.T, s *Server, log *slowLog) func() {
+			stall(s, log)
+			s.proposer.Add(func(b *batch) { b.Cost, b.Periodic = proposer.BatchBytesMax, proposer.Beat })
+			return log.resume
+		}},
+		"a part is in the log": {1_000_000, true, func(_ *testing.T, _ *Server, log *slowLog) func() {
 			log.stall()
 			return log.resume
 		}},
@@ -206,7 +198,7 @@ func TestServerIsIdleAfterHangUpAtEachStage(t *testing.T) {
 						s, log := startSlowLog(t, 0, withZooKeeper, withEtcd)
 						start, leave, _ := open(t, s, stage.bytes)
 						resume := stage.enter(t, s, log)
-						before := s.gate.InFlight()
+						before := s.window.InFlight()
 						start()
 						time.Sleep(waited)
 						synctest.Wait()
@@ -237,7 +229,7 @@ func hasMetric(s *Server, name string, value int) bool {
 	return false
 }
 
-// wantIdle checks that s has no write in flight, and has left the queue for turns.
+// wantIdle checks that s has no write in flight, and that its uploads expire.
 func wantIdle(t *testing.T, s *Server) {
 	t.Helper()
 	for _, name := range []string{"coxswain_large_write_bytes_in_flight", "coxswain_requests_in_flight", "coxswain_bytes_in_flight"} {
@@ -245,14 +237,10 @@ func wantIdle(t *testing.T, s *Server) {
 			t.Errorf("%s is not 0", name)
 		}
 	}
-	others := func() uint64 { // entries that are not the proposer's
-		synctest.Wait()
-		_, applied := s.Proposals()
-		return s.replica.appliedIndex() - applied
-	}
-	before := others()
-	time.Sleep(4 * session.BeatEveryMS * time.Millisecond)
-	if others() > before {
-		t.Error("the server still sends notices")
-	}
+	time.Sleep(40 * time.Second)
+	s.replica.read(func(st *store) {
+		if bytes := st.UploadBytes(); bytes != 0 {
+			t.Errorf("uploads still hold %d bytes", bytes)
+		}
+	})
 }

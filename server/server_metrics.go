@@ -24,7 +24,7 @@ func (s *Server) WriteMetrics(w io.Writer) {
 	st := s.Status()
 	writeGauges(&all, st)
 	writeLimits(&all, st, s.limits.Load())
-	metric.LargeWriteBytesInFlight.Write(&all, float64(s.gate.InFlight()))
+	metric.LargeWriteBytesInFlight.Write(&all, float64(s.window.InFlight()))
 	s.meter.requests.Write(&all)
 	s.tenants.writeMetrics(&all)
 	s.monitor.writeMirrorMetrics(&all)

@@ -19,7 +19,8 @@ type waiter struct {
 	audit *audit.Write // nil unless the write is audited
 	etcd  *etcdWrite   // set instead of conn for an etcd write
 
-	permit *bulk.Permit // set only for a large write
+	permit *bulk.Permit // set only for a large write or one of its parts
+	joins  bool         // conn's write continues in an upload
 	repeat []byte       // see [conn.omitUnusedPayload]
 
 	seq      session.Seq
@@ -36,8 +37,8 @@ func (w waiter) isAuditedEtcdWrite() bool {
 	return w.etcd != nil && w.etcd.client.principal.Audit != nil
 }
 
-// end is the only place that ends a write's permit. entryBytes is the size of the entry in which the
-// write was applied, or 0 if the proposer has refused it.
+// end is the only place that ends a permit. entryBytes is the size of the entry in which the
+// command was applied, or 0 if the proposer has refused it.
 func (w waiter) end(entryBytes int) { w.permit.End(entryBytes) }
 
 // reached records that Apply has executed the command. before is the zxid that preceded it.

@@ -137,8 +137,7 @@
 // forwards another's entry.
 //
 // Before a large command is resent, [Config].NoOp is committed. If the first copy was only slow, or a
-// new leader has it, that copy is applied first and no other is sent. [Log.SubmitAside] has its own
-// connection, so that a small command can pass a large one on the way to the leader.
+// new leader has it, that copy is applied first and no other is sent.
 //
 // [Log.Pipeline] leaves the retries to its caller, which can then overlap commands and resend them
 // in order. The machine must enforce that order.

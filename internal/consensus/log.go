@@ -146,12 +146,6 @@ func (l *Log) Submit(ctx context.Context, cmd []byte) error {
 	return l.submitter.submit(ctx, cmd, l.submitter.entries)
 }
 
-// SubmitAside is like Submit for a small command that must not wait while a large one is on its way
-// to the leader. It uses a connection of its own.
-func (l *Log) SubmitAside(ctx context.Context, cmd []byte) error {
-	return l.submitter.submit(ctx, cmd, l.submitter.aside)
-}
-
 // Barrier calls w.BarrierDone once everything that any server acknowledged before this call has
 // been applied here, so that a local read is linearizable. Without a leader that takes
 // indefinitely. Barrier itself does not block.

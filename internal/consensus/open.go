@@ -92,7 +92,7 @@ func (l *Log) connect(t *transport.Transport) {
 	l.transport, l.adapter.transport, l.locator.transport = t, t, t
 	l.succession.transport, l.snapshotWriter.transport, l.offerer.transport = t, t, t
 	l.barrier.asker = t.NewReadAsker(l.ctx)
-	l.submitter.entries, l.submitter.aside = t.NewEntrySender(l.ctx), t.NewEntrySender(l.ctx)
+	l.submitter.entries = t.NewEntrySender(l.ctx)
 	l.roster.transport, l.roster.book = t, l.book
 	l.firstStart.transport, l.firstStart.dir = t, l.dir
 	l.guard.transport, l.guard.book, l.guard.dir = t, l.book, l.dir

@@ -102,7 +102,6 @@ type submitter struct {
 	boot       uint64
 	packer     *pack.Packer           // used while this replica leads
 	entries    *transport.EntrySender // connection to the leader's packer
-	aside      *transport.EntrySender // second such connection, for [Log.SubmitAside]
 
 	submissions submissions
 }

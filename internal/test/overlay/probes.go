@@ -58,8 +58,20 @@ var probes = []struct{ situation, file, function, condition string }{
 		"(b *batcher) skipUnreadable(failure *znode.Error) (err *znode.Error)", "true",
 	},
 	{
-		"large write takes a turn", "server/internal/bulk/turns.go",
-		"(t *turnTaker) takeTurn(ctx context.Context) error", "true",
+		"upload joined", "internal/core/state/uploads.go",
+		"(s *State) joinedRequest(j join, front []byte) (request []byte, ok bool)", "j.upload.number != 0",
+	},
+	{
+		"join without its upload", "internal/core/state/uploads.go",
+		"(s *State) joinUpload(number, uploaded uint64)", "s.uploads.findOpen(s.ownUpload(number), uploaded) == nil",
+	},
+	{
+		"upload resumed", "internal/core/state/uploads.go",
+		"(s *State) openUpload(number uint64, user string, key fingerprint, from Resumable)", "s.uploads.find(from.upload) != nil",
+	},
+	{
+		"upload restored from a snapshot", "internal/core/state/uploads.go",
+		"decodeUpload(d *wire.Decoder) upload", "true",
 	},
 	{
 		"payload omitted", "wire/request_decode.go",

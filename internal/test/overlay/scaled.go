@@ -29,9 +29,10 @@ func scaled() []Replacement {
 		scale("server/backlog.go", "promptEventsMax", 1),
 		scale("server/internal/outbox/frames.go", "ChunkBytes", 60),
 		scale("server/backlog.go", "turnEvents", 1),
-		scale("server/internal/bulk/window.go", "baseSlow", 12<<10),
-		scale("server/internal/bulk/window.go", "baseUnknown", 48<<10),
-		scale("server/internal/bulk/window.go", "baseFast", 200<<10),
+		scale("server/internal/bulk/window.go", "sizeMin", 9<<10),
+		scale("server/internal/bulk/window.go", "sizeUnknown", 16<<10),
+		scale("server/internal/bulk/window.go", "sizeIdle", 24<<10),
+		scale("internal/core/state/limits.go", "uploadRetentionMS", 6000),
 		scale("internal/ports/etcd/watch.go", "progressEvery", int64(400*time.Millisecond)),
 		scale("internal/standby/mirror/mirror.go", "retryPause", int64(200*time.Millisecond)), // it follows each replicateDeletesMax
 		scale("internal/consensus/disk/limits.go", "logBufferBytes", 8<<10),

@@ -42,7 +42,7 @@ var largeWriteBugs = []Bug{
 		Name:   "timed-out-put-hurried",
 		Breaks: "a failed write stays failed: a large put is sent when its caller gives up, as in 0.9.0",
 		Edits: []overlay.Replacement{
-			edit("server/etcd_held.go", "	if c.owner.closing.Err() == nil || measure.Now()-w.arrived >= hangUpGrace {\n		return false\n	}\n", "	w.arrived = measure.Now()\n"),
+			edit("server/etcd_held.go", "	if c.owner.closing.Err() == nil || left <= 0 {\n		return false\n	}\n", "	w.arrived, left = measure.Now(), time.Hour\n"),
 		},
 		Suite: simulatedLargeWrites(`A2: `),
 	},
@@ -53,9 +53,15 @@ var largeWriteBugs = []Bug{
 		Suite:  simulatedLargeWrites(`A2: `),
 	},
 	{
-		Name:   "voters-wait-for-observers",
-		Breaks: "an observer's link delays no voter: they wait for its turn, as in 0.9.0",
-		Edits:  []overlay.Replacement{edit("server/internal/bulk/queue.go", "passObservers && p.observer", "false && p.observer")},
-		Suite:  simulatedLargeWrites(`A3: `),
+		Name:   "duplicate-part-appended",
+		Breaks: "a large write is applied as it was sent: a part that the log repeats is added again",
+		Edits:  []overlay.Replacement{edit("internal/core/state/uploads.go", "!u.closed && uint64(u.bytes) == size", "!u.closed")},
+		Suite:  simulatedLargeWrites(`P3: (a large write fails|large write \d+ is damaged)`),
+	},
+	{
+		Name:   "foreign-upload-resumed",
+		Breaks: "a large write is applied as it was sent: it resumes the upload of another value",
+		Edits:  []overlay.Replacement{edit("internal/core/state/uploads.go", "u.isSuffixOf(request[min(len(request), FrontBytesMin):])", "u.bytes < len(request)-FrontBytesMin")},
+		Suite:  simulatedLargeWrites(`P3: large write \d+ is damaged`),
 	},
 }

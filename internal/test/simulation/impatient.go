@@ -15,11 +15,11 @@ import (
 const (
 	impatientPath, impatientKey = foreignPrefix + "impatient", "impatient"
 
-	// turnBytes exceeds every base of the scaled gate, so such a write needs a turn.
-	turnBytes = 300_000
+	// uploadedBytes exceeds the scaled window of an idle server, so such a write is sent in parts.
+	uploadedBytes = 300_000
 
 	// Callers give up after the 200 ms in which an abandoned write may still be sent, and usually
-	// before the turn of a server on a narrow link is over.
+	// before an upload over a narrow link is complete.
 	patienceMin, patienceMax = 250 * time.Millisecond, 1500 * time.Millisecond
 
 	// unhinderedWithin bounds a large write between voters whose links are not limited.
@@ -148,7 +148,7 @@ func (w *impatientWriter) checkEntry(n *node, entry []byte) {
 }
 
 func (w *impatientWriter) value(tag string) []byte {
-	return append([]byte(tag), make([]byte, turnBytes)...)
+	return append([]byte(tag), make([]byte, uploadedBytes)...)
 }
 
 func (w *impatientWriter) anyBut(n *node) *node {

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,12 +17,12 @@ import (
 const (
 	largePath = foreignPrefix + "large"
 
-	// A write of largeBytesMax takes 0.4 to 3 s on each link, so some let leases lapse. The overlay
-	// scales the gate's windows to match.
+	// A write of largeBytesMax takes 0.4 to 3 s on each link. The overlay scales the window for large
+	// writes to match, so that most are sent in parts.
 	largeBytesMin, largeBytesMax = 10_000, 180_000
 	narrowRateMin, narrowRateMax = 60_000, 450_000
 
-	// largeAnsweredWithin allows each writer several turns behind all the others.
+	// largeAnsweredWithin allows each writer to wait several times for all the others.
 	largeAnsweredWithin = 90 * time.Second
 )
 
@@ -98,6 +99,9 @@ func (s *servers) startLargeWrites(ctx context.Context) (finish func()) {
 func (l *largeWriter) draw(keyed bool) (index int, w *largeWrite) {
 	index = len(l.writes)
 	w = &largeWrite{value: make([]byte, largeBytesMin+l.rng.IntN(largeBytesMax-largeBytesMin)), keyed: keyed}
+	for i := range w.value { // so that a misplaced part, or one of another write, shows
+		w.value[i] = byte(i%251 + index)
+	}
 	copy(w.value, fmt.Sprintln(index))
 	l.writes = append(l.writes, w)
 	return index, w
@@ -111,6 +115,9 @@ func (l *largeWriter) follow(s *step) {
 		var i int
 		fmt.Sscan(string(c.New.Data()[:20]), &i)
 		w := l.writes[i]
+		if !bytes.Equal(c.New.Data(), w.value) {
+			l.fail("P3: large write %d is damaged", i)
+		}
 		if len(w.zxids) > 0 && (!w.keyed || !l.model.elapsed(w.applied, overlay.KeyRetention)) {
 			l.fail("P3: large write %d is applied twice (under a key: %t)", i, w.keyed)
 		}

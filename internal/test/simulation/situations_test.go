@@ -40,8 +40,9 @@ var serverSituations = []string{
 }
 
 var largeWriteSituations = []string{
-	"large writes", "large write takes a turn", "payload omitted", "key repeated without its payload", "large write reuses a key",
+	"large writes", "payload omitted", "key repeated without its payload", "large write reuses a key",
 	"large entry outlasts its leader", "operations", "large native write abandoned", "large etcd write abandoned",
+	"upload joined", "join without its upload", "upload resumed", "upload restored from a snapshot",
 }
 
 var catchUpSituations = []string{

@@ -158,7 +158,7 @@ func (s *site) sendDuringStall(requests ...jute.Request) error {
 	return err
 }
 
-// largeSet exceeds the window of an idle server, so it must wait for a turn.
+// largeSet exceeds the window of an idle server, so it is not proposed at once.
 var largeSet = jute.Request{Op: jute.OpSetData, Path: "/", Data: make([]byte, 300_000), Version: -1}
 
 func (s *site) abandonDuringStall() error {
@@ -192,7 +192,7 @@ func (s *site) closeDuringStall() error {
 	return err
 }
 
-// timeOutBehindObserver gives up on a large etcd put while a slow observer has the turn, and then
+// timeOutBehindObserver gives up on a large etcd put while a slow observer is writing, and then
 // puts a small value through another server.
 func (s *site) timeOutBehindObserver() error {
 	if err := s.addObserver(); err != nil {
@@ -219,7 +219,7 @@ func (s *site) timeOutBehindObserver() error {
 	return err
 }
 
-// writeBesideObserver makes a server's first large write while a slow observer has the turn.
+// writeBesideObserver makes a server's first large write while a slow observer is writing.
 func (s *site) writeBesideObserver() error {
 	if err := s.addObserver(); err != nil {
 		return fmt.Errorf("adding an observer: %w", err)
@@ -228,7 +228,7 @@ func (s *site) writeBesideObserver() error {
 	return steadyLoad{writes: 1, bytes: 500_000, every: time.Millisecond, timeout: 2 * time.Second}.run(s.ctx, s.dialLeader())
 }
 
-// writeAtSlowObserver starts a write that keeps the turn for a further three seconds.
+// writeAtSlowObserver starts a write that takes a further three seconds.
 func (s *site) writeAtSlowObserver() {
 	c := s.dial(observer, client.Config{})
 	link := s.peerLinks[observer]

@@ -1,105 +1,265 @@
 package bulk
 
 import (
-	"math"
+	"slices"
+	"sync"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/core/state"
 )
 
-// Base sizes of the window. Even an idle server may send this many bytes.
+// SmallBytesMax is the size up to which a write needs no [Permit]. It fits the writes of locks,
+// elections and registrations.
+const SmallBytesMax = 8 << 10
+
+// Sizes of the window, in bytes.
 const (
-	baseSlow    = 64 << 10   // on slow links; three servers commit this much each in 0.8 s at 4 Mbit/s
-	baseUnknown = 256 << 10  // the default; all servers' windows add up to about one large write
-	baseFast    = 1100 << 10 // on fast links; fits a request with the largest allowed value
-
-	// overlapUnknown is the size of the largest write that may be sent during another server's turn
-	// while the speed of the links is unknown. Locks survive a pause of about 7 s. The two writes
-	// take that long at 5 Mbit/s if the leader sends them to two voters and an observer.
-	overlapUnknown = 384 << 10
-
-	// localRoundMax is the longest small commit of servers that are taken to be in one site or
-	// region. Links there are far wider than 5 Mbit/s, so they need not be measured first.
-	localRoundMax = 20 * time.Millisecond
-
-	// baseLasts is how long the links count as slow, wide or fast after such a write.
-	baseLasts = time.Minute
-	// A write counts as fast if, at its transfer rate, fastShare writes of baseFast bytes could be
-	// sent within the period that [horizon] returns.
-	fastShare = 3
+	sizeMin     = 16 << 10  // five servers commit this much each in 0.7 s at 4 Mbit/s
+	sizeUnknown = 64 << 10  // before the first measurement; the minimum after forgetAfter
+	sizeIdle    = 128 << 10 // the maximum after idleAfter
+	sizeMax     = 8 << 20   // equals the proposer's limit
 )
 
 const (
-	// backlogMax is the longest that writes admitted through the windows should delay other
-	// commits.
-	backlogMax = 500 * time.Millisecond
+	idleAfter   = time.Second
+	forgetAfter = time.Minute
 
-	// horizonMax caps [horizon], which grows on slow disks. A lease renewal must commit within
-	// about this time.
-	horizonMax = 2 * time.Second
+	// backlog is how long the bytes in flight should delay other commits. targetMax caps the
+	// resulting commit time on slow disks, because a lease renewal must commit within about that.
+	backlog   = 250 * time.Millisecond
+	targetMax = 2 * time.Second
 
-	// A write counts as slow if it takes more than slowExcess longer than [horizon]. Such a write
-	// can make server leases lapse.
-	slowExcess = 1500 * time.Millisecond
+	// A commit can raise the window to growthMax times the bytes that it delivered, or to
+	// firstGrowthMax times if it is the first after an idle period.
+	growthMax      = 4
+	firstGrowthMax = 16
+
+	// A server may always use 1/logShare of what the log carries. A flood of small writes, which
+	// bypass the window, would otherwise reduce it to sizeMin.
+	logShare = 8
+
+	// Parts are smaller than the window, and spaced out so that each gets its own entry. The leader
+	// can then replicate one while a follower is still sending it the next.
+	partsPerWindow = 4
+	partsPerCommit = 16
+
+	// disconnectedWindows bounds the bytes in flight for writes whose clients have disconnected.
+	// They then delay the log by a few seconds at most, which locks survive.
+	disconnectedWindows = 8
 )
 
-// horizon returns the period over which committed bytes are summed to size the window. round is the
-// duration of a small commit at the leader; at a follower it takes up to twice as long.
-func horizon(round time.Duration) time.Duration { return min(backlogMax+2*round, horizonMax) }
-
-// window estimates the bytes that a server can have in flight without delaying others.
-type window struct {
-	committed float64 // recently committed bytes; decays exponentially over [horizon]
-	at        time.Time
-
-	slowAt, fastAt time.Time // when the latest slow and fast writes committed
-
-	// wideAt is when the latest write larger than baseUnknown committed, if it was transferred so
-	// fast that a write of the maximum size would not count as slow at that rate. Otherwise it is zero.
-	wideAt time.Time
+// Log gives a window measurements of the server's log. Its functions run under the window's lock.
+type Log struct {
+	Round func() time.Duration // estimated duration of a small commit
+	Term  func() uint64
 }
 
-func (w *window) recent(now time.Time, horizon time.Duration) float64 {
-	return w.committed * math.Exp(-float64(now.Sub(w.at))/float64(horizon))
+// Window limits the bytes of one server's large writes in flight. It keeps no waiting writes: the
+// caller asks again after entries were applied, and when [Window.Opened] fires. It is safe for
+// concurrent use.
+type Window struct {
+	log    Log
+	opened chan struct{} // capacity 1
+
+	mu         sync.Mutex
+	size       int
+	inFlight   int
+	delivered  int       // total bytes of the permits that were committed
+	activeAt   time.Time // when the latest permit ended
+	nextPartAt time.Time // see partsPerCommit
+
+	largeBytes   int              // total size of the large entries of all servers
+	largeAt      time.Time        // when the latest of them was applied
+	smallCommits [4]time.Duration // the latest commits that no large entry delayed, newest first
 }
 
-// commit records a committed write. If it took longer than the horizon, only the share of its bytes
-// that falls within the horizon counts as recent.
-func (w *window) commit(now time.Time, round, took time.Duration, bytes int) {
-	horizon := horizon(round)
-	transfer := took - round // subtract disk and network latency, which say nothing about bandwidth
-	share := float64(horizon) / float64(max(took, horizon))
-	w.committed = w.recent(now, horizon) + share*float64(bytes)
-	w.at = now
-	if bytes > baseUnknown {
-		w.wideAt = time.Time{}
-		if transfer*baseFast <= (horizon+slowExcess)*time.Duration(bytes) {
-			w.wideAt = now
-		}
+// A Request describes what is left of a large write.
+type Request struct {
+	Bytes        int
+	Started      bool // some parts have been sent
+	Divisible    bool // the cluster accepts writes in parts
+	Disconnected bool // the client has just disconnected, so the write cannot wait
+}
+
+// Permit is the permission to propose some bytes of a large write. Its holder must call End once.
+type Permit struct {
+	window *Window
+	bytes  int
+
+	// The conditions when the permit was issued.
+	at          time.Time
+	term        uint64
+	delivered   int
+	largeBytes  int
+	smallCommit time.Duration
+	first       bool // the server was idle
+}
+
+// NewWindow returns the window of a server.
+func NewWindow(log Log) *Window { return &Window{log: log, opened: make(chan struct{}, 1)} }
+
+// Size returns the size of the window in bytes.
+func (w *Window) Size() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.currentSize()
+}
+
+// InFlight returns the total size of the permits that have not been ended.
+func (w *Window) InFlight() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.inFlight
+}
+
+// Fits reports whether all of r would be admitted now.
+func (w *Window) Fits(r Request) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.admissible(r) == r.Bytes
+}
+
+// Admit returns a permit for all or a part of r, or nil if r must wait.
+func (w *Window) Admit(r Request) *Permit {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	bytes := w.admissible(r)
+	if bytes == 0 {
+		return nil
 	}
-	if took > horizon+slowExcess {
-		w.slowAt = now
-	} else if bytes > baseUnknown && fastShare*transfer*baseFast <= horizon*time.Duration(bytes) {
-		w.fastAt = now
+	p := w.issue(bytes)
+	if bytes < r.Bytes {
+		spacing := p.smallCommit / partsPerCommit
+		w.nextPartAt = p.at.Add(spacing)
+		time.AfterFunc(spacing, w.open)
+	}
+	return p
+}
+
+// AdmitWhole is like Admit, but returns nil instead of a permit for a part.
+func (w *Window) AdmitWhole(r Request) *Permit {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.admissible(r) == r.Bytes {
+		return w.issue(r.Bytes)
+	}
+	return nil
+}
+
+// Opened returns a channel that signals when a write may have become admissible without a commit.
+func (w *Window) Opened() <-chan struct{} { return w.opened }
+
+func (w *Window) open() {
+	select {
+	case w.opened <- struct{}{}:
+	default:
 	}
 }
 
-// slow reports whether there was a recent slow write, and no fast write since.
-func (w *window) slow(now time.Time) bool {
-	return now.Sub(w.slowAt) < baseLasts && w.slowAt.After(w.fastAt)
-}
-
-// mayOverlap reports whether a write of the given size can overlap another server's write without
-// endangering leases. round is the duration of a small commit.
-func (w *window) mayOverlap(now time.Time, round time.Duration, bytes int) bool {
-	wide := round <= localRoundMax || now.Sub(w.wideAt) < baseLasts
-	return !w.slow(now) && (wide || bytes <= overlapUnknown)
-}
-
-func (w *window) size(now time.Time, horizon time.Duration) int {
-	base := baseUnknown
-	if w.slow(now) {
-		base = baseSlow
-	} else if now.Sub(w.fastAt) < baseLasts {
-		base = baseFast
+// ObserveEntry records that an entry of any server is being applied.
+func (w *Window) ObserveEntry(bytes int) {
+	if bytes > SmallBytesMax {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.largeBytes += bytes
+		w.largeAt = time.Now()
 	}
-	return base + int(w.recent(now, horizon))
+}
+
+// ObserveCommit records that the latest entry was this server's, and how long it took to commit.
+func (w *Window) ObserveCommit(took time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.largeAt) > took {
+		copy(w.smallCommits[1:], w.smallCommits[:])
+		w.smallCommits[0] = took
+	}
+}
+
+// Bytes returns how many bytes p covers.
+func (p *Permit) Bytes() int { return p.bytes }
+
+// End reports that the bytes were applied in an entry of the given size. The entry is smaller than
+// the permit if the write was withdrawn, and entryBytes is 0 if it was never proposed. p may be nil.
+func (p *Permit) End(entryBytes int) {
+	if p == nil {
+		return
+	}
+	w := p.window
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.inFlight -= p.bytes
+	w.delivered += min(p.bytes, entryBytes)
+	w.activeAt = time.Now()
+	switch {
+	case entryBytes == 0:
+		w.open()
+	case p.term == w.log.Term(): // an election says nothing about the links
+		w.resize(p, w.activeAt.Sub(p.at))
+	}
+}
+
+// The remaining methods require w.mu.
+
+func (w *Window) idleFor(d time.Duration) bool { return w.inFlight == 0 && time.Since(w.activeAt) > d }
+
+func (w *Window) currentSize() int {
+	switch {
+	case w.idleFor(forgetAfter):
+		return min(max(w.size, sizeUnknown), sizeIdle)
+	case w.idleFor(idleAfter):
+		return min(w.size, sizeIdle)
+	}
+	return w.size
+}
+
+// admissible returns how many bytes of r may be proposed now; see the package comment.
+func (w *Window) admissible(r Request) int {
+	size := w.currentSize()
+	free := size - w.inFlight
+	switch {
+	case r.Bytes <= free,
+		r.Disconnected && w.inFlight+r.Bytes <= disconnectedWindows*size,
+		w.inFlight == 0 && (!r.Divisible || !r.Started && r.Bytes <= 2*size):
+		return r.Bytes
+	case !r.Divisible, !r.Started && r.Bytes <= size:
+		return 0
+	}
+	part := max(size/partsPerWindow, sizeMin)
+	if w.idleFor(idleAfter) { // a larger sample measures the links better
+		part = size
+	}
+	if part > free || time.Now().Before(w.nextPartAt) {
+		return 0
+	}
+	// Leave more than the minimum, so that a retry with a shorter header can resume the upload.
+	return min(part, r.Bytes-2*state.FrontBytesMin)
+}
+
+func (w *Window) issue(bytes int) *Permit {
+	p := &Permit{
+		window: w, bytes: bytes, at: time.Now(), term: w.log.Term(), first: w.idleFor(idleAfter),
+		delivered: w.delivered, largeBytes: w.largeBytes,
+		// Round omits the time to apply and the leader's distance from its quorum, but needs no commits.
+		smallCommit: max(slices.Min(w.smallCommits[:]), w.log.Round()),
+	}
+	w.size = w.currentSize()
+	w.inFlight += bytes
+	return p
+}
+
+// resize adapts the window to the commit of p. A commit within the target time never shrinks the
+// window, because the server may have had too little to send.
+func (w *Window) resize(p *Permit, took time.Duration) {
+	target := min(backlog+2*p.smallCommit, targetMax)
+	growth := min(float64(target)/float64(max(took, 1)), growthMax)
+	if p.first {
+		transfer := max(took-p.smallCommit, backlog/firstGrowthMax)
+		growth = max(growth, float64(backlog)/float64(transfer))
+	}
+	delivered := max(w.delivered-p.delivered, (w.largeBytes-p.largeBytes)/logShare)
+	size := int(float64(delivered) * growth)
+	if took > target || size > w.size {
+		w.size = min(max(size, sizeMin), sizeMax)
+	}
 }

@@ -152,16 +152,6 @@ func (p *Proposer[W]) Progress() (made, applied uint64) {
 	return p.sealed + 1, p.applied.Load()
 }
 
-// Backlog returns the age of the oldest entry in flight, or 0.
-func (p *Proposer[W]) Backlog() time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.unclaimed) == 0 {
-		return 0
-	}
-	return time.Since(p.unclaimed[0].sentAt)
-}
-
 // seal replaces the open batch with spare. It returns the replaced batch and the number of batches
 // sealed so far.
 func (p *Proposer[W]) seal(spare *Batch[W]) (*Batch[W], uint64) {

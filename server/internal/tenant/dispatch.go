@@ -10,102 +10,77 @@ import (
 
 // Run proposes held writes until ctx is canceled.
 func (s *Scheduler) Run(ctx context.Context) {
-	var recheck <-chan time.Time
+	var pollDue <-chan time.Time
 	for {
+		pollAll := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.wake:
-		case <-s.gate.Opened():
-			// The gate may admit a write now. First find the writes that no longer need a permit,
-			// so that none of them uses up the server's turn.
-			s.recheck()
-		case <-recheck:
-			recheck = nil
-			s.recheck()
+		case <-s.bulk.Opened():
+		case <-pollDue:
+			pollDue, pollAll = nil, true
 		}
+		s.poll(pollAll)
 		grants, largeLeft := s.grant()
-		if largeLeft && recheck == nil {
-			recheck = time.After(recheckEvery)
+		if largeLeft && pollDue == nil {
+			pollDue = time.After(pollEvery)
 		}
-		for _, g := range grants {
-			g.run()
+		for _, run := range grants {
+			run()
 		}
 	}
 }
 
-// granted is a held write that has been admitted.
-type granted struct {
-	client *Client
-	write  *Write
-	permit *bulk.Permit
-}
-
-func (g granted) run() {
-	g.write.Propose(g.permit)
-	g.client.unproposed.Add(-1)
-}
-
-// grant admits held writes round-robin, one per tenant at a time, until every tenant has used its
-// share or is waiting for a permit from the gate. It also reports whether large writes are still
-// held.
-func (s *Scheduler) grant() (grants []granted, largeLeft bool) {
+// grant admits held writes, and returns the calls that propose them. Small writes are admitted
+// round-robin, one per tenant at a time, until every tenant has used its share. grant also reports
+// whether large writes are still held.
+func (s *Scheduler) grant() (grants []func(), largeLeft bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, gateWindow, large := s.now(), 0, s.large
-	if s.large > 0 {
-		s.sortBacklog(now)
-		gateWindow = s.gate.Window()
+	for _, u := range s.discarded {
+		grants = append(grants, u.Close)
 	}
-	s.gateFull = false
+	s.discarded = nil
+	now := s.now()
 	for more := true; more; {
-		s.countAtGate()
+		s.countOnlyLarge()
 		before := len(grants)
 		for _, f := range s.backlogged {
-			grants = s.grantNext(grants, f, gateWindow, now)
+			grants = s.grantSmall(grants, f, now)
 		}
 		s.dropDrained()
 		more = len(grants) > before
 	}
-	if s.large < large {
-		s.oldestFirst = !s.oldestFirst
-	}
-	grants = s.grantTurn(grants, gateWindow, now)
-	return grants, s.large > 0
+	return s.grantLarge(grants, now), s.large > 0
 }
 
 // The remaining methods require s.mu.
 
-func (s *Scheduler) countAtGate() {
+func (s *Scheduler) countOnlyLarge() {
 	needsNoPermit := func(c *Client) bool { return !c.held[0].needsPermit() }
-	s.atGate = 0
+	s.onlyLarge = 0
 	for _, f := range s.backlogged {
 		if !slices.ContainsFunc(f.waiting, needsNoPermit) {
-			s.atGate++
+			s.onlyLarge++
 		}
 	}
 }
 
-// grantNext appends the next admissible write of f, if it has one.
-func (s *Scheduler) grantNext(grants []granted, f *flow, gateWindow int, now time.Duration) []granted {
+// grantSmall appends the next admissible write of f that needs no permit, if it has one.
+func (s *Scheduler) grantSmall(grants []func(), f *flow, now time.Duration) []func() {
 	for _, c := range f.waiting {
 		for i, w := range c.candidates() {
-			if !s.withinShare(f, w, now) {
-				if s.large == 0 { // the other clients' writes count against the same share
-					return grants
-				}
-				break
+			if w.needsPermit() {
+				continue
 			}
-			if !w.needsPermit() {
+			if s.withinShare(f, w, now) {
 				return append(grants, s.take(c, i, nil, now))
 			}
-			if permit := s.permitFor(w); permit != nil {
-				return append(grants, s.take(c, i, permit, now))
+			if s.large == 0 { // the other clients' writes count against the same share
+				return grants
 			}
-			if w.Bytes <= gateWindow {
-				s.gateFull = true
-				break
-			}
+			break
 		}
 	}
 	return grants
@@ -120,8 +95,9 @@ func (c *Client) candidates() []*Write {
 	return c.held[:1]
 }
 
-// take admits c.held[i], and moves c to the end of its tenant's round-robin order.
-func (s *Scheduler) take(c *Client, i int, permit *bulk.Permit, now time.Duration) granted {
+// take admits c.held[i], and moves c to the end of its tenant's round-robin order. It returns the
+// call that proposes the write.
+func (s *Scheduler) take(c *Client, i int, permit *bulk.Permit, now time.Duration) func() {
 	w, f := c.held[i], c.flow
 	c.held = without(c.held, i)
 	f.waiting = without(f.waiting, slices.Index(f.waiting, c))
@@ -134,7 +110,13 @@ func (s *Scheduler) take(c *Client, i int, permit *bulk.Permit, now time.Duratio
 		s.large--
 	}
 	s.admit(c, w, now)
-	return granted{c, w, permit}
+	return func() {
+		w.Propose(permit)
+		if w.isLarge() {
+			w.Upload.Close()
+		}
+		c.unproposed.Add(-1)
+	}
 }
 
 // without removes queue[i], in time proportional to i.

@@ -19,13 +19,15 @@
 //
 // # Large writes
 //
-// A write over [bulk.SmallBytesMax] is scheduled even without contention, because it also needs a
-// permit from the [bulk.Gate]. While permits are scarce, they go alternately to the tenant that has
-// waited longest, and to the one that has waited longest per byte. The same holds for the
-// connections within a tenant. A light writer therefore overtakes a bulk load, and yet no write is
-// starved because of its size. A write that must wait for the server's turn (see package bulk)
-// delays only its own connection. A tenant's large writes do not count against its share of the
-// window for small writes, nor the reverse.
+// A write over [bulk.SmallBytesMax] is scheduled even without contention, because it also needs
+// permits from the [bulk.Window]. If it does not fit the window, it is sent in parts through its
+// [Upload]. While permits are scarce, half of the bytes go to the write with the fewest bytes left.
+// The other half go to the tenant that has waited longest, and within it to the connection that has,
+// until that write is complete. A light writer therefore overtakes a bulk load, and yet no write is
+// starved because of its size. Equal shares would finish every write late.
+//
+// A tenant's large writes do not count against its share of the window for small writes, nor the
+// reverse.
 //
 // # Exempt writes
 //

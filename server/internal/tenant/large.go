@@ -1,103 +1,163 @@
 package tenant
 
 import (
-	"cmp"
-	"math/rand/v2"
-	"slices"
+	"iter"
 	"time"
 
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 )
 
-// recheckEvery is the interval at which [Write].PayloadUnused is called for waiting large writes.
-const recheckEvery = 100 * time.Millisecond
+const (
+	// pollEvery is the interval at which waiting large writes are polled.
+	pollEvery = 100 * time.Millisecond
+
+	// uploadsMax limits the uploads that a scheduler starts at a time, because every replica
+	// buffers their parts.
+	uploadsMax = 4
+)
+
+// An Upload sends a large write in parts. [Write].Propose then sends the rest.
+type Upload interface {
+	// Poll returns how many bytes need not be sent anymore, and whether the write must wait.
+	Poll() (sent int, paused bool)
+	// Send proposes as many further bytes as the permit covers, and takes over the permit.
+	Send(*bulk.Permit)
+	// Close is called once, after the write has been proposed or discarded.
+	Close()
+}
 
 func (w *Write) isLarge() bool { return w.Bytes > bulk.SmallBytesMax }
 
 func (w *Write) needsPermit() bool { return w.isLarge() && !w.payloadUnused }
 
-// recheck marks the large writes at the head of each client's queue that no longer need a permit.
-// It calls PayloadUnused without holding s.mu, because PayloadUnused takes the state lock.
-func (s *Scheduler) recheck() {
+func (w *Write) unsent() int { return w.Bytes - w.uploaded }
+
+func (w *Write) request() bulk.Request {
+	return bulk.Request{Bytes: w.unsent(), Started: w.uploaded > 0, Divisible: w.Divisible, Disconnected: w.disconnected}
+}
+
+// poll updates the large writes that may be admitted next from the replicated state: all of them,
+// or only those that were never polled. It releases s.mu first, because they take the state lock.
+func (s *Scheduler) poll(all bool) {
 	var writes []*Write
 	s.mu.Lock()
-	for _, f := range s.backlogged {
-		for _, c := range f.waiting {
-			if w := c.held[0]; w.needsPermit() && w.PayloadUnused != nil {
-				writes = append(writes, w)
-			}
+	for x := range s.largeCandidates() {
+		if all || !x.write.polled {
+			writes = append(writes, x.write)
 		}
 	}
 	s.mu.Unlock()
 	for _, w := range writes {
-		w.payloadUnused = w.PayloadUnused()
+		// In this order, an earlier attempt that completes meanwhile is noticed by one of the calls.
+		w.uploaded, w.paused = w.Upload.Poll()
+		w.payloadUnused = w.PayloadUnused != nil && w.PayloadUnused()
+		w.polled = true
 	}
 }
 
 // The remaining methods require s.mu.
 
-// permitFor returns a permit if w can be proposed without waiting for the server's turn, and
-// otherwise nil.
-func (s *Scheduler) permitFor(w *Write) (permit *bulk.Permit) {
-	if !s.gateFull {
-		permit = s.gate.Admit(w.Bytes)
-	}
-	if permit == nil && w.Disconnected {
-		permit = s.gate.AdmitDisconnected(w.Bytes)
-	}
-	return permit
+// A candidate is client.held[index].
+type candidate struct {
+	client *Client
+	index  int
+	write  *Write
 }
 
-// sortBacklog sorts the tenants, and each tenant's clients, by how long they have waited. Unless
-// s.oldestFirst is set, the waiting time is divided by the cost of the next write, so that a small
-// write overtakes a bulk load. The two orders alternate, because always dividing would starve a
-// write that is much larger than the others.
-func (s *Scheduler) sortBacklog(now time.Duration) {
-	urgency := func(since time.Duration, c *Client) float64 {
-		if s.oldestFirst {
-			return float64(now - since)
+// largeCandidates iterates over the writes that need a permit and may be admitted next.
+func (s *Scheduler) largeCandidates() iter.Seq[candidate] {
+	return func(yield func(candidate) bool) {
+		if s.large == 0 {
+			return
 		}
-		return float64(now-since) / float64(c.held[0].Cost)
-	}
-	for _, f := range s.backlogged {
-		slices.SortStableFunc(f.waiting, func(a, b *Client) int { return cmp.Compare(urgency(b.since, b), urgency(a.since, a)) })
-	}
-	slices.SortStableFunc(s.backlogged, func(a, b *flow) int {
-		return cmp.Compare(urgency(b.since, b.waiting[0]), urgency(a.since, a.waiting[0]))
-	})
-}
-
-// grantTurn asks the gate for a turn if a held write exceeds the gate's window, and appends one
-// such write to grants if it is this server's turn. Every other turn goes to the first such write
-// in the backlog. The rest go to a random one, because a client that gives up and retries every few
-// seconds might never become the first.
-func (s *Scheduler) grantTurn(grants []granted, gateWindow int, now time.Duration) []granted {
-	if s.large == 0 {
-		s.gate.Turn(0)
-		return grants
-	}
-	var client *Client
-	var index, bytes, seen int
-	for _, f := range s.backlogged {
-		for _, c := range f.waiting {
-			for i, w := range c.candidates() {
-				if !w.needsPermit() || w.Bytes <= gateWindow {
-					continue
-				}
-				seen++
-				if seen == 1 || s.turns%2 == 1 && rand.IntN(seen) == 0 {
-					client, index, bytes = c, i, w.Bytes
+		for _, f := range s.backlogged {
+			for _, c := range f.waiting {
+				for i, w := range c.candidates() {
+					if w.needsPermit() && !yield(candidate{c, i, w}) {
+						return
+					}
 				}
 			}
 		}
 	}
-	permit := s.gate.Turn(bytes)
-	if permit == nil {
-		return grants
+}
+
+// waitedLonger reports whether x's tenant has waited longer than y's or, within a tenant, its client.
+func (x candidate) waitedLonger(y candidate) bool {
+	if x.client.flow == y.client.flow {
+		return x.client.since < y.client.since
 	}
-	s.turns++
-	grants = append(grants, s.take(client, index, permit, now))
-	s.dropDrained()
-	s.signal() // wake Run again, to admit later writes and to ask for the next turn
-	return grants
+	return x.client.flow.since < y.client.flow.since
+}
+
+// grantLarge fills the window with large writes and parts.
+func (s *Scheduler) grantLarge(grants []func(), now time.Duration) []func() {
+	for {
+		x, found := s.chooseLarge(now)
+		if !found {
+			return grants
+		}
+		w := x.write
+		permit := s.bulk.Admit(w.request())
+		if permit == nil {
+			return grants
+		}
+		if s.lead > 0 {
+			s.lead -= permit.Bytes()
+		} else {
+			s.lead, s.oldest = s.lead+permit.Bytes(), w
+		}
+		if permit.Bytes() < w.unsent() {
+			w.uploaded += permit.Bytes()
+			grants = append(grants, func() { w.Upload.Send(permit) })
+			continue
+		}
+		if s.oldest == w {
+			s.oldest = nil
+		}
+		grants = append(grants, s.take(x.client, x.index, permit, now))
+		s.dropDrained()
+		s.signal() // wake Run again for the client's next write
+	}
+}
+
+// chooseLarge returns the large write that gets the next permit; see the package comment. A write
+// whose client has disconnected goes first if it can be completed at once.
+func (s *Scheduler) chooseLarge(now time.Duration) (best candidate, found bool) {
+	if s.large == 0 {
+		return best, false
+	}
+	uploads, window := 0, s.bulk.Size()
+	for x := range s.largeCandidates() {
+		if x.write.uploaded > 0 {
+			uploads++
+		}
+	}
+	for x := range s.largeCandidates() {
+		w := x.write
+		if w.paused || !w.polled && w.Bytes > window || !s.withinShare(x.client.flow, w, now) {
+			continue
+		}
+		if w.disconnected && s.bulk.Fits(w.request()) {
+			return x, true
+		}
+		if uploads >= uploadsMax && w.uploaded == 0 && w.Bytes > window {
+			continue
+		}
+		if !found || s.prefers(x, best) {
+			best, found = x, true
+		}
+	}
+	return best, found
+}
+
+// prefers reports whether x gets the next permit rather than y.
+func (s *Scheduler) prefers(x, y candidate) bool {
+	switch {
+	case s.lead > 0 && x.write.unsent() != y.write.unsent():
+		return x.write.unsent() < y.write.unsent()
+	case s.lead <= 0 && (x.write == s.oldest || y.write == s.oldest):
+		return x.write == s.oldest
+	}
+	return x.waitedLonger(y)
 }

@@ -14,14 +14,14 @@ import (
 const shareMin = 4
 
 // Scheduler delays (holds) writes before they reach the proposer, while there is [Contention] or
-// while a large write has no permit from the [bulk.Gate]. Tenants with held writes get equal shares
+// while a large write has no permit from the [bulk.Window]. Tenants with held writes get equal shares
 // of the work allowed in flight, and a tenant's connections take turns. Holding a write does not
 // block its connection, which keeps serving heartbeats. A connection's writes stay in order.
 type Scheduler struct {
 	Contention Contention
 
 	now  func() time.Duration
-	gate *bulk.Gate
+	bulk *bulk.Window
 	wake chan struct{} // capacity 1: held writes may be admissible
 
 	mu         sync.Mutex
@@ -29,11 +29,11 @@ type Scheduler struct {
 	namespaces map[string]*flow // namespaces with writes held or in flight
 	backlogged []*flow          // tenants with held writes
 	large      int              // number of large held writes
-	gateFull   bool             // a write is waiting for the gate's window; later ones may not overtake it
-	turns      int              // number of the gate's turns used so far
-	atGate     int              // backlogged flows that can continue only with a permit; updated by grant
+	onlyLarge  int              // backlogged flows that can continue only with a permit; updated by grant
 
-	oldestFirst bool // selects one of the two orders that sortBacklog alternates between
+	oldest    *Write   // the large write that has the share of the oldest; see chooseLarge
+	lead      int      // bytes by which the oldest writes are ahead of the shortest
+	discarded []Upload // for Run to close
 }
 
 // A flow tracks the held and in-flight writes of one tenant.
@@ -55,7 +55,7 @@ func (f *flow) inFlight(large bool) *int {
 
 // Client is the scheduler's state for one connection. The zero value is ready to use.
 type Client struct {
-	Unordered bool // later writes may overtake one that is waiting for the server's turn
+	Unordered bool // later writes may overtake one that is waiting for a permit
 
 	unproposed atomic.Int32 // held writes whose Propose has not returned
 
@@ -68,17 +68,24 @@ type Client struct {
 
 // Write is a write to schedule.
 type Write struct {
-	Namespace    string // empty if the connection is its own tenant
-	Cost         int
-	Bytes        int
-	Release      bool // the write only deletes nodes or ends a session; see [Releases]
-	Disconnected bool // its client has just disconnected; see [bulk.Gate.AdmitDisconnected]
+	Namespace string // empty if the connection is its own tenant
+	Cost      int
+	Bytes     int
+	Release   bool // the write only deletes nodes or ends a session; see [Releases]
+	Divisible bool // the cluster accepts writes in parts
 
-	// The scheduler's Run method calls these functions for a held write, without a lock.
+	// The scheduler's Run method uses these for a held write, without a lock.
 	Propose       func(*bulk.Permit) // takes over the permit, which is nil if the write needs none
 	PayloadUnused func() bool        // reports whether a large write no longer needs its payload; may be nil
+	Upload        Upload             // required for a large write
 
-	payloadUnused bool // owned by Run
+	disconnected bool // its client has just disconnected; guarded by Scheduler.mu
+
+	// Owned by Run.
+	uploaded      int
+	polled        bool // see Scheduler.poll
+	paused        bool
+	payloadUnused bool
 }
 
 type admission struct {
@@ -89,8 +96,8 @@ type admission struct {
 }
 
 // NewScheduler returns a scheduler. now must read a monotonic clock.
-func NewScheduler(now func() time.Duration, gate *bulk.Gate) *Scheduler {
-	return &Scheduler{now: now, gate: gate, wake: make(chan struct{}, 1), namespaces: map[string]*flow{}}
+func NewScheduler(now func() time.Duration, large *bulk.Window) *Scheduler {
+	return &Scheduler{now: now, bulk: large, wake: make(chan struct{}, 1), namespaces: map[string]*flow{}}
 }
 
 // Applies reports whether c's next write, of the given size, must go through Admit or Hold. If not,
@@ -110,10 +117,12 @@ func (s *Scheduler) Admit(c *Client, w *Write) (permit *bulk.Permit, admitted bo
 	f, now := s.join(c, w.Namespace), s.now()
 	// A lock release overtakes its tenant's held writes, unless its client already has many writes
 	// in flight, as in a bulk delete.
-	admitted = len(f.waiting) == 0 && s.withinShare(f, w, now) || w.Release && len(c.inFlight) < shareMin || w.Disconnected
+	admitted = len(f.waiting) == 0 && s.withinShare(f, w, now) || w.Release && len(c.inFlight) < shareMin
 	admitted = admitted && (c.Unordered || !c.Holds())
 	if admitted && w.needsPermit() {
-		permit = s.permitFor(w)
+		if s.large == 0 { // otherwise chooseLarge decides
+			permit = s.bulk.AdmitWhole(w.request())
+		}
 		admitted = permit != nil
 	}
 	if admitted {
@@ -171,12 +180,13 @@ func (s *Scheduler) Resume() {
 	}
 }
 
-// MarkDisconnected sets [Write].Disconnected on all of c's held writes, because c has disconnected.
+// MarkDisconnected lets c's held writes exceed the [bulk.Window], because c has disconnected and
+// they cannot wait.
 func (s *Scheduler) MarkDisconnected(c *Client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, w := range c.held {
-		w.Disconnected = true
+		w.disconnected = true
 	}
 	s.signal()
 }
@@ -216,6 +226,7 @@ func (s *Scheduler) discard(c *Client, from, to int) {
 	for _, w := range c.held[from:to] {
 		if w.isLarge() {
 			s.large--
+			s.discarded = append(s.discarded, w.Upload)
 		}
 	}
 	c.unproposed.Add(int32(from - to))
@@ -228,14 +239,14 @@ func (s *Scheduler) discard(c *Client, from, to int) {
 }
 
 // withinShare reports whether f's share of the window has capacity for w. Small and large writes
-// have separate shares, so that writes that wait for the gate never throttle small ones.
+// have separate shares, so that writes that wait for a permit never throttle small ones.
 func (s *Scheduler) withinShare(f *flow, w *Write, now time.Duration) bool {
 	if !s.Contention.Present() {
 		return true
 	}
 	tenants := len(s.backlogged)
 	if !w.isLarge() {
-		tenants -= s.atGate
+		tenants -= s.onlyLarge
 	}
 	return *f.inFlight(w.isLarge()) < max(s.window.at(now)/max(tenants, 1), shareMin)
 }

@@ -10,14 +10,28 @@ import (
 	"github.com/coxswain-io/coxswain/session"
 )
 
-func newGate() *bulk.Gate {
-	instant := func() time.Duration { return 0 }
-	return bulk.NewGate(1, bulk.Log{Round: instant, Backlog: instant, Term: func() uint64 { return 1 }})
+// newBulkWindow returns a window whose parts are not spaced out.
+func newBulkWindow() *bulk.Window {
+	return bulk.NewWindow(bulk.Log{Round: func() time.Duration { return 0 }, Term: func() uint64 { return 1 }})
+}
+
+// fakeUpload passes the permit of each part to send.
+type fakeUpload struct {
+	send         func(*bulk.Permit)
+	sent, closes int
+}
+
+func (u *fakeUpload) Poll() (int, bool) { return u.sent, false }
+func (u *fakeUpload) Close()            { u.closes++ }
+
+func (u *fakeUpload) Send(p *bulk.Permit) {
+	u.sent += p.Bytes()
+	u.send(p)
 }
 
 // TestSchedulerModel interleaves readers, the dispatcher, Apply, disconnects and changes in
-// contention. Each write must be proposed once and in order, and with a permit if it is large. No
-// wakeup may be lost and no state leaked.
+// contention. Each write must be proposed once and in order, and with permits for exactly its bytes
+// if it is large. No wakeup may be lost and no state leaked.
 func TestSchedulerModel(t *testing.T) {
 	type connection struct {
 		Client
@@ -26,21 +40,23 @@ func TestSchedulerModel(t *testing.T) {
 	}
 	for seed := range uint64(300) {
 		random, now := rand.New(rand.NewPCG(seed, 0)), time.Duration(0)
-		gate := newGate()
-		s := NewScheduler(func() time.Duration { return now }, gate)
+		window := newBulkWindow()
+		s := NewScheduler(func() time.Duration { return now }, window)
 		conns := []*connection{{}, {}, {}, {}, {}}
 		type entry struct {
-			*connection
-			permit *bulk.Permit
+			*connection // nil for a part
+			permit      *bulk.Permit
 		}
 		var log []entry
-		var grants []granted
+		var grants []func()
+		var uploads []*fakeUpload
 		dispatch := func() {
 			if len(grants) > 0 {
-				grants[0].run()
+				grants[0]()
 				grants = grants[1:]
 			} else if len(s.wake) > 0 {
 				<-s.wake
+				s.poll(false)
 				grants, _ = s.grant()
 			}
 		}
@@ -49,7 +65,7 @@ func TestSchedulerModel(t *testing.T) {
 				return
 			}
 			log[0].permit.End(1) // which keeps the window narrow
-			if !log[0].closed {
+			if log[0].connection != nil && !log[0].closed {
 				s.Done(&log[0].Client)
 			}
 			s.Resume()
@@ -59,10 +75,14 @@ func TestSchedulerModel(t *testing.T) {
 			c.sent++
 			bytes := []int{100, 100, 10_000, 200_000}[random.IntN(4)]
 			number, scheduled := c.sent, s.Applies(&c.Client, bytes)
+			upload := &fakeUpload{send: func(permit *bulk.Permit) { log = append(log, entry{nil, permit}) }}
 			propose := func(permit *bulk.Permit) {
 				c.proposed++
 				if c.proposed != number || (permit != nil) != (bytes > bulk.SmallBytesMax) {
 					t.Fatalf("seed %d: write %d of %d bytes was proposed in position %d with permit %v", seed, number, bytes, c.proposed, permit)
+				}
+				if permit != nil && upload.sent+permit.Bytes() != bytes {
+					t.Fatalf("seed %d: a write of %d bytes had permits for %d", seed, bytes, upload.sent+permit.Bytes())
 				}
 				if scheduled {
 					log = append(log, entry{c, permit})
@@ -74,11 +94,15 @@ func TestSchedulerModel(t *testing.T) {
 			}
 			w := &Write{
 				Namespace: []string{"", "a", "b"}[random.IntN(3)], Cost: 1 + random.IntN(20), Bytes: bytes, Release: random.IntN(5) == 0, Propose: propose,
+				Divisible: seed%4 > 0, Upload: upload,
 			}
 			if permit, admitted := s.Admit(&c.Client, w); admitted {
 				propose(permit)
 			} else {
 				s.Hold(&c.Client, w)
+				if w.isLarge() {
+					uploads = append(uploads, upload)
+				}
 			}
 		}
 		for range 600 {
@@ -105,7 +129,7 @@ func TestSchedulerModel(t *testing.T) {
 			apply()
 		}
 		stuck := slices.ContainsFunc(conns, func(c *connection) bool { return c.proposed != c.sent || c.flow != nil })
-		if stuck || len(s.namespaces)+len(s.backlogged)+s.large+gate.InFlight() > 0 {
+		if stuck || len(s.namespaces)+len(s.backlogged)+s.large+window.InFlight() > 0 || slices.ContainsFunc(uploads, func(u *fakeUpload) bool { return u.closes != 1 }) {
 			t.Fatalf("seed %d: writes are stuck or state has leaked", seed)
 		}
 	}
@@ -128,12 +152,13 @@ func TestSchedulerAdmitsOtherTenantsAndReleases(t *testing.T) {
 	}
 }
 
-func TestTenantsThatWaitForGateLeaveWindowToSmallWrites(t *testing.T) {
-	s := NewScheduler(func() time.Duration { return 0 }, newGate())
+func TestTenantsThatWaitForPermitsLeaveWindowToSmallWrites(t *testing.T) {
+	s := NewScheduler(func() time.Duration { return 0 }, newBulkWindow())
 	s.Contention.light.Store(1)
 	for range 200 {
 		s.Hold(new(Client), &Write{Cost: 500, Bytes: 1 << 20})
 	}
+	s.bulk.Admit(bulk.Request{Bytes: 1 << 20})
 	s.grant()
 	small := new(Client)
 	for i := range windowMin {
@@ -146,20 +171,21 @@ func TestTenantsThatWaitForGateLeaveWindowToSmallWrites(t *testing.T) {
 func TestSmallAndLargeWritesOfOneNamespaceHaveSeparateShares(t *testing.T) {
 	small, large := Write{Namespace: "a", Cost: windowMin}, Write{Namespace: "a", Cost: windowMin, Bytes: 10_000}
 	for _, order := range [][]Write{{large, large, small}, {small, small, large}} {
-		s := NewScheduler(func() time.Duration { return 0 }, newGate())
+		s := NewScheduler(func() time.Duration { return 0 }, newBulkWindow())
 		s.Contention.light.Store(1)
 		for i := range order {
 			s.Hold(new(Client), &order[i])
 		}
-		if grants, _ := s.grant(); len(grants) != 2 || grants[0].write.Bytes == grants[1].write.Bytes {
+		if grants, _ := s.grant(); len(grants) != 2 || s.bulk.InFlight() != large.Bytes {
 			t.Errorf("got %d grants, want one of each size", len(grants))
 		}
 	}
 }
 
 func TestPipelinedLargeWritesKeepToTheirShare(t *testing.T) {
-	s := NewScheduler(func() time.Duration { return 0 }, newGate())
+	s := NewScheduler(func() time.Duration { return 0 }, newBulkWindow())
 	s.Contention.light.Store(1)
+	s.bulk.Admit(bulk.Request{Bytes: 1 << 20}).End(1 << 20) // widens the window
 	const tenants, cost = 4, windowMin / 8
 	for range tenants {
 		c := new(Client)
@@ -169,26 +195,6 @@ func TestPipelinedLargeWritesKeepToTheirShare(t *testing.T) {
 	}
 	if grants, _ := s.grant(); len(grants)*cost != windowMin {
 		t.Errorf("%d writes of cost %d were admitted to a window of %d", len(grants), cost, windowMin)
-	}
-}
-
-func TestOnlyUnorderedWritesPassOneThatNeedsTurn(t *testing.T) {
-	for unordered, want := range map[bool]int{false: 0, true: 1} {
-		s, c := NewScheduler(func() time.Duration { return 0 }, newGate()), &Client{Unordered: unordered}
-		s.Hold(c, &Write{Cost: 1, Bytes: 1 << 20})
-		s.Hold(c, &Write{Cost: 1, Bytes: 10_000})
-		if grants, _ := s.grant(); len(grants) != want {
-			t.Errorf("unordered = %t: %d writes were admitted", unordered, len(grants))
-		}
-	}
-}
-
-func TestNeedlessWriteNeedsNoTurn(t *testing.T) {
-	s := NewScheduler(func() time.Duration { return 0 }, newGate())
-	s.Hold(new(Client), &Write{Cost: 1, Bytes: 1 << 20, PayloadUnused: func() bool { return true }})
-	s.recheck()
-	if grants, largeLeft := s.grant(); len(grants) != 1 || grants[0].permit != nil || largeLeft {
-		t.Errorf("got %+v, %t", grants, largeLeft)
 	}
 }
 

@@ -1,0 +1,211 @@
+package bulk
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const megabyte = 1_000_000
+
+// link is a log that commits in order, at a limited rate.
+type link struct {
+	rate  int           // bytes per second
+	round time.Duration // of a small commit
+
+	mu      sync.Mutex
+	busy    time.Time     // until when the link is in use
+	backlog time.Duration // the longest that an entry has needed it for
+	term    uint64
+}
+
+func (l *link) newWindow() *Window {
+	return NewWindow(Log{Round: func() time.Duration { return l.round }, Term: func() uint64 { return l.term }})
+}
+
+func (l *link) transfer(bytes int) time.Duration {
+	return time.Duration(bytes) * time.Second / time.Duration(l.rate)
+}
+
+// commit returns when the bytes have been committed.
+func (l *link) commit(bytes int) {
+	l.mu.Lock()
+	backlog := max(time.Until(l.busy), 0) + l.transfer(bytes)
+	l.busy, l.backlog = time.Now().Add(backlog), max(l.backlog, backlog)
+	l.mu.Unlock()
+	time.Sleep(backlog + l.round)
+}
+
+// write sends a write as the scheduler does, and returns how long it took to commit.
+func (l *link) write(w *Window, bytes int) time.Duration {
+	began := time.Now()
+	var commits sync.WaitGroup
+	for r := (Request{Bytes: bytes, Divisible: true}); r.Bytes > 0; {
+		p := w.Admit(r)
+		if p == nil {
+			<-w.Opened()
+			continue
+		}
+		r.Bytes, r.Started = r.Bytes-p.Bytes(), true
+		commits.Go(func() {
+			l.commit(p.Bytes())
+			p.End(p.Bytes())
+			w.open()
+		})
+	}
+	commits.Wait()
+	return time.Since(began)
+}
+
+func TestWindowAdmits(t *testing.T) {
+	const size = sizeUnknown
+	for name, tc := range map[string]struct {
+		inFlight int
+		request  Request
+		want     int
+	}{
+		"fits":                          {size / 2, Request{Bytes: size / 2, Divisible: true}, size / 2},
+		"fits later":                    {size / 2, Request{Bytes: size, Divisible: true}, 0},
+		"two windows, alone":            {0, Request{Bytes: 2 * size, Divisible: true}, 2 * size},
+		"two windows, not alone":        {1, Request{Bytes: 2 * size, Divisible: true}, sizeMin},
+		"first part":                    {0, Request{Bytes: 2*size + 1, Divisible: true}, size},
+		"later part":                    {size / 2, Request{Bytes: size, Divisible: true, Started: true}, sizeMin},
+		"no capacity for a part":        {size - sizeMin + 1, Request{Bytes: megabyte, Divisible: true}, 0},
+		"part leaves the header":        {size - sizeMin, Request{Bytes: sizeMin + 1, Divisible: true, Started: true}, sizeMin - 127},
+		"disconnected":                  {size, Request{Bytes: 7 * size, Divisible: true, Disconnected: true}, 7 * size},
+		"disconnected, too large":       {size, Request{Bytes: 7*size + 1, Divisible: true, Disconnected: true}, 0},
+		"below the level, alone":        {0, Request{Bytes: megabyte}, megabyte},
+		"below the level, not alone":    {1, Request{Bytes: megabyte}, 0},
+		"below the level, fits as well": {1, Request{Bytes: size - 1}, size - 1},
+	} {
+		w := (&link{}).newWindow()
+		if tc.inFlight > 0 {
+			w.Admit(Request{Bytes: tc.inFlight})
+		}
+		if fits := w.Fits(tc.request); fits != (tc.want == tc.request.Bytes) || !fits && w.AdmitWhole(tc.request) != nil {
+			t.Errorf("%s: Fits = %t, or AdmitWhole disagrees", name, fits)
+		}
+		w.Admit(tc.request)
+		if got := w.InFlight() - tc.inFlight; got != tc.want {
+			t.Errorf("%s: %d bytes were admitted, want %d", name, got, tc.want)
+		}
+	}
+}
+
+// TestWindowModel has up to five servers write without pause. After their first commits, they must
+// keep the backlog short without leaving the link idle.
+func TestWindowModel(t *testing.T) {
+	for seed := range uint64(40) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		servers := 1 + rng.IntN(5)
+		l := &link{rate: 125_000 << rng.IntN(7), round: time.Duration(1+rng.IntN(80)) * time.Millisecond}
+		synctest.Test(t, func(t *testing.T) {
+			const writes = 6
+			began := time.Now()
+			var writers sync.WaitGroup
+			for range servers {
+				writers.Go(func() {
+					w := l.newWindow()
+					for range writes {
+						l.write(w, megabyte)
+					}
+				})
+			}
+			time.Sleep(l.transfer(servers*sizeUnknown) + l.round)
+			l.mu.Lock()
+			l.backlog = 0
+			l.mu.Unlock()
+			writers.Wait()
+			name := fmt.Sprintf("%d servers at %d B/s, round %v", servers, l.rate, l.round)
+			if limit := 4*(backlog+2*l.round) + l.transfer(servers*sizeMin); l.backlog > limit {
+				t.Errorf("%s: a renewal waits for %v, want at most %v", name, l.backlog, limit)
+			}
+			if took, ideal := time.Since(began), l.transfer(servers*writes*megabyte)+(writes+2)*l.round; took > ideal*5/4 {
+				t.Errorf("%s: the writes took %v, and need %v", name, took, ideal)
+			}
+		})
+	}
+}
+
+func TestWindowTellsSlowCommitFromNarrowLink(t *testing.T) {
+	for _, round := range []time.Duration{time.Millisecond, 40 * time.Millisecond, 500 * time.Millisecond, 1200 * time.Millisecond} {
+		for bytes, commits := range map[int]time.Duration{100_000: 1, megabyte: 2} {
+			synctest.Test(t, func(t *testing.T) {
+				l := &link{rate: 100 * megabyte, round: round}
+				w := l.newWindow()
+				for _, idle := range []time.Duration{0, 2 * idleAfter, 2 * forgetAfter} {
+					time.Sleep(idle)
+					if took := l.write(w, bytes); took > commits*round+l.transfer(bytes) {
+						t.Errorf("%d bytes take %v after %v, with commits of %v", bytes, took, idle, round)
+					}
+				}
+			})
+		}
+	}
+}
+
+// Round underestimates the commits of a server whose nearest peers are far from the leader.
+func TestWindowLearnsSmallCommitTimeOnlyFromQuietLog(t *testing.T) {
+	for entryBytes, learns := range map[int]bool{100: true, 100_000: false} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &link{rate: 100 * megabyte, round: 500 * time.Millisecond}
+			w := (&link{}).newWindow()
+			for range len(w.smallCommits) {
+				time.Sleep(l.round)
+				w.ObserveEntry(entryBytes)
+				w.ObserveCommit(l.round)
+			}
+			if took := l.write(w, megabyte); (took < 3*l.round) != learns {
+				t.Errorf("after entries of %d bytes, a write takes %v", entryBytes, took)
+			}
+		})
+	}
+}
+
+func TestWindowShrinksWhenLinkNarrowsWhileIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &link{rate: 100 * megabyte, round: time.Millisecond}
+		w := l.newWindow()
+		l.write(w, megabyte)
+		time.Sleep(2 * idleAfter)
+		l.rate = 125_000
+		l.write(w, megabyte)
+		if l.backlog > l.transfer(sizeIdle) || w.Size() > 2*sizeMin {
+			t.Errorf("the backlog was %v, and the window is %d bytes", l.backlog, w.Size())
+		}
+	})
+}
+
+func TestWindowKeepsShareOfLogThatSmallWritesFill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := (&link{}).newWindow()
+		for range 10 {
+			p := w.Admit(Request{Bytes: w.Size()})
+			time.Sleep(2 * backlog)
+			w.ObserveEntry(2 * megabyte)
+			p.End(2 * megabyte)
+		}
+		if w.Size() < 100_000 {
+			t.Errorf("the window has %d bytes", w.Size())
+		}
+	})
+}
+
+func TestWindowIgnoresCommitThatSpansElection(t *testing.T) {
+	for elections, shrinks := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &link{round: time.Millisecond}
+			w := l.newWindow()
+			p := w.Admit(Request{Bytes: 10_000})
+			time.Sleep(3 * time.Second)
+			l.term += uint64(elections)
+			p.End(10_000)
+			if got := w.Size() < sizeUnknown; got != shrinks {
+				t.Errorf("after %d elections the window has %d bytes", elections, w.Size())
+			}
+		})
+	}
+}

@@ -1,0 +1,104 @@
+package server
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coxswain-io/coxswain/internal/core/kv"
+	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/juteclient"
+)
+
+// A program that writes and exits cannot wait for several commits. But a megabyte at once could
+// stall links that the server has not measured, so that must wait for its first part.
+func TestUploadIsCompletedPromptlyForClientThatExits(t *testing.T) {
+	for _, protocol := range []string{"etcd connection", "ZooKeeper"} {
+		for bytes, atOnce := range map[int]bool{250_000: true, 500_000: true, 1_000_000: false} {
+			bubble.Run(t, fmt.Sprint(protocol, " ", bytes), func(t *testing.T) {
+				s, _ := startSlowLog(t, hangUpGrace*2/5, withZooKeeper, withEtcd)
+				start, leave, applied := leavingWriters[protocol](t, s, bytes)
+				time.Sleep(time.Second + hangUpGrace) // between two lease renewals
+				start()
+				synctest.Wait()
+				leave()
+				synctest.Wait()
+				if inFlight := s.window.InFlight(); (inFlight >= bytes) != atOnce {
+					t.Errorf("%d bytes are in flight", inFlight)
+				}
+				time.Sleep(time.Second)
+				if !applied() {
+					t.Error("the write is lost")
+				}
+			})
+		}
+	}
+}
+
+func TestLargeWriteGoesWholeBelowLevelForParts(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, log := startSlowLog(t, 0, withZooKeeper, func(c *Config) { c.HoldLevel = true })
+		clients := map[string]*juteclient.Client{"/a": openJute(t, s), "/b": openJute(t, s)}
+		log.stall()
+		for path, c := range clients {
+			if err := c.Send(&jute.Request{Op: jute.OpCreate, Path: path, Data: make([]byte, 600_000), ACL: openToAll}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Second)
+		if inFlight := s.window.InFlight(); inFlight/600_000 != 1 {
+			t.Errorf("%d bytes are in flight, want one write", inFlight)
+		}
+		log.resume()
+		time.Sleep(time.Second)
+		if !exists(s, "/a") || !exists(s, "/b") {
+			t.Error("a write is lost")
+		}
+	})
+}
+
+// loseUpload makes the state give up the next upload of s after its first part.
+func loseUpload(s *Server, log *slowLog) {
+	log.stall()
+	go func() {
+		time.Sleep(time.Second)
+		s.proposer.Add(func(b *batch) { b.Commands.CloseUpload(s.uploader.opened) })
+		log.resume()
+	}()
+}
+
+func TestLostUploadClosesConnection(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, log := startSlowLog(t, 0, withZooKeeper)
+		c := openJute(t, s)
+		loseUpload(s, log)
+		if got, err := c.Do(jute.Request{Op: jute.OpCreate, Path: "/a", Data: make([]byte, 300_000), ACL: openToAll}); err == nil {
+			t.Errorf("got the response %+v", got)
+		}
+		if exists(s, "/a") {
+			t.Error("the write was applied")
+		}
+		wantIdle(t, s)
+	})
+}
+
+func TestLostUploadFailsEtcdWrite(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, log := startSlowLog(t, 0, withEtcd)
+		c := openEtcd(t, s)
+		put := func() error {
+			_, _, err := c.Do(t.Context(), &kv.Op{Kind: kv.Put, Span: kv.Span{Key: "k"}, Value: make([]byte, 300_000)}, false, time.Second)
+			return err
+		}
+		loseUpload(s, log)
+		if put() == nil {
+			t.Error("the write has succeeded")
+		}
+		if err := put(); err != nil {
+			t.Errorf("the retry: %v", err)
+		}
+		wantIdle(t, s)
+	})
+}
