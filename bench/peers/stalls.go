@@ -49,11 +49,14 @@ var (
 // stallGroups gives each stall and size a fresh cluster.
 func stallGroups() (all []group) {
 	for i := range stalls {
-		s := &stalls[i]
+		s, rounds := &stalls[i], 1
+		if s.name == "backup" || s.name == "catch-up" { // their pauses depend most on competition for cores
+			rounds = 5
+		}
 		for _, size := range []int{s.size, 10 * s.size} {
 			all = append(all, group{servers: 3, rows: []row{{
 				name: fmt.Sprint("stall-", s.name, "-", size), title: fmt.Sprintf(s.title, number(float64(size))),
-				stall: s, options: load.Options{Nodes: size}, systems: s.systems, client: s.client, rounds: 1, takes: 15 * time.Second,
+				stall: s, options: load.Options{Nodes: size}, systems: s.systems, client: s.client, rounds: rounds, takes: 15 * time.Second,
 				bars: []bar{under(250, slowestWrite)},
 			}}})
 		}
