@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
@@ -12,20 +13,23 @@ import (
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
-// countingLog counts the bytes that a lone server submits. Such a server does not pipeline.
-type countingLog struct {
+// narrowLog counts the bytes that a lone server submits, and commits 80 KB of them per second. Such
+// a server does not pipeline.
+type narrowLog struct {
 	server.Log
 	bytes atomic.Int64
 }
 
-func (l *countingLog) Submit(ctx context.Context, cmd []byte) error {
+func (l *narrowLog) Submit(ctx context.Context, cmd []byte) error {
 	l.bytes.Add(int64(len(cmd)))
+	time.Sleep(time.Duration(len(cmd)) * time.Second / 80_000)
 	return l.Log.Submit(ctx, cmd)
 }
 
-func TestLargePutReplicatesItsValueOnce(t *testing.T) {
+// Each PUT takes longer than a request without a body may.
+func TestLargePutIsReplicatedOnceOverNarrowLink(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		log := new(countingLog)
+		log := new(narrowLog)
 		cluster := servertest.StartVirtual(t, 1, func(c *server.Config) {
 			open := c.OpenLog
 			c.OpenLog = func(config consensus.Config, m consensus.Machine) (_ server.Log, err error) {
@@ -33,7 +37,7 @@ func TestLargePutReplicatesItsValueOnce(t *testing.T) {
 				return log, err
 			}
 		})
-		s, large := serve(t, cluster, 0), strings.Repeat("x", 300_000)
+		s, large := serve(t, cluster, 0), strings.Repeat("x", 1_000_000)
 		for _, status := range []int{201, 200} {
 			log.bytes.Store(0)
 			s.expect(t, status, "PUT /v1/nodes/a", large)

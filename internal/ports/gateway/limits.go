@@ -17,6 +17,10 @@ const (
 	// the total size of such bodies.
 	smallBodyBytes = 4 << 10
 
+	// replicationRateMin is the slowest supported replication, in bytes per second: 4 Mbit/s shared
+	// by four followers.
+	replicationRateMin = 125_000
+
 	// bodyWaitMax is how long a request waits for the memory to read its body.
 	bodyWaitMax = 5 * time.Second
 

@@ -56,8 +56,11 @@ type request struct {
 	precondition error
 }
 
-// deadline returns when the request stops waiting for the cluster.
-func (r *request) deadline() time.Time { return r.began.Add(answerMax) }
+// deadline returns when the request stops waiting for the cluster. It allows for replicating the
+// body over a slow link, because a write is dropped if its request ends before the last part is sent.
+func (r *request) deadline() time.Time {
+	return r.began.Add(answerMax + time.Duration(len(r.body.data))*time.Second/replicationRateMin)
+}
 
 // excludeFromDeadline postpones the deadline by the time since start.
 func (r *request) excludeFromDeadline(start time.Time) {
