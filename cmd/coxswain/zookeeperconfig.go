@@ -65,7 +65,7 @@ func printEquivalent(c *cli.Context) error {
 		file.Write(line)
 	}
 	for _, note := range e.notes {
-		fmt.Fprintln(os.Stderr, "warning:", note)
+		fmt.Fprintln(c.App.ErrWriter, "warning:", note)
 	}
 	_, err = fmt.Fprint(c.App.Writer, file.String())
 	return err
@@ -117,6 +117,9 @@ func equivalentOf(c *cli.Context, local *zoocfg.Server) (*equivalent, error) {
 		translated = server.Translated
 	} else if problems := append(running.Blockers, audit.Unsettled(running)...); len(problems) > 0 {
 		return nil, errors.New(strings.Join(problems, "\n"))
+	}
+	if server.Dir == "" && running.ImportCommand != "" {
+		e.notes = append(e.notes, "a new server with these settings starts empty; before its clients connect, run "+running.ImportCommand)
 	}
 	e.add(translated, e.base)
 	maps.Copy(e.settings, explicit)

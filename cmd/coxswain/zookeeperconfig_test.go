@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -55,5 +56,26 @@ func TestZooKeeperConfigReplacesZooCfg(t *testing.T) {
 	}
 	if !maps.Equal(got.texts, want.texts) || got.ZooKeeper.TakeOver {
 		t.Errorf("got %v, want %v", got.texts, want.texts)
+	}
+}
+
+func TestZooKeeperConfigNamesUnimportedData(t *testing.T) {
+	dir := t.TempDir()
+	_, port, _ := strings.Cut(ports.Refusing(t, 1)[0], ":")
+	zooCfg := filepath.Join(dir, "zoo.cfg")
+	if err := errors.Join(
+		os.WriteFile(zooCfg, []byte("clientPortAddress=127.0.0.1\nclientPort="+port+"\ndataDir="+dir), 0o600),
+		os.Mkdir(filepath.Join(dir, "version-2"), 0o700),
+		os.WriteFile(filepath.Join(dir, "version-2", "log.1"), nil, 0o600),
+	); err != nil {
+		t.Fatal(err)
+	}
+	for flag, want := range map[string]bool{"--take-over=false": true, "--take-over=true": false} {
+		var warnings strings.Builder
+		app := &cli.App{Commands: []*cli.Command{zooKeeperCommand()}, Writer: io.Discard, ErrWriter: &warnings}
+		err := app.Run([]string{"coxswain", "zookeeper", "config", "--trust-settings", flag, zooCfg})
+		if err != nil || strings.Contains(warnings.String(), "coxswain import --from-zookeeper-dir "+dir) != want {
+			t.Errorf("%s: got %v and the warnings %q", flag, err, &warnings)
+		}
 	}
 }
