@@ -34,9 +34,12 @@ func TestClosedSubtreeIsProtectedAsIfLoginsWereRequired(t *testing.T) {
 			t.Errorf("%s: wrong DNS visibility", path)
 		}
 	}
-	if closed := new(Table); !closed.Unrestricted() {
+	other := new(Table)
+	if !other.Unrestricted() {
 		t.Error("an empty table is restricted")
-	} else if closed.Set(Root, []byte("open\nclosed \"/app\"")); closed.Unrestricted() {
+	}
+	other.Set(Root, []byte("open\nclosed \"/app\""))
+	if other.Unrestricted() {
 		t.Error("a table with a closed subtree is unrestricted")
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 )
 
-// checkKeyspaceMove checks how giving user u other roles would affect its etcd clients. It fails if
-// they would move to another keyspace while they may hold leases, because a lock in the old keyspace
-// excludes nobody in the new one. Otherwise it returns a warning if they would lose their keys.
+// checkKeyspaceMove checks whether roles would move user u's etcd clients to another keyspace. It
+// fails if those clients may hold leases, because their locks would not exclude clients in the new
+// keyspace. It returns a warning if they would only lose access to their keys.
 func (c *call) checkKeyspaceMove(u access.UserRecord, roles []string) (warning string, _ error) {
 	ctx, cancel := c.requestContext()
 	defer cancel()

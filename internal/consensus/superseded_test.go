@@ -80,7 +80,6 @@ func TestSupersededMemberStopsAlthoughUnknownToSurvivor(t *testing.T) {
 	}
 }
 
-// Restoring a backup on one member's machine is a mistake that must not stop the others.
 func TestRestoredServerIsClaimedOnlyByClusterWithLeader(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		nodes := newCluster(t, 3, nil)
@@ -112,6 +111,7 @@ func TestRestoredServerIsClaimedOnlyByClusterWithLeader(t *testing.T) {
 	})
 }
 
+// Restoring a backup on one member's machine is a mistake that must not stop the others.
 func TestRestoredServerSupersedesNobody(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		nodes := newCluster(t, 3, nil)
