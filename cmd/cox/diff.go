@@ -53,7 +53,7 @@ func runDiff(c *call) error {
 			asOf = nil // --as-of applies only to FROM
 			continue
 		}
-		file, err := c.readExport(name, export.Options{DropFields: true, CompareOnly: true})
+		file, err := c.readExport(name, export.Options{SkipLeased: true, DropFields: true, CompareOnly: true})
 		if err != nil {
 			return err
 		}

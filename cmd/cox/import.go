@@ -25,6 +25,7 @@ func importVerb() *verb {
 				parse.Flag("", "allow-lower-fences", "import without raising the cluster's zxid to that of FILE"),
 				parse.Flag("", "delete-acls", "with --replace: remove the ACL of nodes that have none in FILE"),
 				parse.Setting("", "skip", "PREFIX,…", "skip keys or paths in FILE that start with a PREFIX"),
+				parse.Flag("", "skip-leased", "skip the leased keys in the output of etcdctl, which lacks their TTLs"),
 				parse.Flag("", "drop-fields", "discard fields that nodes cannot store, such as Consul's flags"),
 				parse.Flag("n", "dry-run", "print the changes in diff format without applying them"),
 				parse.Flag("", "unordered", "write etcd keys in batches, which is faster but loses their order"),
@@ -35,8 +36,8 @@ func importVerb() *verb {
 		summary: "import nodes from an export file",
 		details: `FILE is the output of export, which you may edit, or - for standard input. The output of "etcdctl
 get --prefix -w json" and "consul kv export" is also accepted, and may be concatenated. Leased etcd
-keys are skipped. Missing pages and trailing data are errors. Keys become paths. For programs that
-keep their etcd client, use coxswain import --from-etcd instead.
+keys, missing pages and trailing data are errors. Keys become paths. For programs that keep their
+etcd client, use coxswain import --from-etcd instead.
 
 Missing nodes are created. If an existing node has different data, nothing is imported unless you
 pass --replace. Existing nodes keep their kind. Ephemeral and unreadable nodes are never changed or
@@ -92,7 +93,7 @@ func runImport(c *call) error {
 	if len(to) > 1 {
 		to = strings.TrimSuffix(to, "/") // tab completion appends a slash
 	}
-	options := export.Options{Root: to, DropFields: c.Has("drop-fields")}
+	options := export.Options{Root: to, SkipLeased: c.Has("skip-leased"), DropFields: c.Has("drop-fields")}
 	if c.Has("skip") {
 		options.Skip = strings.Split(c.Values["skip"], ",")
 	}

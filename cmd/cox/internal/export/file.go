@@ -20,7 +20,7 @@ type File struct {
 	Root    string      // the path at which the subtree is imported
 	Zxid    client.Zxid // from the [Header]; 0 if the file has none
 	Foreign string      // "etcd" or "Consul"; empty for a cox export
-	Leased  int         // count of leased etcd keys, which are skipped
+	Leased  int         // count of keys left out by Options.SkipLeased
 
 	Version    int         // of the format; 0 for a foreign file
 	Fence      client.Zxid // the source's zxid, from the end marker; 0 if unknown
@@ -45,6 +45,7 @@ type File struct {
 type Options struct {
 	Root       string   // replaces the root in the file, unless empty
 	Skip       []string // prefixes of keys or relative paths to leave out
+	SkipLeased bool     // leave out the leased keys in the output of etcdctl
 	DropFields bool     // accept fields that nodes cannot store, such as Consul's flags
 	// CompareOnly skips ACL validation, for a file that is only compared and never imported.
 	CompareOnly bool
@@ -118,12 +119,13 @@ func (f *File) read() error {
 			return nil
 		}
 		n, err := f.decode(value)
-		if errors.Is(err, errLeased) {
-			f.Leased++
+		leased := errors.Is(err, errLeased)
+		if (err == nil || leased) && f.skips(n.Path) {
+			f.Skipped++
 			return nil
 		}
-		if err == nil && f.skips(n.Path) {
-			f.Skipped++
+		if leased && f.options.SkipLeased {
+			f.Leased++
 			return nil
 		}
 		if err == nil {

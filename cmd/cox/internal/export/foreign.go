@@ -2,6 +2,7 @@ package export
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"reflect"
@@ -46,9 +47,8 @@ func recognise(s *source) (form, error) {
 	return 0, errUnknownForm
 }
 
-// errLeased marks an etcd key with a lease. Like an ephemeral node, such a key belongs to a client
-// of the source cluster.
-var errLeased = errors.New("the key has a lease")
+// errLeased marks an etcd key with a lease. It cannot be imported, because the file lacks its TTL.
+var errLeased = errors.New("has a lease, whose TTL is not in the file; use coxswain import --from-etcd, or pass --skip-leased")
 
 func decodeEtcd(value []byte) (Node, error) {
 	var kv struct {
@@ -61,10 +61,11 @@ func decodeEtcd(value []byte) (Node, error) {
 		}
 		return Node{}, explainType(err)
 	}
-	if kv.Lease != "" && kv.Lease != "0" {
-		return Node{}, errLeased
+	n, err := foreignNode(string(kv.Key), kv.Value)
+	if err == nil && kv.Lease != "" && kv.Lease != "0" {
+		err = fmt.Errorf("%q %w", kv.Key, errLeased)
 	}
-	return foreignNode(string(kv.Key), kv.Value)
+	return n, err
 }
 
 func decodeConsul(value []byte) (Node, error) {

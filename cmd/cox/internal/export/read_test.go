@@ -18,7 +18,7 @@ const header = `{"coxswain_export":1,"root":"/app"}` + "\n"
 // read returns the nodes of a file.
 func read(t *testing.T, text, root string) (*export.File, []export.Node, error) {
 	t.Helper()
-	f, err := export.Read(strings.NewReader(text), export.Options{Root: root})
+	f, err := export.Read(strings.NewReader(text), export.Options{Root: root, SkipLeased: true})
 	if err != nil {
 		return nil, nil, err
 	}
