@@ -291,6 +291,9 @@ func (d *differ) episode(theirs, ours []*follower) {
 	collectTheirs()
 	collectOurs()
 	for i := range theirs {
+		if theirs[i].request.PrevKv {
+			hideEarlyPrevKvs(theirs[i].seen.Events, ours[i].seen.Events)
+		}
 		if want, got := &theirs[i].seen, &ours[i].seen; !proto.Equal(got, want) {
 			for len(got.Events) > 0 && len(want.Events) > 0 && proto.Equal(got.Events[0], want.Events[0]) {
 				got.Events, want.Events = got.Events[1:], want.Events[1:]
@@ -302,6 +305,16 @@ func (d *differ) episode(theirs, ours []*follower) {
 			d.outcomes["compacted watches"]++
 		}
 		theirs[i].seen.Events, ours[i].seen.Events = nil, nil
+	}
+}
+
+// hideEarlyPrevKvs removes the previous values that etcd has omitted from the first events of a
+// watch. etcd starts a watcher before it records that the request has asked for them.
+func hideEarlyPrevKvs(theirs, ours []*mvccpb.Event) {
+	for i := 0; i < min(len(theirs), len(ours)) && theirs[i].PrevKv == nil; i++ {
+		if theirs[i].Kv.Version != 1 {
+			ours[i].PrevKv = nil
+		}
 	}
 }
 
