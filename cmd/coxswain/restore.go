@@ -147,7 +147,7 @@ func restoreConfig(c *cli.Context, o *options) server.Config {
 // peers.
 func checkReplaced(c *cli.Context, o *options, config server.Config) (znode.Zxid, *state.Rights, error) {
 	dir := config.DataDir
-	old, err := server.OpenSurvivor(dir, zerolog.Nop())
+	old, err := openReplaced(dir)
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "coxswain: cannot compare fences with the data in %s; if they were higher, restore with --zxid-above. "+
 			"Rights that were revoked after the backup return, unless --revoke names them (%v)\n", dir, err)

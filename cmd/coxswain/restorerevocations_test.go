@@ -61,7 +61,10 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 	}
 	s.must(roles.Put(ctx, "app", access.Grant{Perms: access.Read | access.Write, Pattern: "/a,b"}),
 		users.Put(ctx, "web", "app"), users.Put(ctx, "gone"), token("leaked", time.Hour), token("kept", time.Hour))
+	namespaces := admin.NamespacesOf(s.root)
+	s.must(namespaces.Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay"}}))
 	early := s.backUp()
+	s.must(namespaces.Delete(ctx, "pay"))
 	s.must(roles.Put(ctx, "app", access.Grant{Perms: access.Read, Pattern: "/a,b"}), users.Delete(ctx, "gone"),
 		users.DeleteToken(ctx, "web", "leaked"), token("new", time.Hour), admin.Require(ctx, s.root, true))
 	late := s.backUp()
@@ -105,6 +108,19 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 			t.Errorf("%q has lost %q", test.flags, got)
 		}
 		s.must(restored.Close())
+	}
+
+	// A restore that is repeated before the first start compares with the same data.
+	for _, stays := range []bool{false, true} {
+		dir := filepath.Join(t.TempDir(), "data")
+		s.must(copyServerFiles(s.dir, dir))
+		if stays {
+			s.must(os.WriteFile(filepath.Join(dir, "notes"), nil, 0o600))
+		}
+		for range 2 {
+			expectProgram(t, 0, "user gone", "restore", early, "--replace", "--data-dir", dir, "--revoke", "all")
+		}
+		expectProgram(t, 1, "--revoke '"+listed+"'", "restore", early, "--replace", "--data-dir", dir)
 	}
 
 	// A server that has lost its data can still be restored to the same state as the others.

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/kubernetes"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/server"
@@ -18,6 +20,9 @@ import (
 
 // oldLogPrefix is the name prefix of the Raft logs that "members recover" has replaced.
 const oldLogPrefix = "raft.until-"
+
+// asideLayout is the time layout that names the data which a restore has replaced.
+const asideLayout = "until-20060102T150405Z"
 
 // restoreTarget is the data directory of a restore.
 type restoreTarget struct {
@@ -56,7 +61,7 @@ func (t *restoreTarget) moveDataAside() error {
 	dir := filepath.Clean(t.path)
 	var until string
 	for at := time.Now(); until == "" || exists(dir+"."+until) || exists(filepath.Join(dir, until)); at = at.Add(time.Second) {
-		until = at.UTC().Format("until-20060102T150405Z")
+		until = at.UTC().Format(asideLayout)
 	}
 	if !mustStay(dir) && os.Rename(dir, dir+"."+until) == nil {
 		t.aside, t.renamed = dir+"."+until, true
@@ -71,6 +76,34 @@ func (t *restoreTarget) moveDataAside() error {
 	}
 	t.aside = aside
 	return nil
+}
+
+// openReplaced opens the data with which the server in dir last ran. If dir was restored and has not
+// been started since, an earlier restore has moved that data aside.
+func openReplaced(dir string) (*server.Survivor, error) {
+	old, err := server.OpenSurvivor(dir, zerolog.Nop())
+	for _, aside := range asidesOf(filepath.Clean(dir)) {
+		if errors.Is(err, consensus.ErrNeverStarted) {
+			old, err = server.OpenSurvivor(aside, zerolog.Nop())
+		}
+	}
+	return old, err
+}
+
+// asidesOf returns the directories that moveDataAside has created for dir, newest first.
+func asidesOf(dir string) (asides []string) {
+	for parent, prefix := range map[string]string{dir: "", filepath.Dir(dir): filepath.Base(dir) + "."} {
+		entries, _ := os.ReadDir(parent) // without an aside, the caller warns that it cannot compare
+		for _, e := range entries {
+			until, ok := strings.CutPrefix(e.Name(), prefix)
+			if _, err := time.Parse(asideLayout, until); ok && err == nil {
+				asides = append(asides, filepath.Join(parent, e.Name()))
+			}
+		}
+	}
+	until := func(aside string) string { return aside[len(aside)-len(asideLayout):] }
+	slices.SortFunc(asides, func(a, b string) int { return strings.Compare(until(b), until(a)) })
+	return asides
 }
 
 // mustStay reports whether dir is a link, which may lead to another disk, or holds the operator's

@@ -35,6 +35,10 @@ type Survivor struct {
 	voters  map[uint64]string // latest known Raft addresses of the voters
 }
 
+// ErrNeverStarted is returned by [OpenSurvivor] for a directory that has only been created or restored.
+var ErrNeverStarted = errors.New("it never completed its first start, so it has no data of its own; " +
+	"if it was restored from a backup, use that backup")
+
 // OpenSurvivor locks a data directory and applies its whole log to m, which must be empty. This
 // includes entries not known to be committed, since they may have been acknowledged. The caller
 // must close the result.
@@ -60,8 +64,7 @@ func OpenSurvivor(dataDirectory string, log zerolog.Logger, m Machine) (_ *Survi
 		return nil, err
 	}
 	if starting, err := dir.has(startingName); err != nil || starting {
-		return nil, &Refusal{Reason: ReasonLog, Detail: fmt.Sprintf("server %d on %s never completed its first start, so it has no data of its own; "+
-			"if it was restored from a backup, use that backup", id.Replica, dir.path), Err: err}
+		return nil, &Refusal{Reason: ReasonLog, Detail: fmt.Sprintf("server %d on %s", id.Replica, dir.path), Err: cmp.Or(err, ErrNeverStarted)}
 	}
 	s.Replica = id.Replica
 	s.cfg, err = Config{

@@ -83,8 +83,10 @@ func Between(path string, old, next []byte) (revoked []string, grants bool) {
 }
 
 // Missing returns the names of the rights that the record old has and next lacks, apart from tokens
-// that have expired by nowMS. Unlike [Between], it accepts that next has new rights too.
+// that have expired by nowMS and grants that a wider one has replaced. Unlike [Between], it accepts
+// that next has new rights too.
 func Missing(path string, old, next []byte, nowMS int64) (names []string) {
+	grants, _ := access.ParseRole(nodepath.Name(path), string(next)) // none for a user
 	kept := map[right]bool{}
 	for line := range strings.Lines(string(next)) {
 		for _, r := range rightsOf(path, line) {
@@ -96,12 +98,27 @@ func Missing(path string, old, next []byte, nowMS int64) (names []string) {
 			continue
 		}
 		for _, r := range rightsOf(path, line) {
-			if !kept[r] {
+			if !kept[r] && !r.within(grants) {
 				names = append(names, r.name)
 			}
 		}
 	}
 	return names
+}
+
+// within reports whether r is a role's grant that one of grants includes.
+func (r right) within(grants []access.Grant) bool {
+	own, _ := access.ParseRole("role", r.line)
+	return len(own) == 1 && slices.ContainsFunc(grants, func(g access.Grant) bool {
+		switch narrow := own[0]; {
+		case g.Perms&narrow.Perms == 0:
+			return false
+		case g.NamesKeys():
+			return g.Prefix && narrow.NamesKeys() && g.Pattern == narrow.Pattern && strings.HasPrefix(narrow.Key, g.Key)
+		default:
+			return g.Covers(narrow.Pattern)
+		}
+	})
 }
 
 // Strip returns a user or role without the rights for which revoked returns true.

@@ -47,3 +47,22 @@ func FuzzStrip(f *testing.F) {
 		}
 	})
 }
+
+func TestMissingOmitsWidenedGrants(t *testing.T) {
+	for _, c := range []struct{ old, next, missing string }{
+		{"r /app", "r /", ""},
+		{"rw /app/a", "r /*\nw /app/a/b", "role r w /app/a"},
+		{"r /app", "r /app/a", "role r r /app"},
+		{"r /app", "r /ap", "role r r /app"},
+		{"r /*/a", "r /app", "role r r /*/a"},
+		{"r /etcd prefix=ab", "r /etcd prefix=a", ""},
+		{"r /etcd prefix=ab", "r /etcd", ""},
+		{"r /etcd prefix=a", "r /etcd prefix=ab", "role r r /etcd prefix=a"},
+		{"r /etcd prefix=a", "r /etcd key=a", "role r r /etcd prefix=a"},
+		{"r /etcd", "r /etcd prefix=a", "role r r /etcd"},
+	} {
+		if got := Missing(role, []byte(c.old), []byte(c.next), 0); strings.Join(got, ",") != c.missing {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/revocation"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
@@ -23,6 +24,8 @@ type Rights struct {
 	mode    access.Mode
 	mirrors []string          // the roots of the subtrees that a mirror can close
 	records map[string][]byte // by path
+
+	namespaceRoles map[string]bool // by path
 }
 
 // Rights returns the current users and roles.
@@ -30,6 +33,11 @@ func (s *State) Rights() *Rights {
 	r := &Rights{cluster: wire.Cluster(s.cluster), zxid: s.zxid, mode: s.Access().Mode(), records: map[string][]byte{}}
 	for i := range s.mirrors {
 		r.mirrors = append(r.mirrors, s.mirrors[i].Path)
+	}
+	r.namespaceRoles = map[string]bool{}
+	for n := range s.Namespaces("") {
+		r.namespaceRoles[nodepath.Join(access.RoleRoot, n.Name)] = true
+		r.namespaceRoles[nodepath.Join(access.RoleRoot, n.ReaderRole())] = true
 	}
 	for _, n := range s.rightRecords() {
 		r.records[n.Path()] = n.Data()
@@ -67,7 +75,7 @@ func (r *Rights) MissingFrom(other *Rights, nowMS int64) (names []string) {
 	for path, data := range r.records {
 		if next, exists := other.records[path]; exists {
 			names = append(names, revocation.Missing(path, data, next, nowMS)...)
-		} else {
+		} else if !r.namespaceRoles[path] { // a deleted namespace had no members left, and needs its roles
 			names = append(names, revocation.OfRecord(path))
 		}
 	}
