@@ -69,9 +69,7 @@ type exporter struct {
 	begun     bool            // the header has been printed
 	namespace namespace.Scope // the latest one that a node's path has named
 	omitted   int64           // number of ephemeral nodes
-
-	leasesDir string          // the parent of the latest keyspace's leases
-	leases    map[int64]int64 // their remaining times in ms, by ID
+	keyspace  keyspaceFacts   // of the latest etcd key
 }
 
 func (e *exporter) run() error {
@@ -131,7 +129,7 @@ func (e *exporter) begin() error {
 	return e.out.PrintJSON(export.NewHeader(e.root, guard).WithLogins(modeOf(who), e.shell.wholePath(e.root)))
 }
 
-func (e *exporter) printNode(n export.Node) (err error) {
+func (e *exporter) printNode(n export.Node) error {
 	path := e.root
 	if n.Path != "" {
 		path = nodepath.Join(e.root, n.Path)
@@ -139,13 +137,10 @@ func (e *exporter) printNode(n export.Node) (err error) {
 	if err := e.printNamespace(namespace.At(e.shell.wholePath(path))); err != nil {
 		return err
 	}
-	if n.Key.Lease != 0 {
-		if n.Key.LeaseMS, err = e.leaseLeftMS(path, n.Key.Lease); err != nil {
+	if n.Key != (export.Key{}) {
+		if err := e.completeKey(path, &n.Key); err != nil {
 			return err
 		}
-	}
-	if n.Key.LeaseMS == 0 {
-		n.Key.Lease = 0 // the owner, if any, is a session
 	}
 	if n.Omitted(e.shell.wholePath(path)) {
 		if n.Kind == znode.Ephemeral {

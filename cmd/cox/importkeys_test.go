@@ -103,11 +103,30 @@ func TestExportKeepsLeasedKeysAndRevisionOrder(t *testing.T) {
 			t.Errorf("%s: exit status %d, %s%s", option, status, stdout, stderr)
 		}
 	}
+}
 
-	// A stale export cannot ask for the remaining time, and has the whole TTL.
-	if got := mustCox(t, source, "", "--stale", "export", "/etcd"); !strings.Contains(got, `"lease":"7","lease_ms":86400000`) {
-		t.Errorf("a stale export:\n%s", got)
+func TestExportEstimatesRemainingTimeOfLease(t *testing.T) {
+	t.Parallel()
+	source := servertest.Start(t, 1)
+	c := source.Client(t)
+	fillKeys(t, c)
+	zxid, renewed := c.LastZxid().String(), time.Now()
+	leftMS := func(args ...string) (ms int64) {
+		_, after, _ := strings.Cut(mustCox(t, source, "", args...), `"lease_ms":`)
+		if _, err := fmt.Sscanf(after, "%d", &ms); err != nil {
+			t.Fatalf("%s: %v", args, err)
+		}
+		return ms
 	}
+	check := func(args ...string) {
+		most := (24*time.Hour - time.Since(renewed)).Milliseconds() + 1
+		if got := leftMS(args...); got > most || got < most-time.Minute.Milliseconds() {
+			t.Errorf("%s: %d ms left, want at most %d", args, got, most)
+		}
+	}
+	check("--stale", "export", "/etcd")
+	mustCox(t, source, "", "deleteall", "/etcd")
+	check("export", "--as-of", zxid, "/etcd")
 }
 
 func TestExportHasRemainingTimeOfLease(t *testing.T) {

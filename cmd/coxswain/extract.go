@@ -96,6 +96,9 @@ func writeExport(w io.Writer, st *state.State, root string, gap int64) (ephemera
 			Path: nodepath.Relative(path, root), Data: node.Data(), Null: node.Null(), Kind: stat.Kind, TTLMS: stat.TTLMS, ACL: node.ACL(),
 			Counters: usedCounters(node, gap), Key: exportline.KeyOf(path, stat),
 		}
+		if origin := node.Origin(); origin.Czxid != 0 { // the backup is a standby's
+			n.Key.Created, n.Key.Modified = origin.Czxid, origin.Mzxid
+		}
 		if lease := tree.Get(keyspace.LeaseOf(path, node.Lease())); lease != nil && lease.Kind() == znode.TTL {
 			n.Key.LeaseMS = max(st.LeaseLeftMS(lease), 1)
 		} else {

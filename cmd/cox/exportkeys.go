@@ -1,0 +1,129 @@
+package main
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
+	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
+)
+
+// A keyspaceFacts holds what the stats of one keyspace's etcd keys do not show.
+type keyspaceFacts struct {
+	keys    string                  // the parent of the keys
+	leftMS  map[int64]int64         // the leases' remaining times by ID; nil until a key needs them
+	origins map[string]znode.Origin // by node name; nil unless the keyspace is a standby's copy
+}
+
+// completeKey sets the remaining time of the etcd key at path and, in a standby, its revisions in the
+// source.
+func (e *exporter) completeKey(path string, k *export.Key) (err error) {
+	facts := &e.keyspace
+	if keys := nodepath.Parent(path); keys != facts.keys {
+		*facts = keyspaceFacts{keys: keys}
+		if facts.origins, err = e.readOrigins(keys); err != nil {
+			return err
+		}
+	}
+	if facts.origins != nil {
+		origin := facts.origins[nodepath.Name(path)] // zero if the key was deleted after the snapshot
+		k.Created, k.Modified = origin.Czxid, origin.Mzxid
+	}
+	if k.Lease != 0 && facts.leftMS == nil {
+		facts.leftMS, err = e.readLeases(keyspace.Space{Keys: facts.keys}.Leases())
+	}
+	if k.LeaseMS = facts.leftMS[k.Lease]; k.LeaseMS == 0 {
+		k.Lease = 0 // the owner, if any, is a session
+	}
+	return err
+}
+
+// readOrigins returns the source's revisions of the children of keys, or nil if no mirror has written
+// them. A mirror's own writes follow the order of paths.
+func (e *exporter) readOrigins(keys string) (map[string]znode.Origin, error) {
+	cluster, _, err := e.scopedCluster()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := e.requestContext()
+	defer cancel()
+	mirrors, err := cluster.Mirrors(ctx, "/")
+	if err != nil || !slices.ContainsFunc(mirrors, func(m wire.MirrorState) bool {
+		return m.Phase == wire.MirrorStandby && nodepath.Within(e.shell.wholePath(keys), m.Path)
+	}) {
+		return nil, err
+	}
+	origins := map[string]znode.Origin{}
+	listed, err := e.listAsMirror(keys, func(d znode.Delta) { origins[nodepath.Name(d.Path)] = d.Origin })
+	if !listed && err == nil {
+		e.out.Note("the order of the etcd keys is lost; export them from the source, or from a level-16 standby without --stale")
+		return nil, nil
+	}
+	return origins, err
+}
+
+// readLeases returns the remaining times of the leases that were in dir at the export's zxid. If the
+// cluster cannot tell, because of the read level or because a lease has ended, the time is estimated
+// from the last renewal.
+func (e *exporter) readLeases(dir string) (map[int64]int64, error) {
+	current := map[int64]int64{}
+	listed, err := e.listAsMirror(dir, func(d znode.Delta) { current[keyspace.LeaseID(nodepath.Name(d.Path))] = d.LeftMS })
+	if err != nil {
+		return nil, err
+	}
+	leftMS := map[int64]int64{}
+	unreadable, err := e.readableSubtree(dir, func(lease client.Entry) error {
+		id, ttl := keyspace.LeaseID(nodepath.Name(lease.Path)), lease.Stat.TTLMS
+		switch {
+		case id == 0:
+		case current[id] > 0:
+			leftMS[id] = current[id]
+		case listed && !e.Has("as-of"):
+			leftMS[id] = min(ttl, 1) // the lease has ended during the export
+		default:
+			leftMS[id] = min(ttl, max(lease.Stat.MtimeMS+ttl-time.Now().UnixMilli(), 1))
+		}
+		return nil
+	}, client.AsOf(e.zxid))
+	switch {
+	case errors.Is(err, client.ErrNoAuth):
+		unreadable = []string{dir}
+	case err != nil && !errors.Is(err, client.ErrNoNode):
+		return nil, err
+	}
+	if len(unreadable) > 0 && !e.Has("skip-unreadable") {
+		return nil, notReadable(unreadable, "--skip-unreadable omits the keys of such leases")
+	}
+	return leftMS, nil
+}
+
+// listAsMirror visits the current nodes in dir as a mirror receives them, with the age of leases and
+// the origin of keys. It reports false for a stale read, without permission, and below feature level 16.
+func (e *exporter) listAsMirror(dir string, visit func(znode.Delta)) (listed bool, _ error) {
+	if e.Stale() {
+		return false, nil
+	}
+	for from := (wire.Checkpoint{Next: "/"}); !from.Complete(); {
+		ctx, cancel := e.requestContext()
+		b, err := e.shell.client.MirrorBatchWithLeases(ctx, dir, wire.Cluster{}, from)
+		cancel()
+		if errors.Is(err, client.ErrNoAuth) {
+			return false, nil
+		}
+		if err != nil || !b.To.Leases || b.To == from {
+			return false, err
+		}
+		for _, d := range b.Deltas {
+			if d.Op == znode.DeltaPut {
+				visit(d)
+			}
+		}
+		from = b.To
+	}
+	return true, nil
+}
