@@ -150,6 +150,9 @@ func runImport(c *call) error {
 			return err
 		}
 	}
+	if err := p.createQuotas(); err != nil {
+		return err
+	}
 	return c.print(&importRecord{file.Root, p.created, p.set, p.deleted, p.unchanged, atomic, c.Has("dry-run")})
 }
 

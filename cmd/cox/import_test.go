@@ -162,3 +162,40 @@ func TestImportProtectsClosedSubtree(t *testing.T) {
 		mustCox(t, cluster, file, root("import", "-")...)
 	}
 }
+
+func TestImportLeavesUnchangedParentAlone(t *testing.T) {
+	t.Parallel()
+	source, target := servertest.Start(t, 1), servertest.Start(t, 1)
+	mustCox(t, source, "create -p /app/db\ncreate /app/tmp\ndelete /app/tmp\n")
+	mustCox(t, target, "", "create", "-p", "/app/db")
+	before := mustCox(t, target, "", "stat", "/app")
+	mustCox(t, target, mustCox(t, source, "", "export", "/app"), "import", "-")
+	if after := mustCox(t, target, "", "stat", "/app"); after != before {
+		t.Errorf("the parent was\n%s\nand is\n%s", before, after)
+	}
+}
+
+func TestImportSetsQuotaOnlyOnUnusedSubtree(t *testing.T) {
+	t.Parallel()
+	source, target := servertest.Start(t, 1), servertest.Start(t, 1)
+	mustCox(t, source, "create -p /app/a 1\ncreate /app/b 2\nsetquota -N 10 /app\n")
+	file := mustCox(t, source, "", "export", "/app")
+	for _, test := range []struct {
+		root, setup string
+		set         bool
+	}{
+		{"/new", "", true},
+		{"/resumed", "create -p /resumed/a 1", true},
+		{"/edited", "create -p /edited/a 0", false},
+		{"/larger", "create -p /larger/data/x", false},
+	} {
+		mustCox(t, target, test.setup)
+		_, _, announced := cox(target, file, "import", "--replace", "--dry-run", "--to", test.root, "-")
+		_, _, reported := cox(target, file, "import", "--replace", "--to", test.root, "-")
+		quotas, err := target.Client(t).Quotas(t.Context(), test.root)
+		if err != nil || len(quotas) == 1 != test.set || strings.Contains(announced, "1 quota would be set") != test.set ||
+			strings.Contains(reported, "1 quota not set") == test.set {
+			t.Errorf("%s: %v, %v after %s%s", test.root, quotas, err, announced, reported)
+		}
+	}
+}

@@ -30,6 +30,7 @@ type importParent struct {
 	recorded  int64 // the counter in the file
 	exact     bool  // the file's format records every counter
 	children  bool  // the file has children of the node
+	numbered  bool  // one of them has a sequential name
 
 	prefix     string // name prefix of the latest child that matched paddedName
 	number     int64  // that child's number
@@ -74,10 +75,11 @@ func (p *importPlan) planCounters(pair export.Pair, step *importStep) {
 	p.finishParents(step.path)
 	if n := len(p.parents); n > 0 && p.parents[n-1].path == nodepath.Parent(step.path) {
 		parent := &p.parents[n-1]
-		if sequence, ok := parent.sequenceOf(step.path); ok && p.file.Foreign == "" && !(parent.exact && parent.recorded > 0) {
+		sequence, ok := parent.sequenceOf(step.path)
+		if ok && p.file.Foreign == "" && !(parent.exact && parent.recorded > 0) {
 			parent.named = max(parent.named, sequence+1)
 		}
-		parent.children = true
+		parent.children, parent.numbered = true, parent.numbered || ok
 		if step.change == created {
 			parent.creates++
 		}
@@ -120,20 +122,23 @@ func (p *importPlan) finishParents(next string) {
 	}
 }
 
-// needs reports whether the parent's counter must be raised to sequence. A queue's counter is
-// always raised if it is lower, so that the IDs of finished items are not reused. Another container
-// without children keeps its counter, because it would otherwise expire at once. An existing node's
-// counter is raised to the one in an exact file, and otherwise only if the import adds children and a
-// later sequential create would repeat a name.
+// needs reports whether the parent's counter must be raised to sequence. Every child advances a
+// counter, so a higher one in the file does not prove that the node issues sequential names. An
+// existing node is therefore rewritten only if it probably does, since its watchers would notice.
 func (p importParent) needs(sequence int64) bool {
 	has := p.had + p.creates
-	if p.container && layout.MayHoldItems(p.path) {
+	switch {
+	case p.container && layout.MayHoldItems(p.path): // the IDs of finished items must not be reused
 		return has < sequence
-	}
-	if p.isNew {
+	case p.container && !p.children: // it would expire at once
+		return false
+	case p.isNew:
 		return has < sequence && (p.creates > 0 || !p.container)
+	case has < p.named && p.creates > 0:
+		return true
 	}
-	return has < p.named && p.creates > 0 || p.exact && has < p.recorded && (p.children || !p.container)
+	// An interrupted import leaves a container without its counter.
+	return p.exact && has < p.recorded && (p.numbered || p.container || p.step >= 0 || p.had == 0 && !p.children)
 }
 
 // raiseCounters raises the sequence counters listed in p.raises. If permission is denied or a node
@@ -146,7 +151,7 @@ func (p *importPlan) raiseCounters() error {
 		case p.file.Version == 1 && (errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrMismatch)):
 			p.call.out.Note("sequential creates may fail; cannot raise the counter: %v", err)
 		default:
-			return fmt.Errorf("the nodes are imported, but sequence numbers may repeat until you run the import again: %w", err)
+			return fmt.Errorf("the nodes are imported, but sequence numbers may repeat until you run the import again: %v", err)
 		}
 	}
 	return nil

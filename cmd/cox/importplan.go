@@ -37,6 +37,7 @@ type importPlan struct {
 	// kept holds the paths that are never deleted: ephemeral and unreadable nodes, and their
 	// ancestors.
 	kept       map[string]bool
+	inUse      map[string]bool // see noteUse
 	unreadable map[string]bool // existing nodes that the user may not read
 	unknown    string          // most recent path that the file marks as unreadable
 	conflicts  []string        // messages for the first importConflictsShown conflicts
@@ -80,12 +81,14 @@ func (p *importPlan) make() error {
 	if err := p.inspectDestination(); err != nil {
 		return err
 	}
+	p.inUse = map[string]bool{}
 	var deletes []importStep
 	node := -1 // index in the file
 	for pair, err := range export.Compare(p.existing(), p.file.Nodes()) {
 		if err != nil {
 			return err
 		}
+		p.noteUse(pair)
 		step := importStep{change: p.change(pair)}
 		if pair.New != nil {
 			node++
@@ -251,14 +254,9 @@ func (p *importPlan) existing() iter.Seq2[export.Node, error] {
 // or unreadable. Such nodes are missing from an export even though they are in use.
 func (p *importPlan) findKept() error {
 	p.kept, p.unreadable = map[string]bool{}, map[string]bool{}
-	keep := func(path string) {
-		for ; !p.kept[path]; path = nodepath.Parent(path) {
-			p.kept[path] = true
-		}
-	}
 	unreadable, err := p.call.readableSubtree(p.file.Root, func(e client.Entry) error {
 		if keyspace.Transient(e.Path, e.Stat.Kind) {
-			keep(e.Path)
+			markUpward(p.kept, e.Path)
 		}
 		return nil
 	})
@@ -267,10 +265,17 @@ func (p *importPlan) findKept() error {
 	}
 	for _, path := range unreadable {
 		p.unreadable[path] = true
-		keep(path)
+		markUpward(p.kept, path)
 	}
 	if len(unreadable) > 0 && p.delete {
 		p.call.out.Note("%s not deleted for lack of read permission: %s", render.Count(int64(len(unreadable)), "node"), some(unreadable))
 	}
 	return err
+}
+
+// markUpward adds path and its ancestors to paths.
+func markUpward(paths map[string]bool, path string) {
+	for ; !paths[path]; path = nodepath.Parent(path) {
+		paths[path] = true
+	}
 }

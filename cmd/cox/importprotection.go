@@ -9,7 +9,6 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
 )
@@ -136,20 +135,14 @@ func (p *importPlan) checkExposure(pair export.Pair) (err error) {
 	return nil
 }
 
-// createNamespaces creates the missing namespaces, with the quotas that the file has for them.
+// createNamespaces creates the missing namespaces without quotas, which createQuotas sets later.
 func (p *importPlan) createNamespaces() error {
 	cluster := p.call.shell.cluster
-	quotas := p.quotas()
 	for _, n := range p.destination.missing {
-		spec := admin.NamespaceSpec{Namespace: n.Namespace(), PublishDNS: n.DNS}
 		ctx, cancel := p.call.requestContext()
-		i := slices.IndexFunc(quotas, func(q access.Quota) bool { return q.Path == access.NamespacePath(n.Name) })
-		if i >= 0 {
-			spec.Nodes, spec.Bytes = quotas[i].Nodes.Hard, quotas[i].Bytes.Hard
-		}
-		err := admin.NamespacesOf(cluster).Create(ctx, spec)
-		if err == nil && i >= 0 { // a spec has no soft limits
-			err = admin.ChangeQuota(ctx, cluster, quotas[i].Path, func(q *access.Quota) { *q = quotas[i] })
+		err := admin.NamespacesOf(cluster).Create(ctx, admin.NamespaceSpec{Namespace: n.Namespace(), PublishDNS: n.DNS})
+		if err == nil {
+			err = admin.ChangeQuota(ctx, cluster, access.NamespacePath(n.Name), func(q *access.Quota) { *q = access.Quota{Path: q.Path} })
 		}
 		cancel()
 		if err != nil {
@@ -165,46 +158,4 @@ func (p *importPlan) isFresh(n *export.Node) bool {
 	path := p.wholePath(n.Path)
 	return nodepath.Parent(path) == access.NamespaceParent &&
 		slices.ContainsFunc(p.fresh, func(fresh export.Namespace) bool { return fresh.Name == nodepath.Name(path) })
-}
-
-// quotas returns the file's quotas, with their paths in the cluster.
-func (p *importPlan) quotas() (all []access.Quota) {
-	for _, q := range p.file.Quotas {
-		all = append(all, q.At(p.wholePath(q.Path)))
-	}
-	return all
-}
-
-// createQuotas sets the file's quotas on the paths that have none. It runs after the nodes are written,
-// because they may exceed a quota.
-func (p *importPlan) createQuotas() error {
-	var created, different, denied []string
-	for _, q := range p.quotas() {
-		ctx, cancel := p.call.requestContext()
-		above, err := p.call.shell.cluster.Quotas(ctx, q.Path)
-		if last := len(above) - 1; last >= 0 && above[last].Path == q.Path {
-			if above[last].Quota != q {
-				different = append(different, q.Path)
-			}
-		} else if err == nil {
-			if err = admin.ChangeQuota(ctx, p.call.shell.cluster, q.Path, func(stored *access.Quota) { *stored = q }); err == nil {
-				created = append(created, q.Path)
-			}
-		}
-		cancel()
-		if errors.Is(err, client.ErrNoAuth) {
-			denied = append(denied, q.Path)
-		} else if err != nil {
-			return err
-		}
-	}
-	note := func(paths []string, what string) {
-		if len(paths) > 0 {
-			p.call.out.Note("%s %s: %s", render.Count(int64(len(paths)), "quota"), what, some(paths))
-		}
-	}
-	note(created, "set")
-	note(different, "kept with other limits than in the file")
-	note(denied, "not set, which needs an administrator")
-	return nil
 }

@@ -72,10 +72,7 @@ func (p *importPlan) carryOut() error {
 	if len(p.steps) > 0 && !p.fitsOne() {
 		p.call.out.ShowProgress("")
 	}
-	if err := p.raiseCounters(); err != nil {
-		return err
-	}
-	return p.createQuotas()
+	return p.raiseCounters()
 }
 
 // fitsOne reports whether all changes fit in one transaction.
