@@ -69,7 +69,7 @@ func (e *exporter) readOrigins(keys string) (map[string]znode.Origin, error) {
 
 // readLeases returns the remaining times of the leases that were in dir at the export's zxid. If the
 // cluster cannot tell, because of the read level or because a lease has ended, the time is estimated
-// from the last renewal.
+// from the last renewal, and is 0 if the lease has expired by now.
 func (e *exporter) readLeases(dir string) (map[int64]int64, error) {
 	current := map[int64]int64{}
 	listed, err := e.listAsMirror(dir, func(d znode.Delta) { current[keyspace.LeaseID(nodepath.Name(d.Path))] = d.LeftMS })
@@ -86,7 +86,7 @@ func (e *exporter) readLeases(dir string) (map[int64]int64, error) {
 		case listed && !e.Has("as-of"):
 			leftMS[id] = min(ttl, 1) // the lease has ended during the export
 		default:
-			leftMS[id] = min(ttl, max(lease.Stat.MtimeMS+ttl-time.Now().UnixMilli(), 1))
+			leftMS[id] = min(ttl, max(lease.Stat.MtimeMS+ttl-time.Now().UnixMilli(), 0))
 		}
 		return nil
 	}, client.AsOf(e.zxid))
