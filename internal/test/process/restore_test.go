@@ -25,7 +25,8 @@ func restoreAll(t *testing.T, places []process.Place, backups ...string) string 
 	}
 	for i := range places {
 		id := strconv.Itoa(i + 1)
-		_, err := coxswain(t, "restore", backups[i], "--data-dir", filepath.Join(dir, id), "--id", id, "--members", strings.Join(members, ","))
+		_, err := coxswain(t, "restore", backups[i], "--data-dir", filepath.Join(dir, id), "--id", id, "--members", strings.Join(members, ","),
+			"--sequence-gap", "0")
 		if err != nil {
 			t.Fatal(err)
 		}
