@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"strconv"
+	"time"
 
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -64,6 +66,15 @@ func WithLease(op Op, lease int64) Op {
 	return op
 }
 
+// WithJobKey returns a copy of an operation that creates a queue item, with a de-duplication key.
+// Programs use it through recipes.Key. Below feature level 16, it fails with [ErrUnimplemented].
+func WithJobKey(op Op, key string, keep time.Duration) Op {
+	hash := sha256.Sum256([]byte(key))
+	op.op.Flags |= znode.CreateKeyed
+	op.op.Key = &znode.JobKey{Hash: [16]byte(hash[:]), KeepMS: (keep + time.Millisecond - 1).Milliseconds()}
+	return op
+}
+
 // NullData returns a copy of a create or set operation that stores null data. Only ZooKeeper
 // clients distinguish null from empty.
 func NullData(op Op) Op {
@@ -121,7 +132,7 @@ func guarded(plain znode.Op, opts []WriteOption) Op {
 type Result struct {
 	Path    string // node's final path; the destination for a copy or move
 	Stat    Stat   // as of this operation; zero for deletes, checks and missing nodes
-	Existed bool   // whether GetOp, IncrOp or CreateOp with [IfAbsent] found the node
+	Existed bool   // whether GetOp, IncrOp or CreateOp with [IfAbsent] or [WithJobKey] found the node
 	Data    []byte // for GetOp and ReserveOp; nil if empty; owned by the caller
 	Count   int64  // node count for DeleteTreeOp, CopyTreeOp and MoveTreeOp; sum for IncrOp
 }
@@ -218,7 +229,15 @@ func explainMulti(err error, ops []Op) error {
 	if i >= len(ops) || refused.failure.Path == "" {
 		return refused.of("multi", "", znode.Guard{}) // not specific to one operation
 	}
-	e := refused.of(ops[i].op.Kind.String(), ops[i].op.Path, ops[i].op.Guard)
-	e.multi = true
-	return e
+	return refused.ofOp(&ops[i].op)
+}
+
+// ofOp converts e to an [Error] for one operation of a transaction.
+func (e *serviceError) ofOp(op *znode.Op) *Error {
+	err := e.of(op.Kind.String(), op.Path, op.Guard)
+	err.multi = true
+	if err.Code == wire.CodeUnimplemented && op.Key != nil {
+		err.Detail = "job keys need feature level 16; " + upgradeHint
+	}
+	return err
 }

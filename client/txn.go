@@ -138,9 +138,8 @@ func (t *Txn) explain(err error) error {
 		ops    []Op
 	}{{BranchIf, t.conditions}, {BranchThen, t.then}, {BranchElse, t.otherwise}} {
 		if i < len(part.ops) {
-			op := &part.ops[i].op
-			e := refused.of(op.Kind.String(), op.Path, op.Guard)
-			e.Index, e.Branch, e.multi = i, part.branch, true
+			e := refused.ofOp(&part.ops[i].op)
+			e.Index, e.Branch = i, part.branch
 			return e
 		}
 		i -= len(part.ops)

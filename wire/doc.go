@@ -103,7 +103,7 @@
 // Trace.
 //
 //	 1 Create       [s path, b data, u mode, i ttl ms, acl, u flags, i sequence, i version,
-//	                 t provisional, i lease]
+//	                 t provisional, i lease, b16 key, i keep ms]
 //	 2 Delete       [s path, guard]
 //	 3 Set          [s path, b data, guard, i sequence, i version]
 //	 5 Multi        [[u op, op body]…]
@@ -156,6 +156,7 @@
 //	2  container parents  likewise, but as containers; cannot be combined with 1
 //	4  if absent          if a node of any kind exists, change nothing and report that in the
 //	                      result; cannot be combined with a sequential mode
+//	8  keyed              the node is a queue item with a de-duplication key (feature level 16)
 //
 // Since feature level 16, provisional creates containers in place of persistent nodes, both for the
 // node and for its missing parents. Each becomes permanent once its data or ACL is set. Lower levels
@@ -222,7 +223,11 @@
 // values. Raising the sequence of an existing node needs permission to create its children.
 //
 // If a Create has a lease, the new node is an etcd key that this lease owns. Clusters below feature
-// level 16 ignore the field.
+// level 16 ignore the field. It may be nil.
+//
+// A keyed Create stores the item's name in the TTL node QUEUE/.keys/KEY, with the key in hexadecimal.
+// If that node exists, the Create changes nothing, and its result has the earlier item's path and
+// reports that it existed. The transaction's Creates of the item's children are then skipped too.
 //
 // Incr adds delta to the decimal integer stored in a node and returns the sum. Empty data counts as
 // 0. Non-numeric data fails with NotNumber, and a sum that does not fit in 64 bits with Overflow.

@@ -25,13 +25,14 @@ func appendOp(dst []byte, op *znode.Op) []byte {
 	switch op.Kind {
 	case znode.OpCreate:
 		counters := op.Counters
-		extended := op.Provisional || op.Lease != nil
+		extended := op.Provisional || op.Lease != nil || op.Key != nil
 		if extended && counters == nil {
 			counters = &znode.Counters{} // the fields must be present, and zeros have no effect
 		}
 		hasFlags := op.Flags != 0 || counters != nil
 		fields := optional(optional(5, 1, hasFlags), 2, counters != nil)
-		dst = AppendArray(dst, optional(optional(fields, 1, extended), 1, op.Lease != nil))
+		fields = optional(optional(fields, 1, extended), 1, op.Lease != nil || op.Key != nil)
+		dst = AppendArray(dst, optional(fields, 2, op.Key != nil))
 		dst = AppendString(dst, op.Path)
 		dst = appendData(dst, op.Data, op.Null)
 		dst = AppendUint(dst, uint64(op.Mode))
@@ -46,6 +47,11 @@ func appendOp(dst []byte, op *znode.Op) []byte {
 		}
 		if op.Lease != nil {
 			dst = AppendInt(dst, *op.Lease)
+		} else if op.Key != nil {
+			dst = AppendNil(dst)
+		}
+		if op.Key != nil {
+			dst = AppendInt(AppendBytes(dst, op.Key.Hash[:]), op.Key.KeepMS)
 		}
 		return dst
 	case znode.OpSet:
@@ -319,8 +325,19 @@ func decodeOp(d *Decoder, r *Request, op *znode.Op) (hasACL bool) {
 	if op.Kind == znode.OpCreate && r.Rules.Has(feature.Provisional) && f.Next() {
 		op.Provisional = d.Bool()
 	}
-	if op.Kind == znode.OpCreate && r.Rules.Has(feature.MovedLeases) && f.Next() {
+	if op.Kind == znode.OpCreate && r.Rules.Has(feature.MovedLeases) && f.Next() && !d.Nil() {
 		op.Lease = new(d.Int())
+	}
+	if op.Kind == znode.OpCreate && op.Flags&znode.CreateKeyed != 0 && r.Rules.Has(feature.JobKeys) && f.Next() {
+		op.Key = new(znode.JobKey)
+		if hash := d.Bytes(); len(hash) == len(op.Key.Hash) {
+			copy(op.Key.Hash[:], hash)
+		} else {
+			d.Fail("a job key must have 16 bytes")
+		}
+		if f.Next() {
+			op.Key.KeepMS = d.Int()
+		}
 	}
 	f.End()
 	return hasACL

@@ -24,7 +24,7 @@ import (
 // errors in order of precedence, with the argument or node that causes them:
 //
 //	create: CodeBadArguments ephemeral without owner, mode, TTL · CodeUnimplemented, CodeBadArguments flags ·
-//	        CodeBadArguments, CodeTooLarge path · CodeTooLarge data · CodeNoNode parent · CodeNodeExists ·
+//	        CodeBadArguments, CodeTooLarge path · CodeBadArguments key · CodeTooLarge data · CodeNoNode parent · CodeNodeExists ·
 //	        CodeNoChildrenForEphemerals · CodeTooMany, CodeTooLarge made parents · CodeTooMany ephemerals
 //	delete: path · guard · CodeNoNode · CodeBadVersion · CodeMismatch · CodeNotEmpty
 //	set:    path · CodeTooLarge data · guard · CodeNoNode · CodeBadVersion · CodeMismatch
@@ -175,7 +175,13 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 	if err := txn.admit(op); err != nil {
 		return Result{}, nil, err
 	}
-	if op.Kind == OpCreate {
+	switch {
+	case op.Kind != OpCreate:
+	case op.Key != nil:
+		return t.createKeyed(txn, op, changes)
+	case t.spent.duplicate != "" && nodepath.Parent(op.Path) == t.spent.duplicate:
+		return Result{Path: op.Path, Kind: OpCreate, Existed: true}, changes, nil
+	default:
 		return t.create(txn, op, changes)
 	}
 	n := t.Get(op.Path)

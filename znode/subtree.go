@@ -19,6 +19,8 @@ type budget struct {
 	read  int64 // bytes returned by reads, counted against MaxDataBytes
 
 	itemTick int64 // the tick of the transaction's latest queue item, or 0; see [Tree.ItemTick]
+
+	duplicate string // the path of the latest item that was skipped; see [JobKey]
 }
 
 // spendNodes charges the transaction for n nodes that op will create or delete. It returns

@@ -174,6 +174,9 @@ const (
 	// CreateIfAbsent makes the create succeed, without effect, if the node exists; see
 	// Result.Existed. It cannot be combined with a sequential mode.
 	CreateIfAbsent
+	// CreateKeyed announces Op.Key, so that a cluster below feature level 16 rejects the create
+	// instead of ignoring the key.
+	CreateKeyed
 )
 
 // Op is one operation of a transaction. Fields that its kind does not use are
@@ -210,6 +213,8 @@ type Op struct {
 	// and for missing parents. It is ignored below feature level 16, where a container would lose
 	// whatever someone stores in it. See [Node.isProvisional].
 	Provisional bool
+
+	Key *JobKey // OpCreate with CreateKeyed, since feature level 16
 }
 
 // Result is the outcome of one operation of a transaction that was applied.
@@ -220,7 +225,7 @@ type Result struct {
 	Stat Stat
 	Kind OpKind
 
-	Existed bool   // OpRead, OpIncr, OpCreate with CreateIfAbsent: the node already existed
+	Existed bool   // OpRead, OpIncr, OpCreate with CreateIfAbsent or a Key: the node already existed
 	Data    []byte // OpRead, OpDraw, OpReserve; shared, must not be modified
 	// Count is the number of nodes deleted or created for OpDeleteTree, OpCopyTree and OpMoveTree,
 	// the sum for OpIncr, and the count defined by package tokenbucket for OpReserve.

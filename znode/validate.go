@@ -31,6 +31,11 @@ func (op *Op) validate(admin bool, etcdMax, pathMax int) *Error {
 		if op.Lease != nil && nodepath.Name(nodepath.Parent(op.Path)) != KeysName {
 			return &Error{Code: CodeBadArguments, Path: op.Path, Detail: "only the children of a node named " + KeysName + " can have a lease"}
 		}
+		if op.Key != nil {
+			if err := op.validateKey(); err != nil {
+				return err
+			}
+		}
 		return op.validateData(etcdMax)
 	case OpDelete, OpDeleteTree:
 		if err := validateWritePath(op.Path, false, admin, pathMax); err != nil {
@@ -111,7 +116,11 @@ func (op *Op) validateFlags() *Error {
 		return &Error{Code: code, Path: clip(op.Path), Detail: detail}
 	}
 	const parents = CreateParents | CreateContainers
-	switch unknown := op.Flags &^ (parents | CreateIfAbsent); {
+	known := parents | CreateIfAbsent
+	if op.Key != nil { // it is not decoded below feature level 16
+		known |= CreateKeyed
+	}
+	switch unknown := op.Flags &^ known; {
 	case unknown != 0:
 		return bad(CodeUnimplemented, "unknown create flags "+strconv.Itoa(int(unknown))+"; upgrade the servers before using them")
 	case op.Flags&parents == parents:

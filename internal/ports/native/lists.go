@@ -3,8 +3,10 @@ package native
 import (
 	"fmt"
 
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/visible"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -67,8 +69,9 @@ func (r *Responder) children(tree *znode.Tree, n *znode.Node, req *wire.Request)
 		return true
 	}
 	if req.Ready {
+		paused := req.Path != "/" && tree.Get(nodepath.Join(nodepath.Parent(req.Path), layout.PausedName)) != nil
 		for item := range tree.ReadyItems(req.Path) {
-			if !visit(item.Name(), item) {
+			if paused || !visit(item.Name(), item) {
 				break
 			}
 		}

@@ -14,6 +14,7 @@ const (
 const Changes = "a recipe's parent keeps its data and ACL, idle queues give way to any write, " +
 	"a session may always delete its own ephemeral nodes, a lock has one holder across libraries, " +
 	"etcd can be imported and roles can name its keys, etcd keys and leases cannot have children, " +
+	"jobs can have de-duplication keys, queues can be paused, " +
 	"standbys keep leased etcd keys, errors carry a reason code, and rate limiters reject the clients of 0.8.0 and earlier"
 
 // The changes to Apply, and the level at which each takes effect.
@@ -88,6 +89,8 @@ const (
 	KeyGrants   Level = 16 // a role can name an etcd key or key prefix
 	EtcdImport  Level = 16 // etcd keys and leases can be imported with their revisions
 	MovedLeases Level = 16 // standbys and imports keep leased etcd keys, and the order of revisions
+
+	JobKeys Level = 16 // a queue item can have a de-duplication key
 )
 
 // Rules is the set of changes that are in effect at some level. The zero value has all of them.

@@ -7,6 +7,7 @@ const (
 	ServicesRoot   = "/services"
 	SemaphoresRoot = "/semaphores"
 	QueuesRoot     = "/queues"
+	LimitersRoot   = "/limiters"
 	ConfigRoot     = "/config"
 )
 
@@ -18,6 +19,7 @@ const (
 	ConsumersName = "consumers" // parent of a queue's waiting consumers
 	MemberPrefix  = "member-"   // a member of a group or double barrier
 	TicketPrefix  = "ticket-"   // a consumer that is about to claim an item
+	PausedName    = ".paused"   // child of a queue that delivers no items
 	ClaimName     = "claim"     // child of a claimed queue item
 	DelayName     = "delay"     // child of a lock that has a lock-delay
 )
