@@ -10,6 +10,7 @@ require (
 	github.com/clipperhouse/uax29/v2 v2.7.0 // grapheme clusters
 	github.com/coreos/go-systemd/v22 v22.7.0 // readiness and watchdog notifications
 	github.com/dgryski/go-rendezvous v0.0.0-20200823014737-9f7001d12a5f // rendezvous hashing, so that membership changes move few partitions
+	github.com/gdgvda/cron v0.7.0 // parsing cron expressions
 	github.com/go-json-experiment/json v1.27.2 // parsing JSON input; encoding/json/v2 replaces it once Go 1.27 is required
 	github.com/go-logr/logr v1.4.4 // routing OpenTelemetry's messages to the server log
 	github.com/go-zookeeper/zk v1.0.4 // tests: lock interoperability

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 )
 
@@ -39,7 +40,7 @@ type Hold struct {
 	releaser releaser
 	removing atomic.Bool // remove has been called
 
-	// Held during commitAndEnd, so that its deletion of the node is not reported as a loss.
+	// Held during endWith, so that its deletion of the node is not reported as a loss.
 	finalCommit sync.Mutex
 }
 
@@ -87,6 +88,9 @@ func (c withValues) Value(key any) any {
 // the watch, which saves the request that would remove it.
 func (h *Hold) watch(n node) *client.Watch {
 	w := n.watch
+	if n.watchDelay > 0 {
+		_ = sleep.For(h.ctx, n.watchDelay) // the loop condition handles cancellation
+	}
 	for h.ctx.Err() == nil {
 		if w == nil {
 			w = h.setWatch(n)
@@ -206,15 +210,27 @@ func commit(ctx context.Context, c *client.Client, path string, checks, ops []cl
 
 // commitAndEnd is like Commit for operations that delete the hold's node. On success the hold has
 // ended and needs no release.
-func (h *Hold) commitAndEnd(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
+func (h *Hold) commitAndEnd(ctx context.Context, ops ...client.Op) (results []client.Result, err error) {
+	err = h.endWith(func() (err error) {
+		results, err = commit(patience.MustSend(ctx), h.c, h.path, h.Checks(), ops)
+		return err
+	})
+	return results, err
+}
+
+// endWith is like commitAndEnd for a write that checks and deletes the hold's node by itself.
+func (h *Hold) endWith(write func() error) error {
 	h.finalCommit.Lock()
 	defer h.finalCommit.Unlock()
-	results, err := h.Commit(patience.MustSend(ctx), ops...)
+	if errors.Is(context.Cause(h.ctx), ErrReleased) {
+		return &Error{Op: "commit", Path: h.path, Err: ErrReleased}
+	}
+	err := write()
 	if err == nil {
 		h.cancel(ErrReleased)
 		h.releaser.finish()
 	}
-	return results, err
+	return err
 }
 
 // Release cancels the hold's context, deletes its node and waits until the lock is free. If the

@@ -105,11 +105,37 @@ const (
 	// long an item waits if that consumer has died.
 	queuePollInterval = time.Second
 
-	// The defaults of [WorkerOptions]. The stop timeout is below 30 s because Kubernetes kills a
-	// process 30 s after asking it to stop.
-	retryDelayDefault    = time.Second
-	maxRetryDelayDefault = 10 * time.Minute
-	stopTimeoutDefault   = 25 * time.Second
+	// queuePollers is how many of a queue's waiting consumers poll in each interval.
+	queuePollers = 8
+
+	// stopTimeoutDefault is below 30 s because Kubernetes kills a process 30 s after asking it to
+	// stop.
+	stopTimeoutDefault = 25 * time.Second
+
+	// keyKeepDefault is the default for [Key]. It matches Amazon SQS, and covers a producer's retries.
+	keyKeepDefault = 5 * time.Minute
+
+	// gatherWait is how long a worker lets a new batch of jobs run before its next exchange, unless
+	// they all finish. Otherwise the first short job to finish would split each batch.
+	gatherWait = time.Millisecond
+
+	// claimWatchDelay is how long a worker's job runs before the worker watches its claim for
+	// deletion by an operator. Short jobs thus save a request and an event. The expiry of the
+	// session is detected without that watch.
+	claimWatchDelay = 25 * time.Millisecond
+
+	// scheduleRunsMax limits the schedules that one take runs before it claims an item.
+	scheduleRunsMax = 16
+
+	// scheduleRecheck is the longest a consumer sleeps for a schedule, in case its clock is set.
+	scheduleRecheck = time.Minute
+
+	// The pause after a schedule's item was rejected doubles from schedulePauseMin to schedulePauseMax.
+	schedulePauseMin = time.Second
+	schedulePauseMax = 30 * time.Second
+
+	// scheduleOverdue is how late a schedule must be to count as overdue.
+	scheduleOverdue = time.Minute
 
 	// workerPause keeps a worker from spinning if it cannot take a job, or cannot delay one.
 	workerPause = time.Second

@@ -18,7 +18,7 @@ func TestRetryDelayDoublesUpToItsLimitAtEveryAttempt(t *testing.T) {
 	anyDelay := func() time.Duration { return time.Duration(chance.Int64N(int64(DelayMax))) >> chance.IntN(64) } // 0 is the default
 	for range 2000 {
 		given := WorkerOptions{RetryDelay: anyDelay(), MaxRetryDelay: anyDelay()}
-		o, err := given.withDefaults(NewQueue(nil, "/q"))
+		o, err := given.policy(NewQueue(nil, "/q"))
 		if valid := given.MaxRetryDelay == 0 || given.MaxRetryDelay >= o.RetryDelay; valid != (err == nil) {
 			t.Fatalf("%+v: %v", given, err)
 		} else if !valid {
@@ -26,13 +26,13 @@ func TestRetryDelayDoublesUpToItsLimitAtEveryAttempt(t *testing.T) {
 		}
 		want := o.RetryDelay
 		for attempt := int64(1); attempt <= 300; attempt++ {
-			if got := o.delayAfter(attempt); got != want {
+			if got := o.DelayAfter(attempt); got != want {
 				t.Fatalf("%+v: the delay after attempt %d is %v, want %v", given, attempt, got, want)
 			}
 			want = min(2*want, o.MaxRetryDelay)
 		}
 		for _, attempt := range []int64{math.MaxInt32, 1<<32 + 1, math.MaxInt64} {
-			if got := o.delayAfter(attempt); got != o.MaxRetryDelay {
+			if got := o.DelayAfter(attempt); got != o.MaxRetryDelay {
 				t.Fatalf("%+v: the delay after attempt %d is %v", given, attempt, got)
 			}
 		}
@@ -50,7 +50,7 @@ func TestAttemptsAndSuspectsAfterAnyNumberOfRetries(t *testing.T) {
 				t.Fatalf("%s, %d interruptions: attempt %d, want %d", path, interruptions, attempt, want)
 			}
 			for _, left := range []int64{1, 2, 3, math.MaxInt32} { // including this attempt
-				got := isSuspect(&Delivery{item: node{path: path}, attempt: attempt}, attempt+left-1)
+				got := queueitem.Policy{MaxAttempts: attempt + left - 1}.IsSuspect(path, attempt)
 				if want := interruptions >= 2 || interruptions == 1 && left <= 2; got != want {
 					t.Fatalf("%s, %d interruptions, %d attempts left: suspect is %t", path, interruptions, left, got)
 				}

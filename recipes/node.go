@@ -3,6 +3,7 @@ package recipes
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
@@ -20,6 +21,8 @@ type node struct {
 	// watch is a watch on the node that has not fired since the node was last known to exist, or
 	// nil. A [Hold] created for the node reuses this watch instead of setting its own.
 	watch *client.Watch
+
+	watchDelay time.Duration // how long a [Hold] waits before it sets its watch
 }
 
 func (n node) checkOp() client.Op  { return client.CheckOp(n.path, client.IfCzxid(n.czxid)) }

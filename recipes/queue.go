@@ -1,19 +1,19 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
-	"sync"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
-	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
@@ -23,17 +23,22 @@ import (
 //	/jobs/items/500-NUMBER            persistent: an item and its data
 //	/jobs/items/500-NUMBER/claim      ephemeral: the item is being processed
 //	/jobs/items/NAME/not-due          TTL: the item is not due yet
+//	/jobs/items/~failed.NAME.job      an item that has failed; see [Queue.Requeue]
+//	/jobs/.errors/NAME                TTL: an item's latest errors
+//	/jobs/.keys/HASH                  TTL: see [Key]
+//	/jobs/.paused                     see [Queue.Pause]
 //	/jobs/consumers/take-0000000003   a waiting consumer
 //	/jobs/tickets/ticket-0000000004   a consumer that is claiming an item, under contention only
 //
 // Only the first waiting consumer watches the items, and it wakes one other consumer per additional
-// item. The others also poll once a second, so a dead consumer does not stall the queue.
+// item. A few of the others poll each second, so a dead consumer does not stall the queue.
 //
 // An item added by Put or [Queue.PutOp] remains until acknowledged. No other consumer receives it
 // until the context of its [Delivery] is canceled. If the consumer crashes or releases the item,
 // the item is the next one delivered. Later items of the same priority may have been taken in the
 // meantime. [Queue.PutAfter] and [Delivery.Retry] delay an item without holding up the others.
-// [Queue.Consume] is a worker with retries, a queue for failed items and a graceful stop.
+// [Queue.Consume] is a worker with retries and a graceful stop. [Queue.Schedule] adds items at
+// fixed times.
 //
 // [Delivery.Ack] can commit results to the tree atomically with the acknowledgment, so they are
 // written exactly once. External side effects may occur twice if a consumer crashes, or pauses
@@ -48,21 +53,22 @@ import (
 // been claimed. Take reads about 70 bytes for each consumer that takes at the same instant. Every
 // server keeps all items in memory, so a queue suits thousands of items, not millions.
 //
-// An item's ID is the path that Put returns, and the queue never gives it to another item. IDs are
-// not consecutive. An empty queue keeps its nodes until their space is needed, and for good if
-// /jobs or /jobs/items has data or an ACL.
+// An item's ID is the path that Put returns. The item keeps it through retries, failures and moves,
+// and the queue never gives it to another item. IDs are not consecutive. An empty queue keeps its
+// nodes until their space is needed, and for good if /jobs or /jobs/items has data or an ACL.
 //
 // Queue corresponds to kazoo's LockingQueue and Curator's DistributedPriorityQueue with a lock
 // path.
 type Queue struct {
 	c      *client.Client
 	path   string
-	commit CommitFunc // writes the claims of [Queue.TakeFor]
+	commit CommitFunc // see [Queue.Through]
 
 	// savesAttempts keeps a worker from using up an item's delivery attempts through no fault of the
 	// item. A Take that is canceled while its claim is in flight returns the item instead of
-	// releasing it, and a throttled Ack, Retry or Move is retried.
+	// releasing it, and a throttled write that ends a delivery is retried.
 	savesAttempts bool
+	failedQueue   string // see [WorkerOptions]
 }
 
 const (
@@ -78,58 +84,97 @@ var ErrEmpty = errors.New("no item to take")
 // NewQueue returns the queue at path, which need not exist. It does not contact the service.
 func NewQueue(c *client.Client, path string) *Queue { return &Queue{c: c, path: path} }
 
+// Through returns a view of q whose Cancel, Move, Requeue, Pause, Resume, Schedule and Unschedule
+// make their change through commit. They may call it more than once, until a call succeeds.
+func (q *Queue) Through(commit CommitFunc) *Queue {
+	return &Queue{c: q.c, path: q.path, commit: commit}
+}
+
+func (q *Queue) write(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
+	if q.commit != nil {
+		return q.commit(ctx, ops...)
+	}
+	return q.c.Multi(ctx, ops...)
+}
+
 // A PutOption configures a queue item.
-type PutOption func(*int)
+type PutOption func(*putOptions)
+
+type putOptions struct {
+	priority  int
+	keyed     bool
+	key       string
+	keep      time.Duration
+	runMissed bool // only for a schedule
+}
 
 // Priority sets an item's priority, from 0 (taken first) to 999. The default is 500.
-func Priority(p int) PutOption { return func(priority *int) { *priority = p } }
+func Priority(p int) PutOption { return func(o *putOptions) { o.priority = p } }
 
-// PutOp returns an operation that adds an item as part of the caller's transaction. An out-of-range
-// priority fails the transaction with [client.ErrBadArguments].
+// Key de-duplicates items. If the queue already has the key, adding the item does nothing and returns
+// the ID of the first one. In a transaction, the operation's [client.Result].Existed is then true, and
+// the other operations still apply.
+//
+// The queue keeps the key for the first item's delay plus keep, or five minutes if keep is 0, even if
+// the item finishes earlier. Below feature level 16, the write fails with [client.ErrUnimplemented].
+func Key(key string, keep time.Duration) PutOption {
+	return func(o *putOptions) { o.keyed, o.key, o.keep = true, key, cmp.Or(keep, keyKeepDefault) }
+}
+
+func (o putOptions) validate() error {
+	switch {
+	case o.priority < 0 || o.priority > priorityMax:
+		return fmt.Errorf("priority %d is not between 0 and %d", o.priority, priorityMax)
+	case o.keyed && o.key == "":
+		return errors.New("the key is empty")
+	case o.keep < 0 || o.keep > DelayMax:
+		return fmt.Errorf("cannot keep a key for %v; the limit is 34 years", o.keep)
+	}
+	return nil
+}
+
+// PutOp returns an operation that adds an item as part of the caller's transaction. An invalid
+// option fails the transaction with [client.ErrBadArguments].
 func (q *Queue) PutOp(data []byte, options ...PutOption) client.Op {
-	priority, err := q.priority(options)
+	ops, err := q.PutAfterOps("", 0, data, options...)
 	if err != nil {
 		// The client rejects this invalid path. Put returns a more specific error.
 		return client.CreateOp("", nil)
 	}
-	return queueitem.PutOps(q.path, "", 0, data, priority, nil)[0]
+	return ops[0]
 }
 
-// Put adds an item and returns its path. It fails with [client.ErrTooLarge] above 1 MiB,
-// [client.ErrBadArguments] for an out-of-range priority, or another error from
-// [client.Client.Create].
+// Put adds an item and returns its ID. It fails with [client.ErrTooLarge] above 1 MiB,
+// [client.ErrBadArguments] for an invalid option, or another error from [client.Client.Create].
 func (q *Queue) Put(ctx context.Context, data []byte, options ...PutOption) (string, error) {
 	return q.PutAfter(ctx, 0, data, options...)
 }
 
-func (q *Queue) priority(options []PutOption) (int, error) {
-	priority := queueitem.PriorityDefault
-	for _, o := range options {
-		o(&priority)
-	}
-	if priority < 0 || priority > priorityMax {
-		detail := fmt.Sprintf("priority %d is not between 0 and %d", priority, priorityMax)
-		return 0, &Error{Op: "put", Path: q.path, Err: client.ErrBadArguments, Detail: detail}
-	}
-	return priority, nil
-}
-
-// Len returns the number of items, including claimed and delayed items.
+// Len returns the number of items, including claimed and delayed items, but not failed ones.
 func (q *Queue) Len(ctx context.Context) (int64, error) {
-	stat, _, err := q.c.Exists(ctx, q.items())
-	return stat.NumChildren, failed("len", q.path, err)
+	var length int64
+	for after, limit := queueitem.OwnPrefix, queuePageMin; ; limit = queuePageMax {
+		page, err := q.c.ChildrenPage(ctx, q.items(), after, limit)
+		if errors.Is(err, client.ErrNoNode) {
+			return 0, nil
+		} else if err != nil {
+			return 0, failed("len", q.path, err)
+		}
+		for _, child := range page.Children {
+			after = child.Name
+			if strings.HasPrefix(child.Name, queueitem.OwnPrefix) && sequence(child.Name) == "" {
+				length--
+			}
+		}
+		if !page.More {
+			return max(length+page.Stat.NumChildren, 0), nil
+		}
+	}
 }
 
 // TryTake claims an item without waiting. It returns [ErrEmpty] if none is available.
 func (q *Queue) TryTake(ctx context.Context) (*Delivery, error) {
-	if err := q.c.Sync(ctx); err != nil { // make every earlier Put visible to local reads
-		return nil, failed("take", q.path, err)
-	}
-	d, err := q.take(withSharedGrace(ctx))
-	if d == nil && err == nil {
-		err = ErrEmpty
-	}
-	return d, failedWaiting(q.c, "take", q.path, err)
+	return q.only(q.newTaker(1, queueitem.Policy{}).takeNow(ctx, true))
 }
 
 // Take blocks until it claims an item. The caller must acknowledge the item with [Delivery.Ack] or
@@ -137,137 +182,39 @@ func (q *Queue) TryTake(ctx context.Context) (*Delivery, error) {
 // ctx's cause. Take can also fail with [client.ErrSessionExpired], or [ErrLost] if the consumer's
 // node is deleted.
 func (q *Queue) Take(ctx context.Context) (*Delivery, error) {
-	return q.next(ctx, true)
+	return q.only(q.newTaker(1, queueitem.Policy{}).takeOrWait(ctx))
 }
 
-// next claims an item. If none is ready, it blocks if wait is true and returns nil otherwise.
-func (q *Queue) next(ctx context.Context, wait bool) (*Delivery, error) {
-	d, err := retryFrozen(ctx, "take", q.path, q.commit == nil, func() (*Delivery, error) {
-		ctx := withSharedGrace(ctx)
-		if d, err := q.take(ctx); d != nil || err != nil || !wait {
-			return d, err
-		}
-		return q.await(ctx)
-	})
-	return d, failedWaiting(q.c, "take", q.path, err)
-}
-
-// await joins the consumers' wait queue and blocks until it claims an item.
-func (q *Queue) await(ctx context.Context) (*Delivery, error) {
-	entered, err := q.joinLine(ctx, nodepath.Join(q.path, consumersName), takePrefix)
-	if err != nil {
-		return nil, err
+func (q *Queue) only(jobs []*Delivery, err error) (*Delivery, error) {
+	if len(jobs) == 0 {
+		return nil, cmp.Or(err, failed("take", q.path, ErrEmpty))
 	}
-	defer withdraw(ctx, q.c, entered.contenders) // lets the next consumer watch for items
-	me := entered.contenders[0]
-	if !entered.alone {
-		if d, err := q.awaitTurn(ctx, me); d != nil || err != nil {
-			return d, err
-		}
-	}
-	// Set the watch before reading so that no item is missed. It also covers the consumers' wait
-	// queue, and so detects deletion of this consumer's node.
-	changes, err := q.c.AddWatch(ctx, q.path, client.Recursive())
-	if err != nil {
-		return nil, err
-	}
-	defer changes.Close()
-	for {
-		var d *Delivery
-		stopWaking := wake(ctx, q.c, me.line, q.consumersWithItems(ctx, me))
-		err := retryThrottled(ctx, "take", q.path, q.commit == nil, func() (err error) {
-			d, err = q.take(ctx)
-			return err
-		})
-		stopWaking()
-		if err != nil || d != nil {
-			return d, err
-		}
-		for found := false; !found; {
-			select {
-			case e, open := <-changes.C():
-				if !open {
-					return nil, changes.Err()
-				}
-				if e.Type == client.EventDeleted && e.Path == me.path {
-					return nil, me.lossError(q.c)
-				}
-				found = q.concerns(e)
-			case <-ctx.Done():
-				return nil, contextError(ctx)
-			}
-		}
-	}
-}
-
-// consumersWithItems returns the consumers that me, the first consumer, should wake: one of the
-// consumers queued behind me for each free item beyond the one that me will take. It ignores read
-// errors, because the caller's own attempt to take an item will report them.
-func (q *Queue) consumersWithItems(ctx context.Context, me contender) []client.Child {
-	line, _, _ := q.c.Exists(ctx, me.line, local)
-	if line.NumChildren <= wakeMin {
-		return nil
-	}
-	free, _, _ := q.free(ctx, int(line.NumChildren))
-	if len(free) <= wakeMin {
-		return nil
-	}
-	page, _ := q.c.ChildrenPage(ctx, me.line, me.name, min(len(free)-1, linePageMax), local, client.WithStats())
-	return page.Children
-}
-
-// awaitTurn waits until me is the first consumer, and then returns nil. While waiting it also polls
-// for items, and returns early if it claims one. Polling is needed because only the first consumer
-// watches the items, and a dead consumer stays first until its session expires.
-func (q *Queue) awaitTurn(ctx context.Context, me contender) (*Delivery, error) {
-	var running sync.WaitGroup
-	defer running.Wait()
-	waiting, cancel := context.WithCancel(ctx)
-	defer cancel()
-	first, woken := make(chan error, 1), make(chan struct{}, 1)
-	running.Go(func() {
-		w := waiter{c: q.c, me: me}
-		err := w.wait(waiting, waitForPrevious, func(ctx context.Context, path string) (bool, error) {
-			passed, err := w.awaitNode(ctx, path)
-			if w.own == nil {
-				signal(woken)
-			}
-			return passed, err
-		})
-		w.close()
-		first <- err
-	})
-	poll := time.NewTicker(queuePollInterval)
-	defer poll.Stop()
-	var failures retrylog.Streak
-	for {
-		select {
-		case err := <-first:
-			return nil, err
-		case <-woken:
-		case <-poll.C:
-		}
-		// An outage does not fail a waiting Take.
-		d, err := q.take(patience.Endless(ctx))
-		if d != nil || err != nil && !client.Retryable(err) {
-			return d, err
-		}
-		failures.Note("take", q.path, err)
-	}
-}
-
-// concerns reports whether there may be an item to take after an event.
-func (q *Queue) concerns(e client.Event) bool {
-	switch e.Type {
-	case client.EventCreated: // only a new item counts, not a claim or a consumer
-		return nodepath.Parent(e.Path) == q.items()
-	case client.EventDeleted: // deleting a claim or a delay node frees its item
-		return nodepath.Parent(nodepath.Parent(e.Path)) == q.items()
-	}
-	return e.Type == client.EventGap
+	return jobs[0], nil
 }
 
 func (q *Queue) items() string { return nodepath.Join(q.path, itemsName) }
+
+// children iterates over the children of the items node whose names start with prefix. There are
+// usually none, so the first page is small.
+func (q *Queue) children(ctx context.Context, prefix string, options ...client.ReadOption) iter.Seq2[client.Child, error] {
+	return func(yield func(client.Child, error) bool) {
+		for after, limit := prefix, 2; ; limit = min(queuePageMin*limit, queuePageMax) {
+			page, err := q.c.ChildrenPage(ctx, q.items(), after, limit, options...)
+			if err != nil && !errors.Is(err, client.ErrNoNode) {
+				yield(client.Child{}, err)
+			}
+			for _, child := range page.Children {
+				after = child.Name
+				if !strings.HasPrefix(child.Name, prefix) || !yield(child, nil) {
+					return
+				}
+			}
+			if !page.More {
+				return
+			}
+		}
+	}
+}
 
 // A Delivery is a [Hold] on a queue item. Its context is canceled before another consumer can claim
 // the item. [Hold.Release] requeues the item.
@@ -278,7 +225,7 @@ type Delivery struct {
 	data    []byte
 	attempt int64
 
-	triedToEnd   atomic.Bool // Ack, Retry or Move was called, successfully or not
+	triedToEnd   atomic.Bool // a method that ends the delivery was called, successfully or not
 	endedByWrite atomic.Bool
 
 	stopped func() bool // see [queueitem.WithRefunds]; nil unless a worker has taken the item
@@ -288,12 +235,12 @@ type Delivery struct {
 func (d *Delivery) Data() []byte { return d.data }
 
 // ID returns the path that [Queue.Put] returned for the item.
-func (d *Delivery) ID() string {
-	id, _ := queueitem.Split(d.item.path)
-	return id
-}
+func (d *Delivery) ID() string { return queueitem.ID(d.item.path) }
 
-// ItemPath returns the item's path. It equals [Delivery.ID] until the first [Delivery.Retry].
+// Origin returns the path of the queue to which the item was added.
+func (d *Delivery) Origin() string { return queueitem.QueueOf(d.ID()) }
+
+// ItemPath returns the item's path. It equals [Delivery.ID] until the item is retried or moved.
 func (d *Delivery) ItemPath() string { return d.item.path }
 
 // Attempt returns the item's delivery count, starting at 1. A redelivered item may have been partly
@@ -311,21 +258,27 @@ func (d *Delivery) Ack(ctx context.Context, ops ...client.Op) ([]client.Result, 
 	if err != nil {
 		return nil, err
 	}
+	queueitem.ForgetFailures(ctx, d.c, d.item.path)
 	return results[:len(ops)], nil
 }
 
 // end commits operations that delete the claim.
 func (d *Delivery) end(ctx context.Context, ops []client.Op) (results []client.Result, err error) {
-	err = retryWhile(ctx, "commit", d.queue.path, func() (err error) {
+	err = d.queue.outlastThrottling(ctx, d.Hold, func() (err error) {
 		results, err = d.commitAndEnd(ctx, ops...)
 		return err
-	}, func(err error) bool {
-		// A switch-over waits for the claim, so the worker must not wait for the switch-over.
-		throttled := errors.Is(err, client.ErrThrottled) && !isFrozen(err)
-		return d.queue.savesAttempts && throttled && d.Err() == nil
 	})
 	if err == nil {
 		d.endedByWrite.Store(true)
 	}
 	return results, err
+}
+
+// outlastThrottling calls write. A worker repeats it for as long as it is throttled and h is held.
+func (q *Queue) outlastThrottling(ctx context.Context, h *Hold, write func() error) error {
+	return retryWhile(ctx, "commit", q.path, write, func(err error) bool {
+		// A switch-over waits for the claim, so the worker must not wait for the switch-over.
+		throttled := errors.Is(err, client.ErrThrottled) && !isFrozen(err)
+		return q.savesAttempts && throttled && h.Err() == nil && ctx.Err() == nil
+	})
 }

@@ -12,59 +12,75 @@ import (
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
-// Cancel removes a waiting or delayed item, even if it has been retried. id is the path that
-// [Queue.Put] returned, or its last component. Cancel fails with [ErrHeld] if a consumer has
-// claimed the item, and with [client.ErrNoNode] if the queue has no such item that meets the
-// guards.
+// Cancel removes a waiting, delayed or failed item. id is the path that [Queue.Put] returned, or its
+// last component. Cancel fails with [ErrHeld] if a consumer has claimed the item, and with
+// [client.ErrNoNode] if the queue has no such item that meets the guards.
 func (q *Queue) Cancel(ctx context.Context, id string, guards ...client.WriteOption) error {
-	return q.CancelThrough(ctx, q.c.Multi, id, guards...)
-}
-
-// CancelThrough is like [Queue.Cancel], but writes through commit, which it may call more than
-// once.
-func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string, guards ...client.WriteOption) error {
-	path, err := q.itemPath("cancel", strings.TrimPrefix(id, q.items()+"/"))
-	if err != nil {
-		return err
-	}
-	id, _ = queueitem.Split(path)
-	for tried := ""; ; tried = path {
-		path, err = q.locate(ctx, id)
-		switch {
-		case err != nil:
-		case path == "":
-			err = fmt.Errorf("%w: the item %s is not in the queue", client.ErrNoNode, nodepath.Name(id))
-		case path == tried:
+	for tried := ""; ; {
+		path, err := q.locate(ctx, id)
+		if err == nil && path == tried {
 			err = fmt.Errorf("%w: the item %s does not match the given data or guard", client.ErrNoNode, nodepath.Name(id))
 		}
 		if err != nil {
 			return failed("cancel", q.path, err)
 		}
-		_, err = commit(ctx, client.CheckOp(path, guards...),
+		_, err = q.write(ctx, client.CheckOp(path, guards...),
 			client.AbsentOp(nodepath.Join(path, claimName)), client.DeleteTreeOp(path))
-		if errors.Is(err, client.ErrNodeExists) {
-			err = fmt.Errorf("%w: a consumer has claimed the item %s", ErrHeld, nodepath.Name(id))
-		}
-		if !isConflict(err) { // on a conflict, look again: Retry may have renamed the item
+		switch {
+		case err == nil:
+			queueitem.ForgetFailures(ctx, q.c, path)
+			return nil
+		case errors.Is(err, client.ErrNodeExists):
+			return failed("cancel", q.path, fmt.Errorf("%w: a consumer has claimed the item %s", ErrHeld, nodepath.Name(id)))
+		case !isConflict(err):
 			return failed("cancel", q.path, err)
 		}
+		tried = path // look again, because the item may have been renamed
 	}
 }
 
-// locate returns the current path of the item with the given ID, or "". It looks for the item under
-// its original name first and under a retry name second. [Delivery.Retry] never restores the
-// original name, so this order cannot miss an item that is renamed concurrently.
+// CancelThrough is like [Queue.Cancel], but writes through commit, which it may call more than
+// once.
+func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string, guards ...client.WriteOption) error {
+	return q.Through(commit).Cancel(ctx, id, guards...)
+}
+
+// locate returns the current path of an item. id is its ID or path, or the last component of either.
+//
+// It looks under the original name first, which an item never gets back. It looks among the retry
+// names twice, because a concurrent requeue can move an item from the failed names to those.
 func (q *Queue) locate(ctx context.Context, id string) (string, error) {
-	if _, there, err := q.c.Exists(ctx, id, linearizable); there || err != nil {
-		return id, err
+	name := id[strings.LastIndexByte(id, '/')+1:]
+	given, _ := queueitem.Unfailed(nodepath.Join(q.items(), name))
+	if sequence(nodepath.Name(given)) == "" || name != id && !strings.HasPrefix(id, "/") {
+		return "", fmt.Errorf("%w: invalid item ID %q", client.ErrBadArguments, id)
 	}
-	retried := nodepath.Name(id) + layout.RetryInfix
-	page, err := q.c.ChildrenPage(ctx, q.items(), retried, 1, local)
-	if errors.Is(err, client.ErrNoNode) {
-		return "", nil
+	wanted := queueitem.ID(given)
+	if name != id {
+		wanted = queueitem.ID(id)
 	}
-	if len(page.Children) == 0 || !strings.HasPrefix(page.Children[0].Name, retried) {
-		return "", err
+	original := nodepath.Join(q.items(), nodepath.Name(wanted))
+	if _, there, err := q.c.Exists(ctx, original, linearizable); err != nil || there && original == wanted {
+		return original, err
 	}
-	return nodepath.Join(q.items(), page.Children[0].Name), nil
+	namesakes := map[string]string{} // paths by ID, of the items from other queues that have the name
+	retried := nodepath.Name(wanted) + layout.RetryInfix
+	for _, prefix := range []string{retried, queueitem.FailedPrefix + retried, retried} {
+		for child, err := range q.children(ctx, prefix, local) {
+			path := nodepath.Join(q.items(), child.Name)
+			if err != nil || queueitem.ID(path) == wanted {
+				return path, err
+			}
+			if name == nodepath.Name(wanted) && name == id {
+				namesakes[queueitem.ID(path)] = path
+			}
+		}
+	}
+	if len(namesakes) > 1 {
+		return "", fmt.Errorf("%w: several items are named %s; give the whole ID", client.ErrBadArguments, name)
+	}
+	for _, path := range namesakes {
+		return path, nil
+	}
+	return "", fmt.Errorf("%w: the item %s is not in the queue", client.ErrNoNode, name)
 }

@@ -5,81 +5,132 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"sync"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
-// If all consumers claim the first free item, only one succeeds per round trip. After a collision
-// each consumer therefore creates a ticket, an ephemeral sequential node, and the owner of the kth
-// ticket claims the kth free item. The transaction that claims an item also deletes the consumer's
-// ticket. One ticket and one free item thus disappear together, so the other consumers keep their
-// assigned items and all can proceed in parallel. Tickets only avoid collisions; the claim node
-// alone decides who owns an item.
+// If all consumers claim the first free items, only one succeeds per round trip. After a collision
+// each consumer therefore creates a ticket, an ephemeral sequential node that says how many items it
+// wants, and skips the items that the earlier tickets want. The transaction that claims the items
+// also deletes the consumer's ticket. A ticket and its items thus disappear together, so the other
+// consumers keep their assigned items and all can proceed in parallel. Tickets only avoid
+// collisions; the claim node alone decides who owns an item.
 const (
 	ticketsName  = "tickets"
 	ticketPrefix = layout.TicketPrefix
 )
 
-// take claims the first item that is neither claimed nor assigned to another consumer's ticket. It
-// returns nil if there is none.
-func (q *Queue) take(ctx context.Context) (*Delivery, error) {
-	free, _, err := q.free(ctx, 1)
+// A taker is one call that claims items, all in one transaction.
+type taker struct {
+	*Queue
+	count  int              // the most items to claim
+	policy queueitem.Policy // identifies suspects
+	acks   *ackBatch        // applied together with the claims; may be nil
+	proxy  CommitFunc       // writes the claims for another session; nil for the client's own
+
+	nextRun time.Time // when to look at the schedules again; zero if there are none
+}
+
+// A freeItem is an item that had no claim when it was listed.
+type freeItem struct {
+	node
+	bytes   int64
+	attempt int64 // of its next delivery
+}
+
+// take claims the first items that are neither claimed nor assigned to another consumer's ticket.
+func (t *taker) take(ctx context.Context) (_ []*Delivery, err error) {
+	if t.nextRun, err = t.runSchedules(ctx); err != nil {
+		return nil, err
+	}
+	free, _, err := t.free(ctx, t.count)
 	if len(free) == 0 {
 		return nil, err
 	}
-	tickets := nodepath.Join(q.path, ticketsName)
-	_, contended, err := q.c.Exists(ctx, tickets, local)
+	free = t.batch(free)
+	tickets := nodepath.Join(t.path, ticketsName)
+	_, contended, err := t.c.Exists(ctx, tickets, local)
 	if err != nil && !errors.Is(err, client.ErrNoAuth) {
 		return nil, err
 	}
 	if err == nil && !contended {
-		if d, err := q.claim(ctx, free[0], client.AbsentOp(tickets)); !isConflict(err) {
-			return d, err
+		if jobs, err := t.claim(ctx, free, client.AbsentOp(tickets)); !isConflict(err) {
+			return jobs, err
 		}
 	}
-	entered, err := q.joinLine(ctx, tickets, ticketPrefix)
+	entered, err := t.joinLine(ctx, tickets, ticketPrefix, ticketData(len(free)))
 	if errors.Is(err, client.ErrNoAuth) {
-		return q.takeWithoutTicket(ctx)
+		return t.takeWithoutTicket(ctx)
 	} else if err != nil {
 		return nil, err
 	}
-	d, err := q.takeWithTicket(ctx, entered.contenders[0], entered.ahead)
+	jobs, err := t.takeWithTicket(ctx, entered.contenders[0], entered.ahead*len(free), len(free))
 	switch {
 	case err != nil:
-		withdraw(ctx, q.c, entered.contenders)
-	case d == nil:
-		err = releaseWhileAlive(ctx, q.c, q.path, "the ticket will be", new(releaser), func(ctx context.Context) error {
-			return withdrawNodes(ctx, q.c, nodesOf(entered.contenders))
+		withdraw(ctx, t.c, entered.contenders)
+	case jobs == nil:
+		err = releaseWhileAlive(ctx, t.c, t.path, "the ticket will be", new(releaser), func(ctx context.Context) error {
+			return withdrawNodes(ctx, t.c, nodesOf(entered.contenders))
 		})
 		if errors.Is(err, client.ErrSuspect) {
 			err = nil // Take keeps waiting through an outage
 		}
 	}
-	return d, err
+	return jobs, err
+}
+
+// batch returns the first of the free items, and the following ones that one transaction may claim
+// with it. A suspect is claimed alone; see [queueitem.Policy.IsSuspect].
+func (t *taker) batch(free []freeItem) []freeItem {
+	var bytes int64
+	for i, item := range free {
+		bytes += item.bytes
+		if bytes > wire.DataMax || t.policy.IsSuspect(item.path, item.attempt) {
+			return free[:max(i, 1)]
+		}
+	}
+	return free
+}
+
+// ticketData returns the data of a ticket for n items.
+func ticketData(n int) []byte {
+	if n == 1 {
+		return nil
+	}
+	return strconv.AppendInt(nil, int64(n), 10)
+}
+
+// ticketSize is the inverse of [ticketData].
+func ticketSize(data []byte) int {
+	n, _ := strconv.Atoi(string(data))
+	return min(max(n, 1), queueitem.TakesMax)
 }
 
 // joinLine adds a consumer or a ticket to line.
-func (q *Queue) joinLine(ctx context.Context, line, prefix string) (lineEntry, error) {
+func (q *Queue) joinLine(ctx context.Context, line, prefix string, data []byte) (lineEntry, error) {
 	if q.savesAttempts { // a worker joins again in the next session
 		ctx = patience.Restored(ctx)
 	}
-	return joinLines(ctx, q.c, []string{line}, prefix, nil, "")
+	return joinLines(ctx, q.c, []string{line}, prefix, data, "")
 }
 
 // takeWithoutTicket is like take for a consumer that lacks permission to create tickets.
-func (q *Queue) takeWithoutTicket(ctx context.Context) (*Delivery, error) {
+func (t *taker) takeWithoutTicket(ctx context.Context) ([]*Delivery, error) {
 	for retry := newBackoff(); ; {
-		free, _, err := q.free(ctx, 1)
+		free, _, err := t.free(ctx, t.count)
 		if len(free) == 0 {
 			return nil, err
 		}
-		if d, err := q.claim(ctx, free[0]); !isConflict(err) {
-			return d, err
+		if jobs, err := t.claim(ctx, t.batch(free)); !isConflict(err) {
+			return jobs, err
 		}
 		if _, err := retry.wait(ctx); err != nil {
 			return nil, err
@@ -89,9 +140,10 @@ func (q *Queue) takeWithoutTicket(ctx context.Context) (*Delivery, error) {
 
 // free returns up to n ready items in order, and the zxid of the read. The server's selection is
 // only a preference, so claimed and delayed items are filtered out here too.
-func (q *Queue) free(ctx context.Context, n int) (free []node, at client.Zxid, _ error) {
+func (q *Queue) free(ctx context.Context, n int) (free []freeItem, at client.Zxid, _ error) {
+	items := q.items()
 	for after, limit := "", n; ; limit = max(4*limit, queuePageMin) {
-		page, err := q.c.ChildrenPage(ctx, q.items(), after, min(limit, queuePageMax),
+		page, err := q.c.ChildrenPage(ctx, items, after, min(limit, queuePageMax),
 			local, client.WithStats(), client.PreferReadyItems(), client.WithZxid(&at))
 		if errors.Is(err, client.ErrNoNode) {
 			return nil, at, nil
@@ -103,9 +155,10 @@ func (q *Queue) free(ctx context.Context, n int) (free []node, at client.Zxid, _
 			switch {
 			case item.Stat.NumChildren > 0 || sequence(item.Name) == "":
 			case !isUnreadable(item):
-				free = append(free, node{path: nodepath.Join(q.items(), item.Name), czxid: item.Stat.Czxid})
+				path := nodepath.Join(items, item.Name)
+				free = append(free, freeItem{node{path: path, czxid: item.Stat.Czxid}, item.Stat.DataLength, queueitem.NextAttempt(path, item.Stat)})
 			case len(free) == 0:
-				return nil, 0, unreadableError(q.items())
+				return nil, 0, unreadableError(items)
 			}
 			if len(free) == n {
 				return free, at, nil
@@ -117,22 +170,22 @@ func (q *Queue) free(ctx context.Context, n int) (free []node, at client.Zxid, _
 	}
 }
 
-// takeWithTicket claims the item assigned to ticket. ahead is the number of earlier tickets when it
-// was created. If all items are claimed, it returns nil without deleting the ticket.
-func (q *Queue) takeWithTicket(ctx context.Context, ticket contender, ahead int) (*Delivery, error) {
+// takeWithTicket claims the items assigned to a ticket for n items. ahead estimates how many items
+// the earlier tickets want. If all items are claimed, it returns nil without deleting the ticket.
+func (t *taker) takeWithTicket(ctx context.Context, ticket contender, ahead, n int) ([]*Delivery, error) {
 	for retry, attempts := newBackoff(), 1; ; attempts++ {
-		var free []node
+		var free []freeItem
 		var err error
-		if attempts > queueTicketAttempts { // the owners of the tickets ahead may be dead
-			ahead = 0
-		}
-		free, ahead, err = q.assignment(ctx, ticket, ahead)
+		free, ahead, err = t.assignment(ctx, ticket, ahead, n)
 		if len(free) == 0 {
 			return nil, err
 		}
+		if attempts > queueTicketAttempts { // the owners of the tickets ahead may be dead
+			ahead = 0
+		}
 		if ahead < len(free) {
-			if d, err := q.claim(ctx, free[ahead], ticket.deleteOp()); !isConflict(err) {
-				return d, err
+			if jobs, err := t.claim(ctx, t.batch(free[ahead:min(ahead+n, len(free))]), ticket.deleteOp()); !isConflict(err) {
+				return jobs, err
 			}
 		}
 		if _, err := retry.wait(ctx); err != nil {
@@ -141,72 +194,120 @@ func (q *Queue) takeWithTicket(ctx context.Context, ticket contender, ahead int)
 	}
 }
 
-// assignment returns the unclaimed items through the one assigned to ticket, and the current number
-// of earlier tickets, capped at ahead.
-func (q *Queue) assignment(ctx context.Context, ticket contender, ahead int) ([]node, int, error) {
+// assignment returns the unclaimed items through the n that are assigned to ticket, and how many
+// items the earlier tickets want. ahead is an estimate of that number.
+func (q *Queue) assignment(ctx context.Context, ticket contender, ahead, n int) ([]freeItem, int, error) {
 	// The tickets and the items are read separately. If another consumer claims an item between the
-	// two reads, they disagree and this ticket maps to the wrong item. The reads are sent
+	// two reads, they disagree and this ticket maps to the wrong items. The reads are sent
 	// concurrently to make that rare, and are retried if their zxids differ.
 	for attempts := 1; ; attempts++ {
-		var names []string
-		var namesAt client.Zxid
-		var namesErr error
+		var tickets client.Page
+		var ticketsAt client.Zxid
+		var ticketsErr error
 		var reading sync.WaitGroup
-		reading.Go(func() { names, _, namesErr = q.c.Children(ctx, ticket.line, local, client.WithZxid(&namesAt)) })
-		free, at, err := q.free(ctx, ahead+1)
+		reading.Go(func() {
+			tickets, ticketsErr = q.c.ChildrenPage(ctx, ticket.line, "", 0, local, client.WithData(), client.WithZxid(&ticketsAt))
+		})
+		listed := ahead + n
+		free, at, err := q.free(ctx, listed)
 		reading.Wait()
-		if errors.Is(namesErr, client.ErrNoNode) {
-			namesErr = nil
+		if errors.Is(ticketsErr, client.ErrNoNode) {
+			ticketsErr = nil
 		}
-		if err = cmp.Or(err, namesErr); err != nil {
+		if err = cmp.Or(err, ticketsErr); err != nil {
 			return nil, 0, err
 		}
-		ahead = min(ahead, slices.Index(names, ticket.name))
-		if ahead < 0 {
+		own := slices.IndexFunc(tickets.Children, func(other client.Child) bool { return other.Name == ticket.name })
+		if own < 0 && !tickets.More {
 			return nil, 0, ticket.lossError(q.c)
 		}
-		if at == namesAt || ahead == 0 || attempts == queueTicketAttempts {
+		ahead = 0
+		for _, earlier := range tickets.Children[:max(own, 0)] {
+			ahead += ticketSize(earlier.Data)
+		}
+		complete := ahead+n <= listed || len(free) < listed
+		if complete && (at == ticketsAt || ahead == 0) || attempts == queueTicketAttempts {
 			return free, ahead, nil
 		}
 	}
 }
 
-// claim creates the item's claim node. The operations in also are applied in the same transaction.
-func (q *Queue) claim(ctx context.Context, item node, also ...client.Op) (*Delivery, error) {
-	ops := append(also, item.checkOp(),
-		client.CreateOp(nodepath.Join(item.path, claimName), nil, client.Ephemeral()), client.GetOp(item.path))
-	delivery := func(results []client.Result) (*Delivery, []contender) {
-		made, read := results[len(ops)-2], results[len(ops)-1]
-		d := &Delivery{queue: q, item: item, data: read.Data, attempt: queueitem.Attempt(item.path, read.Stat), stopped: queueitem.Refunds(ctx)}
-		return d, []contender{newContender(item.path, made)}
+// claim claims items, or only the first if the service rejects them together. The operations in also
+// are applied in the same transaction.
+func (t *taker) claim(ctx context.Context, items []freeItem, also ...client.Op) ([]*Delivery, error) {
+	jobs, err := t.claimAll(ctx, items, also)
+	// A later item may be forbidden, or the claims may not all fit into a quota.
+	if _, rejected := err.(*client.Error); rejected && len(items) > 1 && !isConflict(err) && client.NotApplied(err) {
+		return t.claimAll(ctx, items[:1], also)
 	}
-	if q.commit != nil {
-		results, err := q.commit(ctx, ops...)
+	return jobs, err
+}
+
+func (t *taker) claimAll(ctx context.Context, items []freeItem, also []client.Op) ([]*Delivery, error) {
+	const opsPerItem = 3
+	ops := append(make([]client.Op, 0, len(also)+opsPerItem*len(items)), also...)
+	for _, item := range items {
+		ops = append(ops, item.checkOp(),
+			client.CreateOp(nodepath.Join(item.path, claimName), nil, client.Ephemeral()), client.GetOp(item.path))
+	}
+	write := func(writing context.Context, commit CommitFunc) (jobs []*Delivery, claims []contender, _ error) {
+		results, err := t.acks.commitWith(writing, commit, ops)
+		if err != nil {
+			return nil, nil, err
+		}
+		for i, item := range items {
+			made, read := results[len(also)+opsPerItem*i+1], results[len(also)+opsPerItem*i+2]
+			jobs = append(jobs, &Delivery{
+				queue: t.Queue, item: item.node, data: read.Data, attempt: queueitem.Attempt(item.path, read.Stat), stopped: queueitem.Refunds(ctx),
+			})
+			claims = append(claims, newContender(item.path, made))
+		}
+		return jobs, claims, nil
+	}
+	if t.proxy != nil {
+		jobs, claims, err := write(ctx, t.proxy)
+		for i, job := range jobs {
+			job.Hold = &Hold{nodes: []node{claims[i].node}} // only identifies the claim
+		}
+		return jobs, err
+	}
+	acquire := func(committed context.Context) ([]*Delivery, error) {
+		jobs, claims, err := write(committed, t.c.Multi)
+		if err == nil {
+			err = t.hold(ctx, jobs, claims)
+		}
 		if err != nil {
 			return nil, err
 		}
-		d, claimed := delivery(results)
-		d.Hold = &Hold{nodes: nodesOf(claimed)} // only identifies the claim
-		return d, nil
+		return jobs, nil
 	}
-	acquire := func(committed context.Context) (*Delivery, error) {
-		results, err := q.c.Multi(committed, ops...)
-		if err != nil {
-			return nil, err
+	if t.savesAttempts {
+		if ctx.Err() != nil {
+			return nil, contextError(ctx)
 		}
-		d, claimed := delivery(results)
-		if d.Hold, err = confirmHold(context.WithoutCancel(ctx), q.c, "take", q.path, claimed); err != nil {
-			return nil, errors.Join(err, withdrawNodes(detach(ctx), q.c, nodesOf(claimed)))
-		}
-		return d, nil
-	}
-	if q.savesAttempts && ctx.Err() == nil {
 		return acquire(patience.Committed(ctx))
 	}
-	return acquireOrUndo(ctx, acquire, func(ctx context.Context, d *Delivery) error {
-		if d.stopped != nil {
-			return d.refund(ctx)
+	return acquireOrUndo(ctx, acquire, func(ctx context.Context, jobs []*Delivery) error {
+		if jobs[0].stopped != nil { // only a worker claims more than one
+			return jobs[0].refund(ctx)
 		}
-		return d.Release(ctx)
+		return jobs[0].Release(ctx)
 	})
+}
+
+// hold gives each job a hold on its claim. If that fails for one, it withdraws all the claims.
+func (t *taker) hold(ctx context.Context, jobs []*Delivery, claims []contender) (err error) {
+	for i, job := range jobs {
+		if t.savesAttempts {
+			claims[i].watchDelay = claimWatchDelay
+		}
+		job.Hold, err = confirmHold(context.WithoutCancel(ctx), t.c, "take", t.path, claims[i:i+1])
+		if err != nil {
+			for _, held := range jobs[:i] {
+				held.cancel(err)
+			}
+			return errors.Join(err, withdrawNodes(detach(ctx), t.c, nodesOf(claims)))
+		}
+	}
+	return nil
 }

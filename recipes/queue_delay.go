@@ -38,19 +38,26 @@ func (q *Queue) PutAfter(ctx context.Context, delay time.Duration, data []byte, 
 }
 
 // PutAfterOps returns the operations of [Queue.PutAfter] for the caller's transaction. The result
-// of the first operation contains the item's path.
+// of the first operation contains the item's ID.
 //
 // The item's name is derived from key, or random if key is empty. Pass a key that is unique to the
 // item if the transaction must be the same each time, as under [client.WithIdempotencyKey].
 func (q *Queue) PutAfterOps(key string, delay time.Duration, data []byte, options ...PutOption) ([]client.Op, error) {
-	priority, err := q.priority(options)
-	if err == nil {
-		err = q.checkDelay("put", delay)
+	o := putOptions{priority: queueitem.PriorityDefault}
+	for _, option := range options {
+		option(&o)
 	}
-	if err != nil {
+	if err := o.validate(); err != nil {
+		return nil, &Error{Op: "put", Path: q.path, Err: client.ErrBadArguments, Detail: err.Error()}
+	}
+	if err := q.checkDelay("put", delay); err != nil {
 		return nil, err
 	}
-	return queueitem.PutOps(q.path, key, delay, data, priority, nil), nil
+	ops := queueitem.PutOps(q.path, key, delay, data, o.priority)
+	if o.keyed {
+		ops[0] = client.WithJobKey(ops[0], o.key, min(max(delay, 0)+o.keep, DelayMax))
+	}
+	return ops, nil
 }
 
 // Retry returns the item to the queue, where no consumer receives it before delay has passed. It
@@ -81,20 +88,14 @@ func (q *Queue) RetryOps(ctx context.Context, claim string, delay time.Duration)
 	if delay <= 0 {
 		return []client.Op{client.DeleteOp(claim)}, nil
 	}
-	item, err := q.readClaimed(ctx, nodepath.Parent(claim))
+	item, err := queueitem.Read(ctx, q.c, nodepath.Parent(claim))
+	if errors.Is(err, client.ErrNoNode) {
+		err = ErrLost
+	}
 	if err != nil {
 		return nil, failed("retry", q.path, err)
 	}
 	return item.RetryOps(delay), nil
-}
-
-// readClaimed returns the claimed item at path, or [ErrLost] if it is gone.
-func (q *Queue) readClaimed(ctx context.Context, path string) (queueitem.Item, error) {
-	item, err := queueitem.Read(ctx, q.c, path)
-	if errors.Is(err, client.ErrNoNode) {
-		err = ErrLost
-	}
-	return item, err
 }
 
 func (q *Queue) checkDelay(op string, delay time.Duration) error {

@@ -23,6 +23,7 @@ const (
 	ItemReady   ItemState = "ready"   // consumers can take it
 	ItemClaimed ItemState = "claimed" // a consumer is processing it
 	ItemDelayed ItemState = "delayed" // it is not due yet
+	ItemFailed  ItemState = "failed"  // it waits for [Queue.Requeue] or [Queue.Cancel]
 	ItemBlocked ItemState = "blocked" // it has an unreadable or unrecognized child node
 )
 
@@ -41,10 +42,14 @@ type ItemInfo struct {
 }
 
 // ID returns the path that [Queue.Put] returned for the item.
-func (i ItemInfo) ID() string {
-	id, _ := queueitem.Split(i.Path)
-	return id
-}
+func (i ItemInfo) ID() string { return queueitem.ID(i.Path) }
+
+// Origin returns the path of the queue to which the item was added.
+func (i ItemInfo) Origin() string { return queueitem.QueueOf(i.ID()) }
+
+// From returns the path of the queue out of which a consumer moved the item, or "". It is where
+// [Queue.Requeue] sends an item of a [WorkerOptions.FailedQueue].
+func (i ItemInfo) From() string { return queueitem.From(i.Path) }
 
 // Items iterates over a snapshot of the queue's items, sorted by name. Its last element is
 // [client.ErrNoAuth] if an item was unreadable, or another error from [client.Client.List].
@@ -67,7 +72,7 @@ func (q *Queue) Items(ctx context.Context) iter.Seq2[ItemInfo, error] {
 				item.addChild(n)
 			case items:
 				unlisted--
-				if sequence(n.Path) == "" { // not an item; consumers ignore it too
+				if live, _ := queueitem.Unfailed(n.Path); sequence(live) == "" { // not an item; consumers ignore it too
 					continue
 				}
 				if item.Path != "" && !yield(item, nil) {
@@ -87,13 +92,18 @@ func (q *Queue) Items(ctx context.Context) iter.Seq2[ItemInfo, error] {
 
 func newItemInfo(n client.Entry) ItemInfo {
 	item := ItemInfo{Name: nodepath.Name(n.Path), Path: n.Path, Stat: n.Stat, State: ItemReady}
-	priority, _, _ := strings.Cut(item.Name, "-")
+	live, failed := queueitem.Unfailed(n.Path)
+	priority, _, _ := strings.Cut(nodepath.Name(live), "-")
 	item.Priority, _ = strconv.Atoi(priority)
+	if failed {
+		item.State = ItemFailed
+		_, item.Attempts = queueitem.Split(live)
+		return item
+	}
 	if n.Stat.NumChildren > 0 {
 		item.State = ItemBlocked
 	}
-	atNextClaim := client.Stat{Cversion: n.Stat.Cversion + n.Stat.NumChildren + 1}
-	item.Attempts = queueitem.Attempt(n.Path, atNextClaim) - 1
+	item.Attempts = queueitem.NextAttempt(n.Path, n.Stat) - 1
 	return item
 }
 
@@ -139,7 +149,9 @@ const (
 	queueSearchPage = 100    // small, because any items on a page are fetched only to be skipped
 )
 
-// FindQueues returns the paths of the queues at or below root that have items or waiting consumers.
+// FindQueues returns the paths of the queues at or below root that have items, schedules or waiting
+// consumers, or are paused.
+//
 // complete is false if nodes were unreadable, or if the search stopped after 20,000 nodes other
 // than items and idle queues. It fails like [client.Client.List], except that root need not exist.
 func FindQueues(ctx context.Context, c *client.Client, root string) (paths []string, complete bool, err error) {
@@ -161,14 +173,26 @@ func FindQueues(ctx context.Context, c *client.Client, root string) (paths []str
 			after = n.Path
 			part := nodepath.Parent(n.Path)
 			inQueue := nodepath.Name(part) == consumersName && strings.HasPrefix(nodepath.Name(n.Path), takePrefix)
-			if layout.IsItem(n.Path) {
+			queue := nodepath.Parent(part)
+			switch name := nodepath.Name(n.Path); {
+			case layout.IsItem(n.Path):
 				inQueue = true
 				after = nodepath.Join(part, ":") // skips all names that start with a digit
 				delete(missing, part)
-			} else {
+			case layout.MayHoldItems(part) && (strings.HasPrefix(name, queueitem.FailedPrefix) || strings.HasPrefix(name, cursorPrefix)):
+				inQueue = true
+				after = nodepath.Join(part, queueitem.OwnPrefix+"~")
+				delete(missing, part)
+			case queueitem.IsRecord(n.Path):
+				after = nodepath.Join(part, "\U0010ffff") // skips the queue's other errors or keys
+				delete(missing, part)
+			default:
 				missing.add(&n)
+				if name == layout.PausedName {
+					inQueue, queue = true, part
+				}
 			}
-			if queue := nodepath.Parent(part); inQueue && !found[queue] {
+			if inQueue && !found[queue] {
 				found[queue] = true
 				paths = append(paths, queue)
 			}

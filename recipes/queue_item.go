@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,50 +23,51 @@ type Item struct {
 }
 
 // ID returns the path that [Queue.Put] returned for the item.
-func (i Item) ID() string {
-	id, _ := queueitem.Split(i.Path)
-	return id
-}
+func (i Item) ID() string { return queueitem.ID(i.Path) }
 
 // TakeFor is like [Queue.Take], or like [Queue.TryTake] if wait is false, but claims the item on
 // behalf of another session by writing the claim through commit. The consumer and ticket nodes,
 // which are needed only during the call, belong to the session of q's client, so they do not
 // outlive this process.
 func (q *Queue) TakeFor(ctx context.Context, wait bool, commit CommitFunc) (Item, error) {
-	through := &Queue{c: q.c, path: q.path, commit: commit}
-	take := through.TryTake
-	if wait {
-		take = through.Take
+	taken, _, err := q.ExchangeFor(ctx, Exchange{Take: 1, Wait: wait}, commit)
+	if len(taken) == 0 {
+		return Item{}, cmp.Or(err, failed("take", q.path, ErrEmpty))
 	}
-	d, err := take(ctx)
-	if err != nil {
-		return Item{}, err
-	}
-	return Item{Path: d.item.path, Claim: d.Path(), Fence: d.Fence(), Data: d.data, Attempt: d.attempt}, nil
+	return taken[0], nil
 }
 
 // Claimed returns the item that the client's session claimed in transaction fence. It fails with
 // [ErrLost] if that claim no longer exists.
 func (q *Queue) Claimed(ctx context.Context, fence client.Zxid) (Item, error) {
+	items, err := q.AllClaimed(ctx, fence)
+	if len(items) == 0 {
+		return Item{}, cmp.Or(err, failed("take", q.path, ErrLost))
+	}
+	return items[0], nil
+}
+
+// AllClaimed returns the items that the client's session claimed in transaction fence and still
+// holds.
+func (q *Queue) AllClaimed(ctx context.Context, fence client.Zxid) (items []Item, _ error) {
 	claims, err := q.c.Ephemerals(ctx, q.items(), linearizable)
 	if err != nil {
-		return Item{}, failed("take", q.path, err)
+		return nil, failed("take", q.path, err)
 	}
 	for _, claim := range claims {
 		path := nodepath.Parent(claim)
 		found, _, err := q.c.MultiRead(ctx, []client.ReadOp{client.ExistsOf(claim), client.GetOf(path)}, local)
 		if err == nil && found[0].Stat.Czxid == fence {
-			item := Item{Path: path, Claim: claim, Fence: fence, Data: found[1].Data, Attempt: queueitem.Attempt(path, found[1].Stat)}
-			return item, failed("take", q.path, found[1].Err)
-		}
-		if err == nil && !errors.Is(found[0].Err, client.ErrNoNode) {
+			items = append(items, Item{Path: path, Claim: claim, Fence: fence, Data: found[1].Data, Attempt: queueitem.Attempt(path, found[1].Stat)})
+			err = found[1].Err
+		} else if err == nil && !errors.Is(found[0].Err, client.ErrNoNode) {
 			err = found[0].Err
 		}
 		if err != nil {
-			return Item{}, failed("take", q.path, err)
+			return nil, failed("take", q.path, err)
 		}
 	}
-	return Item{}, failed("take", q.path, ErrLost)
+	return items, nil
 }
 
 // AckOp returns the operation that removes the item with the given [Item.Claim]. The caller must

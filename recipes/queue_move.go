@@ -13,57 +13,54 @@ import (
 )
 
 // Move atomically removes the item from its queue and adds it to the queue whose path is to. It
-// returns the item's new ID. The item keeps its data, priority and ACL, and its delivery count
-// starts over.
+// returns the item's ID. The item keeps its ID, data, priority, ACL and errors, and its delivery
+// count starts over. [Queue.Requeue] on the other queue moves it back.
 //
 // Move ends the delivery and fails as [Delivery.Ack] does. It fails with [client.ErrNoAuth] if the
 // item's ACL has digest entries that the caller may not read.
 func (d *Delivery) Move(ctx context.Context, to string) (string, error) {
 	d.triedToEnd.Store(true)
-	q := d.queue
+	if err := d.queue.checkTarget("move", to); err != nil {
+		return "", err
+	}
+	var path string
+	err := d.endAs(ctx, "move", func(c queueitem.Claim) (err error) {
+		path, err = c.Move(ctx, to)
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	return queueitem.ID(path), nil
+}
+
+// Move is like [Delivery.Move] for a waiting, delayed or failed item, which does not count as failed
+// in its new queue. The item keeps its remaining delay, as measured by the local clock. See
+// [Queue.Cancel] for the format of id and the errors.
+func (q *Queue) Move(ctx context.Context, id, to string) (string, error) {
 	if err := q.checkTarget("move", to); err != nil {
 		return "", err
 	}
-	item, err := q.readClaimed(ctx, d.item.path)
-	if err != nil {
-		return "", failed("move", q.path, err)
-	}
-	ops, err := item.MoveOps(to, 0)
-	if err != nil {
-		return "", failed("move", q.path, err)
-	}
-	results, err := d.end(ctx, append([]client.Op{client.DeleteOp(d.Path())}, ops...))
-	if err != nil {
-		return "", err
-	}
-	return queueitem.MovedID(results), nil
+	return q.move(ctx, "move", id, func(string) (string, error) { return to, nil })
 }
 
-// Move is like [Delivery.Move] for a waiting or delayed item. The item keeps its remaining delay,
-// as measured by the local clock. See [Queue.Cancel] for the format of id and the errors.
-func (q *Queue) Move(ctx context.Context, id, to string) (string, error) {
-	path, err := q.itemPath("move", strings.TrimPrefix(id, q.items()+"/"))
-	if err == nil {
-		err = q.checkTarget("move", to)
-	}
-	if err != nil {
-		return "", err
-	}
-	id, _ = queueitem.Split(path)
+// move moves an unclaimed item to the queue that target returns for its path.
+func (q *Queue) move(ctx context.Context, op, id string, target func(path string) (string, error)) (string, error) {
 	for retry := newBackoff(); ; {
+		var to string
 		path, err := q.locate(ctx, id)
-		if err == nil && path == "" {
-			err = fmt.Errorf("%w: the item %s is not in the queue", client.ErrNoNode, nodepath.Name(id))
+		if err == nil {
+			to, err = target(path)
 		}
 		if err != nil {
-			return "", failed("move", q.path, err)
+			return "", failed(op, q.path, err)
 		}
 		moved, err := q.moveUnclaimed(ctx, path, to)
 		if !errors.Is(err, errItemChanged) {
-			return moved, failed("move", q.path, err)
+			return moved, failed(op, q.path, err)
 		}
 		if _, err := retry.wait(ctx); err != nil {
-			return "", failed("move", q.path, err)
+			return "", failed(op, q.path, err)
 		}
 	}
 }
@@ -92,9 +89,9 @@ func (q *Queue) moveUnclaimed(ctx context.Context, path, to string) (string, err
 	if err != nil {
 		return "", err
 	}
-	results, err := q.c.Multi(ctx, append(ops, move...)...)
+	results, err := q.write(ctx, append(ops, move...)...)
 	if err == nil {
-		return queueitem.MovedID(results), nil
+		return queueitem.ID(strings.TrimSuffix(results[len(results)-1].Path, "/"+queueitem.NotDueName)), nil
 	}
 	switch rejected, ok := err.(*client.Error); {
 	case !ok || !isConflict(err) || rejected.Index > len(ops):

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"log/slog"
 	"time"
+
+	"github.com/coxswain-io/coxswain/client"
 )
 
 // refundWait is how long a worker tries to return a job without counting the delivery. Unlike a
@@ -35,13 +37,11 @@ func (d *Delivery) refund(ctx context.Context) error {
 func (d *Delivery) refundOrRemove(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, refundWait)
 	defer cancel()
-	err := retryThrottled(limited, "release", d.queue.path, true, func() error {
-		item, err := d.queue.readClaimed(limited, d.item.path)
-		if err == nil {
-			_, err = commit(limited, d.c, d.path, d.Checks(), item.RefundOps())
-		}
+	claim := d.claim("release", func(ctx context.Context, ops []client.Op) error {
+		_, err := commit(ctx, d.c, d.path, d.Checks(), ops)
 		return err
 	})
+	err := retryThrottled(limited, "release", d.queue.path, true, func() error { return claim.Refund(limited) })
 	if err == nil {
 		return nil
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -16,7 +15,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
-	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 )
 
 // WorkerOptions configures [Queue.Consume]. A zero field selects its default.
@@ -24,9 +22,12 @@ type WorkerOptions struct {
 	// Concurrency is how many jobs run at a time. The default is one.
 	Concurrency int
 
-	// MaxAttempts is how many deliveries a job gets before it moves to the queue at the path
-	// FailedQueue. Set both or neither. By default a job is retried forever.
+	// MaxAttempts is how many deliveries a job gets before it fails. By default it is retried
+	// forever.
 	MaxAttempts int
+
+	// FailedQueue is the path of a queue to which failed jobs move. By default they stay in their
+	// own queue; see [Queue.Failed].
 	FailedQueue string
 
 	// RetryDelay is the delay after a job's first attempt, by default a second. It doubles with
@@ -40,43 +41,33 @@ type WorkerOptions struct {
 	StopTimeout time.Duration
 }
 
-// withDefaults applies defaults to o and validates it for a worker on q.
-func (o WorkerOptions) withDefaults(q *Queue) (WorkerOptions, error) {
-	limited := o.MaxAttempts != 0
-	o.Concurrency = cmp.Or(o.Concurrency, 1)
-	o.MaxAttempts = cmp.Or(o.MaxAttempts, math.MaxInt)
-	o.RetryDelay = cmp.Or(o.RetryDelay, retryDelayDefault)
-	o.MaxRetryDelay = cmp.Or(o.MaxRetryDelay, max(o.RetryDelay, maxRetryDelayDefault))
-	o.StopTimeout = cmp.Or(o.StopTimeout, stopTimeoutDefault)
+// policy validates o for a worker on q, and returns what happens to its failing jobs.
+func (o WorkerOptions) policy(q *Queue) (queueitem.Policy, error) {
+	p := queueitem.Policy{
+		MaxAttempts: int64(o.MaxAttempts), FailedQueue: o.FailedQueue, RetryDelay: o.RetryDelay, MaxRetryDelay: o.MaxRetryDelay,
+	}.WithDefaults()
 	var problem string
 	switch {
 	case o.Concurrency < 0 || o.MaxAttempts < 0 || o.RetryDelay < 0 || o.StopTimeout < 0:
 		problem = "Concurrency, MaxAttempts, RetryDelay and StopTimeout must not be negative"
-	case o.MaxRetryDelay < o.RetryDelay || o.MaxRetryDelay > DelayMax:
+	case p.MaxRetryDelay < p.RetryDelay || p.MaxRetryDelay > DelayMax:
 		problem = "MaxRetryDelay must be at least RetryDelay, and both at most 34 years"
-	case limited != (o.FailedQueue != ""):
-		problem = "MaxAttempts and FailedQueue must be set together"
-	case limited:
-		return o, q.checkTarget("consume", o.FailedQueue)
+	case o.FailedQueue != "":
+		return p, q.checkTarget("consume", o.FailedQueue)
 	default:
-		return o, nil
+		return p, nil
 	}
-	return o, &Error{Op: "consume", Path: q.path, Err: client.ErrBadArguments, Detail: problem}
-}
-
-func (o WorkerOptions) delayAfter(attempt int64) time.Duration {
-	if doublings := attempt - 1; o.RetryDelay <= o.MaxRetryDelay>>doublings {
-		return o.RetryDelay << doublings
-	}
-	return o.MaxRetryDelay
+	return p, &Error{Op: "consume", Path: q.path, Err: client.ErrBadArguments, Detail: problem}
 }
 
 // Consume calls handle for each job until ctx is done. If handle returns nil without having called
-// [Delivery.Ack], [Delivery.Retry] or [Delivery.Move], Consume acknowledges the job.
+// [Delivery.Ack], [Delivery.Retry], [Delivery.Postpone], [Delivery.Fail] or [Delivery.Move], Consume
+// acknowledges the job. One write acknowledges the finished jobs and claims their successors, which
+// then share a [Hold.Fence].
 //
 // If handle returns an error, panics or calls [runtime.Goexit], or if one of those calls failed,
-// the job is logged to [slog.Default] and retried after a delay. After its last attempt it moves to
-// the failed queue instead. Deliveries interrupted by a crash count as attempts. While running a
+// the error is logged to [slog.Default] and stored, and the job is retried after a delay. After its
+// last attempt it fails instead. Deliveries interrupted by a crash count as attempts. While running a
 // job that may have caused a crash, Consume takes no other job, for at most ten seconds.
 //
 // If the service throttles one of those calls, it is retried for as long as the job is held.
@@ -86,55 +77,58 @@ func (o WorkerOptions) delayAfter(attempt int64) time.Duration {
 //
 // Once ctx is done, Consume takes no more jobs, and returns nil when the running ones have
 // finished. After StopTimeout it cancels their contexts and does not wait for their handlers. Those
-// jobs go behind the waiting ones and use no attempt. That takes a write per job, for which Consume
-// waits about three seconds, or half a second if the server does not respond. Closing the client
-// before that write makes the attempt count.
+// jobs go behind the waiting ones and use no attempt, up to ten times per job. That takes a write
+// per job, for which Consume waits about three seconds, or half a second if the server does not
+// respond. Closing the client before that write makes the attempt count.
 //
 // If Consume cannot take jobs, for example because it lacks permission or the client has
 // terminated, it also stops, and returns the error. Jobs that it then cancels keep their place and
 // use an attempt. It survives outages and session renewal. If the session expires during a job,
 // the client renews it only with [client.Config.Renew].
 func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Delivery) error, options WorkerOptions) error {
-	options, err := options.withDefaults(q)
+	policy, err := options.policy(q)
 	if err != nil {
 		return err
 	}
 	if handle == nil {
 		return &Error{Op: "consume", Path: q.path, Err: client.ErrBadArguments, Detail: "the handler is nil"}
 	}
-	w := &worker{WorkerOptions: options, queue: &Queue{c: q.c, path: q.path, savesAttempts: true}, handle: handle, gate: newJobGate(options)}
+	w := &worker{
+		queue:       &Queue{c: q.c, path: q.path, savesAttempts: true, failedQueue: options.FailedQueue},
+		concurrency: cmp.Or(options.Concurrency, 1), policy: policy, handle: handle,
+	}
 	running, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	var overdue atomic.Bool // a graceful stop has reached its deadline
 	taking, stop := context.WithCancel(queueitem.WithRefunds(patience.Endless(ctx), overdue.Load))
 	defer stop()
-	ended := make(chan error, options.Concurrency)
-	for range options.Concurrency {
-		go func() { ended <- w.runSlot(taking, running) }()
-	}
-	stopped := taking.Done()
-	var deadline <-chan time.Time
-	for slots := options.Concurrency; slots > 0; {
-		select {
-		case slotErr := <-ended:
-			slots--
-			err = cmp.Or(err, slotErr)
+	d := &dispatcher{worker: w, taking: taking, running: running, freed: make(chan freedSlot), exchanged: make(chan exchanged)}
+	ended, fatal := make(chan struct{}), make(chan error, 1)
+	go func() {
+		defer close(ended)
+		d.run(func(err error) {
+			fatal <- err
 			stop()
-		case <-stopped:
-			stopped, deadline = nil, time.After(options.StopTimeout)
-		case <-deadline:
-			overdue.Store(err == nil) // a running job may have caused the error
-			abort()
-			w.awaitSlots(ctx, ended, slots)
-			return err
-		}
+		})
+	}()
+	<-taking.Done()
+	select {
+	case err = <-fatal:
+	default:
+	}
+	select {
+	case <-ended:
+	case <-time.After(cmp.Or(options.StopTimeout, stopTimeoutDefault)):
+		overdue.Store(err == nil) // a running job may have caused the error
+		abort()
+		w.awaitEnd(ctx, ended)
 	}
 	return err
 }
 
-// awaitSlots waits for n aborted slots to return their jobs, for as long as a server responds.
-// Otherwise they continue in the background.
-func (w *worker) awaitSlots(ctx context.Context, ended <-chan error, n int) {
+// awaitEnd waits for an aborted worker to return its jobs, for as long as a server responds.
+// Otherwise it continues in the background.
+func (w *worker) awaitEnd(ctx context.Context, ended <-chan struct{}) {
 	ctx, cancel := context.WithTimeout(detach(ctx), refundWait+withdrawGrace)
 	var pinging sync.WaitGroup
 	defer pinging.Wait()
@@ -145,12 +139,9 @@ func (w *worker) awaitSlots(ctx context.Context, ended <-chan error, n int) {
 			_ = sleep.For(ctx, withdrawGrace) // the next ping handles cancellation
 		}
 	})
-	for range n {
-		select {
-		case <-ended:
-		case <-ctx.Done():
-			return
-		}
+	select {
+	case <-ended:
+	case <-ctx.Done():
 	}
 }
 
@@ -163,53 +154,14 @@ func (w *worker) serverResponds(ctx context.Context) bool {
 // A worker holds the state of one [Queue.Consume] call. The table in
 // internal/test/clients/testdata/handlers.json specifies how it treats each handler outcome.
 type worker struct {
-	WorkerOptions
-	queue  *Queue
-	handle func(context.Context, *Delivery) error
-	gate   *jobGate
+	queue       *Queue
+	concurrency int
+	policy      queueitem.Policy
+	handle      func(context.Context, *Delivery) error
 }
 
-// runSlot handles one job at a time until the taking context is done. Canceling the running context
-// interrupts the current job.
-func (w *worker) runSlot(taking, running context.Context) error {
-	var failures retrylog.Streak
-	for taking.Err() == nil {
-		err := w.handleNext(taking, running)
-		failures.Note("take", w.queue.path, err)
-		if err == nil {
-			continue
-		}
-		lost := errors.Is(err, ErrLost) || errors.Is(err, client.ErrSessionExpired)
-		if state, _ := w.queue.c.State(); state.Final() || !lost && !client.Retryable(err) {
-			return err
-		}
-		_ = sleep.For(taking, workerPause) // the loop condition handles cancellation
-	}
-	return nil
-}
-
-// handleNext takes a job and handles it. It returns an error only if taking the job fails.
-func (w *worker) handleNext(taking, running context.Context) error {
-	mayWait, err := w.gate.enter(taking)
-	if err != nil {
-		return nil
-	}
-	job, err := w.queue.next(taking, mayWait)
-	admitted := w.gate.admit(job)
-	if err != nil {
-		if taking.Err() != nil {
-			return nil
-		}
-		return err
-	}
-	if job == nil {
-		return nil
-	}
-	if !admitted {
-		_ = job.refund(detach(running)) // if it fails, the release continues in the background
-		return nil
-	}
-	defer w.gate.leave(job)
+// process handles a claimed job. Canceling running interrupts it. ack writes the job's acknowledgment.
+func (w *worker) process(running context.Context, job *Delivery, ack func() error) {
 	defer job.Release(detach(running))
 
 	// Unlike the hold's context, the handler's context is not canceled when the handler calls Ack.
@@ -220,21 +172,21 @@ func (w *worker) handleNext(taking, running context.Context) error {
 			cancel(cause)
 		}
 	})()
-	if job.attempt > int64(w.MaxAttempts) {
-		slog.Warn("coxswain: job has used its attempts", "job", job.ID(), "attempts", w.MaxAttempts)
-		w.putBack(patience.Endless(running), job)
-		return nil
+	if w.policy.IsExhausted(job.attempt) {
+		slog.Warn("coxswain: job has used its attempts", "job", job.ID(), "attempts", w.policy.MaxAttempts)
+		w.putBack(patience.Endless(running), job, nil)
+		return
 	}
-	if isSuspect(job, int64(w.MaxAttempts)) {
+	if w.policy.IsSuspect(job.item.path, job.attempt) {
 		slog.Warn("coxswain: job was interrupted before; taking no other while it runs", "job", job.ID(), "limit", suspectPause)
 	}
-	if err = cmp.Or(context.Cause(ctx), job.Err()); err == nil {
+	err := cmp.Or(context.Cause(ctx), job.Err())
+	if err == nil {
 		err = w.call(ctx, running, job)
 	} else {
 		_ = job.refund(detach(running)) // it has not started
 	}
-	w.finish(patience.Endless(running), job, err)
-	return nil
+	w.finish(patience.Endless(running), job, err, ack)
 }
 
 // call runs the handler in its own goroutine, which the handler may end with [runtime.Goexit]. Once
@@ -259,13 +211,13 @@ func (w *worker) call(ctx, running context.Context, job *Delivery) error {
 	}
 }
 
-var errNotEnded = errors.New("its handler returned nil after a failed Ack, Retry or Move; Ack without operations would have finished it")
+var errNotEnded = errors.New("its handler returned nil after a failed Ack, Retry, Postpone, Fail or Move; Ack without operations would have finished it")
 
-// finish acknowledges, delays or moves a job whose handler has returned err.
-func (w *worker) finish(ctx context.Context, job *Delivery, err error) {
+// finish acknowledges, delays or fails a job whose handler has returned err.
+func (w *worker) finish(ctx context.Context, job *Delivery, err error, ack func() error) {
 	if job.endedByWrite.Load() {
 		if err != nil {
-			slog.Warn("coxswain: job failed after its Ack, Retry or Move", "job", job.ID(), "error", err)
+			slog.Warn("coxswain: job failed after it had ended its delivery", "job", job.ID(), "error", err)
 		}
 		return
 	}
@@ -280,25 +232,25 @@ func (w *worker) finish(ctx context.Context, job *Delivery, err error) {
 	if err == nil && job.triedToEnd.Load() {
 		err = errNotEnded
 	} else if err == nil {
-		_, err = job.Ack(ctx)
+		if err = job.endWith(ack); err == nil {
+			queueitem.ForgetFailures(ctx, w.queue.c, job.item.path)
+		}
 	}
 	if err != nil {
 		slog.Warn("coxswain: job failed", "job", job.ID(), "attempt", job.attempt, "error", err)
-		w.putBack(ctx, job)
+		w.putBack(ctx, job, err)
 	}
 }
 
-func (w *worker) putBack(ctx context.Context, job *Delivery) {
-	if job.attempt >= int64(w.MaxAttempts) {
-		moved, err := job.Move(ctx, w.FailedQueue)
-		if err == nil {
-			slog.Error("coxswain: job was moved to the failed queue", "job", job.ID(), "to", moved)
-			return
-		}
-		slog.Error("coxswain: cannot move job to the failed queue", "job", job.ID(), "queue", w.FailedQueue, "error", err)
-	}
-	if err := job.Retry(ctx, w.delayAfter(job.attempt)); err != nil {
+// putBack delays or fails a job. cause is nil if the job had no attempt left when it was taken.
+func (w *worker) putBack(ctx context.Context, job *Delivery, cause error) {
+	switch failed, err := job.putBack(ctx, cause, w.policy); {
+	case err != nil:
 		slog.Warn("coxswain: cannot delay job", "job", job.ID(), "error", err)
 		_ = sleep.For(ctx, workerPause) // the job is released either way
+	case failed && w.policy.FailedQueue != "":
+		slog.Error("coxswain: job was moved to the failed queue", "job", job.ID(), "to", w.policy.FailedQueue)
+	case failed:
+		slog.Error("coxswain: job has failed for good", "job", job.ID())
 	}
 }

@@ -75,6 +75,8 @@ type tokenRequest struct {
 	waits bool
 	began time.Time
 
+	deadline time.Time // by when its tokens must be due; zero if there is no limit
+
 	reserved bool // the cluster has granted its tokens
 	decided  bool
 	err      error
@@ -88,8 +90,8 @@ func (r *tokenRequest) timeLeft() time.Duration {
 	if !r.waits {
 		return 0
 	}
-	if deadline, limited := r.ctx.Deadline(); limited {
-		return max(time.Until(deadline), 0)
+	if !r.deadline.IsZero() {
+		return max(time.Until(r.deadline), 0)
 	}
 	return forever
 }
@@ -119,8 +121,8 @@ func NewRateLimiter(c *client.Client, path string, rate float64, burst int) *Rat
 // [ErrInvalid] if another program overwrote the node, or an error from [client.Client.Get],
 // [client.Client.Set] or [client.Client.Create].
 func (l *RateLimiter) Allow(ctx context.Context, n int) (bool, error) {
-	err := l.submit(ctx, n, false)
-	if err == errNotEnough {
+	err := l.submit(ctx, n, false, time.Time{})
+	if _, short := err.(shortageError); short {
 		return false, nil
 	}
 	return err == nil, failed("allow", l.node.path, err)
@@ -130,7 +132,22 @@ func (l *RateLimiter) Allow(ctx context.Context, n int) (bool, error) {
 // and immediately returns an error wrapping context.DeadlineExceeded. If ctx is done, it returns
 // ctx's cause and gives up its reservation. Otherwise it fails like [RateLimiter.Allow].
 func (l *RateLimiter) Wait(ctx context.Context, n int) error {
-	return failedWaiting(l.node.c, "wait", l.node.path, l.submit(ctx, n, true))
+	deadline, _ := ctx.Deadline()
+	return failedWaiting(l.node.c, "wait", l.node.path, l.submit(ctx, n, true, deadline))
+}
+
+// TakeTokens takes n tokens from the limiter at path, for a caller that keeps no [RateLimiter], such
+// as the HTTP gateway. It blocks if they are available within wait, which may be 0. Otherwise it takes
+// none, and returns a positive estimate of when they will be available. It does not log a stored
+// limit that differs from the given one, and fails like [RateLimiter.Allow].
+func TakeTokens(ctx context.Context, c *client.Client, path string, rate float64, burst, n int, wait time.Duration) (retryAfter time.Duration, _ error) {
+	l := NewRateLimiter(c, path, rate, burst)
+	l.quiet.Store(true)
+	err := l.submit(ctx, n, wait > 0, time.Now().Add(wait))
+	if short, ok := err.(shortageError); ok {
+		return max(time.Duration(short), time.Millisecond), nil
+	}
+	return 0, failed("allow", path, err)
 }
 
 // SetLimit stores a rate and burst permanently, for all processes. The new rate applies within a
@@ -179,16 +196,19 @@ func (l *RateLimiter) storeLimit(ctx context.Context, next tokenbucket.Bucket) e
 	}
 }
 
-// errNotEnough makes Allow return false.
-var errNotEnough = errors.New("not enough tokens")
-
 func exceedsBurst(n int, burst int64) error {
 	return fmt.Errorf("%w: %d tokens requested, but the burst is %d", client.ErrBadArguments, n, burst)
 }
 
-func exceedsDeadline(wait time.Duration) error {
-	return fmt.Errorf("%w: tokens will be available in %v", context.DeadlineExceeded, wait.Round(time.Millisecond))
+// A shortageError is the time until tokens are available, if a call cannot wait that long. It makes
+// Allow return false.
+type shortageError time.Duration
+
+func (e shortageError) Error() string {
+	return fmt.Sprintf("%v: tokens will be available in %v", e.Unwrap(), time.Duration(e).Round(time.Millisecond))
 }
+
+func (shortageError) Unwrap() error { return context.DeadlineExceeded }
 
 func (l *RateLimiter) invalidArgument(detail string) error {
 	return &Error{Op: "limit", Path: l.node.path, Err: client.ErrBadArguments, Detail: detail}

@@ -15,7 +15,7 @@ import (
 const refundGrace = 20 * time.Millisecond
 
 // submit queues a request, starts the serving goroutine if needed, and waits for the result.
-func (l *RateLimiter) submit(ctx context.Context, n int, patient bool) error {
+func (l *RateLimiter) submit(ctx context.Context, n int, patient bool, deadline time.Time) error {
 	switch broken := l.validateLimit(l.new); {
 	case broken != nil:
 		return broken
@@ -26,11 +26,11 @@ func (l *RateLimiter) submit(ctx context.Context, n int, patient bool) error {
 	case n == 0:
 		return nil
 	}
-	r := &tokenRequest{ctx: ctx, n: n, waits: patient, began: time.Now(), done: make(chan struct{})}
+	r := &tokenRequest{ctx: ctx, n: n, waits: patient, began: time.Now(), deadline: deadline, done: make(chan struct{})}
 	l.mu.Lock()
 	if l.short && !patient {
 		l.mu.Unlock()
-		return errNotEnough
+		return shortageError(0)
 	}
 	l.line = append(l.line, r)
 	signal(l.wake)

@@ -64,7 +64,7 @@ func (v *reservation) deliver(batch []*tokenRequest) time.Duration {
 			v.tokens -= r.n
 			r.finish(nil)
 		case wait > r.timeLeft():
-			r.finish(exceedsDeadline(wait))
+			r.finish(shortageError(wait))
 		default:
 			return wait
 		}

@@ -212,10 +212,8 @@ func (v *reserver) triage(batch []*tokenRequest, level float64) (viable, hopeles
 		switch {
 		case int64(r.n) > v.view.Burst:
 			r.err = exceedsBurst(r.n, v.view.Burst)
-		case !r.waits && (wait > 0 || v.held.tokens > 0 && time.Now().Before(v.held.due)):
-			r.err = errNotEnough
-		case wait > r.timeLeft():
-			r.err = exceedsDeadline(wait)
+		case !r.waits && (wait > 0 || v.held.tokens > 0 && time.Now().Before(v.held.due)), wait > r.timeLeft():
+			r.err = shortageError(wait)
 		default:
 			ahead += r.n
 			viable = append(viable, r)

@@ -95,9 +95,9 @@ func (b *bucketView) deferral(r *tokenRequest) time.Duration {
 	}
 	accumulated := refillTime(max(0, min(b.highestLevel(), float64(r.n))), b.Rate)
 	deferral := max(min(refillTime(deferRefills*float64(r.n), b.Rate), deferMax), 2*accumulated)
-	if deadline, limited := r.ctx.Deadline(); limited {
+	if !r.deadline.IsZero() {
 		// Time in which tokens have accumulated does not delay the call.
-		timeout := deadline.Sub(r.began)
+		timeout := r.deadline.Sub(r.began)
 		spare := timeout - refillTime(float64(r.n), b.Rate)
 		return min(deferral, accumulated+min(timeout/4, spare/2))
 	}

@@ -3,11 +3,8 @@ package queueitem
 import (
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -16,24 +13,31 @@ import (
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
-// SuspectInterruptions is the number of [Interruptions] at which a job is suspected of crashing its
-// worker. Workers treat all higher counts the same way.
-const SuspectInterruptions = 2
+const (
+	// refundsMax is how many of an item's deliveries can be refunded, so that an item that stops its
+	// workers eventually fails. The item's version counts them.
+	refundsMax = 10
+
+	// versionModulus removes what a restore or promotion adds to versions, by default a multiple
+	// of a million.
+	versionModulus = 100
+)
+
+var errHiddenHashes = fmt.Errorf("%w: copying the item's ACL needs its admin permission", client.ErrNoAuth)
 
 // PutOps returns the operations that add an item to queue. The name of a delayed item is derived
-// from key, or random if key is empty. A nil acl selects the client's default ACL.
-func PutOps(queue, key string, delay time.Duration, data []byte, priority int, acl access.List) []client.Op {
+// from key, or random if key is empty.
+func PutOps(queue, key string, delay time.Duration, data []byte, priority int) []client.Op {
 	items := nodepath.Join(queue, layout.ItemsName)
 	if delay <= 0 {
 		prefix := nodepath.Join(items, fmt.Sprintf("%03d-", priority))
-		return []client.Op{client.CreateOp(prefix, data, client.Sequential(), client.ContainerParents(), client.WithACL(acl))}
+		return []client.Op{client.CreateOp(prefix, data, client.Sequential(), client.ContainerParents())}
 	}
 	if key == "" {
 		key = rand.Text()
 	}
-	hash := sha256.Sum256([]byte(key))
-	path := nodepath.Join(items, fmt.Sprintf("%03d%s%020d", priority, delayedInfix, binary.BigEndian.Uint64(hash[:])))
-	return []client.Op{createOp(path, data, acl), delayOp(path, delay, acl)}
+	path := nodepath.Join(items, fmt.Sprintf("%03d%s%s", priority, delayedInfix, digest(key)))
+	return []client.Op{createOp(path, data, nil), delayOp(path, delay, nil)}
 }
 
 func createOp(path string, data []byte, acl access.List) client.Op {
@@ -79,9 +83,28 @@ func (i Item) hidesHashes() bool {
 
 func (i Item) releaseOp() client.Op { return client.DeleteOp(nodepath.Join(i.path, layout.ClaimName)) }
 
-// replaceOps replaces the item and its claim with a childless copy at path.
-func (i Item) replaceOps(path string) []client.Op {
-	return []client.Op{client.DeleteTreeOp(i.path, client.IfMzxid(i.stat.Mzxid)), createOp(path, i.data, i.acl)}
+// refunds returns how many of the item's deliveries were refunded.
+func (i Item) refunds() int64 {
+	if n := i.stat.Version % versionModulus; n <= refundsMax {
+		return n
+	}
+	return 0 // something else has raised the version
+}
+
+// replaceOps replaces the item and its claim with a childless copy at path. children is the number
+// of children that the copy appears to have had.
+func (i Item) replaceOps(path string, children, refunds int64) []client.Op {
+	return []client.Op{
+		client.DeleteTreeOp(i.path, client.IfMzxid(i.stat.Mzxid)),
+		client.WithCounters(createOp(path, i.data, i.acl), children, refunds),
+	}
+}
+
+// delayOps replaces the item and its claim with a delayed copy that has had the given deliveries.
+func (i Item) delayOps(deliveries int64, delay time.Duration) []client.Op {
+	stem, _ := Split(i.path)
+	path := retryPath(stem, deliveries)
+	return append(i.replaceOps(path, 0, i.refunds()), delayOp(path, delay, i.acl))
 }
 
 // RetryOps returns the operations that end the item's claim and delay it. If its ACL cannot be
@@ -90,50 +113,67 @@ func (i Item) RetryOps(delay time.Duration) []client.Op {
 	if i.hidesHashes() {
 		return []client.Op{i.releaseOp(), delayOp(i.path, delay, nil)}
 	}
-	id, _ := Split(i.path)
-	path := retryPath(id, Attempt(i.path, i.stat))
-	return append(i.replaceOps(path), delayOp(path, delay, i.acl))
+	return i.delayOps(Attempt(i.path, i.stat), delay)
 }
 
-// RefundOps returns the operations that end the item's claim without counting the delivery. The
-// item goes behind the waiting items of its priority, and keeps up to [SuspectInterruptions] of its
-// interruptions. If its ACL cannot be copied, the item is only released.
-func (i Item) RefundOps() []client.Op {
+// postponeOps is like [Item.RetryOps], but the delivery does not count.
+func (i Item) postponeOps(delay time.Duration) ([]client.Op, error) {
 	if i.hidesHashes() {
+		return nil, errHiddenHashes
+	}
+	return i.delayOps(Attempt(i.path, i.stat)-1, max(delay, time.Millisecond)), nil
+}
+
+// refundOps returns the operations that end the item's claim without counting the delivery. The
+// item goes behind the waiting items of its priority, and keeps up to [SuspectInterruptions] of its
+// interruptions. If its ACL cannot be copied or it has had refundsMax refunds, it is only released.
+func (i Item) refundOps() []client.Op {
+	if i.hidesHashes() || i.refunds() == refundsMax {
 		return []client.Op{i.releaseOp()}
 	}
-	id, _ := Split(i.path)
+	stem, _ := Split(i.path)
 	attempt := Attempt(i.path, i.stat)
 	interruptions := min(Interruptions(i.path, attempt), SuspectInterruptions)
-	path := retryPath(id, attempt-1-interruptions)
-	ops := i.replaceOps(path)
-	// Give the new item the right delivery count, which [Attempt] derives from the number of
-	// children ever created. Create and delete one child for the delay node that the item's name
-	// implies, and one for each interruption.
-	for range 1 + interruptions {
-		ops = append(ops, delayOp(path, time.Millisecond, i.acl), client.DeleteOp(nodepath.Join(path, NotDueName)))
-	}
-	return ops
+	// [Attempt] expects one child for the delay node that the name implies, and one per interruption.
+	return i.replaceOps(retryPath(stem, attempt-1-interruptions), 1+interruptions, i.refunds()+1)
 }
 
-// MoveOps returns the operations that delete the item and add a copy to queue. The item must have
-// no children when they are applied.
+// failOps returns the operations that end the item's claim and mark it as failed. They add no node
+// and no data, so they succeed at a full quota.
+func (i Item) failOps(attempts int64) []client.Op {
+	stem, _ := Split(i.path)
+	return []client.Op{i.releaseOp(), client.MoveTreeOp(i.path, failedPath(retryPath(stem, attempts)))}
+}
+
+// handOverOps returns the operations that end the item's claim and move it to queue, from which it
+// can be requeued.
+func (i Item) handOverOps(queue string) ([]client.Op, error) {
+	ops, err := i.moveOps(movedPath(i.path, queue, QueueOf(i.path)), 0)
+	return append([]client.Op{i.releaseOp()}, ops...), err
+}
+
+// MoveOps returns the operations that put the item into queue, which may be its own, with its ID and
+// no deliveries. The item must have no children when they are applied.
 func (i Item) MoveOps(queue string, delay time.Duration) ([]client.Op, error) {
+	return i.moveOps(movedPath(i.path, queue, queue), delay)
+}
+
+func movedPath(item, queue, from string) string { return retryPath(stemIn(queue, ID(item), from), 0) }
+
+func (i Item) moveOps(path string, delay time.Duration) ([]client.Op, error) {
 	if i.hidesHashes() {
-		return nil, fmt.Errorf("%w: copying the item's ACL needs its admin permission", client.ErrNoAuth)
+		return nil, errHiddenHashes
 	}
 	ops := []client.Op{client.DeleteOp(i.path, client.IfMzxid(i.stat.Mzxid))}
 	// Create the queue's nodes in a separate operation, so that they do not get the item's ACL.
 	if len(i.acl) > 0 {
-		items := nodepath.Join(queue, layout.ItemsName)
-		ops = append(ops, client.CreateOp(items, nil, client.Container(), client.ContainerParents(), client.IfAbsent()))
+		ops = append(ops, client.CreateOp(nodepath.Parent(path), nil, client.Container(), client.ContainerParents(), client.IfAbsent()))
 	}
-	return append(ops, PutOps(queue, "", delay, i.data, priorityOf(i.path), i.acl)...), nil
-}
-
-// MovedID returns the new ID from the results of a transaction that ends with [Item.MoveOps].
-func MovedID(results []client.Result) string {
-	return strings.TrimSuffix(results[len(results)-1].Path, "/"+NotDueName)
+	if delay > 0 {
+		return append(ops, createOp(path, i.data, i.acl), delayOp(path, delay, i.acl)), nil
+	}
+	// The counter stands for the delay node that the name implies.
+	return append(ops, client.WithCounters(createOp(path, i.data, i.acl), 1, 0)), nil
 }
 
 // CanMove reports whether the items of one queue may move to another.

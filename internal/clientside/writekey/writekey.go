@@ -16,6 +16,10 @@ func With(ctx context.Context, id wire.Idempotency) context.Context {
 	return context.WithValue(ctx, idKey{}, id)
 }
 
+// Without returns a context whose writes have no key. It is for a call's auxiliary writes, which
+// must not use up the key of its main write.
+func Without(ctx context.Context) context.Context { return context.WithValue(ctx, idKey{}, nil) }
+
 // WithSequence returns a context whose keyed writes have the sequence number n.
 func WithSequence(ctx context.Context, n uint64) context.Context {
 	return context.WithValue(ctx, sequenceKey{}, n)

@@ -92,10 +92,13 @@ func (r *request) once(operation func(commit recipes.CommitFunc) error) (replaye
 // fingerprint returns a hash of everything that determines the request's effect.
 func (r *request) fingerprint() []byte {
 	query := r.query
-	// Leave the wait parameter out of the hash if a retry of this request may change it.
+	// Leave the parameters out of the hash that a retry of this request may change.
 	if r.query.Has(ticketParam.name) || r.route.waitMayVary {
 		query = maps.Clone(query)
 		query.Del(waitParam.name)
+		if r.route.waitMayVary {
+			query.Del(takeParam.name)
+		}
 	}
 	h := sha256.New()
 	fmt.Fprintf(h, "%s %q %q %v %v %v %q\n", r.Method, r.URL.Path, query.Encode(),

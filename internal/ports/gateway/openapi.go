@@ -88,7 +88,7 @@ func (r *route) describeParameters() []object {
 		add("path", param{name[1], "without a leading slash", stringSchema}, true)
 	}
 	for _, p := range r.params {
-		add("query", p, p.name == "rollback" || p.name == "paths")
+		add("query", p, slices.Contains([]string{"rollback", "paths", cronParam.name, rateParam.name, burstParam.name}, p.name))
 	}
 	if !r.public {
 		add("header", param{sessionHeader, "the session secret that POST /v1/sessions returned", stringSchema}, r.session)

@@ -47,9 +47,15 @@ func (p *problem) Is(target error) bool {
 	return ok && p.Status == http.StatusTooManyRequests && code.Name() == p.Code
 }
 
+// titled sets the fields that derive from p's status, and returns p.
+func (p *problem) titled() *problem {
+	p.Type, p.Title = "about:blank", http.StatusText(p.Status)
+	return p
+}
+
 // write sends p as the response.
 func (p *problem) write(w http.ResponseWriter, r *http.Request) {
-	p.Type, p.Title = "about:blank", http.StatusText(p.Status)
+	p.titled()
 	h := w.Header()
 	if p.disconnect {
 		closeAfterResponse(w, r)

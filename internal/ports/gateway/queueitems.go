@@ -8,11 +8,13 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
@@ -26,6 +28,11 @@ const (
 	payloadBytesMax = 4 << 10 // largest payload shown, so that a page's payloads fit in one MultiRead
 )
 
+var (
+	itemStates = []string{stateReady, string(recipes.ItemClaimed), stateDelayed, stateFailed, string(recipes.ItemBlocked)}
+	stateParam = param{"state", "list only the items in this state", enum(itemStates...)}
+)
+
 var queueItemRoutes = []route{
 	{
 		method: "GET", path: "/v1/queues", summary: "list the queues below /queues, or below a confined caller's grants",
@@ -35,7 +42,7 @@ var queueItemRoutes = []route{
 	{
 		method: "GET", path: queuePath + "/items", summary: "count a queue's items by state, and list up to 50 in each state",
 		id: "listItems", answer: getItems,
-		params:  []param{{"after", "pagination cursor: a state's entry in the next field of the previous page", stringSchema}, staleParam},
+		params:  []param{stateParam, {"after", "pagination cursor: a state's entry in the next field of the previous page", stringSchema}, staleParam},
 		returns: []response{{http.StatusOK, mediaJSON, itemsJSON{}}},
 	},
 	{
@@ -44,7 +51,7 @@ var queueItemRoutes = []route{
 		returns: []response{noContent},
 	},
 	{
-		method: "POST", path: queuePath + "/cancel", summary: "remove an item that is not claimed",
+		method: "POST", path: queuePath + "/cancel", summary: "remove a waiting, delayed or failed item",
 		body: "the item's id, and optionally the data or czxid that it must have", accepts: cancelJSON{},
 		id: "cancelItem", answer: postCancel, guards: writeGuards,
 		returns: []response{noContent},
@@ -55,6 +62,7 @@ type itemCountsJSON struct {
 	Ready    int64 `json:"ready"`
 	Claimed  int64 `json:"claimed"`
 	Delayed  int64 `json:"delayed"`
+	Failed   int64 `json:"failed"`
 	Blocked  int64 `json:"blocked"`
 	OldestMS int64 `json:"oldest_ms,omitempty"` // when the oldest ready item was added or retried
 }
@@ -68,6 +76,8 @@ func (c *itemCountsJSON) add(item recipes.ItemInfo) {
 		c.Claimed++
 	case recipes.ItemDelayed:
 		c.Delayed++
+	case recipes.ItemFailed:
+		c.Failed++
 	default:
 		c.Blocked++
 	}
@@ -80,7 +90,8 @@ type queuesJSON struct {
 
 type queueSummaryJSON struct {
 	queueJSON
-	Consumers int64 `json:"consumers"`
+	Consumers int64          `json:"consumers"`
+	Schedules []scheduleJSON `json:"schedules,omitempty"`
 	// Counts is absent if counting this queue would take the listing over itemsCountedMax.
 	Counts     *itemCountsJSON `json:"counts,omitempty"`
 	Unreadable bool            `json:"unreadable,omitempty"` // the caller may not read the queue, so the numbers are unknown
@@ -113,7 +124,7 @@ func getQueues(r *request) error {
 			return err
 		}
 		if summary.Counts != nil {
-			countable -= summary.Length
+			countable -= summary.Length + summary.Counts.Failed
 		}
 		answer.Queues = append(answer.Queues, summary)
 	}
@@ -156,7 +167,14 @@ func (r *request) summarizeQueue(path string, countable int64) (s queueSummaryJS
 	if s.Consumers, err = queue.Consumers(r.ctx); err != nil {
 		return s, err
 	}
-	if s.Length, err = queue.Len(r.ctx); err != nil || s.Length > countable {
+	if s.queueJSON, err = r.describeQueue(path); err != nil {
+		return s, err
+	}
+	if s.Schedules, err = r.schedulesOf(queue); err != nil {
+		return s, err
+	}
+	// Unlike the length, this includes the failed items.
+	if items, _, err := r.client.Exists(r.ctx, nodepath.Join(path, layout.ItemsName)); err != nil || items.NumChildren > countable {
 		return s, err
 	}
 	var counts itemCountsJSON
@@ -172,6 +190,7 @@ func (r *request) summarizeQueue(path string, countable int64) (s queueSummaryJS
 
 type itemsJSON struct {
 	Queue   string            `json:"queue"`
+	Paused  bool              `json:"paused,omitempty"`
 	Counts  itemCountsJSON    `json:"counts"`
 	Items   []listedItemJSON  `json:"items"`
 	Next    map[string]string `json:"next"`              // cursor for each state with more items
@@ -192,12 +211,18 @@ type listedItemJSON struct {
 	Session   string `json:"session,omitempty"`
 	Bytes     int64  `json:"bytes"`
 	valueJSON        // absent above payloadBytesMax, or if the item has just been removed
+
+	Origin      string              `json:"origin"`         // the queue to which the item was added
+	From        string              `json:"from,omitempty"` // the queue out of which a consumer moved it
+	Errors      []queueitem.Failure `json:"errors,omitempty"`
+	ScheduledMS int64               `json:"scheduled_ms,omitempty"` // the time for which a schedule added it
 }
 
 func newListedItem(i recipes.ItemInfo) listedItemJSON {
 	item := listedItemJSON{
 		ID: i.ID(), Name: i.Name, Path: i.Path, Czxid: i.Stat.Czxid.String(), State: string(i.State), Priority: i.Priority,
 		Attempts: i.Attempts, AddedMS: i.Stat.CtimeMS, Bytes: i.Stat.DataLength,
+		Origin: i.Origin(), From: i.From(), ScheduledMS: scheduledMS(i.ID()),
 	}
 	switch i.State {
 	case recipes.ItemDelayed:
@@ -212,6 +237,10 @@ func getItems(r *request) error {
 	path, err := r.queue()
 	if err := cmp.Or(r.queryLevel(), err); err != nil {
 		return err
+	}
+	only := r.query.Get(stateParam.name)
+	if r.query.Has(stateParam.name) && !slices.Contains(itemStates, only) {
+		return badRequest("state: want one of %s, not %q", strings.Join(itemStates, ", "), only)
 	}
 	if err := r.expectPage(path, 0, true); err != nil {
 		return err
@@ -231,6 +260,9 @@ func getItems(r *request) error {
 			return err
 		}
 		answer.Counts.add(item)
+		if only != "" && only != string(item.State) {
+			continue
+		}
 		if item.State == recipes.ItemReady {
 			// An item without a rank has become ready since the ranks were read. Rank it last.
 			if rank[item.Name] == 0 && len(rank) < readyListedMax {
@@ -258,6 +290,10 @@ func getItems(r *request) error {
 	if err := r.addPayloads(answer.Items); err != nil {
 		return err
 	}
+	if answer.Paused, err = r.isPaused(path); err != nil {
+		return err
+	}
+	r.addFailures(answer.Items)
 	return r.reply(http.StatusOK, answer)
 }
 
@@ -312,6 +348,16 @@ func (r *request) addPayloads(items []listedItemJSON) error {
 	return err
 }
 
+func (r *request) addFailures(items []listedItemJSON) {
+	var paths []string
+	for _, item := range items {
+		paths = append(paths, item.Path)
+	}
+	for i, failures := range r.failuresOf(paths) {
+		items[i].Errors = failures
+	}
+}
+
 func postDue(r *request) error {
 	path, err := r.queue()
 	if err != nil {
@@ -351,21 +397,12 @@ func (c *cancelJSON) guards() ([]client.WriteOption, error) {
 
 func postCancel(r *request) error {
 	var body cancelJSON
-	path, err := r.queue()
-	if err := cmp.Or(err, r.readJSON(&body)); err != nil {
+	if err := r.readJSON(&body); err != nil {
 		return err
 	}
 	guards, err := body.guards()
 	if err != nil {
 		return err
 	}
-	_, err = r.once(func(commit recipes.CommitFunc) error {
-		return recipes.NewQueue(r.client, path).CancelThrough(r.ctx, commit, body.ID, guards...)
-	})
-	if errors.Is(err, recipes.ErrHeld) {
-		return problemOf(wire.CodeNodeExists, "a consumer has claimed the item; wait for it, or end its session first")
-	} else if err != nil {
-		return err
-	}
-	return r.replyEmpty(http.StatusNoContent)
+	return r.changeQueue(func(q *recipes.Queue) error { return q.Cancel(r.ctx, body.ID, guards...) })
 }

@@ -35,10 +35,12 @@ var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 // metrics renders the list as Prometheus gauges. Unknown numbers are omitted rather than reported
 // as 0.
 func (list *queuesJSON) metrics(now time.Time) []byte {
-	length := newGauge("coxswain_queue_length", "Items in the queue, including claimed and delayed ones.")
+	length := newGauge("coxswain_queue_length", "Items in the queue, including claimed and delayed ones, but not failed ones.")
 	items := newGauge("coxswain_queue_items", "Items in the queue, by state.")
 	oldest := newGauge("coxswain_queue_oldest_age_seconds", "Time since the oldest ready item was added or retried; 0 if none is ready.")
 	consumers := newGauge("coxswain_queue_consumers", "Consumers that are waiting for an item.")
+	paused := newGauge("coxswain_queue_paused", "1 if the queue is paused.")
+	overdue := newGauge("coxswain_queue_schedule_overdue_seconds", "Time since the schedule's next run was due; 0 if it is not due yet.")
 	incomplete := newGauge("coxswain_queues_incomplete", "1 if queues or some of their samples are missing.")
 	missing := list.Partial
 	for _, q := range list.Queues {
@@ -49,6 +51,10 @@ func (list *queuesJSON) metrics(now time.Time) []byte {
 		queue := `queue="` + labelEscaper.Replace(q.Queue) + `"`
 		length.add(queue, q.Length)
 		consumers.add(queue, q.Consumers)
+		paused.add(queue, oneIf(q.Paused))
+		for _, s := range q.Schedules {
+			overdue.add(queue+`,schedule="`+labelEscaper.Replace(s.Name)+`"`, float64(max(now.UnixMilli()-s.NextMS, 0))/1000)
+		}
 		if q.Counts == nil {
 			continue
 		}
@@ -56,6 +62,7 @@ func (list *queuesJSON) metrics(now time.Time) []byte {
 		items.add(state(recipes.ItemReady), q.Counts.Ready)
 		items.add(state(recipes.ItemClaimed), q.Counts.Claimed)
 		items.add(state(recipes.ItemDelayed), q.Counts.Delayed)
+		items.add(state(recipes.ItemFailed), q.Counts.Failed)
 		items.add(state(recipes.ItemBlocked), q.Counts.Blocked)
 		var age time.Duration
 		if q.Counts.Ready > 0 {
@@ -64,12 +71,15 @@ func (list *queuesJSON) metrics(now time.Time) []byte {
 		}
 		oldest.add(queue, float64(age.Milliseconds())/1000)
 	}
-	if missing {
-		incomplete.add("", 1)
-	} else {
-		incomplete.add("", 0)
+	incomplete.add("", oneIf(missing))
+	return slices.Concat(length.text, items.text, oldest.text, consumers.text, paused.text, overdue.text, incomplete.text)
+}
+
+func oneIf(condition bool) int {
+	if condition {
+		return 1
 	}
-	return slices.Concat(length.text, items.text, oldest.text, consumers.text, incomplete.text)
+	return 0
 }
 
 // A gauge collects the text of one metric, because the format requires each metric's samples to be

@@ -2,20 +2,23 @@ package gateway
 
 import (
 	"cmp"
-	"errors"
+	"context"
 	"net/http"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
-	"github.com/coxswain-io/coxswain/internal/schema/layout"
-	"github.com/coxswain-io/coxswain/recipes"
 )
 
 var (
 	refundParam = param{"refund", "do not count this delivery as an attempt; the item goes behind the waiting ones", booleanSchema}
-	moveParam   = param{"to", "name of the queue to which the item moves, with its data, priority and ACL", stringSchema}
+	moveParam   = param{"to", "name of the queue to which the item moves, with its ID, data, priority and ACL", stringSchema}
 )
+
+type movedJSON struct {
+	Path string `json:"path"`
+	ID   string `json:"id"`
+}
 
 func postRelease(r *request) error {
 	if _, err := r.ackOp(); err != nil {
@@ -26,16 +29,19 @@ func postRelease(r *request) error {
 	if err := cmp.Or(delayErr, err); err != nil {
 		return err
 	}
-	moves := r.query.Has(moveParam.name)
-	switch {
-	case delays && refunds, moves && (delays || refunds):
-		return badRequest("delay, refund and to are mutually exclusive")
+	switch moves := r.query.Has(moveParam.name); {
+	case moves && (delays || refunds):
+		return badRequest("to cannot be combined with delay or refund")
 	case moves:
 		return r.moveItem()
+	case refunds && delays:
+		_, err = r.endClaim(func(ctx context.Context, c queueitem.Claim) (string, error) {
+			return stateDelayed, c.Postpone(ctx, delay)
+		})
 	case refunds:
-		_, err = r.replaceItem(func(item queueitem.Item) ([]client.Op, error) { return item.RefundOps(), nil })
+		_, err = r.endClaim(func(ctx context.Context, c queueitem.Claim) (string, error) { return stateReady, c.Refund(ctx) })
 	case delay > 0:
-		_, err = r.replaceItem(func(item queueitem.Item) ([]client.Op, error) { return item.RetryOps(delay), nil })
+		_, err = r.endClaim(func(ctx context.Context, c queueitem.Claim) (string, error) { return stateDelayed, c.Retry(ctx, delay) })
 	default:
 		_, err = r.writeOne(client.DeleteOp(r.hold.path))
 		err = r.releaseDenied(err, r.hold.path, r.hold.fence, r.hold.lost())
@@ -48,52 +54,20 @@ func postRelease(r *request) error {
 
 // moveItem moves the item that the request holds to another queue.
 func (r *request) moveItem() error {
-	from, fromErr := r.queue()
-	to, err := namedPath("queue", layout.QueuesRoot, r.query.Get(moveParam.name))
-	if err := cmp.Or(fromErr, err); err != nil {
-		return err
-	}
-	if !queueitem.CanMove(from, to) {
-		return badRequest("to: want a queue other than %s", from)
-	}
-	results, err := r.replaceItem(func(item queueitem.Item) ([]client.Op, error) {
-		ops, err := item.MoveOps(to, 0)
-		return append([]client.Op{client.DeleteOp(r.hold.path)}, ops...), err
-	})
+	to, err := r.targetQueue(queueitem.QueueOf(nodepath.Parent(r.hold.path)))
 	if err != nil {
 		return err
 	}
-	if len(results) == 0 {
-		// This is a retry. The cluster records that the first attempt succeeded, but not the moved
-		// item's new ID.
+	var path string
+	result, err := r.endClaim(func(ctx context.Context, c queueitem.Claim) (_ string, err error) {
+		path, err = c.Move(ctx, to)
+		return stateReady, err
+	})
+	switch {
+	case err != nil:
+		return err
+	case result.State == stateRepeated:
 		return r.replyEmpty(http.StatusNoContent)
 	}
-	return r.reply(http.StatusOK, pathJSON{queueitem.MovedID(results)})
-}
-
-// replaceItem reads the item that the request has claimed, and applies the operations that build
-// returns for it. results is empty if an earlier request with the same idempotency key has already
-// applied them.
-func (r *request) replaceItem(build func(queueitem.Item) ([]client.Op, error)) (results []client.Result, err error) {
-	path := nodepath.Parent(r.hold.path)
-	if err := r.expect(r.shared.peer().ValueBytes(r.absolute(path))); err != nil {
-		return nil, err
-	}
-	_, err = r.once(func(commit recipes.CommitFunc) error {
-		item, err := queueitem.Read(r.ctx, r.client, path)
-		if errors.Is(err, client.ErrNoNode) {
-			return recipes.ErrLost
-		} else if err != nil {
-			return err
-		}
-		ops, err := build(item)
-		if err == nil {
-			results, err = commit(r.ctx, ops...)
-		}
-		return err
-	})
-	if errors.Is(err, recipes.ErrLost) || errors.Is(err, errCompleted) {
-		return nil, r.hold.lost()
-	}
-	return results, err
+	return r.reply(http.StatusOK, movedJSON{path, queueitem.ID(path)})
 }

@@ -9,26 +9,33 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
 const queuePath = "/v1/queues/{name}"
 
-var delayParam = param{"delay", "delay before the item becomes available, such as 30s", stringSchema}
+var (
+	delayParam    = param{"delay", "delay before the item becomes available, such as 30s", stringSchema}
+	priorityParam = param{"priority", "from 0 (taken first) to 999; the default is 500", integerSchema}
+	keyParam      = param{"key", "de-duplication key; if the queue has it, nothing is added and the status is 200", stringSchema}
+	keepParam     = param{"keep", "how long the queue keeps the key once the item is due; the default is 5m", stringSchema}
+)
 
 var queueRoutes = []route{
 	{
-		method: "GET", path: queuePath, summary: "count a queue's items, including claimed and delayed ones",
+		method: "GET", path: queuePath, summary: "count a queue's items, including claimed and delayed ones, but not failed ones",
 		id: "getQueue", answer: getQueue, params: []param{staleParam},
 		returns: []response{{http.StatusOK, mediaJSON, queueJSON{}}},
 	},
 	{
 		method: "POST", path: queuePath, summary: "add an item", body: "the item's data",
-		params: []param{{"priority", "from 0 (taken first) to 999; the default is 500", integerSchema}, delayParam},
+		params: []param{priorityParam, delayParam, keyParam, keepParam},
 		id:     "putItem", answer: postItem, guards: writeGuards,
-		returns: []response{{http.StatusCreated, mediaJSON, pathJSON{}}},
+		returns: []response{{http.StatusCreated, mediaJSON, pathJSON{}}, {http.StatusOK, mediaJSON, duplicateJSON{}}},
 	},
 	{
 		method: "POST", path: queuePath + "/take", summary: "claim the next item for the session; 204 if there is none", session: true,
@@ -44,23 +51,36 @@ var queueRoutes = []route{
 	{
 		method: "POST", path: queuePath + "/release", summary: "return the claimed item to the queue, or move it to another",
 		id: "releaseItem", answer: postRelease, params: []param{delayParam, refundParam, moveParam}, guards: writeGuards,
-		returns: []response{noContent, {http.StatusOK, mediaJSON, pathJSON{}}},
+		returns: []response{noContent, {http.StatusOK, mediaJSON, movedJSON{}}},
 	},
 }
 
 type queueJSON struct {
 	Queue  string `json:"queue"`
 	Length int64  `json:"length"`
+	Paused bool   `json:"paused,omitempty"`
+}
+
+// duplicateJSON names the earlier item with the same key.
+type duplicateJSON struct {
+	Path    string `json:"path"`
+	Existed bool   `json:"existed"`
 }
 
 // itemJSON is a claimed item.
 type itemJSON struct {
 	Path string `json:"path"`
-	ID   string `json:"id"` // the item's original path, which stays the same when a delayed release changes Path
+	ID   string `json:"id"` // the item's original path, which stays the same when a retry or move changes Path
 	valueJSON
 	Attempt int64  `json:"attempt"` // starts at 1
 	Hold    string `json:"hold"`    // value for the Coxswain-Hold header
 	Fence   uint64 `json:"fence"`
+
+	Origin    string              `json:"origin"` // the queue to which the item was added
+	Errors    []queueitem.Failure `json:"errors,omitempty"`
+	DueMS     int64               `json:"due_ms,omitempty"`    // the time for which a schedule added it
+	Suspect   bool                `json:"suspect,omitempty"`   // in a batch; see [queueitem.Policy.IsSuspect]
+	Exhausted bool                `json:"exhausted,omitempty"` // in a batch; see [queueitem.Policy.IsExhausted]
 }
 
 type ackJSON struct {
@@ -73,6 +93,8 @@ type enqueueJSON struct {
 	valueJSON
 	Priority *int64  `json:"priority"`
 	Delay    *string `json:"delay"`
+	Key      *string `json:"key" api:"nonnull"`
+	Keep     *string `json:"keep"`
 }
 
 // ops returns the operations that add the item. position identifies this enqueue among the
@@ -82,13 +104,7 @@ func (e *enqueueJSON) ops(r *request, position string) ([]client.Op, error) {
 	if err != nil {
 		return nil, err
 	}
-	var delay time.Duration
-	if e.Delay != nil {
-		if delay, err = parseDelay(*e.Delay); err != nil {
-			return nil, badRequest("delay: %v", err)
-		}
-	}
-	return r.putOps(e.Queue, data, e.Priority, delay, position)
+	return e.putOps(r, data, position)
 }
 
 func parseDelay(text string) (time.Duration, error) {
@@ -99,18 +115,54 @@ func parseDelay(text string) (time.Duration, error) {
 	return delay, err
 }
 
-// putOps returns the operations that add an item to the named queue. The first creates the item.
-func (r *request) putOps(name string, data []byte, priority *int64, delay time.Duration, position string) ([]client.Op, error) {
-	path, err := namedPath("queue", layout.QueuesRoot, name)
-	var options []recipes.PutOption
-	switch {
-	case err != nil:
+// options returns the item's priority and key.
+func (e *enqueueJSON) options() (options []recipes.PutOption, err error) {
+	if e.Priority != nil {
+		if err := checkPriority(*e.Priority); err != nil {
+			return nil, err
+		}
+		options = append(options, recipes.Priority(int(*e.Priority)))
+	}
+	var keep time.Duration
+	if e.Keep != nil {
+		if keep, err = parseDelay(*e.Keep); err != nil || keep == 0 || e.Key == nil {
+			return nil, badRequest("keep: want a key and a positive duration of at most 34 years, not %q", *e.Keep)
+		}
+	}
+	if e.Key != nil {
+		options = append(options, recipes.Key(*e.Key, keep))
+	}
+	return options, nil
+}
+
+func checkPriority(priority int64) error {
+	if priority < 0 || priority > 999 {
+		return badRequest("priority: want 0 to 999, not %d", priority)
+	}
+	return nil
+}
+
+// priorityParam returns the priority parameter, or nil if there is none.
+func (r *request) priorityParam() (*int64, error) {
+	priority, given, err := value(r, priorityParam.name, usertext.Int)
+	if !given {
 		return nil, err
-	case priority == nil:
-	case *priority < 0 || *priority > 999:
-		return nil, badRequest("priority: want 0 to 999, not %d", *priority)
-	default:
-		options = append(options, recipes.Priority(int(*priority)))
+	}
+	return &priority, checkPriority(priority)
+}
+
+// putOps returns the operations that add an item with the given data. The first creates the item.
+func (e *enqueueJSON) putOps(r *request, data []byte, position string) ([]client.Op, error) {
+	path, pathErr := namedPath("queue", layout.QueuesRoot, e.Queue)
+	options, err := e.options()
+	if err := cmp.Or(pathErr, err); err != nil {
+		return nil, err
+	}
+	var delay time.Duration
+	if e.Delay != nil {
+		if delay, err = parseDelay(*e.Delay); err != nil {
+			return nil, badRequest("delay: %v", err)
+		}
 	}
 	key := r.Header.Get(keyHeader)
 	// Derive the item's key from the request, because a retry with the same idempotency key must
@@ -129,31 +181,52 @@ func getQueue(r *request) error {
 	if err := cmp.Or(r.queryLevel(), err); err != nil {
 		return err
 	}
-	n, err := recipes.NewQueue(r.client, path).Len(r.ctx)
+	described, err := r.describeQueue(path)
 	if err != nil {
 		return err
 	}
-	return r.reply(http.StatusOK, queueJSON{path, n})
+	return r.reply(http.StatusOK, described)
+}
+
+func (r *request) describeQueue(path string) (q queueJSON, err error) {
+	q.Queue = path
+	if q.Length, err = recipes.NewQueue(r.client, path).Len(r.ctx); err == nil {
+		q.Paused, err = r.isPaused(path)
+	}
+	return q, err
+}
+
+// isPaused reports false to a caller whose grant covers only the queue's items.
+func (r *request) isPaused(path string) (bool, error) {
+	paused, err := recipes.NewQueue(r.client, path).Paused(r.ctx)
+	if errors.Is(err, client.ErrNoAuth) {
+		return false, nil
+	}
+	return paused, err
 }
 
 func postItem(r *request) error {
-	var priority *int64
-	if p, given, err := value(r, "priority", usertext.Int); err != nil {
-		return err
-	} else if given {
-		priority = &p
+	text := func(p param) *string {
+		if !r.query.Has(p.name) {
+			return nil
+		}
+		return new(r.query.Get(p.name))
 	}
-	delay, _, err := value(r, delayParam.name, parseDelay)
+	priority, err := r.priorityParam()
 	if err != nil {
 		return err
 	}
-	ops, err := r.putOps(r.PathValue("name"), r.body.data, priority, delay, "")
+	e := enqueueJSON{Queue: r.PathValue("name"), Priority: priority, Delay: text(delayParam), Key: text(keyParam), Keep: text(keepParam)}
+	ops, err := e.putOps(r, r.body.data, "")
 	if err != nil {
 		return err
 	}
 	done, err := r.write(nil, ops, nil)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case done.Results[0].Existed:
+		return r.reply(http.StatusOK, duplicateJSON{done.Results[0].Path, true})
 	}
 	return r.reply(http.StatusCreated, pathJSON{done.Results[0].Path})
 }
@@ -186,7 +259,54 @@ func postTake(r *request) error {
 	case err != nil:
 		return err
 	}
-	return r.reply(http.StatusOK, itemJSON{item.Path, item.ID(), newValue(item.Data), item.Attempt, hold{item.Claim, item.Fence}.String(), uint64(item.Fence)})
+	return r.reply(http.StatusOK, r.describeClaimed([]recipes.Item{item})[0])
+}
+
+func (r *request) describeClaimed(items []recipes.Item) []itemJSON {
+	described, paths := make([]itemJSON, len(items)), make([]string, len(items))
+	for i, item := range items {
+		id := item.ID()
+		paths[i], described[i] = item.Path, itemJSON{
+			Path: item.Path, ID: id, valueJSON: newValue(item.Data), Attempt: item.Attempt, Hold: hold{item.Claim, item.Fence}.String(),
+			Fence: uint64(item.Fence), Origin: queueitem.QueueOf(id), DueMS: scheduledMS(id),
+		}
+	}
+	for i, failures := range r.failuresOf(paths) {
+		described[i].Errors = failures
+	}
+	return described
+}
+
+func scheduledMS(id string) int64 {
+	if due := queueitem.Due(id); !due.IsZero() {
+		return due.UnixMilli()
+	}
+	return 0
+}
+
+// failuresOf returns the errors of the items at paths, by index. It omits those that it cannot read,
+// because a claimed item must reach its worker anyway.
+func (r *request) failuresOf(paths []string) map[int][]queueitem.Failure {
+	var indexes []int
+	var reads []client.ReadOp
+	for i, path := range paths {
+		if queueitem.MayHaveFailures(path) {
+			indexes, reads = append(indexes, i), append(reads, client.GetOf(queueitem.FailuresPath(path)))
+		}
+	}
+	if len(reads) == 0 {
+		return nil
+	}
+	var options []client.ReadOption
+	if !r.caller.stale {
+		options = append(options, client.AtLevel(client.Session))
+	}
+	results, _, _ := r.client.MultiRead(r.ctx, reads, options...)
+	failures := map[int][]queueitem.Failure{}
+	for i, result := range results {
+		failures[indexes[i]] = queueitem.ParseFailures(result.Data)
+	}
+	return failures
 }
 
 // ackOp returns the operation that removes the item that the request holds.
@@ -210,5 +330,9 @@ func postAck(r *request) error {
 	if err := r.readJSON(&body); err != nil {
 		return err
 	}
-	return r.runTransaction(&transactionJSON{Then: body.Then}, remove)
+	if err := r.runTransaction(&transactionJSON{Then: body.Then}, remove); err != nil {
+		return err
+	}
+	queueitem.ForgetFailures(r.ctx, r.client, nodepath.Parent(r.hold.path))
+	return nil
 }

@@ -17,7 +17,7 @@ type route struct {
 	guards       []string // supported guard headers; others are rejected
 	accepts      any      // a value of the JSON body's type; nil if the body is raw bytes
 	optional     bool     // the JSON body may be omitted
-	waitMayVary  bool     // a retry with the same idempotency key may have a different ?wait=
+	waitMayVary  bool     // a retry with the same idempotency key may have a different ?wait= or ?take=
 	returns      []response
 	answer       func(*request) error
 }
@@ -46,7 +46,7 @@ func routes() []route {
 	all := slices.Concat(indexRoutes, openapiRoutes, nodeRoutes, childRoutes, treeRoutes, transactionRoutes, ownSessionRoutes, lockRoutes,
 		clusterRoutes, accessRoutes, explainRoutes, sessionRoutes, changeRoutes,
 		watchRoutes, serviceRoutes, prometheusRoutes, electionRoutes, configRoutes, namespaceRoutes, usageRoutes, tokenRoutes,
-		semaphoreRoutes, queueRoutes, queueItemRoutes)
+		semaphoreRoutes, queueRoutes, queueBatchRoutes, queueFailRoutes, queueControlRoutes, queueItemRoutes, limiterRoutes)
 	for i := range all {
 		all[i].params = append(slices.Clip(all[i].params), namespaceParam)
 		if slices.Contains(all[i].guards, keyHeader) {

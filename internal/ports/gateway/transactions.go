@@ -161,7 +161,7 @@ func (o *operationJSON) nodeOp(r *request) (op client.Op, err error) {
 // resultJSON is the outcome of one operation.
 type resultJSON struct {
 	nodeJSON
-	Existed *bool  `json:"existed,omitempty"` // set for get, and for create with if_absent
+	Existed *bool  `json:"existed,omitempty"` // set for get, create with if_absent, and enqueue with a key
 	Deleted int64  `json:"deleted,omitempty"` // number of nodes removed by a recursive delete
 	Sum     *int64 `json:"sum,omitempty"`     // the new value after incr
 }
@@ -239,10 +239,10 @@ func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 		} else {
 			one.Deleted = result.Count
 		}
-		if asked.Get != nil || asked.Create != nil && asked.Create.IfAbsent {
+		if asked.Get != nil || asked.Create != nil && asked.Create.IfAbsent || asked.Enqueue != nil && asked.Enqueue.Key != nil {
 			one.Existed = &result.Existed
 		}
-		if asked.Create != nil || asked.Set != nil || asked.Incr != nil || result.Existed {
+		if asked.Create != nil || asked.Set != nil || asked.Incr != nil || asked.Get != nil && result.Existed {
 			one.Stat = nodejson.NewStat(result.Stat)
 		}
 		if asked.Get != nil && result.Existed {
