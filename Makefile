@@ -249,6 +249,8 @@ REMOVED = client.DrawOp server.Config.NewestLevel server.Config.AuditRequired
 MOVED = $(addprefix server.Config.,TLS ClientTLS OpenLog ReadHeap Traced) server.ZooKeeperConfig.TLS
 # These structs are no longer comparable. Programs hold only pointers to them.
 INCOMPARABLE = client.Client client.Watch recipes.Queue recipes.configChange
+# The argument of this function type is now opaque, so that it can carry more than a priority.
+OPAQUE = recipes.PutOption
 
 # The promise extends to the names of the core that those packages expose, mostly as aliases, and to
 # the server's configuration, which servertest's options set.
@@ -259,7 +261,7 @@ compatible: ## check the packages for applications against the latest release, a
 	cd "$$dir/release" && $$apidiff -m -w ../old $$module && \
 	for package in $(PROMISED); do $(GO) doc -all ./$$package || exit 1; done >../docs && cd .. && \
 	{ printf '%s\n' $(PROMISED) 'server\.\w*Config'; grep -oE '\b(znode|session|wire)\.[A-Z]\w*' docs; } | sed 's/.*/^&[.:]/' >promised && \
-	printf '^%s:\n' $(REMOVED) $(MOVED) $(INCOMPARABLE) >deliberate && $$apidiff -m old new >all 2>/dev/null && \
+	printf '^%s:\n' $(REMOVED) $(MOVED) $(INCOMPARABLE) $(OPAQUE) >deliberate && $$apidiff -m old new >all 2>/dev/null && \
 	changes() { sed -n "/^$$1 changes:/,/^[A-Z]/p" all | sed -E "s,^- (\./|package $$module/),,; s/\(\*(\w+)\)/\1/" | grep -Ef promised; } && \
 	if changes Incompatible | grep -vf deliberate; then echo "these changes break programs written for $(LATEST_RELEASE)"; exit 1; fi && \
 	echo "exported since $(LATEST_RELEASE), and promised once released:" && { changes Compatible || echo nothing; }

@@ -82,3 +82,24 @@ groups:
           summary: "{{ $labels.instance }} has closed a connection because of a bug"
           description: Please report it, with the lines of the server's log.
           runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainpanic
+
+      # These rules need a scrape of /v1/queues; see docs/metrics.md.
+      - alert: CoxswainJobsFailed
+        expr: max without (instance) (coxswain_queue_items{state="failed"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.queue }} has {{ $value }} failed jobs"
+          description: Read their errors, and requeue or discard them.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainjobsfailed
+
+      - alert: CoxswainScheduleOverdue
+        expr: max without (instance) (coxswain_queue_schedule_overdue_seconds) > 60
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The schedule {{ $labels.schedule }} of {{ $labels.queue }} is overdue"
+          description: No worker is taking jobs from the queue, or the cluster rejects the job.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainscheduleoverdue

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
+	"path"
 	"strconv"
 	"testing"
 	"time"
@@ -179,7 +180,7 @@ func TestQueueCancelSparesOtherItems(t *testing.T) {
 		must(t, errorOf(q.PutAfter(within(t), time.Hour, nil)))
 	}
 	for other, want := range map[string]error{
-		"500-0000000002": client.ErrNoNode, "/other/items/500-0000000000": client.ErrBadArguments, "": client.ErrBadArguments,
+		"500-0000000002": client.ErrNoNode, "/other/items/" + path.Base(id): client.ErrNoNode, "": client.ErrBadArguments,
 	} {
 		if err := q.Cancel(within(t), other); !errors.Is(err, want) {
 			t.Errorf("%q: got %v, want %v", other, err, want)

@@ -47,7 +47,7 @@ func TestConsumeRejectsBadOptions(t *testing.T) {
 	for _, options := range []recipes.WorkerOptions{
 		{Concurrency: -1}, {RetryDelay: -1}, {StopTimeout: -1}, {MaxRetryDelay: -1},
 		{RetryDelay: time.Hour, MaxRetryDelay: time.Minute}, {RetryDelay: recipes.DelayMax + 1},
-		{MaxAttempts: 3}, {FailedQueue: "/failed"}, {MaxAttempts: -1, FailedQueue: "/failed"},
+		{FailedQueue: "/q/items/x"}, {MaxAttempts: -1, FailedQueue: "/failed"},
 		{MaxAttempts: 3, FailedQueue: "failed"}, {MaxAttempts: 3, FailedQueue: "/q"}, {MaxAttempts: 3, FailedQueue: "/q/"},
 	} {
 		err := q.Consume(within(t), func(context.Context, *recipes.Delivery) error { return nil }, options)
@@ -371,7 +371,10 @@ func TestQueueMoveKeepsPriorityDelayAndACL(t *testing.T) {
 			t.Errorf("%s became %+v", moved, item)
 		}
 	}
-	for path, want := range map[string]access.List{moved: acl, "/other/items": nil} {
+	if moved != id {
+		t.Errorf("%s has become %s", id, moved)
+	}
+	for path, want := range map[string]access.List{itemsOf(t, recipes.NewQueue(c, "/other"))[0].Path: acl, "/other/items": nil} {
 		if got, _, err := c.ACL(within(t), path); !slices.Equal(got, want) || err != nil {
 			t.Errorf("%s has the ACL %v, want %v: %v", path, got, want, err)
 		}

@@ -12,6 +12,13 @@ var zones = []string{
 	"Australia/Lord_Howe", "Africa/Cairo", "Asia/Kathmandu", "Pacific/Chatham", "Antarctica/Troll",
 }
 
+func someZones() []string {
+	if testing.Short() {
+		return []string{"Europe/Berlin", "America/Santiago"}
+	}
+	return zones
+}
+
 func mustParse(t *testing.T, expression, zone string) Calendar {
 	t.Helper()
 	c, err := Parse(expression, zone)
@@ -44,7 +51,7 @@ func TestNextAcrossClockChanges(t *testing.T) {
 }
 
 func TestNextRunsADailyTimeOncePerDay(t *testing.T) {
-	for _, zone := range zones {
+	for _, zone := range someZones() {
 		for half := range 9 { // clocks change at night
 			hour, minute := (half/2+23)%24, half%2*30
 			c := mustParse(t, fmt.Sprintf("%d %d * * *", minute, hour), zone)
@@ -64,7 +71,7 @@ func TestNextRunsADailyTimeOncePerDay(t *testing.T) {
 }
 
 func TestNextFollowsElapsedTimeIfDueEveryHour(t *testing.T) {
-	for _, zone := range zones {
+	for _, zone := range someZones() {
 		c, at := mustParse(t, "*/15 * * * *", zone), time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
 		for range 365 * 96 {
 			next := c.Next(at)

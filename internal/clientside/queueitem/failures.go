@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/writekey"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -34,7 +35,7 @@ type Failure struct {
 // FailuresPath returns the node that stores the errors of the item with the given path or ID.
 func FailuresPath(p string) string {
 	id := ID(p)
-	return path.Join(QueueOf(id), failuresName, path.Base(id))
+	return path.Join(QueueOf(id), failuresName) + "/" + nodepath.Name(id)
 }
 
 // IsRecord reports whether the node at p holds an item's errors or de-duplication key.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
@@ -29,7 +30,7 @@ const (
 func Unfailed(p string) (_ string, failed bool) {
 	name, marked := strings.CutPrefix(path.Base(p), FailedPrefix)
 	if name, ok := strings.CutSuffix(name, failedSuffix); ok && marked {
-		return path.Join(path.Dir(p), name), true
+		return nodepath.Join(path.Dir(p), name), true
 	}
 	return p, false
 }
@@ -58,7 +59,7 @@ func From(p string) string {
 func identify(p string) (id, from string) {
 	p, _ = Unfailed(p)
 	stem, _ := Split(p)
-	name, queues, moved := strings.Cut(path.Base(stem), originInfix)
+	name, queues, moved := strings.Cut(nodepath.Name(stem), originInfix)
 	if !moved {
 		return stem, QueueOf(p)
 	}
@@ -71,7 +72,8 @@ func identify(p string) (id, from string) {
 	if !differs {
 		from = origin
 	}
-	return path.Join(resolve(origin), layout.ItemsName, name), resolve(from)
+	// Do not clean the result. A name such as ".." must make it invalid, not lead elsewhere.
+	return path.Join(resolve(origin), layout.ItemsName) + "/" + name, resolve(from)
 }
 
 func namespaceRoot(p string) string {
@@ -94,7 +96,7 @@ func stemIn(queue, id, from string) string {
 	if from != origin {
 		queues += "," + url.QueryEscape(relativePath(queue, from))
 	}
-	return path.Join(queue, layout.ItemsName, path.Base(id)) + originInfix + queues + originEnd
+	return path.Join(queue, layout.ItemsName) + "/" + nodepath.Name(id) + originInfix + queues + originEnd
 }
 
 // relativePath is filepath.Rel for node paths, in which a backslash is an ordinary character.

@@ -159,9 +159,12 @@ func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
 		}
 		permit := s.expect(t, 200, "POST /v1/semaphores/s?permits=1", "", session).contender()
 		cover("POST", "/v1/semaphores/s")
-		for _, end := range []string{"release", "ack"} {
+		var failed string
+		for _, end := range []string{"release", "ack", "fail"} {
 			s.expect(t, 201, "POST /v1/queues/q", "job")
-			item := s.expect(t, 200, "POST /v1/queues/q/take", "", session).contender()
+			taken := s.expect(t, 200, "POST /v1/queues/q/take", "", session)
+			item := taken.contender()
+			failed = taken.field(t, "id")
 			if a := s.ask(t, "POST /v1/queues/q/"+end, "", "Coxswain-Hold: "+item.Hold); a.status >= 300 {
 				t.Errorf("%s: %v", end, a)
 			}
@@ -172,6 +175,9 @@ func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
 		for _, line := range []string{
 			"GET /v1/roots", "GET /v1/queues", "GET /v1/queues/later/items", "POST /v1/queues/later/items/" + delayed.Name + "/due",
 			`POST /v1/queues/later/cancel {"id":"` + delayed.Name + `"}`,
+			`POST /v1/queues/q/requeue {"id":"` + failed + `"}`, "POST /v1/queues/q/batch?take=1", "PUT /v1/queues/q/pause", "DELETE /v1/queues/q/pause",
+			"PUT /v1/queues/q/schedules/s?cron=@daily", "GET /v1/queues/q/schedules", "DELETE /v1/queues/q/schedules/s",
+			"POST /v1/limiters/l?rate=1&burst=1", "PUT /v1/limiters/l?rate=1&burst=1",
 			"POST /v1/queues/q job", "POST /v1/queues/q/take", "GET /v1/queues/q", "GET /v1/semaphores/s", "DELETE /v1/semaphores/s?ticket=" + permit.Ticket,
 			"GET /", "GET /v1/openapi.json", "GET /v1/cluster", "GET /v1/whoami", "GET /v1/namespaces", "GET /v1/usage",
 			"PUT /v1/nodes/a x", "POST /v1/nodes/a/b?kind=ttl&ttl=1h", "GET /v1/nodes/a/b?as=text", "GET /v1/children/a",

@@ -87,7 +87,7 @@ func TestQueueListsCoverEveryNameAndState(t *testing.T) {
 			{"PUT /v1/nodes/namespaces/team/queues/failed/items/500-0000000001?parents=true", "x", "", 201, ""},
 			{"GET /v1/queues", "", "", 200, `"/namespaces/team/queues/failed","length":1`},
 			{"GET /v1/queues/pay/items", "", "", 200, `"text":"now"`},
-			{"GET /v1/queues/pay%2Fretry/items", "", "", 200, `"bytes":5000}`},
+			{"GET /v1/queues/pay%2Fretry/items", "", "", 200, `"bytes":5000,"origin"`},
 			{"GET /v1/explain/?recursive", "", "", 200, `"explanations":[]`}, // a delay is not a lease
 		})
 		first := s.items(t, "GET /v1/queues/pay/items")

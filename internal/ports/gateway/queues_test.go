@@ -71,7 +71,7 @@ func TestReleaseRefundsOrMovesAnItem(t *testing.T) {
 		return "Coxswain-Hold: " + item.Hold
 	}
 	release, first := "POST /v1/queues/q/release"+in, take("q", id)
-	for _, query := range []string{"&refund=maybe", "&refund&delay=1s", "&refund&to=f", "&to=f&delay=1s", "&to=", "&to=q", "&to=q/items/x", "&to=a//b"} {
+	for _, query := range []string{"&refund=maybe", "&refund&to=f", "&to=f&delay=1s", "&to=", "&to=q", "&to=q/items/x", "&to=a//b"} {
 		s.expect(t, 400, release+query, "", login, first)
 	}
 	for range 2 {
@@ -86,7 +86,9 @@ func TestReleaseRefundsOrMovesAnItem(t *testing.T) {
 	if !strings.HasPrefix(moved, "/queues/failed/items/007-") {
 		t.Errorf("the item was moved to %s", moved)
 	}
-	take("failed", moved)
+	s.expect(t, 204, "POST /v1/queues/failed/requeue"+in, `{"id":"`+id+`"}`, login)
+	s.expect(t, 200, "POST /v1/queues/q/fail"+in+"&to=failed", "bad", login, take("q", id))
+	take("failed", id)
 	for _, queue := range []string{"q", "failed"} {
 		s.expect(t, 204, "POST /v1/queues/"+queue+"/take"+in, "", login, session)
 	}

@@ -66,6 +66,15 @@ var walk = []walkStep{
 	{"listItems", "GET /v1/queues/x/items", "", 200, "inside", true},
 	{"listRoots", "GET /v1/roots", "", 200, `["/"]`, false},
 	{"takeItem", "POST /v1/queues/y/take", "", 200, "inside", true},
+	{"putItem", "POST /v1/queues/y?key=k", "inside", 201, `"/queues/y/`, true},
+	{"exchangeItems", "POST /v1/queues/y/batch?take=2", "", 200, `"origin":"/queues/y"`, true},
+	{"pauseQueue", "PUT /v1/queues/y/pause", "", 204, "", true},
+	{"resumeQueue", "DELETE /v1/queues/y/pause", "", 204, "", true},
+	{"putSchedule", "PUT /v1/queues/y/schedules/inside?cron=@yearly", "", 204, "", true},
+	{"listSchedules", "GET /v1/queues/y/schedules", "", 200, "schedules", true},
+	{"deleteSchedule", "DELETE /v1/queues/y/schedules/inside", "", 204, "", true},
+	{"takeTokens", "POST /v1/limiters/y?rate=1&burst=1", "", 200, "true", true},
+	{"setLimit", "PUT /v1/limiters/y?rate=1&burst=1", "", 204, "", true},
 	{"campaign", "POST /v1/elections/y", "", 200, "", true},
 	{"proclaim", "PUT /v1/elections/y", "v", 204, "", true},
 	{"resign", "DELETE /v1/elections/y", "", 200, "", true},
@@ -81,6 +90,7 @@ var walk = []walkStep{
 var notInWalk = []string{
 	"getIndex", "getOpenAPI", "getCluster", "openSession", "renewSession", "closeSession", "rotateToken",
 	"makeItemDue", "cancelItem", // in TestQueueIsOperatedInNamespace
+	"failItem", "requeueItem", // in TestReleaseRefundsOrMovesAnItem
 	"ackItem", "releaseItem", "releasePermits",
 }
 

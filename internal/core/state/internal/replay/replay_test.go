@@ -34,6 +34,7 @@ var scenarios = []struct {
 	{"nodes", nodes, since(1)},
 	{"numbers", numbers, since(5)},
 	{"queues", queues, since(13)},
+	{"job-keys", jobKeys, since(16)},
 	{"buckets", buckets, since(13)},
 	{"records", records, since(2)},
 	{"acls", acls, since(2)},

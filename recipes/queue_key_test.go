@@ -1,0 +1,126 @@
+package recipes_test
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/servertest"
+)
+
+func TestKeyLastsForItsDelayAndKeep(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		q := recipes.NewQueue(view(t, tree(t)), "/q")
+		add := func(delay time.Duration) string {
+			id, err := q.PutAfter(within(t), delay, []byte("job"), recipes.Key("a/key", 5*time.Second))
+			must(t, err)
+			return id
+		}
+		first := add(5 * time.Second)
+		duplicates := []string{add(0), add(time.Hour)}
+		ack(t, take(t, q, "job"))
+		time.Sleep(2 * time.Second) // virtual
+		duplicates = append(duplicates, add(0))
+		awaitLen(t, q, 0)
+		time.Sleep(10 * time.Second) // virtual
+		if later := add(0); later == first || !slices.Equal(duplicates, []string{first, first, first}) {
+			t.Errorf("added %s, then %q, and %s once the key had expired", first, duplicates, later)
+		}
+		for _, bad := range []recipes.PutOption{recipes.Key("", 0), recipes.Key("k", -1), recipes.Key("k", recipes.DelayMax+1)} {
+			wantError(t, "a bad key", errorOf(q.Put(within(t), nil, bad)), client.ErrBadArguments)
+		}
+	})
+}
+
+func TestKeyDoesNotFailItsTransaction(t *testing.T) {
+	c := view(t, tree(t))
+	q := recipes.NewQueue(c, "/q")
+	_, err := c.Multi(within(t), q.PutOp(nil, recipes.Key("k", 0)), client.CheckOp("/absent"))
+	wantError(t, "a failing transaction", err, client.ErrNoNode)
+	existed := make([]bool, 20)
+	var writers sync.WaitGroup
+	for i := range existed {
+		writers.Go(func() {
+			results, err := c.Multi(within(t), q.PutOp(nil, recipes.Key("k", 0)), client.IncrOp("/n", 1, client.OrCreate()))
+			wantError(t, "a transaction", err, nil)
+			existed[i] = err == nil && results[0].Existed
+		})
+	}
+	writers.Wait()
+	awaitLen(t, q, 1)
+	if n, err := c.Get(within(t), "/n"); string(n.Data) != "20" || len(slices.DeleteFunc(existed, func(e bool) bool { return e })) != 1 {
+		t.Errorf("%s transactions were applied: %v", n.Data, err)
+	}
+}
+
+func TestKeyNeedsOnlyThePermissionToAddAJob(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := startWithRoot(t)
+		only := func(perms access.Perms) access.List { return access.List{{Perms: perms, ID: access.Anyone}} }
+		must(t, errorOf(root.Multi(within(t),
+			client.CreateOp("/q", nil, client.WithACL(only(access.Read))), client.CreateOp("/q/items", nil, client.WithACL(only(access.Create))))))
+		q := recipes.NewQueue(cluster.Client(t), "/q")
+		for range 2 {
+			must(t, errorOf(q.Put(within(t), nil, recipes.Key("k", 0))))
+		}
+		awaitLen(t, recipes.NewQueue(root, "/q"), 1)
+		wantError(t, "a producer's pause", q.Pause(within(t)), client.ErrNoAuth)
+		must(t, errorOf(root.SetACL(within(t), "/q/items", only(access.Read))))
+		wantError(t, "a forbidden duplicate", errorOf(q.Put(within(t), nil, recipes.Key("k", 0))), client.ErrNoAuth)
+		must(t, errorOf(root.Multi(within(t), client.DeleteTreeOp("/q/items"))))
+		wantError(t, "a duplicate for a removed queue", errorOf(q.Put(within(t), nil, recipes.Key("k", 0))), client.ErrNoAuth)
+	})
+}
+
+func TestKeyAndPauseNeedLevel16(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := servertest.StartVirtual(t, 1, func(c *server.Config) { c.HoldLevel = true }).Client(t)
+		q := recipes.NewQueue(c, "/q")
+		for _, err := range []error{errorOf(q.Put(within(t), nil, recipes.Key("k", 0))), q.Pause(within(t))} {
+			wantError(t, "at level 15", err, client.ErrUnimplemented)
+			if err == nil || !strings.Contains(err.Error(), "feature level 16") {
+				t.Errorf("the error does not name the level: %v", err)
+			}
+		}
+		must(t, q.Schedule(within(t), "s", "* * * * * *", "", []byte("job")))
+		must(t, take(t, q, "job").Fail(within(t), nil))
+		must(t, q.Requeue(within(t), awaitFailed(t, q, 1)[0].ID()))
+	})
+}
+
+func TestPauseHoldsJobsUntilResume(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		c := view(t, tree(t))
+		q := recipes.NewQueue(c, "/q")
+		must(t, q.Resume(within(t)))
+		for range 2 {
+			must(t, q.Pause(within(t)))
+		}
+		if found, _, err := recipes.FindQueues(within(t), c, "/"); !slices.Equal(found, []string{"/q"}) {
+			t.Errorf("found the queues %q: %v", found, err)
+		}
+		ran := make(chan time.Time, 1)
+		defer consume(t, q, recipes.WorkerOptions{}, func(context.Context, *recipes.Delivery) error {
+			ran <- time.Now()
+			return nil
+		})()
+		put(t, q, "job")
+		time.Sleep(10 * time.Second) // virtual
+		if paused, err := q.Paused(within(t)); !paused {
+			t.Errorf("the queue is not paused: %v", err)
+		}
+		resumed := time.Now()
+		must(t, q.Resume(within(t)))
+		if after := (<-ran).Sub(resumed); after < 0 || after > 100*time.Millisecond {
+			t.Errorf("the job ran %v after the queue was resumed", after)
+		}
+	})
+}
