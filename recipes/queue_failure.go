@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 )
 
@@ -32,13 +33,27 @@ func (q *Queue) Failures(ctx context.Context, id string) (failures []Failure, _ 
 	return failures, failed("failures", q.path, err)
 }
 
-// Failed is like [Queue.Items] for the items in the state [ItemFailed].
+// Failed is like [Queue.Items] for the items in the state [ItemFailed], but is not a snapshot. It does
+// not read the other items.
 func (q *Queue) Failed(ctx context.Context) iter.Seq2[ItemInfo, error] {
 	return func(yield func(ItemInfo, error) bool) {
-		for item, err := range q.Items(ctx) {
-			if (err != nil || item.State == ItemFailed) && !yield(item, err) {
+		var unreadable bool
+		for child, err := range q.children(ctx, queueitem.FailedPrefix, client.WithStats()) {
+			if err != nil {
+				yield(ItemInfo{}, failed("list", q.path, err))
 				return
 			}
+			if isUnreadable(child) {
+				unreadable = true
+				continue
+			}
+			item := newItemInfo(client.Entry{Path: nodepath.Join(q.items(), child.Name), Stat: child.Stat})
+			if item.State == ItemFailed && !yield(item, nil) {
+				return
+			}
+		}
+		if unreadable {
+			yield(ItemInfo{}, failed("list", q.path, unreadableError(q.items())))
 		}
 	}
 }
