@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -31,26 +31,32 @@ type listedItemRecord struct {
 	AddedMS  int64             `json:"added_ms"`
 	DueMS    int64             `json:"due_ms,omitempty"`
 	render.DataJSON
+	Origin string          `json:"origin"`
+	Errors []failureRecord `json:"errors,omitempty"`
+
+	data []byte
 }
 
-type movedRecord struct {
-	ID    string `json:"id"`
-	NewID string `json:"new_id"`
+type failureRecord struct {
+	Attempt int64  `json:"attempt"`
+	TimeMS  int64  `json:"time_ms"`
+	Error   string `json:"error"`
 }
-
-func (r *movedRecord) PrintText(o *render.Output) { o.Printf("Moved %s to %s\n", r.ID, r.NewID) }
 
 // queueItems returns a snapshot of a queue's items, sorted by priority and age. If some items are
 // unreadable, it returns the readable ones along with [client.ErrNoAuth].
-func (c *call) queueItems(queue *recipes.Queue) (items []recipes.ItemInfo, err error) {
-	ctx, cancel := c.requestContext()
-	defer cancel()
-	for item, itemErr := range queue.Items(ctx) {
-		if err = itemErr; err == nil {
+func (c *call) queueItems(path string) (items []recipes.ItemInfo, _ error) {
+	err := c.withQueue(path, func(q *recipes.Queue, ctx context.Context) error {
+		for item, err := range q.Items(ctx) {
+			if err != nil {
+				return err
+			}
 			items = append(items, item)
-		} else if !errors.Is(err, client.ErrNoAuth) {
-			return nil, err
 		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, client.ErrNoAuth) {
+		return nil, err
 	}
 	slices.SortStableFunc(items, func(a, b recipes.ItemInfo) int {
 		return cmp.Or(cmp.Compare(a.Priority, b.Priority), cmp.Compare(a.Stat.Czxid, b.Stat.Czxid))
@@ -59,25 +65,47 @@ func (c *call) queueItems(queue *recipes.Queue) (items []recipes.ItemInfo, err e
 }
 
 func (c *call) listItems(queue string) error {
-	cl, err := c.client()
-	if err != nil {
-		return err
-	}
-	items, listErr := c.queueItems(recipes.NewQueue(cl, queue))
-	rows := [][]string{{"id", "state", "attempts", "added", "data"}}
+	items, listErr := c.queueItems(queue)
+	return cmp.Or(c.printItems(queue, items, []string{"id", "state", "attempts", "added", "data"}, func(r *listedItemRecord) []string {
+		return []string{string(r.State), strconv.FormatInt(r.Attempts, 10), time.UnixMilli(r.AddedMS).Format(time.DateTime), preview(r.data)}
+	}), listErr)
+}
+
+// listFailed lists the items that requeue accepts.
+func (c *call) listFailed(queue string) error {
+	items, listErr := c.failedItems(queue)
+	return cmp.Or(c.printItems(queue, items, []string{"id", "failed", "data", "last error"}, func(r *listedItemRecord) []string {
+		if len(r.Errors) == 0 {
+			return []string{"-", preview(r.data), "-"}
+		}
+		last := r.Errors[len(r.Errors)-1]
+		return []string{time.UnixMilli(last.TimeMS).Format(time.DateTime), preview(r.data), preview([]byte(last.Error))}
+	}), listErr)
+}
+
+// failedItems returns the items that have failed in queue, or that a worker has moved there.
+func (c *call) failedItems(queue string) ([]recipes.ItemInfo, error) {
+	items, err := c.queueItems(queue)
+	return slices.DeleteFunc(items, func(i recipes.ItemInfo) bool { return i.State != recipes.ItemFailed && i.From() == "" }), err
+}
+
+// printItems prints items as JSON, or as a table in which cells follow each item's ID.
+func (c *call) printItems(queue string, items []recipes.ItemInfo, heading []string, cells func(*listedItemRecord) []string) error {
+	rows := [][]string{heading}
 	for batch := range slices.Chunk(items, itemReadsMax) {
-		nodes, err := c.readItems(cl, batch)
+		records, err := c.readItems(queue, batch)
 		if err != nil {
 			return err
 		}
-		for i, item := range batch {
+		for _, r := range records {
 			switch {
-			case nodes[i] == nil:
+			case r == nil:
 			case c.out.JSON:
-				err = c.out.PrintJSON(newListedItemRecord(item, nodes[i].Data))
+				err = c.out.PrintJSON(r)
+			case r.Origin == queue:
+				rows = append(rows, append([]string{path.Base(r.ID)}, cells(r)...))
 			default:
-				added := time.UnixMilli(item.Stat.CtimeMS).Format(time.DateTime)
-				rows = append(rows, []string{path.Base(item.ID()), string(item.State), strconv.FormatInt(item.Attempts, 10), added, preview(nodes[i].Data)})
+				rows = append(rows, append([]string{r.ID}, cells(r)...))
 			}
 			if err != nil {
 				return err
@@ -85,13 +113,19 @@ func (c *call) listItems(queue string) error {
 		}
 	}
 	c.out.PrintTable("", rows)
-	return cmp.Or(c.out.Flush(), listErr)
+	return c.out.Flush()
 }
 
-func newListedItemRecord(item recipes.ItemInfo, data []byte) *listedItemRecord {
-	r := &listedItemRecord{item.ID(), item.Path, item.State, item.Priority, item.Attempts, item.Stat.CtimeMS, 0, render.NewDataJSON(data)}
+func newListedItemRecord(item recipes.ItemInfo, data []byte, failures []recipes.Failure) *listedItemRecord {
+	r := &listedItemRecord{
+		ID: item.ID(), Path: item.Path, State: item.State, Priority: item.Priority, Attempts: item.Attempts, AddedMS: item.Stat.CtimeMS,
+		DataJSON: render.NewDataJSON(data), Origin: item.Origin(), data: data,
+	}
 	if item.State == recipes.ItemDelayed {
 		r.DueMS = item.Due.UnixMilli()
+	}
+	for _, f := range failures {
+		r.Errors = append(r.Errors, failureRecord{f.Attempt, f.Time.UnixMilli(), f.Error})
 	}
 	return r
 }
@@ -105,71 +139,28 @@ func preview(data []byte) string {
 	return strconv.Quote(start)
 }
 
-// readItems returns the nodes of items, and nil for those that have left the queue meanwhile.
-func (c *call) readItems(cl *client.Client, items []recipes.ItemInfo) ([]*client.Node, error) {
-	ctx, cancel := c.requestContext()
-	defer cancel()
-	nodes := make([]*client.Node, len(items))
-	var reads errgroup.Group
-	for i, item := range items {
-		reads.Go(func() error {
-			node, err := cl.Get(ctx, item.Path)
-			if err == nil {
-				nodes[i] = &node
-			} else if !errors.Is(err, client.ErrNoNode) {
+// readItems returns the records of items, and nil for those that have left the queue meanwhile.
+func (c *call) readItems(queue string, items []recipes.ItemInfo) ([]*listedItemRecord, error) {
+	records := make([]*listedItemRecord, len(items))
+	return records, c.withQueue(queue, func(q *recipes.Queue, ctx context.Context) error {
+		var reads errgroup.Group
+		for i, item := range items {
+			reads.Go(func() error {
+				node, err := c.shell.client.Get(ctx, item.Path)
+				if errors.Is(err, client.ErrNoNode) {
+					return nil
+				}
+				var failures []recipes.Failure
+				if err == nil && item.Path != item.ID() { // an item that has had an error is renamed
+					failures, err = q.Failures(ctx, item.ID())
+					if errors.Is(err, client.ErrNoAuth) { // the errors are stored in its origin
+						err = nil
+					}
+				}
+				records[i] = newListedItemRecord(item, node.Data, failures)
 				return err
-			}
-			return nil
-		})
-	}
-	return nodes, reads.Wait()
-}
-
-func (c *call) moveItems(from string) error {
-	all := c.Has(moveAllOption.Long)
-	if all == (len(c.Args) > 2) {
-		return c.Misuse("queue move needs either an ID or --all")
-	}
-	if !c.Has(moveToOption.Long) {
-		return c.Misuse("queue move: --to is missing")
-	}
-	to, err := c.otherQueue(moveToOption, from)
-	if err != nil {
-		return err
-	}
-	cl, err := c.client()
-	if err != nil {
-		return err
-	}
-	queue := recipes.NewQueue(cl, from)
-	if !all {
-		return c.moveItem(queue, from, c.Args[2], to)
-	}
-	// Move only the items that exist now, so that the command ends even if workers keep moving
-	// items back.
-	items, listErr := c.queueItems(queue)
-	var stayed int64
-	for _, item := range items {
-		switch err := c.moveItem(queue, from, item.ID(), to); {
-		case err == nil, errors.Is(err, client.ErrNoNode): // ErrNoNode means that a consumer finished the item
-		case errors.Is(err, recipes.ErrHeld), errors.Is(err, client.ErrNotEmpty):
-			stayed++
-		default:
-			return err
+			})
 		}
-	}
-	if listErr == nil && stayed > 0 {
-		return fmt.Errorf("%s stayed in %s, claimed or blocked; see queue items", render.Count(stayed, "item"), from)
-	}
-	return listErr
-}
-
-func (c *call) moveItem(queue *recipes.Queue, from, id, to string) error {
-	ctx, cancel := c.requestContext()
-	defer cancel()
-	moved, err := queue.Move(ctx, id, to)
-	if err != nil {
-		return err
-	}
-	return c.print(&movedRecord{path.Join(from, layout.ItemsName, path.Base(id)), moved})
+		return reads.Wait()
+	})
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -39,12 +40,18 @@ type queueSummary struct {
 	Path    string `json:"path"`
 	Length  int64  `json:"length"`
 	Waiting int64  `json:"waiting"`
+	Failed  int64  `json:"failed"`
+	Paused  bool   `json:"paused,omitempty"`
 }
 
 func (r *queueListRecord) PrintText(o *render.Output) {
-	rows := [][]string{{"name", "length", "waiting consumers"}}
+	rows := [][]string{{"name", "length", "waiting consumers", "failed"}}
 	for _, q := range r.Queues {
-		rows = append(rows, []string{q.Name, strconv.FormatInt(q.Length, 10), strconv.FormatInt(q.Waiting, 10)})
+		length := strconv.FormatInt(q.Length, 10)
+		if q.Paused {
+			length += ", paused"
+		}
+		rows = append(rows, []string{q.Name, length, strconv.FormatInt(q.Waiting, 10), strconv.FormatInt(q.Failed, 10)})
 	}
 	o.PrintTable("", rows)
 }
@@ -72,8 +79,10 @@ func (c *call) queueList(folder string) error {
 			queue := recipes.NewQueue(cl, at)
 			length, lengthErr := queue.Len(ctx)
 			waiting, waitingErr := queue.Consumers(ctx)
-			r.Queues[i] = queueSummary{strings.TrimPrefix(at, layout.QueuesRoot+"/"), at, length, waiting}
-			return cmp.Or(lengthErr, waitingErr)
+			failed, failedErr := countFailed(ctx, queue)
+			paused, pausedErr := queue.Paused(ctx)
+			r.Queues[i] = queueSummary{strings.TrimPrefix(at, layout.QueuesRoot+"/"), at, length, waiting, failed, paused}
+			return cmp.Or(lengthErr, waitingErr, failedErr, pausedErr)
 		})
 	}
 	if err := reads.Wait(); err != nil {
@@ -83,6 +92,16 @@ func (c *call) queueList(folder string) error {
 		return err
 	}
 	return fmt.Errorf("the list may be incomplete: %s has unreadable nodes or too many; list a folder below it", folder)
+}
+
+func countFailed(ctx context.Context, queue *recipes.Queue) (n int64, _ error) {
+	for _, err := range queue.Failed(ctx) {
+		if err != nil {
+			return n, err
+		}
+		n++
+	}
+	return n, nil
 }
 
 type configListRecord struct {

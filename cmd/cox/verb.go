@@ -61,7 +61,7 @@ func allVerbs() []*verb {
 		exportVerb(), importVerb(), diffVerb(), mirrorVerb(),
 		setQuotaVerb(), listQuotaVerb(), delQuotaVerb(),
 		watchVerb(), addWatchVerb(), removewatchesVerb(), printwatchesVerb(),
-		lockVerb(), unlockVerb(), onceVerb(), semaphoreVerb(), electVerb(), observeVerb(), barrierVerb(), queueVerb(), groupVerb(), serviceVerb(), configVerb(), whyVerb(),
+		lockVerb(), unlockVerb(), onceVerb(), semaphoreVerb(), limiterVerb(), electVerb(), observeVerb(), barrierVerb(), queueVerb(), groupVerb(), serviceVerb(), configVerb(), whyVerb(),
 		multiVerb(), txnVerb(), syncVerb(),
 		getACLVerb(), setACLVerb(), aclVerb(), whoamiVerb(), loginVerb(), userVerb(), roleVerb(), namespaceVerb(), accessVerb(),
 		statusVerb(), sessionVerb(), sessionsVerb(), killSessionVerb(), connectVerb(), closeVerb(), historyVerb(), redoVerb(), quitVerb(),

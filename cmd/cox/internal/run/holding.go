@@ -21,8 +21,11 @@ type Holding struct {
 	// exclusive means that another session may acquire the resource once it is lost, so the program
 	// must have stopped by then.
 	exclusive bool
-	session   Session
-	status    *StatusReporter
+	// job means that the program gets no signals from cox, and is killed when Run's context is done.
+	job bool
+
+	session Session
+	status  *StatusReporter
 
 	ctx context.Context // canceled when the resource is lost
 	// err returns why the resource was lost, or nil. It checks the clock, so it may report a loss
@@ -40,6 +43,20 @@ func (s Session) Hold(path string, h *recipes.Hold) *Holding {
 	status := s.Report(path)
 	status.exclusive = true
 	return &Holding{Path: path, exclusive: true, session: s, status: status, ctx: h.Context(), err: h.Err, release: h.Release}
+}
+
+// HoldJob returns a Holding for one of a worker's jobs, which may finish after the worker is interrupted.
+func (s Session) HoldJob(job *recipes.Delivery) *Holding {
+	h := s.Hold(job.ItemPath(), job.Hold)
+	h.job = true
+	return h
+}
+
+// HoldNothing returns a Holding for a program whose permission to run cannot be lost.
+func (s Session) HoldNothing(path string) *Holding {
+	h := &Holding{Path: path, session: s, status: s.Report(path), ctx: context.Background(), err: func() error { return nil }}
+	h.Keep()
+	return h
 }
 
 // Keep makes Release a no-op, so that the session keeps the resource.
@@ -85,7 +102,10 @@ func (h *Holding) Wait(ctx context.Context, announce func() error) error {
 // program has exited.
 func (h *Holding) Run(ctx context.Context, p *Program, variables []string) (Exit, error) {
 	signals := make(chan os.Signal, 8)
-	Notify(signals, slices.Concat(TerminationSignals, stopSignals)...)
+	Notify(signals, stopSignals...)
+	if !h.job {
+		Notify(signals, TerminationSignals...)
+	}
 	defer signal.Stop(signals)
 	if err := ctx.Err(); err != nil {
 		return Exit{}, err // interrupted before the program was started
@@ -110,7 +130,9 @@ func (h *Holding) Run(ctx context.Context, p *Program, variables []string) (Exit
 			// If a signal arrived just before the call to Notify, it shows up only as the
 			// cancellation of ctx. Forward it to the program now.
 			interrupted = nil
-			if i, ok := context.Cause(ctx).(*interruption); ok && !passed {
+			if h.job && h.ctx.Err() == nil {
+				r.signal(syscall.SIGKILL)
+			} else if i, ok := context.Cause(ctx).(*interruption); ok && !passed {
 				expected = i.signal
 				r.signal(i.signal.(syscall.Signal))
 			}

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+type scheduleRecord struct {
+	Name      string `json:"name"`
+	Cron      string `json:"cron"`
+	Zone      string `json:"zone"`
+	Priority  int    `json:"priority"`
+	RunMissed bool   `json:"run_missed"`
+	NextMS    int64  `json:"next_ms"`
+	Overdue   bool   `json:"overdue"`
+}
+
+type schedulesRecord struct {
+	Schedules []scheduleRecord `json:"schedules"`
+}
+
+func (r *schedulesRecord) PrintText(o *render.Output) {
+	rows := [][]string{{"schedule", "cron", "zone", "next run"}}
+	for _, s := range r.Schedules {
+		next := time.UnixMilli(s.NextMS).Format(time.DateTime + " MST")
+		if s.Overdue {
+			next += ", overdue"
+		}
+		rows = append(rows, []string{s.Name, s.Cron, s.Zone, next})
+	}
+	o.PrintTable("", rows)
+}
+
+func (c *call) schedule(path string) error {
+	data, _, dataErr := c.data(4)
+	priority, priorityErr := c.priority()
+	if err := cmp.Or(dataErr, priorityErr); err != nil {
+		return err
+	}
+	name, options := c.Args[2], []recipes.ScheduleOption{priority}
+	if c.Has(runMissedOption.Long) {
+		options = append(options, recipes.RunMissed())
+	}
+	return c.withQueue(path, func(q *recipes.Queue, ctx context.Context) error {
+		if err := q.Schedule(ctx, name, c.Args[3], c.Values[zoneOption.Long], data, options...); err != nil {
+			return err
+		}
+		schedules, err := q.Schedules(ctx)
+		if err != nil {
+			c.out.Note("the schedule is stored, but its next run cannot be read: %v", err)
+			return nil
+		}
+		return c.printSchedules(slices.DeleteFunc(schedules, func(s recipes.ScheduleInfo) bool { return s.Name != name }))
+	})
+}
+
+func (c *call) unschedule(path string) error {
+	return c.withQueue(path, func(q *recipes.Queue, ctx context.Context) error { return q.Unschedule(ctx, c.Args[2]) })
+}
+
+func (c *call) listSchedules(path string) error {
+	return c.withQueue(path, func(q *recipes.Queue, ctx context.Context) error {
+		schedules, err := q.Schedules(ctx)
+		if err != nil {
+			return err
+		}
+		return c.printSchedules(schedules)
+	})
+}
+
+func (c *call) printSchedules(schedules []recipes.ScheduleInfo) error {
+	r := &schedulesRecord{Schedules: []scheduleRecord{}}
+	for _, s := range schedules {
+		r.Schedules = append(r.Schedules, scheduleRecord{s.Name, s.Cron, s.Zone, s.Priority, s.RunMissed, s.Next.UnixMilli(), s.Overdue()})
+	}
+	return c.print(r)
+}
