@@ -1,6 +1,8 @@
 package browser
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"path"
 	"testing"
@@ -35,6 +37,40 @@ func TestQueueIsOperated(t *testing.T) {
 	p.clickOn("dialog .primary")
 	p.shows("9 of 59")
 	must(t, errorOf(queue.TryTake(t.Context())))
+}
+
+// Not parallel: its failed job would be a problem in the other tests' overviews.
+func TestFailedJobIsRetried(t *testing.T) {
+	ctx, c := t.Context(), connect(t, "invoices")
+	t.Cleanup(func() { must(t, errorOf(c.DeleteTree(context.WithoutCancel(ctx), "/queues/invoices"))) })
+	queue := recipes.NewQueue(c, "/queues/invoices")
+	id, err := queue.Put(ctx, []byte("order-9"))
+	must(t, err)
+	job, err := queue.Take(ctx)
+	must(t, err)
+	must(t, job.Fail(ctx, errors.New("<i>no VAT number</i>")))
+	must(t, queue.Schedule(ctx, "nightly", "0 3 * * *", "Europe/Berlin", nil))
+	p := open(t, "#/")
+	p.shows("/queues/invoices has 1 failed job")
+	p.click("/queues/invoices")
+	p.shows("Attempt 1", "<i>no VAT number</i>", "nightly", "Europe/Berlin")
+	p.fits("failed job")
+	p.click("Pause")
+	p.clickOn("dialog .danger")
+	p.shows("This queue is paused")
+	p.click("Retry")
+	p.clickOn("dialog .primary")
+	p.until(`document.querySelector("[data-key=ready]") !== null`)
+	if _, err := queue.TryTake(ctx); !errors.Is(err, recipes.ErrEmpty) {
+		t.Errorf("taking from the paused queue: %v", err)
+	}
+	p.click("Resume")
+	p.clickOn("dialog .primary")
+	job, err = queue.Take(ctx)
+	must(t, err)
+	if job.ID() != id || job.Attempt() != 1 {
+		t.Errorf("got attempt %d of %s, want the first of %s", job.Attempt(), job.ID(), id)
+	}
 }
 
 func TestTreeScrollsToNodeBelowLongList(t *testing.T) {

@@ -4,6 +4,7 @@ import {announce, h, none, patch, remark, table} from "./dom.js";
 import {limitFindings, namespaceTable, quotaFindings, readServices, serviceFindings} from "./findings.js";
 import {follow, freshness, pauseUsualMaxMS} from "./live.js";
 import {client, contended, deadlockTitle, deadlockWaits, lockLink, readLocks, stallMS} from "./locks.js";
+import {queueFindings} from "./queues.js";
 import {bytes, count, sentence, since, user} from "./text.js";
 
 // Codes of problems for which requests of clients fail.
@@ -18,6 +19,7 @@ const sources = {
 	cluster: (signal) => get("cluster", {signal}),
 	locks: readLocks,
 	services: readServices,
+	queues: (signal) => get("queues", {signal}),
 	quotas: (signal) => get("usage", {signal}),
 	namespaces: (signal) => get("namespaces", {signal}),
 };
@@ -70,13 +72,14 @@ export function overview(main, _, signal) {
 
 // findings returns all problems, critical ones first. The servers list causes before their effects,
 // so whatever precedes a critical problem stays ahead of it.
-const findings = ({cluster, locks, services, quotas, namespaces}) => [
+const findings = ({cluster, locks, services, queues, quotas, namespaces}) => [
 	withoutEffects(cluster?.problems ?? []).map((p, i, all) => ({
 		key: p.code + p.server + p.what, severity: critical.includes(p.code) ? "critical" : "warning",
 		precedesCritical: all.slice(i + 1).some((later) => critical.includes(later.code)),
 		what: sentence(attributed(p)), sinceMS: Date.parse(p.since), detail: sentence(p.do)})),
 	locks?.deadlocks?.map(({circle}) => ({key: circle[0].path, severity: "critical", what: deadlockTitle(circle), detail: deadlockWaits(circle)})),
-	services?.services.flatMap(serviceFindings), quotas?.quotas.flatMap(quotaFindings), namespaces?.namespaces.flatMap(limitFindings),
+	services?.services.flatMap(serviceFindings), queues?.queues.flatMap(queueFindings),
+	quotas?.quotas.flatMap(quotaFindings), namespaces?.namespaces.flatMap(limitFindings),
 ].flatMap((some) => some ?? []).sort((a, b) => urgency(b) - urgency(a));
 
 const urgency = (finding) => finding.severity === "critical" || finding.precedesCritical ? 1 : 0;

@@ -1,27 +1,45 @@
 // @ts-check
 // The gateway interprets a queue's nodes, so nothing here depends on their layout.
-import {allowed, call, get} from "./api.js";
+import {allowed, call, get, ignoring} from "./api.js";
 import {ask, failure, h, none, patch, remark, table} from "./dom.js";
 import {follow} from "./live.js";
 import {sessionLink} from "./sessions.js";
 import {address, bytes, count, nodeLink, plain, since, until, user} from "./text.js";
 
 /**
- * @typedef {"claimed" | "blocked" | "ready" | "delayed"} State
+ * @typedef {"failed" | "claimed" | "blocked" | "ready" | "delayed"} State
  * @typedef {Record<State, number> & {oldest_ms?: number}} Counts
- * @typedef {{queue: string, length: number, consumers: number, counts?: Counts, unreadable?: boolean}} Summary
+ * @typedef {{queue: string, length: number, consumers: number, counts?: Counts, unreadable?: boolean, paused?: boolean,
+ *   schedules?: Schedule[]}} Summary
+ * @typedef {{name: string, cron: string, zone: string, next_ms: number, overdue: boolean}} Schedule
  * @typedef {{id: string, name: string, path: string, czxid: string, state: State, priority: number, attempts: number, added_ms: number,
- *   due_ms?: number, claimed_ms?: number, session?: string, bytes: number, text?: string, base64?: string}} Item
- * @typedef {{counts: Counts, items: Item[], next: Partial<Record<State, string>>, partial?: boolean}} Page
+ *   due_ms?: number, claimed_ms?: number, session?: string, bytes: number, text?: string, base64?: string,
+ *   from?: string, errors?: {attempt: number, time_ms: number, error: string}[]}} Item
+ * @typedef {{counts: Counts, items: Item[], next: Partial<Record<State, string>>, partial?: boolean, paused?: boolean}} Page
  */
 
 /** @type {[State, string][]} */
-const states = [["claimed", "Claimed"], ["blocked", "Blocked"], ["ready", "Ready"], ["delayed", "Delayed"]];
+const states = [["failed", "Failed"], ["claimed", "Claimed"], ["blocked", "Blocked"], ["ready", "Ready"], ["delayed", "Delayed"]];
 const previewLength = 120;
 const readyListedMax = 1000; // the gateway's limit
 
-/** @type {(queue: string, item?: Item) => string} */
-const resource = (queue, item) => `queues/${encodeURIComponent(queue)}/items` + (item ? "/" + encodeURIComponent(item.name) : "");
+/** @type {(queue: string, ...names: string[]) => string} */
+const resource = (queue, ...names) => ["queues", queue, ...names].map(encodeURIComponent).join("/");
+
+/** @type {(queue: string) => unknown} */
+const queueLink = (queue) => h("a", {href: address("queues", queue), class: "path"}, user(queue));
+
+/**
+ * Returns the overview's findings for a queue.
+ * @param {Summary} summary
+ * @returns {import("./findings.js").Finding[]}
+ */
+export const queueFindings = ({queue, counts, schedules}) => [
+	...(counts?.failed ? [{key: "failed " + queue, what: [queueLink(queue), " has ", count(counts.failed, "failed job")],
+		detail: "Open the queue to see the errors, and retry or remove the jobs."}] : []),
+	...(schedules ?? []).filter((s) => s.overdue).map((s) => ({key: `overdue ${queue} ${s.name}`,
+		what: ["Schedule ", user(s.name), " of ", queueLink(queue), " is overdue"], detail: "Start a worker for the queue, or check its quota."})),
+].map((finding) => ({...finding, severity: "warning"}));
 
 /** @type {(counts?: Counts) => unknown} */
 const oldestWait = (counts) => (counts?.oldest_ms ? since(counts.oldest_ms) : none);
@@ -44,7 +62,7 @@ export function queues(main, {path, query}, signal) {
 async function queueList(signal) {
 	/** @type {{queues: Summary[], partial?: boolean}} */
 	const {queues, partial} = await get("queues", {signal});
-	const columns = [["Queue"], ...["Items", "Ready", "Claimed", "Delayed", "Oldest wait", "Idle consumers"].map((name) => [name, "number"])];
+	const columns = [["Queue"], ...["Items", "Ready", "Claimed", "Delayed", "Failed", "Oldest wait", "Idle consumers"].map((name) => [name, "number"])];
 	return [
 		queues.length > 0 && table("Queues", columns, queues.map(queueRow)),
 		partial ? remark("This list may be incomplete: some nodes are unreadable, or there are too many.")
@@ -53,10 +71,10 @@ async function queueList(signal) {
 }
 
 /** @param {Summary} summary */
-function queueRow({queue, length, consumers, counts, unreadable}) {
-	const link = h("a", {href: address("queues", queue), class: "path"}, user(queue));
-	if (unreadable) return {key: queue, cells: [link, "not visible to you", none, none, none, none, none]};
-	const byState = counts ? [counts.ready, counts.claimed, counts.delayed].map((n) => count(n)) : ["open to count", none, none];
+function queueRow({queue, length, consumers, counts, unreadable, paused}) {
+	const link = [queueLink(queue), paused && h("span", {class: "muted"}, " paused")];
+	if (unreadable) return {key: queue, cells: [link, "not visible to you", none, none, none, none, none, none]};
+	const byState = counts ? [counts.ready, counts.claimed, counts.delayed, counts.failed].map((n) => count(n)) : ["open to count", none, none, none];
 	return {key: queue, cells: [link, count(length), ...byState, oldestWait(counts), count(consumers)]};
 }
 
@@ -66,13 +84,18 @@ function queueRow({queue, length, consumers, counts, unreadable}) {
  * @param {AbortSignal} signal
  */
 async function itemList(queue, query, signal) {
-	/** @type {Page} */
-	const {counts, items, next, partial} = await get(resource(queue), {query: {after: query.get("after") ?? ""}, signal});
+	/** @type {[Page, {schedules: Schedule[]} | undefined, string]} */
+	const [{counts, items, next, partial, paused}, listed, rights] = await Promise.all([
+		get(resource(queue, "items"), {query: {after: query.get("after") ?? ""}, signal}),
+		get(resource(queue, "schedules"), {signal}).catch(ignoring("NoAuth")), allowed(queue, signal)]);
 	const operable = items.length > 0 && (await allowed(items[0].path, signal)).includes("d");
-	const facts = [["Ready", count(counts.ready)], ["Claimed", count(counts.claimed)], ["Delayed", count(counts.delayed)], ["Oldest wait", oldestWait(counts)]];
+	const facts = [["Ready", count(counts.ready)], ["Claimed", count(counts.claimed)], ["Delayed", count(counts.delayed)],
+		["Failed", count(counts.failed)], ["Oldest wait", oldestWait(counts)]];
 	const columns = [["Item"], ["State", "wide"], ["Attempts", "number"], ["Priority", "number"], ["Age", "number"], ["Action", "number action wide"]];
 	return [
 		h("dl", {class: "facts"}, facts.map(([name, value]) => h("div", null, h("dt", null, name), h("dd", null, value)))),
+		pauseControl(queue, Boolean(paused), rights.includes("c") && rights.includes("d")),
+		listed ? scheduleTable(listed.schedules) : remark("The schedules are not visible to you."),
 		partial && remark("Only the items that you may read are counted and listed."),
 		query.has("state") && h("p", null, h("a", {href: address("queues", queue)}, "First page")),
 		states.filter(([state]) => counts[state] > 0 && state === (query.get("state") ?? state)).map(([state, title]) => {
@@ -81,11 +104,32 @@ async function itemList(queue, query, signal) {
 				h("h2", null, title, shown.length < counts[state] && h("span", {class: "muted count"}, `${shown.length} of ${count(counts[state])}`),
 					after && h("a", {class: "count", href: address("queues", queue, "?" + new URLSearchParams({state, after}))}, "Next page")),
 				table(title + " items", columns, shown.map((item) => ({key: item.name, cells: [
-					[h("div", null, idLink(item)), preview(item)], describe(item), count(item.attempts), String(item.priority), since(item.added_ms), operable ? actions(queue, item) : ""]}))),
+					[h("div", null, idLink(item)), preview(item), errorList(item)], describe(item), count(item.attempts), String(item.priority), since(item.added_ms), operable ? actions(queue, item) : ""]}))),
 				state === "ready" && !after && counts.ready > readyListedMax && remark(`Only the next ${count(readyListedMax)} ready items are listed.`));
 		}),
 	];
 }
+
+/** @type {(queue: string, paused: boolean, operable: boolean) => unknown} */
+function pauseControl(queue, paused, operable) {
+	const action = paused ? "Resume" : "Pause";
+	const toggle = () => ask({
+		title: action + " this queue?", action, danger: !paused,
+		body: h("p", null, paused ? "Workers take jobs again." : "Running jobs finish, but workers take no others. Jobs can still be added."),
+		act: () => call(paused ? "DELETE" : "PUT", resource(queue, "pause")),
+	});
+	return h("p", {"data-key": "pause"}, paused && h("span", {class: "strong"}, "This queue is paused. "), operable && h("button", {onclick: toggle}, action));
+}
+
+/** @type {(schedules: Schedule[]) => unknown} */
+const scheduleTable = (schedules) => schedules.length > 0 && h("section", {"data-key": "schedules"}, h("h2", null, "Schedules"),
+	table("Schedules", [["Schedule"], ["Rule"], ["Time zone", "wide"], ["Next run"]], schedules.map((s) => ({key: s.name, cells: [
+		user(s.name), user(s.cron, {class: "path"}), user(s.zone),
+		s.overdue ? h("span", {class: "bad"}, "overdue for ", since(s.next_ms)) : ["in ", until(s.next_ms)]]}))));
+
+/** @type {(item: Item) => unknown} */
+const errorList = ({errors}) => errors?.toReversed().map(({attempt, time_ms, error}) =>
+	h("div", {class: "muted"}, `Attempt ${attempt}, `, since(time_ms, " ago"), ": ", user(error, {class: "path"})));
 
 /** @type {(item: Item) => unknown} */
 const idLink = ({id, path}) => nodeLink(path, id.slice(id.lastIndexOf("/") + 1));
@@ -103,7 +147,8 @@ function preview(item) {
 function describe(item) {
 	if (item.state === "delayed") return ["due in ", until(item.due_ms)];
 	if (item.state === "claimed") return ["claimed by ", sessionLink(item.session), " for ", since(item.claimed_ms)];
-	return item.state === "ready" ? "ready" : h("span", {class: "bad"}, "blocked by a child node");
+	if (item.state === "failed") return h("span", {class: "bad"}, "failed");
+	return item.state === "ready" ? ["ready", item.from && [", from ", queueLink(item.from)]] : h("span", {class: "bad"}, "blocked by a child node");
 }
 
 /** @type {(queue: string, item: Item) => unknown} */
@@ -113,15 +158,20 @@ function actions(queue, item) {
 		h("pre", {tabindex: "0", "aria-label": "Payload"}, payload(item).replace(/[^\n]+/g, plain)), h("p", null, effect)];
 	const makeDue = () => ask({
 		title: "Make this item due?", action: "Make due", danger: false, body: body("A consumer can take it at once."),
-		act: () => call("POST", resource(queue, item) + "/due"),
+		act: () => call("POST", resource(queue, "items", item.name, "due")),
+	});
+	const retry = () => ask({
+		title: "Retry this job?", action: "Retry", danger: false, body: body(`It keeps its ID, and gets new attempts in ${plain(item.state === "failed" ? queue : item.from ?? queue)}.`),
+		act: () => call("POST", resource(queue, "requeue"), {body: JSON.stringify({id: item.id})}),
 	});
 	const guard = {path: "", body: JSON.stringify({id: item.name, czxid: item.czxid})};
 	const remove = () => ask({
 		title: "Remove this item?", action: "Remove item", dismiss: "Keep item", danger: true,
 		body: body("It is removed from the queue and cannot be restored."),
-		act: () => call("POST", `queues/${encodeURIComponent(queue)}/cancel`, guard),
+		act: () => call("POST", resource(queue, "cancel"), guard),
 	});
 	return item.state === "claimed" ? "" : [
+		(item.state === "failed" || item.from) && h("button", {class: "inline", onclick: retry}, "Retry"),
 		item.state === "delayed" && h("button", {class: "inline", onclick: makeDue}, "Make due"),
 		h("button", {class: "inline", onclick: remove}, "Remove")];
 }
