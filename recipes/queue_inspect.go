@@ -47,8 +47,8 @@ func (i ItemInfo) ID() string { return queueitem.ID(i.Path) }
 // Origin returns the path of the queue to which the item was added.
 func (i ItemInfo) Origin() string { return queueitem.QueueOf(i.ID()) }
 
-// From returns the path of the queue out of which a consumer moved the item, or "". It is where
-// [Queue.Requeue] sends an item of a [WorkerOptions.FailedQueue].
+// From returns the path of the queue in which an item of a [WorkerOptions.FailedQueue] failed, and to
+// which [Queue.Requeue] returns it. It is "" for other items.
 func (i ItemInfo) From() string { return queueitem.From(i.Path) }
 
 // Items iterates over a snapshot of the queue's items, sorted by name. Its last element is

@@ -14,7 +14,7 @@ import (
 
 // Move atomically removes the item from its queue and adds it to the queue whose path is to. It
 // returns the item's ID. The item keeps its ID, data, priority, ACL and errors, and its delivery
-// count starts over. [Queue.Requeue] on the other queue moves it back.
+// count starts over. It does not count as failed there; see [Delivery.Fail].
 //
 // Move ends the delivery and fails as [Delivery.Ack] does. It fails with [client.ErrNoAuth] if the
 // item's ACL has digest entries that the caller may not read.

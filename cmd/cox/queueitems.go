@@ -83,7 +83,7 @@ func (c *call) listFailed(queue string) error {
 	}), listErr)
 }
 
-// failedItems returns the items that have failed in queue, or that a worker has moved there.
+// failedItems returns the items that have failed in queue, or in a queue whose failed queue it is.
 func (c *call) failedItems(queue string) ([]recipes.ItemInfo, error) {
 	items, err := c.queueItems(queue)
 	return slices.DeleteFunc(items, func(i recipes.ItemInfo) bool { return i.State != recipes.ItemFailed && i.From() == "" }), err

@@ -77,7 +77,8 @@ func (c Claim) Postpone(ctx context.Context, delay time.Duration) error {
 
 // Move moves the item to queue, and returns its new path.
 func (c Claim) Move(ctx context.Context, queue string) (path string, _ error) {
-	return movedPath(c.Item, queue, QueueOf(c.Item)), c.replace(ctx, func(i Item) ([]client.Op, error) { return i.handOverOps(queue) })
+	path = movedPath(c.Item, queue, queue)
+	return path, c.replace(ctx, func(i Item) ([]client.Op, error) { return i.handOverOps(path) })
 }
 
 // Fail stores cause, unless it is nil, and fails the item for good. See [Policy].FailedQueue.
@@ -141,7 +142,7 @@ func (c Claim) fail(ctx context.Context, item Item, attempts int64, failedQueue 
 	if failedQueue == "" {
 		return c.End(ctx, item.failOps(attempts))
 	}
-	ops, err := item.handOverOps(failedQueue)
+	ops, err := item.handOverOps(movedPath(item.path, failedQueue, QueueOf(item.path)))
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func ID(p string) string {
 	return id
 }
 
-// From returns the queue out of which a consumer moved the item at p, or "".
+// From returns the queue in which the item at p failed, if it was then moved to a failed queue, or "".
 func From(p string) string {
 	if _, from := identify(p); from != QueueOf(p) {
 		return from

@@ -145,10 +145,9 @@ func (i Item) failOps(attempts int64) []client.Op {
 	return []client.Op{i.releaseOp(), client.MoveTreeOp(i.path, failedPath(retryPath(stem, attempts)))}
 }
 
-// handOverOps returns the operations that end the item's claim and move it to queue, from which it
-// can be requeued.
-func (i Item) handOverOps(queue string) ([]client.Op, error) {
-	ops, err := i.moveOps(movedPath(i.path, queue, QueueOf(i.path)), 0)
+// handOverOps returns the operations that end the item's claim and recreate it at path.
+func (i Item) handOverOps(path string) ([]client.Op, error) {
+	ops, err := i.moveOps(path, 0)
 	return append([]client.Op{i.releaseOp()}, ops...), err
 }
 

@@ -213,7 +213,7 @@ type listedItemJSON struct {
 	valueJSON        // absent above payloadBytesMax, or if the item has just been removed
 
 	Origin      string              `json:"origin"`         // the queue to which the item was added
-	From        string              `json:"from,omitempty"` // the queue out of which a consumer moved it
+	From        string              `json:"from,omitempty"` // in a failed queue: the queue in which it failed
 	Errors      []queueitem.Failure `json:"errors,omitempty"`
 	ScheduledMS int64               `json:"scheduled_ms,omitempty"` // the time for which a schedule added it
 }
