@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -75,12 +76,9 @@ func TestConsumeWritesOncePerBatch(t *testing.T) {
 			var runs atomic.Int32
 			var stops []func()
 			for range workers {
-				own := cluster.Client(t)
-				stops = append(stops, consume(t, recipes.NewQueue(own, "/q"), recipes.WorkerOptions{Concurrency: slots}, func(ctx context.Context, _ *recipes.Delivery) error {
+				own := recipes.NewQueue(cluster.Client(t), "/q")
+				stops = append(stops, consume(t, own, recipes.WorkerOptions{Concurrency: slots}, func(context.Context, *recipes.Delivery) error {
 					runs.Add(1)
-					if claims, err := own.Ephemerals(ctx, "/q/items"); len(claims) > slots || err != nil {
-						t.Errorf("a worker has %d claims: %v", len(claims), err)
-					}
 					return nil
 				}))
 			}
@@ -94,6 +92,24 @@ func TestConsumeWritesOncePerBatch(t *testing.T) {
 				t.Errorf("%d workers ran %d jobs with %d writes; the limit is %d", workers, runs.Load(), writes, limit)
 			}
 		}
+	})
+}
+
+func TestConsumeClaimsOnlyWhatItCanStart(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		const slots = 5
+		c := view(t, tree(t))
+		q := recipes.NewQueue(c, "/q")
+		fillQueue(t, c, q, 40)
+		defer consume(t, q, recipes.WorkerOptions{Concurrency: slots}, func(ctx context.Context, job *recipes.Delivery) error {
+			if claims, err := c.Ephemerals(ctx, "/q/items"); len(claims) > slots || err != nil {
+				t.Errorf("the worker has %d claims: %v", len(claims), err)
+			}
+			n, _ := strconv.Atoi(string(job.Data()))
+			time.Sleep(time.Duration(n%3) * 10 * time.Millisecond) // virtual
+			return nil
+		})()
+		awaitLen(t, q, 0)
 	})
 }
 
@@ -120,7 +136,7 @@ func TestConsumeAcksWhileItWaitsForJobs(t *testing.T) {
 func TestWaitingWorkersAddNoCost(t *testing.T) {
 	slow.Skip(t)
 	cost := func(waiting int) (requests float64) {
-		bubble.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			const jobs = 200
 			cluster := servertest.StartVirtual(t, 1)
 			c := cluster.Client(t)
