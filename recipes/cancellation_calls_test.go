@@ -2,6 +2,7 @@ package recipes_test
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -97,6 +98,7 @@ var blockingCalls = []subject{
 
 	{"recipes", nil, calls{
 		"NewCache": {recipes.NewCache, sceneClient, "/node"}, "Explain": {recipes.Explain, sceneClient, late(heldLock)},
+		"TakeTokens":  {recipes.TakeTokens, sceneClient, "/r", 20, 1, 1, time.Second},
 		"FindQueues":  {recipes.FindQueues, sceneClient, "/"},
 		"ExplainTree": {recipes.ExplainTree, sceneClient, late(heldLock)}, "Tickets": {recipes.Tickets, sceneClient, late(heldLock)},
 		"ExplainTreeUpTo": {recipes.ExplainTreeUpTo, sceneClient, late(heldLock), 100},
@@ -202,9 +204,22 @@ var blockingCalls = []subject{
 		"Put": {someData}, "PutAfter": {time.Hour, someData}, "Len": {}, "Items": {}, "Consumers": {}, "TryTake": {},
 		"Cancel": {firstItem}, "CancelThrough": {sceneCommit, firstItem},
 		"Move": {firstItem, "/other"}, "Consume": {finishJob, recipes.WorkerOptions{StopTimeout: idleAt}},
+		"Pause": {}, "Paused": {}, "Resume": {}, "ExchangeFor": {recipes.Exchange{Take: 2}, rivalCommit},
 	}},
+	{"Queue/failed", func(s *scene) any {
+		q := filledQueue(s)
+		s.check(s.keep(q.Take(s.ctx)).(*recipes.Delivery).Fail(s.ctx, io.EOF))
+		return q
+	}, calls{"Failed": {}, "Failures": {"/r/items/500-0000000001"}, "Requeue": {firstItem}, "Cancel": {firstItem}}},
+	{"Queue/scheduled", func(s *scene) any {
+		s.check(recipes.NewQueue(s.rival, "/r").Schedule(s.ctx, "s", "@yearly", "", nil))
+		return recipes.NewQueue(s.c, "/r")
+	}, calls{"Schedule": {"s", "@daily", "", someData}, "Unschedule": {"s"}, "Schedules": {}}},
 	{"Queue/claimed", func(s *scene) any { return filledQueue(s) }, calls{
 		"Claimed": {late(func(s *scene) any {
+			return s.keep(recipes.NewQueue(s.c, "/r").Take(s.ctx)).(*recipes.Delivery).Fence()
+		})},
+		"AllClaimed": {late(func(s *scene) any {
 			return s.keep(recipes.NewQueue(s.c, "/r").Take(s.ctx)).(*recipes.Delivery).Fence()
 		})},
 		"RetryOps": {late(func(s *scene) any {
@@ -219,7 +234,10 @@ var blockingCalls = []subject{
 		s.check(s.rival.Create(s.ctx, "/r/tickets", nil, client.Parents()))
 		return filledQueue(s)
 	}, calls{"Take": {}}},
-	{"Delivery", func(s *scene) any { return s.keep(filledQueue(s).Take(s.ctx)) }, calls{"Ack": {}, "Retry": {time.Hour}, "Move": {"/other"}, "Release": {}}},
+	{"Delivery", func(s *scene) any { return s.keep(filledQueue(s).Take(s.ctx)) }, calls{
+		"Ack": {}, "Retry": {time.Hour}, "Move": {"/other"}, "Release": {},
+		"Fail": {io.EOF}, "Postpone": {time.Hour}, "PutBack": {io.EOF, recipes.WorkerOptions{}},
+	}},
 	{"RateLimiter", func(s *scene) any {
 		s.check(recipes.NewRateLimiter(s.rival, "/r", 20, 1).Wait(s.ctx, 1))
 		return recipes.NewRateLimiter(s.c, "/r", 20, 1)

@@ -61,8 +61,8 @@ func mayBeInUse(e Explanation) bool {
 	switch e.Purpose {
 	case PurposeNode, PurposeIdle, PurposeConfig:
 		return false
-	case PurposeLease: // queue delays and Once results are TTL nodes, but not leases
-		return !isItemDelay(e.Path) && !isOnceResult(e.Path)
+	case PurposeLease: // queues and Once have TTL nodes that are not leases
+		return !isQueueTimer(e.Path) && !isOnceResult(e.Path)
 	}
 	return true
 }

@@ -220,6 +220,24 @@ var recipeRows = map[string]func(s shift) error{
 		}
 		return s.wantNoChildren(s.path + "/items")
 	},
+	"Queue with failing jobs": func(s shift) error {
+		q := recipes.NewQueue(s.c, s.path)
+		if !s.successor {
+			return errorOf(q.Put(s.ctx, []byte("job")))
+		}
+		for range 2 {
+			d, err := q.Take(s.ctx)
+			must(s, err)
+			failed, err := d.PutBack(s.ctx, errors.New(strings.Repeat("e", 1000)), recipes.WorkerOptions{MaxAttempts: 2})
+			must(s, err)
+			if failed {
+				must(s, q.Requeue(s.ctx, d.ID()))
+			}
+		}
+		d, err := q.Take(s.ctx)
+		must(s, err)
+		return errors.Join(errorOf(d.Ack(s.ctx)), s.wantNoChildren(s.path+"/items"))
+	},
 	"TwoPhase": func(s shift) error {
 		tp := recipes.NewTwoPhase(s.c, s.path)
 		if !s.successor {

@@ -33,7 +33,7 @@ func TestRefusedRequestIsReported(t *testing.T) {
 					must(t, err)
 					break
 				}
-				optional := r.optional != "" && strings.Contains(refused, r.optional)
+				optional := slices.ContainsFunc(strings.Fields(r.optional), func(part string) bool { return strings.Contains(refused, part) })
 				if !errors.Is(err, errRefused) && !(optional && err == nil) {
 					t.Errorf("%s: request %d (%s) was refused, but the result is %v", name, at, refused, err)
 				}
@@ -165,7 +165,7 @@ var otherScenarios = map[string]scenario{
 		if err := r.keep(holdingOf(d, err)); err != nil {
 			return err
 		}
-		r.optional = "/claim" // which the delivery rereads while it ends
+		r.optional = "/claim /.errors" // the delivery rereads its claim while it ends, and errors expire anyway
 		return cmp.Or(d.Retry(a.ctx, time.Hour), a.queue().Cancel(a.ctx, id))
 	},
 }
@@ -178,7 +178,7 @@ type trial struct {
 	t        *testing.T
 	c, rival *client.Client
 	kept     []*holding
-	optional string // the scenario may succeed without the requests whose path contains it
+	optional string // the scenario may succeed without the requests whose path contains one of these words
 
 	mu         sync.Mutex
 	countdown  int // requests until the refusal

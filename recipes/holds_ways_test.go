@@ -92,7 +92,8 @@ var families = []family{
 		{calls: "Queue.TryTake", units: capacity, try: true, resume: resumeClaim,
 			get: func(a applicant) (*holding, error) { return holdingOf(a.queue().TryTake(a.ctx)) }},
 		{calls: "Queue.TakeFor Queue.Claimed", units: capacity, get: takeFor, resume: resumeClaim},
-		{calls: "Queue.TakeFor", units: capacity, try: true, get: takeFor, resume: resumeClaim},
+		// TakeFor and Claimed are ExchangeFor and AllClaimed for one item.
+		{calls: "Queue.TakeFor Queue.ExchangeFor Queue.AllClaimed", units: capacity, try: true, get: takeFor, resume: resumeClaim},
 	}},
 }
 

@@ -116,9 +116,10 @@ func (i *ItemInfo) addChild(child client.Entry) {
 	}
 }
 
-// isItemDelay reports whether the TTL node at path delays a queue item.
-func isItemDelay(path string) bool {
-	return nodepath.Name(path) == queueitem.NotDueName && layout.IsItem(nodepath.Parent(path))
+// isQueueTimer reports whether the TTL node at path is an item's delay, errors or key, or a pause.
+func isQueueTimer(path string) bool {
+	name := nodepath.Name(path)
+	return name == queueitem.NotDueName && layout.IsItem(nodepath.Parent(path)) || name == layout.PausedName || queueitem.IsRecord(path)
 }
 
 // Consumers returns the number of consumers that are waiting for an item.
@@ -184,7 +185,7 @@ func FindQueues(ctx context.Context, c *client.Client, root string) (paths []str
 				after = nodepath.Join(part, queueitem.OwnPrefix+"~")
 				delete(missing, part)
 			case queueitem.IsRecord(n.Path):
-				after = nodepath.Join(part, "\U0010ffff") // skips the queue's other errors or keys
+				after = nodepath.Join(part, "~") // skips the queue's other errors or keys
 				delete(missing, part)
 			default:
 				missing.add(&n)

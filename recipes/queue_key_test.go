@@ -3,6 +3,7 @@ package recipes_test
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -94,6 +95,18 @@ func TestKeyAndPauseNeedLevel16(t *testing.T) {
 		must(t, take(t, q, "job").Fail(within(t), nil))
 		must(t, q.Requeue(within(t), awaitFailed(t, q, 1)[0].ID()))
 	})
+}
+
+func TestFindQueuesSkipsKeys(t *testing.T) {
+	c := view(t, tree(t))
+	var ops []client.Op
+	for i := range 250 { // several pages
+		ops = append(ops, recipes.NewQueue(c, "/a").PutOp(nil, recipes.Key(strconv.Itoa(i), 0)))
+	}
+	must(t, errorOf(c.Multi(within(t), append(ops, recipes.NewQueue(c, "/b").PutOp(nil))...)))
+	if found, complete, err := recipes.FindQueues(within(t), c, "/"); !slices.Equal(found, []string{"/a", "/b"}) || !complete {
+		t.Errorf("found the queues %q, complete %t: %v", found, complete, err)
+	}
 }
 
 func TestPauseHoldsJobsUntilResume(t *testing.T) {

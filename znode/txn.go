@@ -191,6 +191,10 @@ type Op struct {
 	// Flags applies to OpCreate and OpIncr. OpIncr creates a missing node only if CreateIfAbsent is
 	// set and Guard is empty.
 	Flags CreateFlags
+	// Provisional makes an OpCreate use containers in place of persistent nodes, for the node itself
+	// and for missing parents. It is ignored below feature level 16, where a container would lose
+	// whatever someone stores in it. See [Node.isProvisional].
+	Provisional bool
 	// Guard applies to all kinds except OpCreate and OpRead. It checks the source node for
 	// OpCopyTree and OpMoveTree, and the ACL version for OpSetACL.
 	Guard Guard
@@ -208,11 +212,6 @@ type Op struct {
 	// Counters, if not nil, makes an OpCreate or OpSet raise the node's counters to at least these
 	// values.
 	Counters *Counters
-
-	// Provisional makes an OpCreate use containers in place of persistent nodes, for the node itself
-	// and for missing parents. It is ignored below feature level 16, where a container would lose
-	// whatever someone stores in it. See [Node.isProvisional].
-	Provisional bool
 
 	Key *JobKey // OpCreate with CreateKeyed, since feature level 16
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -35,10 +34,12 @@ type listedItemRecord struct {
 
 type movedRecord struct {
 	ID    string `json:"id"`
-	NewID string `json:"new_id"`
+	NewID string `json:"new_id"` // equals ID
+
+	to string
 }
 
-func (r *movedRecord) PrintText(o *render.Output) { o.Printf("Moved %s to %s\n", r.ID, r.NewID) }
+func (r *movedRecord) PrintText(o *render.Output) { o.Printf("Moved %s to %s\n", r.ID, r.to) }
 
 // queueItems returns a snapshot of a queue's items, sorted by priority and age. If some items are
 // unreadable, it returns the readable ones along with [client.ErrNoAuth].
@@ -143,14 +144,14 @@ func (c *call) moveItems(from string) error {
 	}
 	queue := recipes.NewQueue(cl, from)
 	if !all {
-		return c.moveItem(queue, from, c.Args[2], to)
+		return c.moveItem(queue, c.Args[2], to)
 	}
 	// Move only the items that exist now, so that the command ends even if workers keep moving
 	// items back.
 	items, listErr := c.queueItems(queue)
 	var stayed int64
 	for _, item := range items {
-		switch err := c.moveItem(queue, from, item.ID(), to); {
+		switch err := c.moveItem(queue, item.ID(), to); {
 		case err == nil, errors.Is(err, client.ErrNoNode): // ErrNoNode means that a consumer finished the item
 		case errors.Is(err, recipes.ErrHeld), errors.Is(err, client.ErrNotEmpty):
 			stayed++
@@ -164,12 +165,12 @@ func (c *call) moveItems(from string) error {
 	return listErr
 }
 
-func (c *call) moveItem(queue *recipes.Queue, from, id, to string) error {
+func (c *call) moveItem(queue *recipes.Queue, id, to string) error {
 	ctx, cancel := c.requestContext()
 	defer cancel()
 	moved, err := queue.Move(ctx, id, to)
 	if err != nil {
 		return err
 	}
-	return c.print(&movedRecord{path.Join(from, layout.ItemsName, path.Base(id)), moved})
+	return c.print(&movedRecord{moved, moved, to})
 }

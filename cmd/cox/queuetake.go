@@ -170,13 +170,12 @@ func (c *call) endItem(item *recipes.Delivery, end func(context.Context) error) 
 // the failed queue. Otherwise it applies --retry-after, if set.
 func (c *call) putBack(ctx context.Context, item *recipes.Delivery, policy failurePolicy) error {
 	if item.Attempt() >= policy.maxAttempts {
-		moved, err := item.Move(ctx, policy.failedQueue)
-		if err != nil {
+		if _, err := item.Move(ctx, policy.failedQueue); err != nil {
 			// If delaying the item fails too, the caller releases it for immediate redelivery.
 			_ = item.Retry(ctx, cmp.Or(policy.retryAfter, unmovedItemDelay))
 			return fmt.Errorf("cannot move %s to %s: %w", item.ID(), policy.failedQueue, err)
 		}
-		c.out.Note("%s has used its attempts, and was moved to %s", item.ID(), moved)
+		c.out.Note("%s has used its attempts, and was moved to %s", item.ID(), policy.failedQueue)
 	} else if policy.retryAfter > 0 {
 		if err := item.Retry(ctx, policy.retryAfter); err != nil {
 			return fmt.Errorf("%s was not processed, and may be delivered again without the delay: %w", item.ItemPath(), err)

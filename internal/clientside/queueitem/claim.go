@@ -152,6 +152,7 @@ func (c Claim) fail(ctx context.Context, item Item, attempts int64, failedQueue 
 // the item may still be claimed.
 func (c Claim) IsRejection(err error) bool {
 	_, rejected := err.(*client.Error)
-	certain := rejected && !client.Retryable(err) && !client.Unknown(err) && !errors.Is(err, client.ErrSessionExpired)
-	return certain || errors.Is(err, errHiddenHashes)
+	// A full cluster may stay full until its jobs have ended, so waiting for space is no option.
+	lasting := !client.Retryable(err) || errors.Is(err, client.ErrNoSpace)
+	return rejected && lasting && !client.Unknown(err) && !errors.Is(err, client.ErrSessionExpired) || errors.Is(err, errHiddenHashes)
 }

@@ -94,7 +94,7 @@ func ForgetFailures(ctx context.Context, c *client.Client, p string) {
 	if !MayHaveFailures(p) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(writekey.Without(context.WithoutCancel(ctx)), forgetWait)
+	ctx, cancel := context.WithTimeout(writekey.Without(ctx), forgetWait)
 	defer cancel()
 	if _, there, _ := c.Exists(ctx, FailuresPath(p), client.AtLevel(client.Session)); there {
 		_ = c.Delete(ctx, FailuresPath(p))

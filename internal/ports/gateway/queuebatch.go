@@ -96,6 +96,7 @@ func postBatch(r *request) error {
 		return err
 	})
 	if replayed {
+		answer.Problem = nil
 		if taken, err = recipes.NewQueue(r.client, b.path).AllClaimed(r.ctx, r.zxid); err != nil {
 			return r.failAfterCreate(b.path, r.zxid, err)
 		}
@@ -195,7 +196,9 @@ func (b *batch) exchange(w *wait, commit recipes.CommitFunc) ([]recipes.Item, *p
 		err = nil
 	}
 	isFinal := func(err error) bool {
-		return b.conclusive(err) && !errors.Is(err, wire.CodeAlreadyApplied) && !errors.Is(err, client.ErrKeyReused)
+		// Space may become free only once the request's other entries have been applied.
+		full := errors.Is(err, client.ErrQuotaExceeded) || errors.Is(err, client.ErrNoSpace)
+		return (full || b.conclusive(err)) && !errors.Is(err, wire.CodeAlreadyApplied) && !errors.Is(err, client.ErrKeyReused)
 	}
 	if at := slices.IndexFunc(ackErrs, func(err error) bool { return !isFinal(err) }); at >= 0 {
 		return nil, nil, ackErrs[at]
@@ -205,8 +208,7 @@ func (b *batch) exchange(w *wait, commit recipes.CommitFunc) ([]recipes.Item, *p
 		return nil, nil, err
 	}
 	for i, f := range acks {
-		// A lost claim is left to finishAlone, which also runs if this turns out to be a repeat.
-		if ackErrs[i] == nil {
+		if ackErrs[i] == nil { // the others are left to finishAlone
 			f.result.State = stateDone
 		}
 	}

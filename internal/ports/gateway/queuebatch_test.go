@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 )
 
@@ -154,6 +156,23 @@ func TestBatchReportsRejectionsPerItem(t *testing.T) {
 			t.Errorf("the release of a forbidden job: %+v", got)
 		}
 		s.expect(t, 403, "POST /v1/queues/q/batch?take=1", "", session)
+	})
+}
+
+func TestBatchFinishesItemsWhenNoClaimFits(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, sites := upToDate(t, 1)
+		s, session := sites[0], sites[0].open(t, "?ttl=10m")
+		s.expect(t, 200, "POST /v1/transactions", `{"then":[`+strings.Repeat(`{"enqueue":{"queue":"q"}},`, 299)+`{"enqueue":{"queue":"q"}}]}`)
+		if err := admin.ChangeQuota(t.Context(), cluster.Client(t), "/queues", func(q *access.Quota) { q.Nodes.Hard = 1 }); err != nil {
+			t.Fatal(err)
+		}
+		taken := s.batch(t, "take=128", "", session)
+		s.batch(t, "take=128", "", session) // uses up the headroom
+		got := s.batch(t, "take=8&max_attempts=1", taken.finish("retry"), session, "Idempotency-Key: 1")
+		if got.states() != "failed" || len(got.Finished[0].Warnings) != 1 || got.Problem == nil || got.Problem.Status != 507 {
+			t.Errorf("got %+v", got)
+		}
 	})
 }
 
