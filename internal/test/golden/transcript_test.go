@@ -42,6 +42,12 @@ func checkInterfaces(t *testing.T, r release) {
 // dnsRole is the role that the raise to level 16 adds to a cluster that requires logins.
 const dnsRole = `{"role":"coxswain.dns","grants":["r /services"]},`
 
+// lastingIDs adapts the result of a move by 0.10.0, which gave the job a new ID in each queue.
+var lastingIDs = strings.NewReplacer(
+	`{"id":"/queues/failed/items/000-NUMBER","new_id":"/queues/other/items/000-NUMBER"}`,
+	`{"id":"/queues/text/items/000-NUMBER","new_id":"/queues/text/items/000-NUMBER"}`,
+)
+
 // exportRecord matches the lines that an export in format 2 has besides its header and nodes.
 var exportRecord = regexp.MustCompile(`(?m)^\{"(namespace|quota|end)":\{.*\n`)
 
@@ -58,7 +64,7 @@ func asFormat1(text string) string {
 func (s *site) replay(name string) {
 	var transcript strings.Builder
 	for _, step := range strings.Split("\n"+strings.TrimSuffix(s.load(name), "\n"), "\n$ ")[1:] {
-		line, want, _ := strings.Cut(step, "\n")
+		line, want, _ := strings.Cut(lastingIDs.Replace(step), "\n")
 		got := asFormat1(strings.Replace(mask(s.result(s.split(line))), dnsRole, "", 1))
 		fmt.Fprintf(&transcript, "$ %s\n%s\n", line, got)
 		if *record == "" && !slices.EqualFunc(strings.Split(got, "\n"), strings.Split(want, "\n"), compatibleLine) {
