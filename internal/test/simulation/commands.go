@@ -39,6 +39,24 @@ func (c *cluster) proposeAgain(ctx context.Context, n *node, latest int) {
 	}
 }
 
+// wander opens sessions, attaches each at two more servers and abandons it, until ctx is done. When the
+// last of those servers fails, attachLate has an attempt of a server that is still alive.
+func (s *servers) wander(ctx context.Context) {
+	for host := s.newClientHost(); wait(ctx, s.about(sessionTimeout/2)); {
+		hello := wire.Hello{Version: wire.ProtocolVersion, TimeoutMS: sessionTimeout.Milliseconds()}
+		for hello.Attempt = 1; hello.Attempt <= 3; hello.Attempt++ {
+			c, err := s.handshake(ctx, host, hello)
+			if err != nil {
+				break
+			}
+			c.Close()
+			if hello.SessionID == 0 {
+				hello.SessionID, hello.Password = c.welcome.SessionID, c.welcome.Password
+			}
+		}
+	}
+}
+
 // attachLate proposes the earlier attempts of detached sessions again, until ctx is done.
 func (s *servers) attachLate(ctx context.Context) {
 	for wait(ctx, s.about(thinkMean)) {

@@ -145,6 +145,7 @@ func (r *serverRun) startOthers() *group {
 	others.run(func(ctx context.Context) { r.keepBackups(ctx) })
 	others.run(r.attachWrongly)
 	others.run(r.proposeLate)
+	others.run(r.wander)
 	others.run(r.attachLate)
 	others.run(r.readStale)
 	counter, subtrees := r.newCounter(), r.newSubtrees()
