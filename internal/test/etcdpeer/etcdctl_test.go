@@ -95,7 +95,7 @@ func (s *shell) useEtcdctl() {
 
 	lease := strings.Fields(s.want("etcdctl lease grant 60", "granted with TTL(60s)"))[1]
 	s.want("etcdctl put --lease "+lease+" leased x; etcdctl lease timetolive --keys "+lease, "attached keys([leased])")
-	s.want("cox export /etcd >export; cox import --replace --delete export; grep -c -e leased -e "+lease+" export || echo none", "0 none")
+	s.want(`cox export /etcd >export; cox import --replace --delete export; grep -o '"kind":"leased"' export`, `unchanged) "kind":"leased"`)
 	s.want("etcdctl lease keep-alive --once "+lease+"; etcdctl lease list", "keepalived with TTL(60) found 1 leases")
 	s.want("etcdctl lease revoke "+lease+"; etcdctl get leased; echo end", "revoked end")
 
