@@ -275,6 +275,10 @@ func (l *link) standby(ctx context.Context) (wire.MirrorState, error) {
 			return state, ErrPromoted
 		case errors.Is(probed, client.ErrNoAuth):
 			return state, errLockedOut
+		case probed == nil: // the record exists, and the standby has been opened since it was hidden
+			state, err = Find(ctx, l.target, l.Target.Path)
+		case !errors.Is(probed, client.ErrNoNode):
+			return state, probed
 		}
 	}
 	if err != nil {
