@@ -4,10 +4,13 @@ import { Cache } from "./cache.js";
 import { Contender, type Target } from "./contender.js";
 import { deleteAll } from "./deletion.js";
 import { NoNodeError, WaitTimeoutError } from "./errors.js";
-import { Hold, Item, acquire, describeLoss, transact } from "./hold.js";
+import { Hold, acquire, describeLoss, transact } from "./hold.js";
+import { Item } from "./item.js";
+import { RateLimiter } from "./limiter.js";
 import * as op from "./op.js";
 import type { WorkerOptions } from "./policy.js";
 import { hasCode } from "./problem.js";
+import { type FailedJob, type Schedule, type ScheduleOptions, failedJobs, queueResource, scheduleOf, scheduleResource } from "./queues.js";
 import { Reentry } from "./reentry.js";
 import { type InstanceOptions, Registration } from "./registration.js";
 import { Sessions } from "./session.js";
@@ -62,7 +65,7 @@ type Work<H, T> = (hold: H) => T | Promise<T>;
  * A connection to a cluster. It retries, fails over and renews its session by itself, and applies
  * each write exactly once. An open session keeps the process running until {@link close}.
  *
- * The name of a lock, semaphore, election, queue or configuration is a path if it starts with a slash.
+ * The name of a lock, semaphore, election, queue, limiter or configuration is a path if it starts with a slash.
  */
 export class Client {
   readonly #own: Sessions;
@@ -283,45 +286,90 @@ export class Client {
     return new Watch((signal) => follow(this.#transport, recipeResource("elections", name), leaderOf, {}, signal), options.signal);
   }
 
-  /** Adds an item and returns its path. */
+  /** Adds a job and returns its ID. If `key` makes it a duplicate, it returns the first job's ID instead. */
   async enqueue(queue: string, data: Data, { signal, ...options }: CallOptions & op.EnqueueOptions = {}): Promise<string> {
     return (await this.#apply(op.enqueue(queue, data, options), { signal })).path;
   }
 
   /**
-   * Removes a waiting or delayed item. Rejects with NoNodeError if it is gone, and NodeExistsError if it
+   * Removes a waiting, delayed or failed job. Rejects with NoNodeError if it is gone, and NodeExistsError if it
    * is claimed. With `ifData`, an item that has other data counts as gone.
    */
   async cancel(queue: string, id: string, options: CallOptions & { ifData?: Data } = {}): Promise<void> {
     const { ifData, signal } = checkOptions(options, "ifData signal");
     const body = JSON.stringify({ id, base64: ifData === undefined ? undefined : toBytes(ifData).toString("base64") });
-    await this.#transport.write({ method: "POST", path: `${recipeResource("queues", queue, false)}/cancel`, body, signal });
+    await this.#transport.write({ method: "POST", path: `${queueResource(queue)}/cancel`, body, signal });
   }
 
-  /** Counts a queue's items, including claimed and delayed ones. */
+  /** Counts a queue's items, including claimed and delayed ones, but not failed ones. */
   async queueLength(queue: string, { signal }: CallOptions = {}): Promise<number> {
-    return (await this.#read(recipeResource("queues", queue, false), { signal })).length;
+    return (await this.#read(queueResource(queue), { signal })).length;
+  }
+
+  /** Lists the jobs that have failed and stayed in queue. A long list is not a snapshot. */
+  async failedJobs(queue: string, { signal }: CallOptions = {}): Promise<FailedJob[]> {
+    return failedJobs(this.#transport, queue, signal);
+  }
+
+  /** Gives a failed job new attempts, under the same ID. If queue is a `failedQueue`, the job returns to where it failed. */
+  async requeue(queue: string, id: string, { signal }: CallOptions = {}): Promise<void> {
+    await this.#transport.write({ method: "POST", path: `${queueResource(queue)}/requeue`, body: JSON.stringify({ id }), signal });
+  }
+
+  /** Keeps all workers from taking a queue's jobs. Running jobs finish, and new ones can still be added. */
+  async pauseQueue(queue: string, { signal }: CallOptions = {}): Promise<void> {
+    await this.#transport.write({ method: "PUT", path: `${queueResource(queue)}/pause`, signal });
+  }
+
+  async resumeQueue(queue: string, { signal }: CallOptions = {}): Promise<void> {
+    await this.#transport.write({ method: "DELETE", path: `${queueResource(queue)}/pause`, signal });
+  }
+
+  async queuePaused(queue: string, { signal }: CallOptions = {}): Promise<boolean> {
+    return (await this.#read(queueResource(queue), { signal })).paused ?? false;
+  }
+
+  /**
+   * Creates or replaces a schedule, which adds one job to queue for each time that matches the cron rule.
+   * An unchanged rule keeps its next run, so every replica can call this when it starts.
+   */
+  async schedule(queue: string, name: string, cron: string, options: CallOptions & ScheduleOptions = {}): Promise<void> {
+    const { zone, data = "", priority, runMissed, signal } = checkOptions(options, "zone data priority runMissed signal");
+    const query = { cron, zone, priority, run_missed: runMissed };
+    await this.#transport.write({ method: "PUT", path: scheduleResource(queue, name), query, body: toBytes(data), signal });
+  }
+
+  /** Removes a schedule, if it exists. The jobs that it has added stay. */
+  async unschedule(queue: string, name: string, { signal }: CallOptions = {}): Promise<void> {
+    await this.#transport.write({ method: "DELETE", path: scheduleResource(queue, name), signal });
+  }
+
+  async schedules(queue: string, { signal }: CallOptions = {}): Promise<Schedule[]> {
+    return (await this.#read(`${queueResource(queue)}/schedules`, { signal })).schedules.map(scheduleOf);
   }
 
   /** Like {@link lock}, for a queue's next item. It returns to the queue unless work acknowledges it. */
   async take<T>(queue: string, work: Work<Item, T>, options: WaitOptions = {}): Promise<T> {
     checkOptions(options, "timeoutMs signal");
-    return (await acquire(this.#contender({ path: recipeResource("queues", queue, false), takesItem: true }), Item, options)).run(work);
+    return (await acquire(this.#contender({ path: queueResource(queue), takesItem: true }), Item, options)).run(work);
   }
 
   /**
-   * Calls handle for each job, and acknowledges the job if handle returns without calling `ack` or
-   * `retry`. If such a call has failed, the job returns after a delay. A job whose signal has aborted
-   * is not acknowledged.
+   * Calls handle for each job, and acknowledges the job if handle returns without calling `ack`, `retry`,
+   * `postpone` or `fail`. A job whose signal has aborted is not acknowledged.
    *
-   * Without {@link WorkerOptions}, an error from handle returns the job to the queue and rejects the
-   * call. With any of them it is logged, and the job is retried after a delay or moved to `failedQueue`.
-   * The call resolves only after `stop`.
+   * If handle throws, or one of those calls has failed, the error is logged and stored with the job, which
+   * is retried after a delay. After `maxAttempts` it fails instead. The call resolves only after `stop`.
    */
   consume(queue: string, handle: Work<Item, unknown>, options?: CallOptions & WorkerOptions & { stop?: undefined }): Promise<never>;
   consume(queue: string, handle: Work<Item, unknown>, options?: CallOptions & WorkerOptions): Promise<void>;
   async consume(queue: string, handle: Work<Item, unknown>, options: CallOptions & WorkerOptions = {}): Promise<void> {
     await new Worker(this.#sessions, queue, handle, options).run();
+  }
+
+  /** Returns a rate limiter that gains `rate` tokens per second, and holds at most `burst`. */
+  limiter(name: string, rate: number, burst: number): RateLimiter {
+    return new RateLimiter(() => this.#transport, name, rate, burst);
   }
 
   /** Registers an instance at HOST:PORT. */

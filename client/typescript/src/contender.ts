@@ -1,16 +1,16 @@
 // Waiting for a lock, leadership, permits or a queue item, and giving it up.
 
-import { AuthFailedError, CoxswainError, HoldLostError, SessionExpiredError, UnavailableError, WaitTimeoutError } from "./errors.js";
+import { AuthFailedError, HoldLostError, SessionExpiredError, UnavailableError, WaitTimeoutError } from "./errors.js";
 import * as op from "./op.js";
 import { hasCode } from "./problem.js";
 import { type Grant, type Session, type Sessions, poll, releaseWait, validShare } from "./session.js";
-import { Scope, atMost, onAbort, sleep, until } from "./signals.js";
+import { Scope, atMost, sleep } from "./signals.js";
 import type { History, Query, Request } from "./transport.js";
 import type { Json } from "./values.js";
 
-const stepMin = 250; // between requests, when a server at its limit does not let them wait
-const lastAttempt = 5000; // beyond a timeout, for the response that says whether the wait succeeded
-const [retryMin, retryMax] = [200, 5000]; // between attempts to remove a node, while the cluster rejects them
+export const stepMin = 250; // between requests, when a server at its limit does not let them wait
+export const lastAttempt = 5000; // beyond a timeout, for the response that says whether the wait succeeded
+export const [retryMin, retryMax] = [200, 5000]; // between attempts to remove a node, while the cluster rejects them
 export const timing = { longWait: poll - 1000 }; // a waiter looks for a deadlock when its first full poll returns
 
 export interface Target {
@@ -18,6 +18,8 @@ export interface Target {
   query?: Query;
   body?: Uint8Array;
   takesItem?: boolean;
+  /** Where its item moves if it fails. */
+  failedQueue?: string;
 }
 
 /** One attempt to acquire something. Call release after acquire, however that ends. */
@@ -25,8 +27,7 @@ export class Contender {
   /** The last response: a ticket, a claimed item, or undefined if the session has no node here. */
   state: Json;
   grant?: Grant;
-  /** The release of its item is to use no attempt. */
-  refunds = false;
+  acknowledged = false;
   #session?: Session;
   #unsettled?: { request: Request; history: History; done: () => void; mayHaveApplied: boolean }; // with an unknown outcome
   #removal?: Promise<void>; // the first attempt
@@ -37,15 +38,15 @@ export class Contender {
     readonly target: Target,
   ) {}
 
-  /** Waits up to timeoutMs for the hold, and graceMs more for a response. */
-  async acquire(timeoutMs = Infinity, signal?: AbortSignal, graceMs = lastAttempt): Promise<Grant> {
+  /** Waits up to timeoutMs for the hold. */
+  async acquire(timeoutMs = Infinity, signal?: AbortSignal): Promise<Grant> {
     if (!(timeoutMs >= 0)) throw new RangeError(`timeoutMs must not be negative, not ${timeoutMs}`);
     const started = performance.now();
     const deadline = started + timeoutMs;
     let checkAt = this.target.takesItem ? Infinity : started + timing.longWait;
     const scope = new Scope(signal);
     const unavailable = () => new UnavailableError(`gave up waiting for ${this.target.path}; last error: ${this.sessions.transport.lastFailure}`);
-    const stop = scope.abortAfter(timeoutMs + graceMs, unavailable);
+    const stop = scope.abortAfter(timeoutMs + lastAttempt, unavailable);
     try {
       for (;;) {
         await this.sessions.transport.pacer.turn();
@@ -66,30 +67,24 @@ export class Contender {
     throw new WaitTimeoutError(`${this.target.path} did not become available within ${timeoutMs} ms`);
   }
 
-  /** Returns what an interrupted acquire was granted. It outlasts throttling, but not an outage. */
-  async collect(signal: AbortSignal): Promise<Grant | undefined> {
-    const session = this.#session;
-    if (!session || session.ended.aborted) return undefined;
-    const scope = new Scope(signal);
-    const check = setInterval(() => session.transport.states.current === "connected" || scope.abort(), lastAttempt);
-    try {
-      await until(this.#resolve(session), scope.signal);
-      return this.state?.hold ? this.#keep(await session.grant(this.state.hold, scope.signal)) : undefined;
-    } catch (error) {
-      if (scope.signal.aborted || error instanceof CoxswainError) return undefined; // release keeps trying
-      throw error;
-    } finally {
-      clearInterval(check);
-      scope.detach();
-    }
+  /** Takes over an item that a worker's batch request has claimed. */
+  async adopt(session: Session, state: Json): Promise<Grant> {
+    [this.#session, this.state] = [session, state];
+    const grant = await session.grant(state.hold);
+    grant.isJob = true;
+    return this.#keep(grant);
+  }
+
+  /** Records that a write has ended the claim on its item, so that there is nothing to release. */
+  forget(acknowledged: boolean): void {
+    this.grant?.confirmEnd();
+    [this.grant, this.state, this.acknowledged] = [undefined, undefined, acknowledged];
   }
 
   #keep(grant: Grant): Grant {
     this.grant = grant;
     grant.resource = this.target.path;
-    onAbort(grant.signal, () => {
-      if (grant.loss) this.#abandon(grant).catch(() => {}); // it throws when the session ends
-    });
+    grant.onLoss = () => this.#abandon(grant).catch(() => {}); // it throws when the session ends
     return grant;
   }
 
@@ -199,23 +194,8 @@ export class Contender {
     // Only the first attempt can tell a lost hold from one that an earlier attempt has released.
     const grant = this.#gaveBack ? undefined : this.grant;
     this.#gaveBack = true;
-    if (this.refunds && this.state && (await this.#refund(session))) return;
     const rejected = grant && (await this.#giveBack(session, grant));
     if (this.state) await this.#leave(session, rejected ? grant : undefined);
-  }
-
-  /** Returns the item without counting its delivery, and reports whether that succeeded. */
-  async #refund(session: Session): Promise<boolean> {
-    const { hold, id } = this.state;
-    try {
-      await session.call({ method: "POST", path: this.target.path + "/release", query: { refund: true }, headers: { "Coxswain-Hold": hold } });
-      this.state = undefined;
-      return true;
-    } catch (error) {
-      const expected = session.ended.aborted || hasCode(error, "HoldLost");
-      if (!expected) session.transport.settings.warn(`cannot return job ${id} without using an attempt: ${error}`);
-      return false;
-    }
   }
 
   /**

@@ -3,10 +3,9 @@ import type { Contender } from "./contender.js";
 import { HoldLostError, OutcomeUnknownError } from "./errors.js";
 import type { Op } from "./op.js";
 import { afterBlock } from "./outcomes.js";
-import { type Grant, type Sessions, isExpiry, validShare } from "./session.js";
-import { Scope, sleep } from "./signals.js";
-import type { Query } from "./transport.js";
-import { type Json, type Outcome, type Payload, type Result, delayText, outcomeOf, parseOutcome, payloadOf } from "./values.js";
+import { type Grant, type Session, type Sessions, isExpiry, validShare } from "./session.js";
+import { Scope, onAbort, sleep } from "./signals.js";
+import { type Outcome, type Result, outcomeOf, parseOutcome } from "./values.js";
 
 /**
  * A hold's callback. Timers and promises that it creates inherit it, so it drops the grant when it ends.
@@ -19,10 +18,22 @@ interface Block {
 /** The holds whose callbacks contain the current code. */
 const enclosing = new AsyncLocalStorage<readonly Block[]>();
 
-/** Makes a write require the hold. An outage does not fail it while the hold lasts. */
-function guarded(grant: Grant) {
-  const timeoutMinMs = grant.session.ttlMs * validShare + 1000;
-  return { headers: { "Coxswain-Hold": grant.token }, timeoutMinMs, outlastsThrottling: grant.isJob && grant.ending };
+/**
+ * Returns a timeout with which an outage does not fail a write while the session's holds last.
+ *
+ * @internal
+ */
+export function holderTimeout(session: Session): number {
+  return session.ttlMs * validShare + 1000;
+}
+
+/**
+ * Makes a write require the hold.
+ *
+ * @internal
+ */
+export function guarded(grant: Grant): { headers: Record<string, string>; timeoutMinMs: number; outlastsThrottling: boolean } {
+  return { headers: { "Coxswain-Hold": grant.token }, timeoutMinMs: holderTimeout(grant.session), outlastsThrottling: grant.isJob && grant.ending };
 }
 
 function bodyOf(op: Op): Op["body"] {
@@ -62,12 +73,11 @@ export class Hold {
   readonly fence: bigint;
   /** The ephemeral node that represents the hold. Its czxid is the fence. */
   readonly node: string;
-  /** Aborts with a HoldLostError when the hold ends, and also with the caller's signal. */
-  readonly signal: AbortSignal;
   readonly #contender: Contender;
   readonly #grant: Grant;
-  readonly #scope: Scope;
-  readonly #outer = (enclosing.getStore() ?? []).filter(({ grant }) => grant && (grant.loss || !grant.signal.aborted));
+  readonly #callerSignal?: AbortSignal;
+  readonly #outer = (enclosing.getStore() ?? []).filter(({ grant }) => grant && (grant.loss || !grant.ended));
+  #createdScope?: Scope;
   #released?: Promise<void>;
   #releasing?: Error;
   /** @internal */
@@ -83,10 +93,21 @@ export class Hold {
   constructor(contender: Contender, grant: Grant, signal?: AbortSignal) {
     this.#contender = contender;
     this.#grant = grant;
-    this.#scope = new Scope(grant.signal, signal);
-    this.signal = this.#scope.signal;
+    this.#callerSignal = signal;
     this.fence = grant.fence;
     this.node = grant.node;
+  }
+
+  /** Aborts with a HoldLostError when the hold ends, and also with the caller's signal. */
+  get signal(): AbortSignal {
+    return this.#scope.signal;
+  }
+
+  get #scope(): Scope {
+    if (this.#createdScope) return this.#createdScope;
+    const scope = new Scope(this.#grant.signal, this.#callerSignal);
+    onAbort(this.#grant.signal, () => scope.detach());
+    return (this.#createdScope = scope);
   }
 
   /** Whether the hold is certain. It reads the clock, and never becomes true again. */
@@ -134,18 +155,9 @@ export class Hold {
    * @internal
    */
   async run<T>(work: (hold: this) => T | Promise<T>): Promise<T> {
-    const block: Block = { grant: this.#grant };
-    try {
-      return await this.#runIn(block, work);
-    } finally {
-      block.grant = undefined;
-    }
-  }
-
-  async #runIn<T>(block: Block, work: (hold: this) => T | Promise<T>): Promise<T> {
     let result: T;
     try {
-      result = await enclosing.run([...this.#outer, block], work, this);
+      result = await this.enter(work);
     } catch (thrown) {
       const wasValid = this.#grant.valid();
       await this.#end();
@@ -153,6 +165,20 @@ export class Hold {
     }
     await this.release();
     return result;
+  }
+
+  /**
+   * Runs work as this hold's callback, without releasing.
+   *
+   * @internal
+   */
+  async enter<T>(work: (hold: this) => T | Promise<T>): Promise<T> {
+    const block: Block = { grant: this.#grant };
+    try {
+      return await enclosing.run([...this.#outer, block], work, this);
+    } finally {
+      block.grant = undefined;
+    }
   }
 
   /**
@@ -217,8 +243,7 @@ export class Hold {
     const results = await this.#write(send, ops).finally(() => (this.#grant.ending = false));
     this.endedByWrite = true;
     this.#contender.grant = undefined; // so the release does not expect the node
-    this.#grant.loss = undefined; // the cluster has confirmed the hold up to its end
-    this.#grant.end();
+    this.#grant.confirmEnd();
     return results;
   }
 
@@ -248,7 +273,7 @@ export class Hold {
   }
 
   #end(): Promise<void> {
-    this.#released ??= this.#contender.release().finally(() => this.#scope.detach());
+    this.#released ??= this.#contender.release();
     return this.#released;
   }
 
@@ -289,63 +314,6 @@ function isUnknown(error: unknown, seen = new Set<unknown>()): boolean {
   seen.add(error);
   const wrapped: unknown[] = error instanceof AggregateError ? [error.cause, ...error.errors] : [error.cause];
   return error instanceof OutcomeUnknownError || wrapped.some((inner) => isUnknown(inner, seen));
-}
-
-/** A claimed queue item. Unless it is acknowledged, it returns to the queue. */
-export class Item extends Hold implements Payload {
-  readonly path: string;
-  /** The path that `enqueue` returned. Unlike `path`, it stays the same after {@link retry}. */
-  readonly id: string;
-  readonly data: Buffer;
-  readonly text: string;
-  /** Counts deliveries, from 1. An earlier one may have been partly processed. */
-  readonly attempt: number;
-  readonly #contender: Contender;
-  #acknowledged = false;
-
-  /** @internal */
-  constructor(contender: Contender, grant: Grant, signal?: AbortSignal) {
-    super(contender, grant, signal);
-    this.#contender = contender;
-    ({ path: this.path, id: this.id = contender.state.path, attempt: this.attempt } = contender.state);
-    ({ data: this.data, text: this.text } = payloadOf(contender.state));
-  }
-
-  get acknowledged(): boolean {
-    return this.#acknowledged;
-  }
-
-  /** Removes the item and applies ops atomically, so that they take effect exactly once. */
-  async ack(...ops: Op[]): Promise<Result[]> {
-    const { sessions, target } = this.#contender;
-    const { results } = await this.writeLast((grant) => transact(sessions, target.path + "/ack", { then: ops }, undefined, grant), ops);
-    this.#acknowledged = true;
-    this.#contender.state = undefined;
-    return results;
-  }
-
-  /** Ends the hold, and makes the item available again after delayMs. */
-  async retry(delayMs: number): Promise<void> {
-    await this.#releaseWith(() => ({ delay: delayText(delayMs) }));
-  }
-
-  /**
-   * Moves the item to another queue, and returns its new ID, or the queue's name if a response was lost.
-   *
-   * @internal
-   */
-  async move(queue: string): Promise<string> {
-    return (await this.#releaseWith(() => ({ to: queue })))?.path ?? queue;
-  }
-
-  /** It calls query during the write, so that an invalid argument counts as a failed write. */
-  async #releaseWith(query: () => Query): Promise<Json> {
-    const { sessions, target } = this.#contender;
-    const request = { method: "POST", path: target.path + "/release" };
-    const { body } = await this.writeLast((grant) => sessions.transport.write({ ...request, query: query(), ...guarded(grant) }), []);
-    this.#contender.state = undefined;
-    return body;
-  }
 }
 
 /** @internal */

@@ -86,10 +86,15 @@ export interface EnqueueOptions {
   priority?: number;
   /** The item becomes available after this delay. */
   delayMs?: number;
+  /** While the queue remembers this key, another job with it is not added. */
+  key?: string;
+  /** How long the queue remembers the key once the job is due; by default five minutes. */
+  keepMs?: number;
 }
 
 /** Adds an item to a queue. */
 export function enqueue(queue: string, data: Data, options: EnqueueOptions = {}): Op {
-  const { priority, delayMs = 0 } = checkOptions(options, "priority delayMs");
-  return { body: { enqueue: { queue, base64: base64(data), priority, delay: delayText(delayMs) } } };
+  const { priority, delayMs = 0, key, keepMs } = checkOptions(options, "priority delayMs key keepMs");
+  const keep = keepMs === undefined ? undefined : `${Math.ceil(keepMs)}ms`;
+  return { body: { enqueue: { queue, base64: base64(data), priority, delay: delayText(delayMs), key, keep } } };
 }

@@ -1,14 +1,17 @@
-// The options of consume, and what they mean for one job.
+// The options of consume.
 
+import type { Target } from "./contender.js";
+import { queueResource } from "./queues.js";
 import { warnOnce } from "./settings.js";
-import { recipeResource } from "./transport.js";
+import type { Query } from "./transport.js";
+import { delayText } from "./values.js";
 
 export interface WorkerOptions {
   /** How many jobs run at a time; by default one. */
   concurrency?: number;
-  /** How many deliveries a job gets before it moves to `failedQueue`; by default there is no limit. */
+  /** How many deliveries a job gets before it fails; by default there is no limit. */
   maxAttempts?: number;
-  /** Required with `maxAttempts`. */
+  /** A queue to which failed jobs move. By default they stay in their own, where `failedJobs` lists them. */
   failedQueue?: string;
   /** The delay after a job's first attempt, by default a second. It doubles with each further attempt. */
   retryDelayMs?: number;
@@ -20,59 +23,41 @@ export interface WorkerOptions {
   stopTimeoutMs?: number;
 }
 
-const names = ["concurrency", "maxAttempts", "failedQueue", "retryDelayMs", "maxRetryDelayMs", "stop", "stopTimeoutMs"] as const;
+const names = ["concurrency", "maxAttempts", "failedQueue", "retryDelayMs", "maxRetryDelayMs", "stop", "stopTimeoutMs", "signal"];
 const defaultRetryDelay = 1000;
-const defaultMaxRetryDelay = 600_000;
 const defaultStopTimeout = 25_000; // Kubernetes kills a process after 30 s
 const delayMax = 2 ** 40 - 1; // the server's limit, about 34 years
 
 /** @internal */
 export class Policy {
-  /** Without options, a handler's error ends consume. */
-  readonly plain: boolean;
+  readonly target: Target;
+  /** The options from which the server decides what happens to a failing job. */
+  readonly query: Query;
   readonly concurrency: number;
-  readonly maxAttempts: number;
-  readonly failedQueue?: string;
   readonly stopTimeoutMs: number;
-  readonly #retryDelayMs: number;
-  readonly #maxRetryDelayMs: number;
 
   constructor(queue: string, options: WorkerOptions, warn: (message: string) => void) {
-    this.plain = names.every((name) => options[name] === undefined);
-    const known: string[] = [...names, "signal"];
-    for (const name of this.plain ? [] : Object.keys(options)) {
-      if (!known.includes(name)) warnOnce(warn, `consume ignores the unknown option ${name}; want ${known.join(", ")}`);
+    for (const name of Object.keys(options)) {
+      if (!names.includes(name)) warnOnce(warn, `consume ignores the unknown option ${name}; want ${names.join(", ")}`);
     }
-    const { maxAttempts, failedQueue, stop } = options;
-    if ((maxAttempts === undefined) !== (failedQueue === undefined)) throw new TypeError("maxAttempts and failedQueue must be given together");
+    const { failedQueue, stop } = options;
+    this.target = { path: queueResource(queue), takesItem: true, failedQueue };
     if (failedQueue !== undefined) {
       if (typeof failedQueue !== "string") throw new TypeError("failedQueue must be a queue's name");
-      if (queueResource(failedQueue) === queueResource(queue)) throw new RangeError("failedQueue must differ from the queue that is consumed");
+      if (queueResource(failedQueue) === this.target.path) throw new RangeError("failedQueue must differ from the queue that is consumed");
     }
     if (stop !== undefined && typeof stop?.aborted !== "boolean") throw new TypeError("stop must be an AbortSignal");
-    this.failedQueue = failedQueue;
+    const first = duration("retryDelayMs", options.retryDelayMs, 1, delayMax);
+    const longest = duration("maxRetryDelayMs", options.maxRetryDelayMs, first ?? defaultRetryDelay, delayMax);
+    this.query = {
+      max_attempts: count("maxAttempts", options.maxAttempts),
+      retry_delay: delayText(first ?? 0),
+      max_retry_delay: delayText(longest ?? 0),
+      to: failedQueue,
+    };
     this.concurrency = count("concurrency", options.concurrency) ?? 1;
-    this.maxAttempts = count("maxAttempts", maxAttempts) ?? Infinity;
-    this.#retryDelayMs = duration("retryDelayMs", options.retryDelayMs, 1, delayMax) ?? defaultRetryDelay;
-    this.#maxRetryDelayMs =
-      duration("maxRetryDelayMs", options.maxRetryDelayMs, this.#retryDelayMs, delayMax) ?? Math.max(this.#retryDelayMs, defaultMaxRetryDelay);
     this.stopTimeoutMs = duration("stopTimeoutMs", options.stopTimeoutMs, 0, Infinity) ?? defaultStopTimeout;
   }
-
-  delayAfter(attempt: number): number {
-    return Math.min(this.#retryDelayMs * 2 ** (attempt - 1), this.#maxRetryDelayMs);
-  }
-
-  /** Reports whether a claimed item may have crashed its worker. See recipes/queue_gate.go. */
-  isSuspect({ path, attempt }: { path: string; attempt: number }): boolean {
-    const interruptions = attempt - 1 - Number(/-retry-(\d+)$/.exec(path)?.[1] ?? 0);
-    return !this.plain && interruptions >= (attempt >= this.maxAttempts - 1 ? 1 : 2);
-  }
-}
-
-/** @internal */
-export function queueResource(name: string): string {
-  return recipeResource("queues", name, false);
 }
 
 function count(name: string, value: number | undefined): number | undefined {

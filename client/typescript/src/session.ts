@@ -21,8 +21,9 @@ export const releaseWait = 5000;
 
 /** Something that a session holds. Once it has ended, it never becomes valid again. */
 export class Grant {
-  readonly #ended = new Scope();
-  readonly signal: AbortSignal = this.#ended.signal;
+  ended = false;
+  /** Called when it ends by a loss. */
+  onLoss?: () => void;
   readonly node: string;
   readonly fence: bigint;
   readonly since = performance.now();
@@ -38,8 +39,9 @@ export class Grant {
   unsettled = 0;
   /** Its holder is deleting the node, which is no loss. */
   ending = false;
-  /** It belongs to a worker with options, whose last write must outlast throttling. */
+  /** It belongs to a worker, whose last write must outlast throttling. */
   isJob = false;
+  #scope?: Scope;
 
   constructor(
     readonly session: Session,
@@ -49,14 +51,21 @@ export class Grant {
     this.fence = fenceOf(token);
   }
 
+  /** Aborts when it ends. It is created on demand, because a signal and its reason cost more than a short job. */
+  get signal(): AbortSignal {
+    this.#scope ??= new Scope();
+    if (this.ended) this.#abort();
+    return this.#scope.signal;
+  }
+
   /** Reads the clock rather than trust a timer, which a blocked event loop delays. */
   valid(): boolean {
     if (this.session.remaining() <= 0) this.lose("the session was not renewed in time");
-    return !this.signal.aborted;
+    return !this.ended;
   }
 
   lose(reason: string): void {
-    if (this.signal.aborted) return;
+    if (this.ended) return;
     this.refute(reason);
     this.end();
   }
@@ -68,7 +77,21 @@ export class Grant {
 
   end(): void {
     this.session.forget(this);
-    if (!this.signal.aborted) this.#ended.abort(this.loss ?? this.error("it was released"));
+    if (this.ended) return;
+    this.ended = true;
+    if (this.loss) this.onLoss?.();
+    this.onLoss = undefined;
+    this.#abort();
+  }
+
+  /** Ends it after a write that has deleted its node. The cluster has then confirmed the hold up to its end. */
+  confirmEnd(): void {
+    this.loss = undefined;
+    this.end();
+  }
+
+  #abort(): void {
+    if (this.#scope?.signal.aborted === false) this.#scope.abort(this.loss ?? this.error("it was released"));
   }
 
   error(reason: string): HoldLostError {
@@ -104,7 +127,7 @@ export class Session {
   }
 
   /** Tracks a hold that the server has granted. The response may be older than the TTL. */
-  async grant(token: string, signal: AbortSignal): Promise<Grant> {
+  async grant(token: string, signal?: AbortSignal): Promise<Grant> {
     while (this.remaining() <= 0) await until(this.#renew(), signal);
     this.ended.throwIfAborted();
     const grant = new Grant(this, token);

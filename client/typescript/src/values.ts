@@ -39,6 +39,8 @@ export interface Result extends Payload {
   readonly sum?: number;
   /** Always set by `incr`. */
   readonly bigSum?: bigint;
+  /** Set by `get`, `create` with `ifAbsent` and `enqueue` with a key. For a duplicate job, `path` is the first job's ID. */
+  readonly existed?: boolean;
 }
 
 export interface Outcome {
@@ -137,7 +139,7 @@ export function parseOutcome(text: string): Json {
 function resultOf(body: Json): Result {
   const sum = Number.isSafeInteger(Number(body.sum)) ? Number(body.sum) : undefined;
   const bigSum = body.sum === undefined ? undefined : BigInt(body.sum);
-  return { path: body.path, ...payloadOf(body), stat: body.stat && statOf(body.stat), sum, bigSum };
+  return { path: body.path, ...payloadOf(body), stat: body.stat && statOf(body.stat), sum, bigSum, existed: body.existed };
 }
 
 export function outcomeOf(body: Json): Outcome {

@@ -2,17 +2,15 @@
 // the rule as a table.
 
 import { inspect } from "node:util";
-import { Contender } from "./contender.js";
-import { HoldLostError, WaitTimeoutError } from "./errors.js";
-import { Gate, suspectPause } from "./gate.js";
-import { Item, describeLoss } from "./hold.js";
-import { Policy, type WorkerOptions, queueResource } from "./policy.js";
-import { hasCode } from "./problem.js";
+import { Dispatcher, type Job, suspectPause } from "./dispatcher.js";
+import { HoldLostError } from "./errors.js";
+import { Item } from "./item.js";
+import { Policy, type WorkerOptions } from "./policy.js";
+import { errorText } from "./queues.js";
 import type { Sessions } from "./session.js";
-import { Scope, atMost, onAbort, sleep, until } from "./signals.js";
+import { Scope, atMost, onAbort, until } from "./signals.js";
 
-const pause = 1000; // before a job that cannot be delayed is released, so that it does not spin
-const releaseWait = 3000; // after the deadline of a stop; the releases then continue in the background
+const releaseWait = 3000; // for the last requests of a stop, which then continue in the background
 
 /** Wraps what was thrown, which may be undefined. */
 interface Failure {
@@ -25,14 +23,11 @@ interface Failure {
  * @internal
  */
 export class Worker {
-  readonly #path: string;
   readonly #policy: Policy;
-  readonly #gate: Gate;
+  readonly #dispatcher: Dispatcher;
   readonly #aborted: Scope; // interrupts the running jobs
   readonly #stopping: Scope; // interrupts only the takes
-  readonly #takes = new Set<Promise<unknown>>();
-  #failure?: Failure; // that has ended a slot
-  #overdue = false; // a graceful stop has reached its deadline
+  #failure?: Failure; // that has stopped the worker
 
   constructor(
     private readonly sessions: Sessions,
@@ -42,165 +37,109 @@ export class Worker {
   ) {
     if (typeof handle !== "function") throw new TypeError("the handler must be a function");
     if (/GeneratorFunction/.test(Object.prototype.toString.call(handle))) throw new TypeError("the handler must not be a generator function");
-    this.#path = queueResource(queue);
     this.#policy = new Policy(queue, options, (message) => this.#warn(message));
-    this.#gate = new Gate(this.#policy);
     this.#aborted = new Scope(options.signal);
     this.#stopping = new Scope(this.#aborted.signal, options.stop);
+    this.#dispatcher = new Dispatcher(sessions, this.#policy, this.#stopping.signal, {
+      start: (job) => void this.#process(job),
+      fail: (error) => {
+        this.#failure = { error };
+        this.#stopping.abort();
+      },
+    });
   }
 
   async run(): Promise<void> {
-    const slots = Promise.all(Array.from({ length: this.#policy.concurrency }, () => this.#slot()));
-    const deadline = new Scope();
-    let cancelDeadline = () => {};
-    onAbort(this.#stopping.signal, () => {
-      if (!this.#policy.plain) cancelDeadline = deadline.abortAfter(this.#policy.stopTimeoutMs, () => new HoldLostError("the worker has stopped"));
-    });
-    try {
-      await until(slots, deadline.signal);
-    } catch (reason) {
-      await this.#releaseAll(reason);
-    } finally {
-      cancelDeadline();
-      this.#stopping.detach();
-      this.#aborted.detach();
-    }
+    const dispatcher = this.#dispatcher;
+    dispatcher.wake();
+    await new Promise<void>((resolve) => onAbort(this.#stopping.signal, resolve));
+    await this.#drain();
+    const graceful = !this.#failure && !this.#aborted.signal.aborted; // a running job may have caused either
+    this.#aborted.abort(new HoldLostError("the worker has stopped"));
+    for (const job of dispatcher.running) this.#takeAway(job, graceful);
+    // Closing the client would make a claim count, even that of a take in flight.
+    await atMost(releaseWait, dispatcher.until(() => dispatcher.drained && !dispatcher.taking));
+    this.#stopping.detach();
+    this.#aborted.detach();
     if (this.#failure) throw this.#failure.error;
     this.options.signal?.throwIfAborted();
   }
 
-  /** Returns the unfinished jobs to the queue, although their handlers may still be running. */
-  async #releaseAll(reason: unknown): Promise<void> {
-    const items = [...this.#gate.running].filter((item) => item.valid);
-    for (const item of items) this.#warn(`job ${item.id} did not finish within stopTimeoutMs`);
-    this.#overdue = !this.#failure && !this.#aborted.signal.aborted; // a running job may have caused either
-    this.#aborted.abort(reason);
-    // Closing the client would make a claim count, even that of a take in flight.
-    await atMost(releaseWait, Promise.allSettled([...items.map((item) => item.release()), ...this.#takes]));
+  /** Waits up to stopTimeoutMs for the running jobs, and for those that a take in flight may bring. */
+  async #drain(): Promise<void> {
+    const [dispatcher, { states }] = [this.#dispatcher, this.sessions.transport];
+    const done = () => {
+      if (this.#aborted.signal.aborted) return dispatcher.running.size === 0;
+      return dispatcher.drained && !(dispatcher.taking && states.current === "connected");
+    };
+    const deadline = new Scope();
+    const wake = () => dispatcher.wake();
+    const undo = [deadline.abortAfter(this.#policy.stopTimeoutMs, () => {}), states.listen(wake), onAbort(this.#aborted.signal, wake)];
+    await until(dispatcher.until(done), deadline.signal).catch(() => {});
+    for (const each of undo) each();
   }
 
-  async #slot(): Promise<void> {
-    while (!this.#stopping.signal.aborted) {
-      try {
-        await this.#handleNext();
-      } catch (error) {
-        this.#failure ??= { error };
-        this.#stopping.abort();
+  /** Returns a job to the queue although its handler is still running. */
+  #takeAway(job: Job, refunds: boolean): void {
+    const valid = job.grant.valid();
+    if (valid) this.#warn(`job ${job.id} did not finish within stopTimeoutMs`);
+    if (valid && refunds) this.#dispatcher.finish(job, "refund");
+    else this.#dispatcher.release(job);
+  }
+
+  async #process(job: Job): Promise<void> {
+    const { exhausted, suspect } = job.contender.state;
+    if (this.#aborted.signal.aborted || !job.grant.valid()) return this.#dispatcher.finish(job, "refund");
+    if (exhausted) {
+      this.#warn(`job ${job.id} has used its attempts`);
+      return this.#dispatcher.finish(job, "retry");
+    }
+    if (suspect) this.#warn(`job ${job.id} was interrupted before; taking no other while it runs, for up to ${suspectPause} ms`);
+    const item = new Item(job.contender, job.grant, this.#aborted.signal);
+    let failure: Failure | undefined;
+    try {
+      await item.enter(this.handle);
+    } catch (error) {
+      failure = { error };
+    }
+    if (item.lastWrite) {
+      // The handler may have left that write in flight.
+      const writeError = await item.lastWrite.catch((error: unknown) => error);
+      if (!item.endedByWrite && item.valid) {
+        failure ??= { error: `its handler returned after a failed ack, retry, postpone or fail (${writeError}); ack() without operations would have finished it` };
       }
     }
+    if (this.#dispatcher.running.has(job)) this.#finish(job, item, failure);
   }
 
-  async #handleNext(): Promise<void> {
-    const mayWait = await this.#gate.enter(this.#stopping.signal).catch(() => undefined);
-    if (mayWait === undefined) return;
-    const contender = new Contender(this.sessions, { path: this.#path, takesItem: true });
-    contender.refunds = !this.#policy.plain;
-    const take = this.#take(contender, mayWait); // an error stops the worker, so the gate need not know
-    this.#takes.add(take);
-    const item = await take.finally(() => this.#takes.delete(take));
-    if (!this.#gate.admit(item)) await item?.release().catch(() => {}); // it rejects only if the job was lost
-    else if (item) await this.#process(contender, item).finally(() => this.#gate.leave(item));
-  }
-
-  /**
-   * Returns the next job, or undefined if there is none or the worker has stopped. It waits for a response
-   * until the worker stops, because an abandoned request may claim a job.
-   */
-  async #take(contender: Contender, mayWait: boolean): Promise<Item | undefined> {
-    const [stopping, aborted] = [this.#stopping.signal, this.#aborted.signal];
-    try {
-      const grant = await contender.acquire(mayWait ? Infinity : 0, stopping, Infinity).catch((error: unknown) => {
-        if (error instanceof WaitTimeoutError || hasCode(error, "Lost")) return undefined; // it waits again, even if the queue was deleted
-        if (!stopping.aborted || aborted.aborted) throw error;
-        return contender.collect(aborted);
-      });
-      if (!grant) return undefined;
-      grant.isJob = !this.#policy.plain;
-      return new Item(contender, grant, aborted);
-    } catch (error) {
-      if (!aborted.aborted) throw error;
-    } finally {
-      if (!contender.grant) await contender.release();
-    }
-    return undefined;
-  }
-
-  async #process(contender: Contender, item: Item): Promise<void> {
-    const { plain, maxAttempts } = this.#policy;
-    const starts = item.valid && !item.signal.aborted;
-    const runs = starts && item.attempt <= maxAttempts;
-    if (runs && this.#policy.isSuspect(item)) {
-      this.#warn(`job ${item.id} was interrupted before; taking no other while it runs, for up to ${suspectPause} ms`);
-    }
-    if (starts) contender.refunds = false;
-    const forget = onAbort(this.#aborted.signal, () => (contender.refunds ||= this.#overdue && item.valid));
-    try {
-      await item.run(async () => this.#finish(item, runs, runs ? await this.#call(item) : undefined));
-    } catch (error) {
-      if (plain && !item.lostWith(error)) throw error;
-      this.#warn(`skipping an item: ${describeLoss(error)} (job ${item.id})`);
-    } finally {
-      forget();
-    }
-  }
-
-  async #call(item: Item): Promise<Failure | undefined> {
-    const { handle } = this;
-    try {
-      await handle(item);
-      return undefined;
-    } catch (error) {
-      if (this.#policy.plain) throw error;
-      return { error };
-    }
-  }
-
-  /** Acknowledges, delays or moves a job whose handler has ended, or was not called. */
-  async #finish(item: Item, ran: boolean, failure: Failure | undefined): Promise<void> {
-    const writeError = await item.lastWrite?.catch((error: unknown) => error); // the handler may have left its ack or retry in flight
-    const { id, attempt } = item;
-    const { plain, maxAttempts } = this.#policy;
-    if (!failure && attempt <= maxAttempts && !item.lastWrite && !this.#aborted.signal.aborted) {
-      try {
-        await item.ack();
-      } catch (error) {
-        if (plain) throw error;
-        failure = { error };
-      }
-    }
+  #finish(job: Job, item: Item, failure: Failure | undefined): void {
+    const { id, grant } = job;
+    const report = (what: string) => this.#warn(`job ${id} ${what}${failure ? `: ${describe(failure.error)}` : ""}`);
     if (item.endedByWrite) {
-      if (failure) this.#warn(`job ${id} failed after its ack or retry: ${inspect(failure.error)}`);
-    } else if (this.#aborted.signal.aborted || !(item.valid || item.released)) {
-      if (failure) this.#warn(`job ${id} was interrupted: ${inspect(failure.error)}`);
-      else if (ran && item.valid) this.#warn(`job ${id} returns to the queue, because consume was aborted; ack() would have finished it`);
-    } else if (attempt > maxAttempts) {
-      this.#warn(`job ${id} has used its ${maxAttempts} attempts`);
-      await this.#putBack(item);
+      if (failure) report("failed after it had ended its delivery");
+      this.#dispatcher.free(job);
+    } else if (!item.valid) {
+      if (failure?.error === grant.loss) failure = undefined;
+      report(`was interrupted, and may be delivered again (${grant.loss?.message ?? "its handler released it"})`);
+      this.#dispatcher.release(job, !grant.loss);
+    } else if (this.#aborted.signal.aborted) {
+      report(failure ? "was interrupted" : "returns to the queue, because consume was aborted; ack() would have finished it");
+      this.#dispatcher.release(job);
+    } else if (failure) {
+      report(`failed at attempt ${item.attempt}`);
+      this.#dispatcher.finish(job, "retry", errorText(failure.error));
     } else {
-      const notEnded = () => `its handler returned after a failed ack or retry (${writeError}); ack() without operations would have finished it`;
-      this.#warn(`job ${id} failed at attempt ${attempt}: ${failure ? inspect(failure.error) : notEnded()}`);
-      await this.#putBack(item);
-    }
-  }
-
-  async #putBack(item: Item): Promise<void> {
-    const { failedQueue, maxAttempts } = this.#policy;
-    if (failedQueue && item.attempt >= maxAttempts) {
-      try {
-        return this.#warn(`job ${item.id} was moved to ${await item.move(failedQueue)}`);
-      } catch (error) {
-        this.#warn(`cannot move job ${item.id} to ${failedQueue}: ${error}`);
-      }
-    }
-    try {
-      await item.retry(this.#policy.delayAfter(item.attempt));
-    } catch (error) {
-      this.#warn(`cannot delay job ${item.id}: ${error}`);
-      await sleep(pause, this.#aborted.signal).catch(() => {});
+      this.#dispatcher.finish(job, "ack");
     }
   }
 
   #warn(message: string): void {
     this.sessions.transport.settings.warn(message);
   }
+}
+
+/** Formats what a handler has thrown. It may quote a job's data, which must not forge a log line or control a terminal. */
+function describe(error: unknown): string {
+  const text = typeof error === "string" ? error : inspect(error);
+  return text.replace(/\p{Cc}/gu, (c) => (c === "\n" ? "\n  " : `\\x${c.charCodeAt(0).toString(16).padStart(2, "0")}`));
 }

@@ -115,8 +115,9 @@ test("a blocked event loop invalidates the hold", async () => {
 test("a failed item is redelivered", async () => {
   await using client = connect();
   await client.enqueue("a/b", "first");
-  const handle = (item: coxswain.Item) => (item.text === "last" ? Promise.reject(new EvalError()) : item.ack(op.enqueue("a/b", "last")));
-  await assert.rejects(client.consume("a/b", handle), EvalError);
+  const stopping = new AbortController();
+  const handle = (item: coxswain.Item) => (item.text === "last" ? (stopping.abort(), Promise.reject(new EvalError())) : item.ack(op.enqueue("a/b", "last")));
+  await client.consume("a/b", handle, { retryDelayMs: 1, stop: stopping.signal });
   assert.deepEqual(await client.take("a/b", async (item) => (await item.ack(), [item.text, item.attempt])), ["last", 2]);
   assert.equal(await client.queueLength("a/b"), 0);
 });

@@ -15,16 +15,16 @@ test("a delayed item holds up no other", async () => {
   await client.enqueue("delayed", "never", { delayMs: 3_600_000, priority: 0 });
   const [later, soon] = [await client.enqueue("delayed", "later"), await client.enqueue("delayed", "soon")];
   const seen: unknown[] = [];
+  const aborting = new AbortController();
   let due = 0;
   const handle = async (item: Item) => {
-    seen.push([item.id, item.attempt]);
-    assert.ok(item.attempt === 1 || performance.now() >= due);
-    if (item.attempt === 2) throw new SyntaxError();
+    seen.push([item.id, item.attempt, item.attempt === 1 || performance.now() >= due]);
+    if (item.attempt === 2) return aborting.abort(new SyntaxError());
     due = performance.now() + 200;
     await item.retry(item.text === "soon" ? 200 : 3_600_000);
   };
-  await assert.rejects(client.consume("delayed", handle), SyntaxError);
-  assert.deepEqual(seen, [[later, 1], [soon, 1], [soon, 2]]);
+  await assert.rejects(client.consume("delayed", handle, { signal: aborting.signal }), SyntaxError);
+  assert.deepEqual(seen, [[later, 1, true], [soon, 1, true], [soon, 2, true]]);
   assert.equal(await client.queueLength("delayed"), 3);
   await assert.rejects(client.cancel("delayed", later, { ifData: "" }), NoNodeError);
   await client.cancel("delayed", later, { ifData: "later" });

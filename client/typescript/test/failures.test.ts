@@ -234,11 +234,19 @@ test("rejected watches do not block others", async (t) => {
   assert.equal((await client.watch("/served").nextWithin(10_000)).type, "Snapshot");
 });
 
-const claimed: Reply = [200, { path: "/queues/q/items/007-0000000001", text: "job", attempt: 1, hold: "/c@0x1" }];
+/** Returns the response to a batch request. Each of states is a name or a whole entry. */
+function batch(states: (string | object)[], claims = 0): Reply {
+  const items = Array.from({ length: claims }, (_, i) => ({ id: "id", path: "id", text: "job", attempt: 1, hold: `/c${i}@0x1` }));
+  return [200, { finished: states.map((state) => (typeof state === "string" ? { state } : state)), items }];
+}
+
+const claimed = batch([], 1);
+const denied: Reply = [403, { code: "NoAuth", detail: "" }];
+const actions = (body: string) => (JSON.parse(body).finish as { action: string }[]).map(({ action }) => action);
 
 test("a throttled take is not replayed at a stop", async (t) => {
   const stopping = new AbortController();
-  const client = await scripted(t, (request) => (!request.includes("/take") ? session : stopping.signal.aborted ? claimed : [429, { code: "Throttled", detail: "" }]));
+  const client = await scripted(t, (request) => (!request.includes("/batch") ? session : stopping.signal.aborted ? claimed : [429, { code: "Throttled", detail: "" }]));
   t.mock.method(Math, "random", () => (stopping.abort(), 0)); // in the pause before the next attempt
   const handle = t.mock.fn();
   await client.consume("q", handle, { stop: stopping.signal });
@@ -248,10 +256,10 @@ test("a throttled take is not replayed at a stop", async (t) => {
 for (const cause of ["an abort", "a take error"]) {
   test(`the deadline after ${cause} refunds no running job`, async (t) => {
     const requests: string[] = [];
-    const respond = (request: string): Reply => {
-      requests.push(request);
-      if (!request.includes("/take")) return /\/(release|transactions)/.test(request) ? [200, { held: true, results: [] }] : session;
-      return requests.filter((each) => each.includes("/take")).length === 1 ? claimed : [403, { code: "NoAuth", detail: "" }];
+    const respond = (request: string, body: string): Reply => {
+      requests.push(request + body);
+      if (!request.includes("/batch")) return /\/(release|transactions)/.test(request) ? [200, { held: true, results: [] }] : session;
+      return requests.filter((each) => each.includes("/batch")).length === 1 ? claimed : denied;
     };
     const client = await scripted(t, respond, { warn: () => {} });
     const aborting = new AbortController();
@@ -268,11 +276,12 @@ for (const cause of ["an abort", "a take error"]) {
 for (const frozen of [false, true]) {
   test(`the ack of a job ${frozen ? "does not outlast a switch-over" : "outlasts throttling"}`, async (t) => {
     let first: number | undefined;
-    const respond = (request: string): Reply => {
-      if (!request.includes("/ack")) return request.includes("/take") ? claimed : [201, { session: "s", ttl_ms: 1500 }];
+    const respond = (request: string, body: string): Reply => {
+      if (!request.includes("/batch")) return [201, { session: "s", ttl_ms: 1500 }];
+      if (actions(body).length === 0) return claimed;
       first ??= performance.now();
       const throttled = frozen || performance.now() < first + 3000; // longer than the timeout
-      return throttled ? [429, { code: "Throttled", detail: "", reason: frozen ? "read-only" : undefined }] : [200, { held: true, results: [] }];
+      return throttled ? [429, { code: "Throttled", detail: "", reason: frozen ? "read-only" : undefined }] : batch(["done"]);
     };
     const client = await scripted(t, respond, { timeoutMs: 1000, warn: () => {} });
     const stopping = new AbortController();
@@ -281,3 +290,43 @@ for (const frozen of [false, true]) {
     assert.equal(handle.mock.calls[0]!.result!.acknowledged, !frozen);
   });
 }
+
+test("a worker finishes and refunds its jobs in batches", async (t) => {
+  const requests: unknown[] = [];
+  const client = await scripted(t, (request, body) => {
+    if (!request.includes("/batch")) return session;
+    const take = Number(/\?max_attempts=3&retry_delay=2000ms&to=failed&take=(\d+)/.exec(request)?.[1]);
+    requests.push([actions(body), take, request.includes("wait=")]);
+    return batch(actions(body).map(() => "done"), take);
+  }, { warn() {} });
+  const stopping = new AbortController();
+  const handle = (job: Item) => requests.length === 2 && (stopping.abort(), job.sleep());
+  await client.consume("q", handle, { concurrency: 3, maxAttempts: 3, retryDelayMs: 2000, failedQueue: "failed", stop: stopping.signal, stopTimeoutMs: 0 });
+  assert.deepEqual(requests, [[[], 3, true], [["ack", "ack", "ack"], 3, false], [["refund", "refund", "refund"], 0, false]]);
+});
+
+for (const [status, then] of [[429, /batch/], [403, /transactions/]] as const) {
+  test(`a job that stays held with status ${status} is ${status === 429 ? "finished again" : "released"}`, async (t) => {
+    const requests: string[] = [];
+    const replies = [claimed, batch([{ state: "held", problem: { status, detail: "" } }]), batch(["done"])];
+    const client = await scripted(t, (request) => (request.includes("/session") ? session : replies[requests.push(request) - 1]!), { warn() {} });
+    const stopping = new AbortController();
+    await client.consume("q", () => stopping.abort(), { stop: stopping.signal });
+    assert.equal(requests.length, 3);
+    assert.match(requests[2]!, then);
+  });
+}
+
+test("the jobs of a failed take are refunded", async (t) => {
+  const [events, takes, replies] = [new EventEmitter(), [] as string[], [unknown, denied, denied, claimed]];
+  const refunded = once(events, "refund");
+  const client = await scripted(t, (request, body) => {
+    if (!request.includes("/batch")) return session;
+    return actions(body).some((action) => events.emit(action)) ? batch(["ready"]) : replies[takes.push(request) - 1]!;
+  }, { warn() {} });
+  const handle = t.mock.fn();
+  await assert.rejects(client.consume("q", handle), { name: "NoAuthError" });
+  await refunded;
+  assert.deepEqual(takes.map((request) => /take=(\d)&sequence=1/.exec(request)?.[1]), ["1", "1", "0", "0"]);
+  assert.equal(handle.mock.callCount(), 0);
+});

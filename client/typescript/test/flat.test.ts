@@ -101,7 +101,19 @@ const calls: Record<string, Call> = {
   queueLength: (name, o) => client.queueLength(name, o),
   take: async (name, o) => client.take(await queue(name), (item) => item.retry(600_000), o),
   "take, timing out": (name, o) => timesOut(client.take(name, nothing, { ...o, timeoutMs: 1 })),
-  consume: async (name, o) => client.consume(await queue(name), (item) => item.ack().then(() => Promise.reject(stop)), o).catch(except((error) => error === stop)),
+  consume: async (name, o) => {
+    const stopping = new AbortController();
+    await client.consume(await queue(name), (job) => (stopping.abort(), job.signal), { ...o, stop: stopping.signal });
+  },
+  failedJobs: (name, o) => client.failedJobs(name, o),
+  requeue: async (name, o) => client.requeue(name, await rival.take(await queue(name), (job) => job.fail("").then(() => job.id)), o),
+  pauseQueue: (name, o) => client.pauseQueue(name, o),
+  resumeQueue: (name, o) => client.resumeQueue(name, o),
+  queuePaused: (name, o) => client.queuePaused(name, o),
+  schedule: (name, o) => client.schedule(name, "s", "@yearly", o),
+  unschedule: (name, o) => client.unschedule(name, "s", o),
+  schedules: (name, o) => client.schedules(name, o),
+  limiter: (name, o) => client.limiter(name, 1000, 10).wait(o),
   register: async (name, o) => (await client.register(name, "localhost:1", o)).close(),
   "register, using the instance": (name) => instance.report(true, name).then(() => instance.update({ tags: [name] })),
   instances: (name, o) => client.instances(name, o),

@@ -15,14 +15,13 @@ test("bad options are rejected", async () => {
     { concurrency: 0 },
     { concurrency: 1.5 },
     { concurrency: "2" },
-    { maxAttempts: 3 },
-    { failedQueue: "failed" },
     { maxAttempts: 0, failedQueue: "failed" },
     { maxAttempts: 3, failedQueue: "/queues/q" },
     { retryDelayMs: 0 },
     { retryDelayMs: NaN },
     { retryDelayMs: Infinity },
     { retryDelayMs: 2, maxRetryDelayMs: 1 },
+    { maxRetryDelayMs: 500 },
     { stopTimeoutMs: -1 },
     { stop: new AbortController() },
   ]) {
@@ -68,7 +67,8 @@ test("a failing job waits ever longer, and then moves unchanged", async () => {
   assert.ok(times[2]! - times[1]! >= 1200);
   const moved = await client.take("failed", (job) => job, { timeoutMs: 0 });
   assert.equal(moved.text, "job");
-  assert.equal(warnings.at(-1), `job ${id} was moved to ${moved.id}`);
+  assert.equal(warnings.at(-1), `job ${id} was moved to the failed queue failed`);
+  assert.equal(moved.id, id);
   assert.equal(warnings.filter((message) => message.includes(id)).length, 4);
 });
 
@@ -78,6 +78,33 @@ test("the deadline releases a job whose handler never ends, which uses no attemp
   await client.enqueue("endless", "");
   await client.consume("endless", () => new Promise(() => stopping.abort()), { stop: stopping.signal, stopTimeoutMs: 0 });
   assert.equal(await client.take("endless", (job) => job.attempt), 1);
+});
+
+test("a failing job blocks no other, and cannot forge a log line", async () => {
+  const warnings: string[] = [];
+  await using client = connect((message) => warnings.push(message));
+  const aborting = new AbortController();
+  await client.transaction([op.enqueue("plain", "bad\ncoxswain: \x1b[2J"), op.enqueue("plain", "good")]);
+  const handle = (job: Item) => (job.text === "good" ? job.ack().then(() => aborting.abort()) : Promise.reject(new Error(job.text)));
+  await assert.rejects(client.consume("plain", handle, { signal: aborting.signal }), { name: "AbortError" });
+  assert.equal(await client.queueLength("plain"), 1);
+  assert.match(warnings[0]!, /failed at attempt 1: Error: bad\n {2}coxswain: \\x1b\[2J\n/);
+});
+
+test("a worker claims no more than it can start", async () => {
+  await using client = connect();
+  const stopping = new AbortController();
+  await client.transaction(Array.from({ length: 5 }, () => op.enqueue("slots", "")));
+  let [started, claims] = [0, 0];
+  const handle = async (job: Item) => {
+    if (++started === 3) {
+      claims = (await client.tree("/queues/slots")).filter(({ path }) => path.endsWith("/claim")).length;
+      stopping.abort();
+    }
+    await job.sleep();
+  };
+  await client.consume("slots", handle, { concurrency: 3, stop: stopping.signal, stopTimeoutMs: 0 });
+  assert.deepEqual([started, claims], [3, 3]);
 });
 
 test("close ends a worker", async () => {

@@ -1,0 +1,63 @@
+import type { CallOptions, WaitOptions } from "./client.js";
+import { lastAttempt } from "./contender.js";
+import { UnavailableError, WaitTimeoutError } from "./errors.js";
+import { poll } from "./session.js";
+import { Scope, sleep } from "./signals.js";
+import { type Request, type Transport, recipeResource } from "./transport.js";
+import { type Json, checkOptions } from "./values.js";
+
+const pauseMin = 100; // between the requests of one wait
+
+/** A token bucket that all clients share. It needs no session. */
+export class RateLimiter {
+  readonly #transport: () => Transport;
+  readonly #path: string;
+  readonly #limit: { rate: number; burst: number };
+
+  /** @internal */
+  constructor(transport: () => Transport, name: string, rate: number, burst: number) {
+    this.#transport = transport;
+    this.#path = recipeResource("limiters", name, false);
+    this.#limit = { rate, burst };
+  }
+
+  /** Takes tokens, by default one, if they are available now, and reports whether it did. */
+  async allow(options: CallOptions & { take?: number } = {}): Promise<boolean> {
+    const { take, signal } = checkOptions(options, "take signal");
+    return (await this.#take(take, { signal })).granted;
+  }
+
+  /** Waits for tokens, by default one. Rejects with a WaitTimeoutError as soon as they cannot be had within `timeoutMs`. */
+  async wait(options: WaitOptions & { take?: number } = {}): Promise<void> {
+    const { take, timeoutMs = Infinity, signal } = checkOptions(options, "take timeoutMs signal");
+    if (!(timeoutMs >= 0)) throw new RangeError(`timeoutMs must not be negative, not ${timeoutMs}`);
+    const deadline = performance.now() + timeoutMs;
+    const left = () => Math.max(deadline - performance.now(), 0);
+    const scope = new Scope(signal, this.#transport().closed);
+    const unavailable = () => new UnavailableError(`gave up waiting for ${this.#path}; last error: ${this.#transport().lastFailure}`);
+    const stop = scope.abortAfter(timeoutMs + lastAttempt, unavailable);
+    try {
+      for (;;) {
+        const waitMs = Math.min(left(), poll);
+        const { granted, retry_ms } = await this.#take(take, { waitMs, persistent: true, signal: scope.signal });
+        if (granted) return;
+        if (retry_ms > left()) throw new WaitTimeoutError(`${this.#path} has no tokens within ${timeoutMs} ms`);
+        // The limit may be raised meanwhile, so a long wait asks again.
+        await sleep(Math.min(Math.max(retry_ms - waitMs / 2, pauseMin), poll, left()), scope.signal);
+      }
+    } finally {
+      stop();
+      scope.detach();
+    }
+  }
+
+  /** Stores a limit, which then overrides the limits that the limiter's users pass. */
+  async setLimit(rate: number, burst: number, { signal }: CallOptions = {}): Promise<void> {
+    await this.#transport().call({ method: "PUT", path: this.#path, query: { rate, burst }, signal });
+  }
+
+  /** A retry may waste tokens, but cannot exceed the rate. */
+  async #take(take: number | undefined, parts: Partial<Request>): Promise<Json> {
+    return (await this.#transport().call({ method: "POST", path: this.#path, query: { ...this.#limit, take }, ...parts })).body;
+  }
+}

@@ -1,0 +1,127 @@
+// Failed jobs, keys, schedules, pausing and the rate limiter. The recipes' tests cover their rules.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BadRequestError, Client, ClosedError, type Item, NoNodeError, WaitTimeoutError, op } from "coxswain";
+import { startCluster } from "./cluster.js";
+
+const [server] = [...(await startCluster(1)).keys()] as [string];
+const connect = () => new Client({ servers: server, warn() {} });
+const now = { timeoutMs: 0 };
+
+test("a failed job keeps its ID and errors", async () => {
+  await using client = connect();
+  const [stopping, began] = [new AbortController(), Date.now()];
+  const id = await client.enqueue("invoices", "order");
+  const handle = ({ attempt }: Item) => {
+    if (attempt === 2) stopping.abort();
+    throw new RangeError(`no VAT number ${attempt}`, { cause: { field: "vat" } });
+  };
+  await client.consume("invoices", handle, { maxAttempts: 2, retryDelayMs: 1, stop: stopping.signal });
+  const [failed, ...others] = await client.failedJobs("invoices");
+  assert.deepEqual([failed!.id, failed!.text, failed!.origin, failed!.attempts, others], [id, "order", "/queues/invoices", 2, []]);
+  const want = [1, 2].map((n) => [n, `RangeError: no VAT number ${n}; caused by { field: 'vat' }`]);
+  assert.deepEqual(failed!.errors.map(({ attempt, error }) => [attempt, error]), want);
+  assert.ok(failed!.errors.every(({ time }) => began <= time.getTime() && time.getTime() <= Date.now()));
+  assert.equal(await client.queueLength("invoices"), 0);
+  await client.requeue("invoices", id);
+  const job = await client.take("invoices", (job) => job.fail("still none").then(() => job), now);
+  assert.deepEqual([job.id, job.attempt, job.errors, job.due, job.acknowledged], [id, 1, failed!.errors, undefined, false]);
+  assert.equal((await client.failedJobs("invoices"))[0]!.errors.at(-1)!.error, "still none");
+  await client.cancel("invoices", id);
+  assert.deepEqual(await client.failedJobs("invoices"), []);
+  await assert.rejects(client.requeue("invoices", id), NoNodeError);
+});
+
+test("failedJobs lists all pages and large data", async () => {
+  await using client = connect();
+  const stopping = new AbortController();
+  const payloads = ["", "x".repeat(5000), ...Array.from({ length: 50 }, (_, i) => String(i))];
+  await client.transaction(payloads.map((data) => op.enqueue("many", data)));
+  let seen = 0;
+  const handle = () => {
+    if (++seen === payloads.length) stopping.abort();
+    throw new Error("\ud800" + "é".repeat(5000));
+  };
+  await client.consume("many", handle, { concurrency: 64, maxAttempts: 1, stop: stopping.signal });
+  const failed = await client.failedJobs("many");
+  assert.deepEqual(failed.map(({ text }) => text).sort(), payloads.sort());
+  assert.ok(failed.every(({ errors }) => errors[0]!.error.startsWith("Error: \ufffdéé")));
+});
+
+test("fail moves a job to the worker's failed queue", async () => {
+  await using client = connect();
+  const stopping = new AbortController();
+  const id = await client.enqueue("payments", "");
+  const handle = (job: Item) => (stopping.abort(), job.fail(new Error("unknown currency")));
+  await client.consume("payments", handle, { failedQueue: "payments-failed", stop: stopping.signal });
+  const job = await client.take("payments-failed", (job) => job, now);
+  assert.deepEqual([job.id, job.origin, job.errors.map(({ error }) => error)], [id, "/queues/payments", ["Error: unknown currency"]]);
+  await client.requeue("payments-failed", id);
+  assert.deepEqual([await client.queueLength("payments"), await client.queueLength("payments-failed")], [1, 0]);
+});
+
+test("postponing uses no attempt", async () => {
+  await using client = connect();
+  const id = await client.enqueue("postponed", "");
+  for (const delayMs of [0, 1, 3_600_000]) {
+    assert.deepEqual(await client.take("postponed", (job) => job.postpone(delayMs).then(() => [job.id, job.attempt])), [id, 1]);
+  }
+  await assert.rejects(client.take("postponed", () => {}, now), WaitTimeoutError);
+  assert.equal(await client.queueLength("postponed"), 1);
+});
+
+test("a key drops a duplicate, but not its transaction", async () => {
+  await using client = connect();
+  const id = await client.enqueue("keyed", "first", { key: "k", keepMs: 60_000 });
+  assert.equal(await client.enqueue("keyed", "second", { key: "k" }), id);
+  const { results } = await client.transaction([op.enqueue("keyed", "", { key: "k" }), op.enqueue("keyed", "", { key: "other" }), op.incr("/keyed")]);
+  assert.deepEqual([results[0]!.path, results[0]!.existed, results[1]!.existed, results[2]!.sum], [id, true, false, 1]);
+  for (const options of [{ key: "" }, { key: "k", keepMs: 0 }, { key: "k", keepMs: NaN }, { keepMs: 1 }]) {
+    await assert.rejects(client.enqueue("keyed", "", options), BadRequestError, JSON.stringify(options));
+  }
+  assert.equal(await client.queueLength("keyed"), 2);
+});
+
+test("a paused queue delivers nothing", async () => {
+  await using client = connect();
+  await client.pauseQueue("paused");
+  const id = await client.enqueue("paused", "");
+  assert.equal(await client.queuePaused("paused"), true);
+  await assert.rejects(client.take("paused", () => {}, now), WaitTimeoutError);
+  await client.resumeQueue("paused");
+  assert.deepEqual([await client.take("paused", (job) => job.id, now), await client.queuePaused("paused")], [id, false]);
+});
+
+test("a schedule adds a job when it is due", async () => {
+  await using client = connect();
+  const rule = { zone: "Europe/Berlin", priority: 7, runMissed: true };
+  await client.schedule("ticks", "every second", "* * * * * *", { ...rule, data: "tick" });
+  const listed = await client.schedules("ticks");
+  const job = await client.take("ticks", (job) => job);
+  assert.deepEqual(listed, [{ name: "every second", cron: "* * * * * *", ...rule, next: job.due, overdue: false }]);
+  assert.equal(job.text, "tick");
+  await assert.rejects(client.schedule("ticks", "bad", "every day"), BadRequestError);
+  await client.unschedule("ticks", "every second");
+  assert.deepEqual(await client.schedules("ticks"), []);
+});
+
+test("a limiter is shared", async () => {
+  await using client = connect();
+  const limiter = client.limiter("partner/api", 0.001, 3);
+  assert.deepEqual([await limiter.allow({ take: 2 }), await client.limiter("partner/api", 0.001, 3).allow(), await limiter.allow()], [true, true, false]);
+  await assert.rejects(limiter.wait({ timeoutMs: 600_000 }), WaitTimeoutError); // at once
+  await assert.rejects(limiter.wait({ take: 4 }), BadRequestError);
+  await limiter.setLimit(100, 3);
+  await limiter.wait({ take: 3 });
+});
+
+test("close ends a wait for tokens", async () => {
+  const client = connect();
+  const limiter = client.limiter("closing", 0.001, 1);
+  await limiter.wait();
+  const waiting = assert.rejects(limiter.wait(), ClosedError);
+  assert.equal(await limiter.allow(), false);
+  await client.close();
+  await waiting;
+});
