@@ -5,7 +5,7 @@ Both retry, fail over and renew their session by themselves, and apply each writ
 """
 
 from . import aio, op
-from ._blocking import Cache, Client, Hold, Item, Lock, Registration, Watch
+from ._blocking import Cache, Client, Hold, Item, Lock, RateLimiter, Registration, Watch
 from ._errors import (
     AuthFailed,
     BadRequest,
@@ -24,6 +24,7 @@ from ._errors import (
     WaitTimeout,
 )
 from ._policy import WorkerOptions
+from ._queues import FailedJob, JobError, Schedule
 from ._state import State
 from ._values import Claim, Config, Event, Instance, Leader, Node, Outcome, Result, Stat
 
@@ -38,10 +39,12 @@ __all__ = [
     "Conflict",
     "Error",
     "Event",
+    "FailedJob",
     "Hold",
     "HoldLost",
     "Instance",
     "Item",
+    "JobError",
     "Leader",
     "Lock",
     "NoAuth",
@@ -52,8 +55,10 @@ __all__ = [
     "NotEmpty",
     "Outcome",
     "OutcomeUnknown",
+    "RateLimiter",
     "Registration",
     "Result",
+    "Schedule",
     "SessionExpired",
     "Stat",
     "State",

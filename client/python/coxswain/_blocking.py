@@ -210,15 +210,21 @@ def _exit(runner: Runner, hold: aio.Hold, last: bool, error: BaseException | Non
 
 
 class Item(Hold, _Payload):
-    """A claimed queue item. Unless it is acknowledged, it returns to the queue."""
+    """A claimed job. Unless it is acknowledged, it returns to the queue."""
 
     def __init__(self, client: "Client", inner: aio.Item) -> None:
         super().__init__(client, inner)
         self.path, self.data = inner.path, inner.data
         self.id = inner.id
-        """The path that enqueue returned. Unlike path, it stays the same after retry."""
+        """What enqueue returned. Unlike path, it never changes, so it can serve as an idempotency key."""
         self.attempt = inner.attempt
         """Counts deliveries, from 1. An earlier one may have been partly processed."""
+        self.origin = inner.origin
+        """The path of the queue to which the job was added."""
+        self.errors = inner.errors
+        """The errors of the last five failed attempts, oldest first."""
+        self.due = inner.due
+        """The time for which a schedule added the job, if one did."""
         self._item = inner
 
     @property
@@ -227,6 +233,23 @@ class Item(Hold, _Payload):
 
     ack = _blocking(aio.Item.ack)
     retry = _blocking(aio.Item.retry)
+    postpone = _blocking(aio.Item.postpone)
+    fail = _blocking(aio.Item.fail)
+
+
+class RateLimiter(_Wrapper[aio.RateLimiter]):
+    """A token bucket that all clients share. It needs no session."""
+
+    def __init__(self, client: "Client", inner: aio.RateLimiter) -> None:
+        self._client, self._inner = client, inner
+
+    @property
+    def _runner(self) -> Runner:  # type: ignore[override]
+        return self._client._runner  # unlike a hold, it keeps working in a forked child
+
+    allow = _simple(aio.RateLimiter.allow)
+    wait = _blocking(aio.RateLimiter.wait)
+    set_limit = _simple(aio.RateLimiter.set_limit)
 
 
 class Registration(_Wrapper[aio.Registration]):
@@ -435,6 +458,14 @@ class Client:
     enqueue = _simple(aio.Client.enqueue)
     cancel = _simple(aio.Client.cancel)
     queue_length = _simple(aio.Client.queue_length)
+    failed_jobs = _simple(aio.Client.failed_jobs)
+    requeue = _simple(aio.Client.requeue)
+    pause_queue = _simple(aio.Client.pause_queue)
+    resume_queue = _simple(aio.Client.resume_queue)
+    queue_paused = _simple(aio.Client.queue_paused)
+    schedule = _simple(aio.Client.schedule)
+    unschedule = _simple(aio.Client.unschedule)
+    schedules = _simple(aio.Client.schedules)
     instances = _simple(aio.Client.instances)
     get_config = _simple(aio.Client.get_config)
     set_config = _simple(aio.Client.set_config)
@@ -516,29 +547,28 @@ class Client:
         stop: threading.Event | None = None,
         **options: Unpack[WorkerOptions],
     ) -> None:
-        """Call handle for each job, and acknowledge the job if handle returns without calling ack or retry.
+        """Call handle for each job, and acknowledge the job if handle returns without having ended it.
 
-        If such a call has failed, the job returns after a delay. A lost job is not acknowledged.
+        If handle raises, or its call of ack, retry, postpone or fail has failed, the error is logged and
+        stored with the job, which is retried after a delay. After max_attempts it fails instead. A lost
+        job is not acknowledged.
 
-        Without options, handle runs in the calling thread, and its error returns the job to the queue and
-        propagates. With any option it runs in other threads, its error is logged, and the job is retried
-        after a delay or moved to failed_queue. Once stop is set, no more jobs are taken, and consume
-        returns when the running ones have ended. After stop_timeout it releases them, which uses no
-        attempt, and returns without waiting for their threads. See WorkerOptions.
+        handle runs in the calling thread, unless stop is passed or concurrency exceeds 1. Once stop is
+        set, no more jobs are taken, and consume returns when the running ones have ended. After
+        stop_timeout it releases them, which uses no attempt, and returns without waiting for their
+        threads. See WorkerOptions.
         """
         if stop is not None and (not hasattr(stop, "is_set") or isinstance(stop, asyncio.Event)):
             raise TypeError(f"stop must be a threading.Event, not {stop!r}")
         check_handler(handle)
         if inspect.iscoroutinefunction(handle):
             raise TypeError("an async callback needs coxswain.aio.Client")
-        worker = Worker(lambda: self._inner._sessions, queue, stop, options)
-        run_threads(
-            worker,
-            lambda: Lock(self, self._inner._take_for(worker), Item),
-            lambda item: _completed(handle(item)),
-            stop,
-            lambda work: self._runner.run(work),
-        )
+        worker = Worker(self._inner._sessions, queue, stop, options)
+        run_threads(worker, lambda item: _completed(handle(Item(self, item))), stop, self._runner.run)
+
+    def limiter(self, name: str, rate: float, burst: int) -> RateLimiter:
+        """Return a rate limiter that gains rate tokens per second, and holds at most burst."""
+        return RateLimiter(self, self._inner.limiter(name, rate, burst))
 
     def register(
         self,

@@ -5,7 +5,6 @@ import json
 import math
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -33,24 +32,26 @@ class Contender:
     query: dict[str, Any] = field(default_factory=dict)
     body: bytes | None = None
     takes_item: bool = False
+    failed_queue: str | None = None  # where its item moves if it fails
 
     state: Json = None
     """The last response: a ticket, a claimed item, or None if the session has no node here."""
     grant: Grant | None = None
+    acknowledged: bool = False
     _session: Session | None = None
     _unsettled: tuple[Request, Callable[[], None]] | None = None  # sent, with an unknown outcome
     _removal: asyncio.Task[None] | None = None  # the first attempt
     _gave_back: bool = False
 
-    async def acquire(self, timeout: float | None, grace: float | None = LAST_ATTEMPT) -> Grant:
-        """Wait up to timeout for the hold, and grace seconds more for a response. None means no limit."""
+    async def acquire(self, timeout: float | None) -> Grant:
+        """Wait up to timeout for the hold. None means no limit."""
         if timeout is not None and not timeout >= 0:
             raise ValueError(f"timeout must not be negative, not {timeout}")
         started = time.monotonic()
         check_at = math.inf if self.takes_item else started + LONG_WAIT
         deadline = started + (math.inf if timeout is None else timeout)
         try:
-            async with asyncio.timeout(None if timeout is None or grace is None else timeout + grace):
+            async with asyncio.timeout(None if timeout is None else timeout + LAST_ATTEMPT):
                 while True:
                     await self.sessions.transport.pacer.turn()
                     began = time.monotonic()
@@ -68,17 +69,18 @@ class Contender:
             raise WaitTimeout(f"{self.path} did not become available within {timeout:g} s")
         return self._keep(grant)
 
-    async def collect(self) -> Grant | None:
-        """Return what an interrupted acquire was granted, if a server says so in time."""
-        session = self._session
-        if session is None or session.ended.is_set():
-            return None
-        with suppress(SessionExpired, TimeoutError):
-            async with asyncio.timeout(LAST_ATTEMPT):
-                await self._resolve(session)
-                if self.state and "hold" in self.state:
-                    return self._keep(await session.grant(self.state["hold"]))
-        return None
+    async def adopt(self, session: Session, state: Json) -> Grant:
+        """Take over an item that a worker's batch request has claimed."""
+        self._session, self.state = session, state
+        grant = await session.grant(state["hold"])
+        grant.is_job = True
+        return self._keep(grant)
+
+    def forget(self, acknowledged: bool) -> None:
+        """Record that a write has ended the claim on its item, so that there is nothing to release."""
+        if self.grant:
+            self.grant.confirm_end()
+        self.grant, self.state, self.acknowledged = None, None, acknowledged
 
     def _keep(self, grant: Grant) -> Grant:
         self.grant = grant

@@ -9,9 +9,8 @@ from ._direct import enter_loop
 from ._errors import Error, HoldLost, OutcomeUnknown, SessionExpired, Unavailable
 from ._outcomes import after_block
 from ._session import Grant
-from ._transport import Response
-from ._values import Json, Result, _Payload, data_of, delay_text
-from ._writes import body_of, enclosing, guarded, transact, write
+from ._values import Result
+from ._writes import body_of, enclosing, transact
 from .op import Op
 
 T = TypeVar("T")
@@ -24,10 +23,9 @@ class Hold:
     so write with commit, and pass the fence to other systems.
     """
 
-    _remove_entry: Callable[["Hold"], bool]  # set by its lock
-
     def __init__(self, contender: Contender, grant: Grant) -> None:
         self._contender, self._grant = contender, grant
+        self._remove_entry: Callable[[Hold], bool] = _refuse_release  # its lock replaces that
         self._ended_by_write = False
         self._tried_to_end = False  # with a write, whatever its outcome
         self._end_failure = "no result"  # of the last such write
@@ -109,8 +107,7 @@ class Hold:
             self._grant.ending = False
         self._ended_by_write = True
         self._contender.grant = None  # so the release does not expect the node
-        self._grant.was_lost = False  # the cluster has confirmed the hold up to its end
-        self._grant.end()
+        self._grant.confirm_end()
         return results
 
     def _conclude(self, error: BaseException | None) -> None:
@@ -141,6 +138,10 @@ class Hold:
         return isinstance(error, HoldLost | SessionExpired | Unavailable) and self._grant.was_lost
 
 
+def _refuse_release(_: Hold) -> bool:
+    raise RuntimeError("cannot release a job that belongs to consume; use retry or postpone")
+
+
 def _deletes(op: Op, node: str) -> bool:
     delete = body_of(op).get("delete")
     if delete is None:
@@ -153,44 +154,3 @@ def _find_unknown(error: BaseException | None) -> Error | None:
     if isinstance(error, BaseExceptionGroup):
         return next(filter(None, map(_find_unknown, error.exceptions)), None)
     return error if isinstance(error, OutcomeUnknown) else None
-
-
-class Item(Hold, _Payload):
-    """A claimed queue item. Unless it is acknowledged, it returns to the queue."""
-
-    def __init__(self, contender: Contender, grant: Grant) -> None:
-        super().__init__(contender, grant)
-        state: Json = contender.state
-        self.path: str = state["path"]
-        self.id: str = state.get("id", self.path)
-        """The path that enqueue returned. Unlike path, it stays the same after retry."""
-        self.data = data_of(state)
-        self.attempt: int = state["attempt"]
-        """Counts deliveries, from 1. An earlier one may have been partly processed."""
-        self._acknowledged = False
-
-    @property
-    def acknowledged(self) -> bool:
-        return self._acknowledged
-
-    async def ack(self, *ops: Op) -> tuple[Result, ...]:
-        """Remove the item and apply ops atomically, so that they take effect exactly once."""
-        results = await self._write_last(lambda: self._transact(self._contender.path + "/ack", ops))
-        self._acknowledged = True
-        self._contender.state = None
-        return results
-
-    async def retry(self, delay: float) -> None:
-        """End the hold, and make the item available again after delay seconds."""
-        self._tried_to_end = True  # even if delay is invalid
-        await self._release_with({"delay": delay_text(delay)})
-
-    async def _release_with(self, query: Json) -> Json:
-        def send() -> Awaitable[Response]:
-            request = guarded(self._grant, self._contender.path + "/release")
-            request.query |= query
-            return write(self._grant.session.transport, request, self._grant)
-
-        response = await self._write_last(send)
-        self._contender.state = None
-        return response.body

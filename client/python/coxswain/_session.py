@@ -40,12 +40,12 @@ class Grant:
         self.was_lost = False  # rather than released
         self.lost = asyncio.Event()
         self.ending = False  # its holder is deleting the node, which is no loss
-        self.is_job = False  # of a worker with options, whose last write must outlast throttling
+        self.is_job = False  # of a worker, whose last write must outlast throttling
         self.outer: tuple[Grant, ...] = ()  # the holds in whose blocks it was acquired
         self.blocks = 0  # with blocks under it that have not ended
         self.commits = 0  # that were applied, also through nested holds
         self.unsettled = 0  # writes that are in flight, or whose outcome is unknown
-        self._on_lost: list[Callable[[], None]] = []
+        self._on_lost: list[Callable[[], object]] = []
         self._loop = asyncio.get_running_loop()
 
     def valid(self) -> bool:
@@ -56,7 +56,7 @@ class Grant:
             self.lose("the session was not renewed in time")
         return self.reason is None
 
-    def on_lost(self, callback: Callable[[], None]) -> Callable[[], None]:
+    def on_lost(self, callback: Callable[[], object]) -> Callable[[], None]:
         """Call callback in the loop after a loss, unless the returned function is called first."""
         callbacks = self._on_lost
         callbacks.append(callback)
@@ -86,6 +86,11 @@ class Grant:
             self._on_lost = []  # likewise: the callbacks lead to a worker, and on to the job before
         self.lost.set()
         self.session.forget(self)
+
+    def confirm_end(self) -> None:
+        """End after a write that has deleted the node, and so has confirmed the hold up to its end."""
+        self.was_lost = False
+        self.end()
 
     def _notify(self) -> None:
         if self.was_lost:

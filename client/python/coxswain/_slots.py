@@ -11,18 +11,19 @@ import threading
 import time
 import traceback
 from collections.abc import Awaitable, Callable, Coroutine
-from contextlib import AbstractContextManager, suppress
-from typing import Any
+from contextlib import suppress
+from typing import Any, Protocol, TypeVar, cast
 
 from ._entries import _made_here
-from ._errors import Closed, Error
-from ._holds import Item
-from ._locks import Lock
-from ._owners import _own
+from ._errors import Closed
+from ._items import Item
 from ._state import log
 from ._worker import Worker
+from ._writes import enter_block, leave_block
 
-STOP_CHECK = 0.2  # how soon a blocking worker notices that a slot has failed
+T = TypeVar("T")
+
+STOP_CHECK = 0.2  # how soon a blocking worker notices that it has failed
 
 _slot_tasks: set[asyncio.Task[None]] = set()  # a slot may outlast consume, and the loop holds tasks weakly
 
@@ -39,7 +40,7 @@ def _ends_worker(error: BaseException) -> bool:
     """Report whether what a handler has raised concerns the program rather than the job."""
     if isinstance(error, BaseExceptionGroup) and any(map(_ends_worker, error.exceptions)):  # as from anyio
         return True
-    if isinstance(error, KeyboardInterrupt | GeneratorExit):
+    if isinstance(error, KeyboardInterrupt | GeneratorExit) or type(error).__name__ == "GreenletExit":
         return True
     return not isinstance(error, Exception) and _is_from_signal(error)
 
@@ -60,7 +61,7 @@ def _is_from_signal(error: BaseException) -> bool:
 
 def _exit_if_forked(worker: Worker, error: BaseException | None) -> None:
     """End a child that a handler has forked. It must not continue as a worker, and has no caller."""
-    if worker.plain or os.getpid() == worker.pid:
+    if os.getpid() == worker.pid:
         return
     status = 0 if error is None else 1
     try:
@@ -75,69 +76,63 @@ def _exit_if_forked(worker: Worker, error: BaseException | None) -> None:
 
 
 async def run_tasks(
-    worker: Worker,
-    take: Callable[[], Lock[Item]],
-    handle: Callable[[Item], Awaitable[object]],
-    stop: asyncio.Event | None,
+    worker: Worker, handle: Callable[[Item], Awaitable[object]], stop: asyncio.Event | None
 ) -> None:
     """Run the slots as tasks, so that a handler cannot swallow the cancellation of consume."""
+    worker.begin()
 
     # This task detects that the program cancels all its tasks, as asyncio.run does at exit. A slot's own
     # cancelling() cannot tell, because a TaskGroup in its handler can leave that set.
     canary = asyncio.create_task(asyncio.Event().wait())
 
-    def settle_cancellations(task: "asyncio.Task[None] | None") -> None:
+    def settle_cancellations(task: "asyncio.Task[None]") -> None:
         if canary.cancelling():  # a slot may wake before consume does
             worker.aborted = True
         # A count that a handler leaves would make asyncio.timeout let its own cancellation escape.
-        while task and not worker.aborted and task.uncancel():
+        while not worker.aborted and task.uncancel():
             pass
 
-    async def run(work: Awaitable[object]) -> None:
-        task = asyncio.current_task()
-        try:
-            await work
-        finally:
-            settle_cancellations(task)
-
-    async def call(item: Item) -> BaseException | None:
+    async def call(task: "asyncio.Task[None]", item: Item) -> BaseException | None:
+        forget = item._grant.on_lost(task.cancel)
+        enter_block(item._grant)
         try:
             work = handle(item)
             if inspect.isawaitable(work):
-                await run(work)
+                await work
                 _exit_if_forked(worker, None)
                 return None
         except BaseException as e:
             _exit_if_forked(worker, e)
-            interrupted = worker.aborted or item._grant.was_lost
-            if worker.plain or _ends_worker(e) or (interrupted and isinstance(e, asyncio.CancelledError)):
+            if _ends_worker(e):
                 raise
             return e
+        finally:
+            leave_block(item._grant)
+            forget()
+            settle_cancellations(task)
         raise TypeError("the handler must be async; coxswain.Client takes a blocking one")
 
-    async def handle_next() -> None:
-        item = None
-        try:
-            async with take() as item:
-                await worker.finish(item, await call(item) if worker.start(item) else None)
-        except Error as e:
-            worker.tolerate(e, item)
-        except asyncio.CancelledError:
-            settle_cancellations(asyncio.current_task())
-            if worker.aborted or worker.plain:
-                raise
-            log.warning("ignoring the cancellation of a worker's task after its handler has ended")
+    async def next_item(task: "asyncio.Task[None]") -> Item | None:
+        while not worker.aborted:
+            try:
+                return await worker.next()
+            except asyncio.CancelledError:
+                settle_cancellations(task)
+                if not worker.aborted:
+                    log.warning("ignoring the cancellation of a worker's task after its handler has ended")
+        return None
 
     async def slot() -> None:
+        task, item = cast("asyncio.Task[None]", asyncio.current_task()), None
         try:
-            while not worker.stopping:
-                await handle_next()
+            while item := await next_item(task):
+                worker.finish(item, await call(task, item))
+        except GeneratorExit:  # the task is being destroyed with its loop
+            raise
         except BaseException as e:
-            if not (worker.aborted and isinstance(e, asyncio.CancelledError | GeneratorExit)):
-                worker.fail(e)
+            worker.abandon(item, e)
 
-    contexts = [contextvars.copy_context() for _ in range(worker.policy.concurrency)]
-    slots = [asyncio.create_task(slot(), context=context) for context in contexts]
+    slots = [asyncio.create_task(slot()) for _ in range(worker.policy.concurrency)]
     for task in slots:
         _slot_tasks.add(task)
         task.add_done_callback(_slot_tasks.discard)
@@ -147,96 +142,104 @@ async def run_tasks(
     lent = [each for each in _made_here.get() if each.runner is caller and len(slots) == 1]
     for each in lent:
         each.runner = slots[0]
-    overdue: set[asyncio.Task[None]] = set()
+    overdue = refunds = False
     try:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         if canary.cancelling():
             raise asyncio.CancelledError
-        await worker.stop()
-        _, overdue = await asyncio.wait(slots, timeout=worker.policy.stop_timeout)
-        await worker.reach_deadline()
+        await worker.drain()
+        if worker.closed:  # which has cancelled the handlers
+            await asyncio.wait(slots, timeout=worker.policy.stop_timeout)
+        overdue = worker.busy
+        refunds = worker.error is None and not worker.aborted  # a running job may have caused either
     finally:
-        worker.aborted = True
+        worker.abort()
         for each in lent:
             each.runner = each.runner and caller
         all_cancelled = canary.cancelling()
         for each_task in tasks:
             if not (all_cancelled and each_task.cancelling()):  # cancelling again would interrupt its cleanup
                 each_task.cancel()
-        if overdue:
-            await worker.release_all()
-        else:
+        if not overdue:
             await asyncio.gather(*tasks, return_exceptions=True)
-        if worker.plain:  # as if the handler had run in the caller's task
-            for variable, value in contexts[0].items():
-                if variable is not _own:  # it identifies the task
-                    variable.set(value)
+        await worker.release_all(refunds)
         if worker.error is not None:
             raise worker.error
 
 
-def run_threads(
-    worker: Worker,
-    take: Callable[[], AbstractContextManager[Any]],
-    handle: Callable[[Any], object],
-    stop: threading.Event | None,
-    run: Callable[[Coroutine[Any, Any, None]], None],
-) -> None:
-    """Run the slots as threads, except that a plain consume stays in its caller's."""
+class Run(Protocol):
+    def __call__(self, work: Coroutine[Any, Any, T], /) -> T: ...
 
-    def call(job: object) -> BaseException | None:
+
+def run_threads(
+    worker: Worker, handle: Callable[[Item], object], stop: threading.Event | None, run: Run
+) -> None:
+    """Run the slots as threads. A single slot uses the calling thread, unless that must enforce a stop."""
+
+    def call(item: Item) -> BaseException | None:
+        enter_block(item._grant)
         try:
-            handle(job)
+            handle(item)
         except BaseException as e:  # such as gevent.Timeout
             _exit_if_forked(worker, e)
-            if worker.plain or _ends_worker(e):
+            if _ends_worker(e):
                 raise
             return e
+        finally:
+            leave_block(item._grant)
         _exit_if_forked(worker, None)
         return None
 
-    def handle_next() -> None:
-        item = None
-        try:
-            with take() as job:
-                item = job._item
-                error = call(job) if worker.start(item) else None
-                if error is not None or not item._ended_by_write:
-                    run(worker.finish(item, error))
-        except Error as e:
-            worker.tolerate(e, item)
+    async def finish_and_wait(item: Item, error: BaseException | None) -> Item | None:
+        worker.finish(item, error)
+        return await worker.next()
 
     def slot() -> None:
+        item = None
         try:
-            while not worker.stopping:
-                handle_next()
+            with suppress(Closed):  # the worker notices that by itself
+                item = run(worker.next())
+                while item:
+                    item = run(finish_and_wait(item, call(item)))
         except BaseException as e:
-            worker.fail(e)
+            with suppress(Closed):
+                run(_call(worker.abandon, item, e))
+            worker.error = e if worker.error is None else worker.error
 
     def await_stop() -> None:
         event = stop or threading.Event()
         while not worker.stopping:
             event.wait(STOP_CHECK)
 
-    while worker.plain:
-        handle_next()
+    async def end(refunds: bool) -> None:
+        worker.abort()
+        await worker.release_all(refunds)
+
+    threads: list[threading.Thread] = []
+    refunds, deadline = False, 0.0
     try:
-        slots = [_start(slot) for _ in range(worker.policy.concurrency)]
-        # A signal handler that sets the event would deadlock if it interrupted this thread's wait for it.
-        _start(await_stop).join()
-        with suppress(Closed):
-            run(worker.stop())
-        deadline = time.monotonic() + worker.policy.stop_timeout
-        for thread in slots:
-            thread.join(min(max(deadline - time.monotonic(), 0), threading.TIMEOUT_MAX))
-        with suppress(Closed):
-            run(worker.reach_deadline())
+        run(_call(worker.begin))
+        if stop is None and worker.policy.concurrency == 1:
+            slot()
+        else:
+            threads = [_start(slot) for _ in range(worker.policy.concurrency)]
+            # A signal handler that sets the event would deadlock if it interrupted this thread's wait for it.
+            _start(await_stop).join()
+            deadline = time.monotonic() + worker.policy.stop_timeout
+            with suppress(Closed):
+                run(worker.drain())
+            refunds = worker.error is None  # a running job may have caused an error
     finally:
-        worker.aborted = True
         with suppress(Closed):
-            run(worker.release_all())
+            run(end(refunds))
+    for thread in threads:
+        thread.join(min(max(deadline - time.monotonic(), 0), threading.TIMEOUT_MAX))
     if worker.error is not None:
         raise worker.error
+
+
+async def _call(function: Callable[..., None], *arguments: object) -> None:
+    function(*arguments)
 
 
 def _start(work: Callable[[], None]) -> threading.Thread:

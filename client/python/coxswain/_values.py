@@ -91,6 +91,8 @@ class Result(_Payload):
     """None for an operation that leaves no node, or a get that found none."""
     sum: int | None
     """Set by incr."""
+    existed: bool = field(default=False, compare=False)
+    """Set by get, create with if_absent, and enqueue with a key. A duplicate has the first job's path."""
 
 
 @dataclass(frozen=True)
@@ -104,12 +106,13 @@ class Outcome:
         return self.held
 
 
+def _result_of(body: Json) -> Result:
+    stat = stat_of(body["stat"]) if "stat" in body else None
+    return Result(body["path"], data_of(body), stat, body.get("sum"), body.get("existed", False))
+
+
 def outcome_of(body: Json) -> Outcome:
-    results = (
-        Result(r["path"], data_of(r), stat_of(r["stat"]) if "stat" in r else None, r.get("sum"))
-        for r in body["results"]
-    )
-    return Outcome(body["held"], tuple(results))
+    return Outcome(body["held"], tuple(map(_result_of, body["results"])))
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from contextvars import ContextVar
 
 from ._errors import OutcomeUnknown, SessionExpired
-from ._session import VALID_SHARE, Grant, Sessions
+from ._session import VALID_SHARE, Grant, Session, Sessions
 from ._transport import Request, Response, Transport
 from ._values import Json, Outcome, outcome_of
 from .op import Op
@@ -60,9 +60,14 @@ async def write(
     return response
 
 
+def holder_timeout(session: Session) -> float:
+    """Return a timeout with which an outage does not fail a write while the session's holds last."""
+    return session.ttl * VALID_SHARE + 1
+
+
 def guarded(grant: Grant, path: str, body: bytes | None = None) -> Request:
-    """Return a write that requires the hold. An outage does not fail it while the hold lasts."""
-    timeout = grant.session.ttl * VALID_SHARE + 1
+    """Return a write that requires the hold."""
+    timeout = holder_timeout(grant.session)
     request = Request("POST", path, body=body, headers={"Coxswain-Hold": grant.token}, timeout_min=timeout)
     request.outlasts_throttling = grant.is_job and grant.ending
     return request

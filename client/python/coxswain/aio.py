@@ -9,14 +9,17 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequen
 from contextlib import aclosing
 from typing import Any, Literal, Self, TypeVar, Unpack
 
-from . import _watches, op
+from . import _queues, _watches, op
 from ._cache import Cache
 from ._contender import Contender
 from ._deletion import Deletion
 from ._errors import Error, NoNode
-from ._holds import Hold, Item
+from ._holds import Hold
+from ._items import Item
+from ._limiter import RateLimiter
 from ._locks import Lock
 from ._policy import WorkerOptions
+from ._queues import FailedJob, Schedule, queue_resource, schedule_of, schedule_resource
 from ._registration import Registering, Registration, tag_list
 from ._session import Sessions
 from ._settings import Options, Settings
@@ -43,10 +46,10 @@ from ._values import (
     to_bytes,
 )
 from ._watches import Watch
-from ._worker import Taker, Worker
+from ._worker import Worker
 from ._writes import transact, write
 
-__all__ = ["Cache", "Client", "Hold", "Item", "Lock", "Registration", "Watch"]
+__all__ = ["Cache", "Client", "Hold", "Item", "Lock", "RateLimiter", "Registration", "Watch"]
 
 T = TypeVar("T")
 Library = Literal["kazoo", "curator", "curator-rw", "curator-latch"]
@@ -66,7 +69,7 @@ class Client:
     COXSWAIN_SERVERS, then to this machine. Port 7181, or none, stands for the HTTP port 7184.
 
     In a forked child it opens its own connections and session. The name of a lock, semaphore,
-    election, queue or configuration is a path if it starts with a slash.
+    election, queue, limiter or configuration is a path if it starts with a slash.
     """
 
     def __init__(self, servers: str | Sequence[str] | None = None, **options: Unpack[Options]) -> None:
@@ -279,28 +282,87 @@ class Client:
 
     # Queues
 
-    async def enqueue(self, queue: str, data: Data, *, priority: int | None = None, delay: float = 0) -> str:
-        """Add an item and return its path. See op.enqueue."""
-        return (await self._apply(op.enqueue(queue, data, priority=priority, delay=delay))).path
+    async def enqueue(
+        self,
+        queue: str,
+        data: Data,
+        *,
+        priority: int | None = None,
+        delay: float = 0,
+        key: str | None = None,
+        keep: float | None = None,
+    ) -> str:
+        """Add a job and return its ID, or the first job's if key makes it a duplicate. See op.enqueue."""
+        one = op.enqueue(queue, data, priority=priority, delay=delay, key=key, keep=keep)
+        return (await self._apply(one)).path
 
     async def cancel(self, queue: str, item_id: str, *, if_data: Data | None = None) -> None:
-        """Remove a waiting or delayed item. Raise NoNode if it is gone, and NodeExists if it is claimed.
+        """Remove a waiting, delayed or failed job.
 
-        With if_data, an item that has other data counts as gone.
+        Raise NoNode if it is gone, and NodeExists if it is claimed. With if_data, a job that has other
+        data counts as gone.
         """
         body = {"id": item_id}
         if if_data is not None:
             body["base64"] = base64.b64encode(to_bytes(if_data)).decode()
-        url = recipe_resource("queues", queue, nested=False) + "/cancel"
+        url = queue_resource(queue) + "/cancel"
         await write(self._transport, Request("POST", url, body=json.dumps(body).encode()))
 
     async def queue_length(self, queue: str) -> int:
-        """Count a queue's items, including claimed and delayed ones."""
-        return int((await self._read(recipe_resource("queues", queue, nested=False)))["length"])
+        """Count a queue's items, including claimed and delayed ones, but not failed ones."""
+        return int((await self._read(queue_resource(queue)))["length"])
+
+    async def failed_jobs(self, queue: str) -> list[FailedJob]:
+        """List the jobs that have failed and stayed in queue. A long list is not a snapshot."""
+        return await _queues.failed_jobs(self._transport, queue)
+
+    async def requeue(self, queue: str, item_id: str) -> None:
+        """Give a failed job new attempts, under the same ID.
+
+        If queue is a worker's failed_queue, the job returns to where it failed.
+        """
+        body = json.dumps({"id": item_id}).encode()
+        await write(self._transport, Request("POST", queue_resource(queue) + "/requeue", body=body))
+
+    async def pause_queue(self, queue: str) -> None:
+        """Keep all workers from taking a queue's jobs. Running jobs finish, and new ones can be added."""
+        await write(self._transport, Request("PUT", queue_resource(queue) + "/pause"))
+
+    async def resume_queue(self, queue: str) -> None:
+        await write(self._transport, Request("DELETE", queue_resource(queue) + "/pause"))
+
+    async def queue_paused(self, queue: str) -> bool:
+        return bool((await self._read(queue_resource(queue))).get("paused"))
+
+    async def schedule(
+        self,
+        queue: str,
+        name: str,
+        cron: str,
+        zone: str = "UTC",
+        data: Data = b"",
+        *,
+        priority: int | None = None,
+        run_missed: bool = False,
+    ) -> None:
+        """Create or replace a schedule, which adds a job to queue for each time that matches the cron rule.
+
+        An unchanged rule keeps its next run, so every replica can call this when it starts. Times that
+        pass while no worker runs collapse into one job, unless run_missed is set.
+        """
+        query = {"cron": cron, "zone": zone, "priority": priority, "run_missed": run_missed}
+        await write(self._transport, Request("PUT", schedule_resource(queue, name), query, to_bytes(data)))
+
+    async def unschedule(self, queue: str, name: str) -> None:
+        """Remove a schedule, if it exists. The jobs that it has added stay."""
+        await write(self._transport, Request("DELETE", schedule_resource(queue, name)))
+
+    async def schedules(self, queue: str) -> list[Schedule]:
+        return list(map(schedule_of, (await self._read(queue_resource(queue) + "/schedules"))["schedules"]))
 
     def take(self, queue: str, *, timeout: float | None = None) -> Lock[Item]:
         """Like lock, for a queue's next item. It returns to the queue unless the block calls ack."""
-        url = recipe_resource("queues", queue, nested=False)
+        url = queue_resource(queue)
         return Lock(self._contenders(url, {}, takes_item=True), Item, timeout, _no_claims)
 
     async def consume(
@@ -311,25 +373,24 @@ class Client:
         stop: asyncio.Event | None = None,
         **options: Unpack[WorkerOptions],
     ) -> None:
-        """Call handle for each job, and acknowledge the job if handle returns without calling ack or retry.
+        """Call handle for each job, and acknowledge the job if handle returns without having ended it.
 
-        If such a call has failed, the job returns after a delay. If the job is lost or consume is
-        cancelled, handle is cancelled and the job is not acknowledged.
+        If handle raises, or its call of ack, retry, postpone or fail has failed, the error is logged and
+        stored with the job, which is retried after a delay. After max_attempts it fails instead. If the
+        job is lost or consume is cancelled, handle is cancelled and the job is not acknowledged.
 
-        Without options, an error from handle returns the job to the queue and propagates. With any option
-        it is logged, and the job is retried after a delay or moved to failed_queue. Once stop is set, no
-        more jobs are taken, and consume returns when the running ones have ended. After stop_timeout it
-        cancels and releases them, which uses no attempt, and returns without waiting for their handlers.
-        See WorkerOptions.
+        Once stop is set, no more jobs are taken, and consume returns when the running ones have ended.
+        After stop_timeout it cancels and releases them, which uses no attempt, and returns without
+        waiting for their handlers. See WorkerOptions.
         """
         if stop is not None and not isinstance(stop, asyncio.Event):
             raise TypeError(f"stop must be an asyncio.Event, not {stop!r}")
         check_handler(handle)
-        worker = Worker(lambda: self._sessions, queue, stop, options)
-        await run_tasks(worker, lambda: self._take_for(worker), handle, stop)
+        await run_tasks(Worker(self._sessions, queue, stop, options), handle, stop)
 
-    def _take_for(self, worker: Worker) -> Lock[Item]:
-        return Lock(lambda: Taker(worker), Item, None, _no_claims)
+    def limiter(self, name: str, rate: float, burst: int) -> RateLimiter:
+        """Return a rate limiter that gains rate tokens per second, and holds at most burst."""
+        return RateLimiter(lambda: self._transport, name, rate, burst)
 
     # Services and configuration
 

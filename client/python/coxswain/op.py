@@ -5,6 +5,7 @@ that value.
 """
 
 import base64
+import math
 from dataclasses import dataclass
 
 from ._values import Data, Json, delay_text, to_bytes
@@ -101,9 +102,20 @@ def incr(path: str, by: int = 1) -> Op:
     return _op("incr", path=path, by=by)
 
 
-def enqueue(queue: str, data: Data, *, priority: int | None = None, delay: float = 0) -> Op:
-    """Add an item to a queue. It becomes available after delay seconds.
+def enqueue(
+    queue: str,
+    data: Data,
+    *,
+    priority: int | None = None,
+    delay: float = 0,
+    key: str | None = None,
+    keep: float | None = None,
+) -> Op:
+    """Add a job to a queue. It becomes available after delay seconds.
 
-    Priorities range from 0 (taken first) to 999; the default is 500.
+    Priorities range from 0 (taken first) to 999; the default is 500. The queue remembers key for keep
+    seconds once the job is due, by default 300. Meanwhile it does not add another job with that key.
     """
-    return _op("enqueue", to_bytes(data), queue=queue, priority=priority, delay=delay_text(delay))
+    kept = None if keep is None else f"{math.ceil(keep * 1000)}ms"
+    fields = {"queue": queue, "priority": priority, "delay": delay_text(delay), "key": key, "keep": kept}
+    return _op("enqueue", to_bytes(data), **fields)

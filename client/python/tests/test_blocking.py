@@ -1,3 +1,4 @@
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -65,12 +66,13 @@ def test_lead_campaigns_again_after_a_loss(client: Client) -> None:
 def test_failed_item_is_redelivered(client: Client) -> None:
     def handle(item: coxswain.Item) -> None:
         if item.text == "last":
+            stop.set()
             raise LookupError
         item.ack(op.enqueue("a/b", "last"))
 
+    stop = threading.Event()
     client.enqueue("a/b", "first")
-    with pytest.raises(LookupError):
-        client.consume("a/b", handle)
+    client.consume("a/b", handle, retry_delay=0.001, stop=stop)
     with client.take("a/b") as item:
         assert (item.text, item.attempt) == ("last", 2)
         item.ack()

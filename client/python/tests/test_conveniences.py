@@ -19,14 +19,14 @@ def test_delayed_item_holds_up_no_other(client: Client) -> None:
     def handle(item: coxswain.Item) -> None:
         seen.append((item.text, item.attempt, item.id, time.monotonic() - began >= 0.2))
         if item.attempt == 2:
-            raise LookupError
+            raise KeyboardInterrupt
         item.retry(0.2 if item.text == "soon" else 3600)
 
     seen: list[tuple[str, int, str, bool]] = []
     client.enqueue("delayed", "never", delay=3600, priority=0)
     later, soon = client.enqueue("delayed", "later"), client.enqueue("delayed", "soon")
     began = time.monotonic()
-    with pytest.raises(LookupError):
+    with pytest.raises(KeyboardInterrupt):
         client.consume("delayed", handle)
     assert [each[:3] for each in seen] == [("later", 1, later), ("soon", 1, soon), ("soon", 2, soon)]
     assert seen[-1][3] and client.queue_length("delayed") == 3

@@ -13,13 +13,15 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, nullcontext, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from typing import Any
 from unittest import mock
+from urllib.parse import parse_qsl
 
 import pytest
 from conftest import free_addresses
 
 import coxswain
-from coxswain import Client, op
+from coxswain import Client, aio, op
 
 Reply = tuple[int, object]
 UNKNOWN: Reply = 504, {"code": "NoQuorum", "detail": "", "outcome": "unknown"}
@@ -317,17 +319,22 @@ def test_rejected_watches_do_not_block_others() -> None:
         assert client.watch("/served").next_within(10).type == "Snapshot"
 
 
-CLAIMED: Reply = (
-    200,
-    {"path": "/queues/q/items/007-0000000001", "text": "job", "attempt": 1, "hold": "/c@0x1"},
-)
+def batch(*states: Any, claims: int = 0) -> Reply:
+    """Return the response to a batch request. Each of states is a name or a whole entry."""
+    job = {"id": "id", "path": "id", "origin": "/queues/q", "text": "job", "attempt": 1}
+    finished = [{"state": state} if isinstance(state, str) else state for state in states]
+    return 200, {"finished": finished, "items": [job | {"hold": f"/c{i}@0x1"} for i in range(claims)]}
+
+
+def actions(body: bytes) -> list[str]:
+    return [entry["action"] for entry in json.loads(body)["finish"]]
 
 
 def test_throttled_take_is_not_replayed_at_a_stop() -> None:
     def respond(request: str, _: bytes) -> Reply:
-        if "/take" not in request:
+        if "/batch" not in request:
             return SESSION
-        return CLAIMED if stop.is_set() else THROTTLED
+        return batch(claims=1) if stop.is_set() else THROTTLED
 
     async def pause(*_: object) -> None:
         stop.set()
@@ -343,13 +350,13 @@ def test_throttled_take_is_not_replayed_at_a_stop() -> None:
 
 @pytest.mark.parametrize("frozen", [False, True])
 def test_ack_of_a_job_outlasts_throttling_but_not_a_switch_over(frozen: bool) -> None:
-    def respond(request: str, _: bytes) -> Reply:
-        if "/ack" in request:
+    def respond(request: str, body: bytes) -> Reply:
+        if "/batch" in request and actions(body):
             acks.append(time.monotonic())
             if frozen or acks[-1] < acks[0] + 3:  # longer than the timeout
                 return 429, {"code": "Throttled", "detail": "", "reason": "read-only" if frozen else ""}
-            return 200, {"held": True, "results": []}
-        return CLAIMED if "/take" in request else (201, {"session": "s", "ttl_ms": 1500})
+            return batch("done")
+        return batch(claims=1) if "/batch" in request else (201, {"session": "s", "ttl_ms": 1500})
 
     def handle(job: coxswain.Item) -> None:
         stop.set()
@@ -361,3 +368,67 @@ def test_ack_of_a_job_outlasts_throttling_but_not_a_switch_over(frozen: bool) ->
     with scripted(respond) as address, Client(address, timeout=1) as client:
         client.consume("q", handle, stop=stop, stop_timeout=math.inf)
     assert jobs[0].acknowledged != frozen
+
+
+def test_worker_finishes_and_refunds_its_jobs_in_batches() -> None:
+    def respond(request: str, body: bytes) -> Reply:
+        if "/batch" not in request:
+            return SESSION
+        query = dict(parse_qsl(request.partition("?")[2]))
+        assert query.items() >= {"max_attempts": "3", "retry_delay": "2000ms", "to": "failed"}.items()
+        requests.append((actions(body), int(query["take"]), "wait" in query))
+        return batch(*["done"] * len(actions(body)), claims=int(query["take"]))
+
+    async def handle(job: aio.Item) -> None:
+        if len(requests) == 2:
+            stop.set()
+            await job.sleep()
+
+    async def work() -> None:
+        async with aio.Client(address) as client:
+            policy = coxswain.WorkerOptions(max_attempts=3, retry_delay=2, failed_queue="failed")
+            await client.consume("q", handle, stop=stop, **policy | {"concurrency": 3, "stop_timeout": 0})
+
+    stop = asyncio.Event()
+    requests: list[tuple[list[str], int, bool]] = []
+    with scripted(respond) as address, mock.patch("coxswain._dispatcher.GATHER_WAIT", 60):
+        asyncio.run(work())
+    assert requests == [([], 3, True), (["ack"] * 3, 3, False), (["refund"] * 3, 0, False)]
+
+
+@pytest.mark.parametrize(("status", "then"), [(429, "/batch"), (403, "/transactions")])
+def test_job_that_stays_held_is_finished_again_or_released(status: int, then: str) -> None:
+    def respond(request: str, body: bytes) -> Reply:
+        if "/session" in request:
+            return SESSION
+        requests.append(request)
+        if len(requests) == 2:
+            return batch({"state": "held", "problem": {"status": status, "detail": ""}})
+        return batch(claims=1) if len(requests) == 1 else batch("done")
+
+    stop = threading.Event()
+    requests: list[str] = []
+    with scripted(respond) as address, Client(address) as client:
+        client.consume("q", lambda _: stop.set(), stop=stop)
+    assert len(requests) == 3 and then in requests[2]
+
+
+def test_jobs_of_a_failed_take_are_refunded() -> None:
+    def respond(request: str, body: bytes) -> Reply:
+        if "/batch" not in request:
+            return SESSION
+        if actions(body) == ["refund"]:
+            refunded.set()
+            return batch("ready")
+        takes.append(request)
+        return replies.pop(0)
+
+    denied = 403, {"code": "NoAuth", "detail": ""}
+    replies, refunded = [UNKNOWN, denied, denied, batch(claims=1)], threading.Event()
+    takes: list[str] = []
+    with scripted(respond) as address, Client(address) as client:
+        with pytest.raises(coxswain.NoAuth):
+            client.consume("q", lambda _: pytest.fail("the job has run"))
+        assert refunded.wait(30)
+    assert ["take=0" in request for request in takes] == [False, False, True, True]
+    assert all("sequence=1" in request for request in takes)

@@ -29,10 +29,6 @@ ROUNDS_MAX = 12  # pools and caches grow in some rounds, but a leak grows in all
 names = (f"n{i}" for i in itertools.count())
 
 
-class StopError(Exception):
-    pass
-
-
 async def done(result: Any) -> Any:
     """Return the result of a call of either client."""
     return await result if inspect.isawaitable(result) else result
@@ -61,10 +57,6 @@ def times_out(lock: Any) -> Awaitable[None]:
 
 def first(watch: Any) -> Awaitable[None]:
     return using(watch, lambda _: watch.next_within(60))
-
-
-def stop(_: object) -> None:
-    raise StopError
 
 
 class Scene:
@@ -101,6 +93,20 @@ class Scene:
         self.rival.transaction(op.create(f"{self.root}/{name}"), op.delete(f"{self.root}/{name}"))
         while (await done(self.watch.next_within(60))).path != f"{self.root}/{name}":
             pass
+
+    def failed_job(self, name: str) -> str:
+        with self.rival.take(self.queue(name)) as job:
+            job.fail("")
+        return job.id
+
+    async def consume(self, name: str) -> None:
+        stop = asyncio.Event() if isinstance(self.c, aio.Client) else threading.Event()
+
+        def handle(_: object) -> object:
+            stop.set()
+            return asyncio.sleep(0) if isinstance(stop, asyncio.Event) else None
+
+        await done(self.c.consume(self.queue(name), handle, stop=stop))
 
     async def by_hand(self, _: str) -> None:
         await done(self.free.acquire())
@@ -155,7 +161,16 @@ CALLS: dict[str, Callable[[Scene, str], object]] = {
     "take": lambda s, name: using(s.c.take(s.queue(name)), lambda item: item.ack()),
     "take retry": lambda s, name: using(s.c.take(s.queue(name)), lambda item: item.retry(600)),
     "take timeout": lambda s, name: times_out(s.c.take(name, timeout=0.001)),
-    "consume": lambda s, name: fails(StopError, lambda: s.c.consume(s.queue(name), stop)),
+    "consume": Scene.consume,
+    "failed_jobs": lambda s, name: s.c.failed_jobs(name),
+    "requeue": lambda s, name: s.c.requeue(name, s.failed_job(name)),
+    "pause_queue": lambda s, name: s.c.pause_queue(name),
+    "resume_queue": lambda s, name: s.c.resume_queue(name),
+    "queue_paused": lambda s, name: s.c.queue_paused(name),
+    "schedule": lambda s, name: s.c.schedule(name, "s", "@yearly"),
+    "unschedule": lambda s, name: s.c.unschedule(name, "s"),
+    "schedules": lambda s, name: s.c.schedules(name),
+    "limiter": lambda s, name: s.c.limiter(name, 1000, 10).wait(),
     "register": lambda s, name: using(s.c.register(name, "localhost:1")),
     "register report": lambda s, name: s.instance.report(True, name),
     "register update": lambda s, name: s.instance.update(tags=[name]),

@@ -1,7 +1,6 @@
 """The options of consume. TestInteropHandlers checks what happens to a single job."""
 
 import asyncio
-import contextvars
 import functools
 import math
 import signal
@@ -18,7 +17,6 @@ from conftest import Cluster, in_loop
 
 import coxswain
 from coxswain import Client, aio
-from coxswain._policy import policy_of
 
 
 @pytest.mark.parametrize(
@@ -28,8 +26,6 @@ from coxswain._policy import policy_of
         {"concurrency": 1.5},
         {"concurrency": True},
         {"concurency": 2},
-        {"max_attempts": 3},
-        {"failed_queue": "failed"},
         {"max_attempts": 0, "failed_queue": "failed"},
         {"max_attempts": 3, "failed_queue": "/queues/q"},
         {"max_attempts": 3, "failed_queue": ""},
@@ -38,6 +34,7 @@ from coxswain._policy import policy_of
         {"retry_delay": math.nan},
         {"retry_delay": math.inf},
         {"retry_delay": 2, "max_retry_delay": 1},
+        {"max_retry_delay": 0.5},
         {"stop_timeout": -1},
         {"stop": True},
         {"stop": asyncio.Event()},
@@ -59,9 +56,39 @@ def test_handler_that_would_not_run_is_rejected(client: Client) -> None:
             client.consume("q", handle, concurrency=2)
 
 
-def test_delay_doubles_up_to_its_limit() -> None:
-    policy = policy_of("q", {"retry_delay": 2, "max_retry_delay": 6})
-    assert [policy.delay_after(attempt) for attempt in (1, 2, 3, 10**6)] == [2, 4, 6, 6]
+@pytest.mark.parametrize("options", [{}, {"max_attempts": 5}])
+def test_handler_runs_in_the_calling_thread_and_outlasts_a_failure(client: Client, options: Any) -> None:
+    def handle(job: coxswain.Item) -> None:
+        seen.append((job.text, threading.get_ident()))
+        if job.text == "bad":
+            raise LookupError
+        if job.text == "last":
+            raise KeyboardInterrupt
+
+    queue = f"calling-thread-{len(options)}"
+    seen: list[tuple[str, int]] = []
+    for name in "bad", "good", "last":
+        client.enqueue(queue, name, priority=0 if name == "bad" else 1)
+    with pytest.raises(KeyboardInterrupt):
+        client.consume(queue, handle, **options)
+    assert set(seen) == {(name, threading.get_ident()) for name in ("bad", "good", "last")}
+    assert client.queue_length(queue) == 2
+
+
+@in_loop
+async def test_worker_claims_no_more_than_it_can_start(cluster: Cluster) -> None:
+    async def handle(_: aio.Item) -> None:
+        await started.wait()
+        await asyncio.Event().wait()
+
+    stop, started = asyncio.Event(), asyncio.Barrier(4)
+    async with aio.Client(cluster.addresses) as client:
+        await client.transaction(*[coxswain.op.enqueue("slots", "")] * 5)
+        work = asyncio.create_task(client.consume("slots", handle, concurrency=3, stop=stop, stop_timeout=0))
+        await started.wait()
+        assert sum(node.path.endswith("/claim") for node in await client.tree("/queues/slots")) == 3
+        stop.set()
+        await work
 
 
 def test_largest_job_reaches_the_failed_queue(client: Client, caplog: pytest.LogCaptureFixture) -> None:
@@ -79,7 +106,7 @@ def test_largest_job_reaches_the_failed_queue(client: Client, caplog: pytest.Log
     client.consume("largest", handle, max_attempts=1, failed_queue="largest-failed", stop=stop)
     with client.take("largest-failed", timeout=0) as job:
         assert job.data == data
-        assert f"was moved to {job.id}" in caplog.text
+        assert f"job {job.id} was moved to the failed queue largest-failed" in caplog.text
 
 
 def test_close_ends_a_worker_whose_job_runs_alone(cluster: Cluster) -> None:
@@ -154,33 +181,20 @@ async def test_cancelling_all_tasks_returns_the_job(cluster: Cluster, case: str)
 
 
 @in_loop
-async def test_plain_handler_reenters_the_callers_lock(cluster: Cluster) -> None:
+async def test_single_handler_reenters_the_callers_lock(cluster: Cluster) -> None:
     async def handle(_: aio.Item) -> None:
         async with lock:
-            raise LookupError
+            stop.set()
 
+    stop = asyncio.Event()
     async with aio.Client(cluster.addresses) as client:
         await client.enqueue("reentering", "")
         lock = client.lock("around", reentrant=True, timeout=0)
         async with lock:
-            with pytest.raises(LookupError):
-                await client.consume("reentering", handle)
+            await client.consume("reentering", handle, stop=stop)
+            assert await client.queue_length("reentering") == 0
             async with lock:
                 pass
-
-
-@in_loop
-async def test_plain_handler_sets_the_callers_context_variables(cluster: Cluster) -> None:
-    async def handle(job: aio.Item) -> None:
-        latest.set(job.text)
-        raise LookupError
-
-    latest = contextvars.ContextVar("latest", default="")
-    async with aio.Client(cluster.addresses) as client:
-        await client.enqueue("context", "job")
-        with pytest.raises(LookupError):
-            await client.consume("context", handle)
-        assert latest.get() == "job"
 
 
 @in_loop
