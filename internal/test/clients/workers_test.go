@@ -79,6 +79,16 @@ func (s *jobService) start(language, mode string) *workerProcess {
 	output, err := w.StdoutPipe()
 	check(s, errors.Join(err, w.Start()))
 	_, err = bufio.NewReader(output).ReadString('\n')
+	s.supervise(w)
+	if err != nil {
+		<-w.exited
+		s.Fatalf("the %s worker did not start: %s", language, w.log.Bytes())
+	}
+	return w
+}
+
+// supervise kills a started worker at the end of the test, and shows its log after a failure.
+func (s *jobService) supervise(w *workerProcess) {
 	go func() { w.Wait(); close(w.exited) }()
 	s.Cleanup(func() {
 		w.kill()
@@ -86,11 +96,6 @@ func (s *jobService) start(language, mode string) *workerProcess {
 			s.Logf("%s:\n%s", w.Args, w.log.Bytes()[max(0, w.log.Len()-20_000):])
 		}
 	})
-	if err != nil {
-		<-w.exited
-		s.Fatalf("the %s worker did not start: %s", language, w.log.Bytes())
-	}
-	return w
 }
 
 func (w *workerProcess) kill() {
