@@ -33,11 +33,11 @@ import (
 
 // A handlerRow is a row of testdata/handlers.json, which explains it.
 type handlerRow struct {
-	Name, Explains     string
-	Unanswered         bool
-	Handler, Except    []string
-	Attempt            int
-	Plain, Worker, Cox []string
+	Name, Explains    string
+	Unanswered, Plain bool
+	Handler, Except   []string
+	Attempt           int
+	Worker, Cox       []string
 }
 
 // A handlerCase is one row for one consumer. Its exported fields go to the scripts.
@@ -133,12 +133,12 @@ func copyScript(t testing.TB, dir, name string) {
 
 func casesOf(consumer string, rows []handlerRow) (cases []*handlerCase) {
 	for _, row := range rows {
-		columns := map[string][]string{"plain": row.Plain, "worker": row.Worker}
-		switch consumer {
-		case "go":
-			delete(columns, "plain")
-		case "cox":
-			columns = map[string][]string{"worker": row.Cox}
+		columns := map[string][]string{"worker": row.Worker}
+		switch {
+		case consumer == "cox":
+			columns["worker"] = row.Cox
+		case consumer != "go" && row.Plain:
+			columns["plain"] = row.Worker
 		}
 		for column, want := range columns {
 			if want == nil || slices.Contains(row.Except, consumer) {
@@ -265,6 +265,8 @@ func (h *handlerCase) locate(ctx context.Context, t *testing.T, c *client.Client
 			return "claimed"
 		case item.State == recipes.ItemReady && item.Attempts == int64(h.attempt-1):
 			places = append(places, "refunded")
+		case item.State == recipes.ItemDelayed && item.Attempts == int64(h.attempt-1):
+			places = append(places, "postponed")
 		case item.Attempts != int64(h.attempt):
 			places = append(places, fmt.Sprint(item.State, " after ", item.Attempts, " attempts"))
 		case item.Path != h.id: // the delay may have ended since
@@ -322,6 +324,10 @@ func (h *handlerCase) runGo(test context.Context, t *testing.T) {
 			_, err = job.Ack(ctx, result, client.DeleteOp("/missing"))
 		case "retry":
 			err = job.Retry(ctx, time.Hour)
+		case "postpone":
+			err = job.Postpone(ctx, time.Hour)
+		case "give up":
+			err = job.Fail(ctx, errors.New("the job is invalid"))
 		case "bad retry":
 			err = job.Retry(ctx, recipes.DelayMax+1)
 		case "wait":

@@ -18,6 +18,8 @@ async function run(test) {
     "bad ack": (job) => job.ack(op.incr(test.result), op.delete("/missing")),
     retry: (job) => job.retry(3_600_000),
     "bad retry": (job) => job.retry(century),
+    postpone: (job) => job.postpone(3_600_000),
+    "give up": (job) => job.fail("the job is invalid"),
     wait: (job) => job.sleep(),
     fail: () => Promise.reject(new Error("the handler has failed")),
     hang: () => new Promise(() => {}),

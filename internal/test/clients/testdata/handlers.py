@@ -12,7 +12,7 @@ import coxswain
 from coxswain import aio, op
 
 CENTURY = 100 * 365 * 86400
-JOB_STEPS = ("ack", "bad ack", "retry", "bad retry", "wait", "fail", "exit", "escape")
+JOB_STEPS = ("ack", "bad ack", "retry", "bad retry", "postpone", "give up", "wait", "fail", "exit", "escape")
 opener = build_opener(ProxyHandler({}))
 
 
@@ -35,6 +35,10 @@ def perform(case: Any, job: Any, step: str) -> Any:
             return job.retry(3600)
         case "bad retry":
             return job.retry(CENTURY)
+        case "postpone":
+            return job.postpone(3600)
+        case "give up":
+            return job.fail("the job is invalid")
         case "wait":
             return job.sleep()
         case "exit":

@@ -83,6 +83,12 @@ async function handle(job) {
   return due.set(job.id, earliest);
 }
 
+/** @param {unknown} error of a handler, which consume would only log */
+function exitUnlessTolerated(error) {
+  setImmediate(tolerate, error);
+  throw error;
+}
+
 async function burst() {
   for (const result of await Promise.allSettled(times(300, (i) => client.put(`/bursts/node/${i}`, "", { parents: true })))) {
     if (result.status === "rejected") throw result.reason;
@@ -101,7 +107,7 @@ await Promise.all([
   count(),
   ...times(12, watch),
   ...times(2, () => repeat(500, addUnderLock)),
-  ...times(3, () => repeat(0, () => client.consume("node", handle))),
+  ...times(3, () => repeat(0, () => client.consume("node", (job) => handle(job).catch(exitUnlessTolerated)))),
   repeat(1000, produce),
   repeat(500, checkCache),
   repeat(10_000, burst),

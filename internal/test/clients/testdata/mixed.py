@@ -5,7 +5,9 @@ Each kind of work counts its progress below /progress/python. It adds no jobs on
 
 import asyncio
 import functools
+import os
 import time
+import traceback
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
@@ -80,6 +82,16 @@ async def handle(due: dict[str, float], job: aio.Item) -> None:
         await job.ack(op.incr(PROGRESS + "jobs"))
 
 
+async def handle_or_exit(due: dict[str, float], job: aio.Item) -> None:
+    try:
+        await handle(due, job)
+    except TOLERATED:
+        raise
+    except Exception:  # consume would only log it
+        traceback.print_exc()
+        os._exit(1)
+
+
 async def burst(client: aio.Client) -> None:
     writes = (client.put(f"/bursts/python/{i}", "", parents=True) for i in range(BURST))
     for result in await asyncio.gather(*writes, return_exceptions=True):
@@ -97,7 +109,7 @@ async def lead(client: aio.Client) -> None:
 async def main(blocking: coxswain.Client) -> None:
     async with aio.Client() as client, await client.cache("/pair") as cache:
         seen: set[bytes] = set()
-        handler = functools.partial(handle, {})
+        handler = functools.partial(handle_or_exit, {})
         await asyncio.gather(
             count(client),
             *(watch(client, i) for i in range(WATCHES)),
