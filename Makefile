@@ -106,7 +106,7 @@ cross: ## build the client and the shell for other systems
 	for target in linux/386 windows/amd64; do \
 		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -gcflags='all=-N -l' ./cmd/cox ./client ./client/admin || exit 1; done
 
-PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'deploy/*.py' 'docs/site/*.py' 'examples/*.py' 'internal/test/clients/*.py' 'internal/test/contract/*.py' 'internal/test/engines/*.py' 'internal/test/renewal/*.py')
+PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'bench/*.py' 'deploy/*.py' 'docs/site/*.py' 'examples/*.py' 'internal/test/clients/*.py' 'internal/test/contract/*.py' 'internal/test/engines/*.py' 'internal/test/renewal/*.py')
 # JavaScript files opt in with a @ts-check comment.
 JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs')
 

@@ -206,6 +206,14 @@ scale: ## report each cost with SIZES=100,1000 participants; SCENARIO=Queue sele
 bench-clients: ## compare the Python client with kazoo on ZooKeeper (needs zookeeper and python3-kazoo)
 	$(GO) test -vet=off -tags interop ./internal/test/clients -run '^$$' -bench Kazoo -benchtime 5x
 
+.PHONY: bench-jobs
+BULLMQ = bullmq@6.9.0 ioredis@6.2.0
+bench-jobs: binaries clients ## compare the workers' CPU time per job with BullMQ's (needs redis-server); JOBS_FLAGS=--help lists the options
+	mkdir -p bin/_bench-jobs && cp bench/jobs/workers/* bin/_bench-jobs
+	npm install --silent --no-audit --no-save --prefix bin/_bench-jobs $(BULLMQ) ./bin/_clients/*.tgz
+	$(BUILD) -o bin/coxjobs ./bench/jobs
+	bin/coxjobs $(JOBS_FLAGS)
+
 .PHONY: bench-workers
 bench-workers: ## compare each language's queue worker with a hand-written pool
 	$(GO) test -vet=off -tags interop ./internal/test/clients -run '^$$' -bench WorkerAgainstPool -benchtime 5x -timeout 30m
