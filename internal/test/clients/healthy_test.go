@@ -142,7 +142,8 @@ func TestInteropWorkersFailNoHealthyJob(t *testing.T) {
 		"deploys": func(s team) {
 			workers, names := s.startAll("replica"), numbered("long", 100)
 			s.add(names...)
-			for round := range 3 * len(workers) {
+			const refundsMax = 10 // per job, which every stop may interrupt
+			for round := range refundsMax - len(workers) {
 				i := round % len(workers)
 				s.awaitClaims(len(names))
 				s.stop(workers[i])
