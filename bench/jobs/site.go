@@ -70,10 +70,10 @@ func (s *site) startWorker(ctx context.Context, name string) (*worker, error) {
 		command = []string{os.Args[0], "--as-worker", addr}
 	case "typescript":
 		_, err = s.startCoxswain(ctx, w, dir, addr)
-		command = []string{"node", filepath.Join(*scripts, "worker.mjs"), addr}
+		command = []string{"node", filepath.Join(*scripts, "consumer.mjs"), addr}
 	case "asyncio", "blocking":
 		_, err = s.startCoxswain(ctx, w, dir, addr)
-		command = []string{*python, filepath.Join(*scripts, "worker.py"), addr, name}
+		command = []string{*python, filepath.Join(*scripts, "consumer.py"), addr, name}
 	default:
 		err = errors.New("unknown worker")
 	}

@@ -1,4 +1,4 @@
-"""The Python worker: worker.py ADDRESS asyncio|blocking. ../measure.go describes its commands."""
+"""The Python worker: consumer.py ADDRESS asyncio|blocking. ../measure.go describes its commands."""
 
 import asyncio
 import itertools
