@@ -169,14 +169,14 @@ export class Session {
 
   /** Sends a request in this session. It fails with SessionExpiredError when the session ends. */
   async call(request: Request): Promise<{ body: Json; sent: Instant }> {
-    const scope = new Scope(request.signal, this.ended);
+    const scope = request.signal && new Scope(request.signal, this.ended);
     try {
-      return await this.transport.call({ ...request, headers: { ...request.headers, ...this.header }, signal: scope.signal });
+      return await this.transport.call({ ...request, headers: { ...request.headers, ...this.header }, signal: scope?.signal ?? this.ended });
     } catch (error) {
       if (isExpiry(error)) this.end("the session has expired");
       throw error;
     } finally {
-      scope.detach();
+      scope?.detach();
     }
   }
 

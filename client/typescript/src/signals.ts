@@ -173,6 +173,18 @@ export class Pacer {
   }
 }
 
+const uptimeReuse = 100;
+let reading = { monotonic: -Infinity, uptime: 0 };
+
+/**
+ * Returns the uptime without reading a file for every request. After a suspension it can be too low,
+ * which only overstates the time that elapses later.
+ */
+function recentUptime(monotonic: number): number {
+  if (monotonic - reading.monotonic > uptimeReuse) reading = { monotonic, uptime: uptime() };
+  return reading.uptime + (monotonic - reading.monotonic) / 1000;
+}
+
 /**
  * A point in time. The monotonic clock may stop during suspension, the wall clock can be set, and the
  * uptime is coarse. Time has passed if the first says so, or both of the others.
@@ -180,7 +192,7 @@ export class Pacer {
 export class Instant {
   readonly #monotonic = performance.now();
   readonly #wall = Date.now();
-  readonly #uptime = uptime();
+  readonly #uptime = recentUptime(this.#monotonic);
 
   elapsed(): number {
     const monotonic = performance.now() - this.#monotonic;
