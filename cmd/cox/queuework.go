@@ -25,11 +25,9 @@ func (c *call) work(path string) error {
 		return err
 	case c.Program == nil:
 		return c.Misuse("queue work needs a program after --")
-	case c.shell.mode != oneShot:
-		return c.Misuse("queue work is not available in the shell or in scripts")
 	}
 	policy.Concurrency, policy.StopTimeout = concurrency, stopTimeout
-	c.shell.renew = true
+	c.shell.renew = c.shell.mode == oneShot
 	cl, program, err := c.holder(c.ctx)
 	if err != nil {
 		return err

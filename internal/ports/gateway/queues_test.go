@@ -86,7 +86,10 @@ func TestReleaseRefundsOrMovesAnItem(t *testing.T) {
 	if !strings.HasPrefix(moved, "/queues/failed/items/007-") {
 		t.Errorf("the item was moved to %s", moved)
 	}
-	s.expect(t, 204, "POST /v1/queues/failed/requeue"+in, `{"id":"`+id+`"}`, login)
+	s.expect(t, 400, "POST /v1/queues/failed/requeue"+in, `{"id":"`+id+`"}`, login) // it has moved, but not failed
+	s.expect(t, 200, "POST /v1/queues/failed/fail"+in+"&to=q", "misplaced", login, take("failed", id))
+	s.expect(t, 204, "POST /v1/queues/q/requeue"+in, `{"id":"`+id+`"}`, login)
+	s.expect(t, 200, "POST /v1/queues/failed/release"+in+"&to=q", "", login, take("failed", id))
 	s.expect(t, 200, "POST /v1/queues/q/fail"+in+"&to=failed", "bad", login, take("q", id))
 	take("failed", id)
 	for _, queue := range []string{"q", "failed"} {
