@@ -174,6 +174,9 @@ const (
 	// CreateIfAbsent makes the create succeed, without effect, if the node exists; see
 	// Result.Existed. It cannot be combined with a sequential mode.
 	CreateIfAbsent
+	// CreateKeyed announces Op.Key, so that a cluster below feature level 16 rejects the create
+	// instead of ignoring the key.
+	CreateKeyed
 )
 
 // Op is one operation of a transaction. Fields that its kind does not use are
@@ -188,6 +191,10 @@ type Op struct {
 	// Flags applies to OpCreate and OpIncr. OpIncr creates a missing node only if CreateIfAbsent is
 	// set and Guard is empty.
 	Flags CreateFlags
+	// Provisional makes an OpCreate use containers in place of persistent nodes, for the node itself
+	// and for missing parents. It is ignored below feature level 16, where a container would lose
+	// whatever someone stores in it. See [Node.isProvisional].
+	Provisional bool
 	// Guard applies to all kinds except OpCreate and OpRead. It checks the source node for
 	// OpCopyTree and OpMoveTree, and the ACL version for OpSetACL.
 	Guard Guard
@@ -206,10 +213,7 @@ type Op struct {
 	// values.
 	Counters *Counters
 
-	// Provisional makes an OpCreate use containers in place of persistent nodes, for the node itself
-	// and for missing parents. It is ignored below feature level 16, where a container would lose
-	// whatever someone stores in it. See [Node.isProvisional].
-	Provisional bool
+	Key *JobKey // OpCreate with CreateKeyed, since feature level 16
 }
 
 // Result is the outcome of one operation of a transaction that was applied.
@@ -220,7 +224,7 @@ type Result struct {
 	Stat Stat
 	Kind OpKind
 
-	Existed bool   // OpRead, OpIncr, OpCreate with CreateIfAbsent: the node already existed
+	Existed bool   // OpRead, OpIncr, OpCreate with CreateIfAbsent or a Key: the node already existed
 	Data    []byte // OpRead, OpDraw, OpReserve; shared, must not be modified
 	// Count is the number of nodes deleted or created for OpDeleteTree, OpCopyTree and OpMoveTree,
 	// the sum for OpIncr, and the count defined by package tokenbucket for OpReserve.
