@@ -162,7 +162,7 @@ function actions(queue, item) {
 	});
 	const retry = () => ask({
 		title: "Retry this job?", action: "Retry", danger: false, body: body(`It keeps its ID, and gets new attempts in ${plain(item.state === "failed" ? queue : item.from ?? queue)}.`),
-		act: () => call("POST", resource(queue, "requeue"), {body: JSON.stringify({id: item.id})}),
+		act: () => call("POST", resource(queue, "requeue"), {path: "", body: JSON.stringify({id: item.id})}),
 	});
 	const guard = {path: "", body: JSON.stringify({id: item.name, czxid: item.czxid})};
 	const remove = () => ask({
