@@ -160,9 +160,10 @@ function actions(queue, item) {
 		title: "Make this item due?", action: "Make due", danger: false, body: body("A consumer can take it at once."),
 		act: () => call("POST", resource(queue, "items", item.name, "due")),
 	});
+	const identified = {path: "", body: JSON.stringify({id: item.id})};
 	const retry = () => ask({
 		title: "Retry this job?", action: "Retry", danger: false, body: body(`It keeps its ID, and gets new attempts in ${plain(item.state === "failed" ? queue : item.from ?? queue)}.`),
-		act: () => call("POST", resource(queue, "requeue"), {path: "", body: JSON.stringify({id: item.id})}),
+		act: () => call("POST", resource(queue, "requeue"), identified),
 	});
 	const guard = {path: "", body: JSON.stringify({id: item.name, czxid: item.czxid})};
 	const remove = () => ask({
