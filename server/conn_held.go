@@ -38,7 +38,7 @@ func (c *conn) drainHeld() {
 		if left <= 0 || c.followsStall(hangUpGrace-left) {
 			return
 		}
-		c.scheduler.MarkDisconnected(&c.scheduled)
+		c.scheduler.MarkDisconnected(&c.scheduled, nil)
 		expiry := time.AfterFunc(left, func() {
 			c.mu.Lock()
 			defer c.mu.Unlock()

@@ -25,7 +25,7 @@ func (w *etcdWrite) submit(outline *wire.Request) (waited time.Duration, err err
 	if held == nil {
 		return 0, nil
 	}
-	if !w.awaitPermit(granted) && !w.drain(granted) && c.scheduler.Withdraw(&c.scheduledLarge, held) {
+	if !w.awaitPermit(granted) && !w.drain(held, granted) && c.scheduler.Withdraw(&c.scheduledLarge, held) {
 		w.finish(nil, nil)
 		return 0, etcdError(wire.CodeForgotten, c.freshness.noQuorum())
 	}
@@ -81,17 +81,16 @@ func (w *etcdWrite) awaitPermit(granted <-chan struct{}) bool {
 	}
 }
 
-// drain gives a large write whose connection has closed the rest of its hangUpGrace, and reports
-// whether granted closes in that time. A later attempt could overwrite the caller's next write. So
-// could any attempt for a call that was merely canceled, because the next write may already be on
-// its way.
-func (w *etcdWrite) drain(granted <-chan struct{}) bool {
+// drain gives a large write one prompt attempt if its connection has closed within hangUpGrace, and
+// reports whether that closed granted. A call that was merely canceled gets none, because the
+// caller's next write may already be on its way.
+func (w *etcdWrite) drain(held *tenant.Write, granted <-chan struct{}) bool {
 	c := w.client
 	left := w.arrived + hangUpGrace - measure.Now()
 	if c.owner.closing.Err() == nil || left <= 0 {
 		return false
 	}
-	c.scheduler.MarkDisconnected(&c.scheduledLarge)
+	c.scheduler.MarkDisconnected(&c.scheduledLarge, held)
 	select {
 	case <-granted:
 		return true

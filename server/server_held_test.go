@@ -16,7 +16,7 @@ import (
 )
 
 // occupyWindow puts the given number of windows in flight until release is called. Behind one
-// window, a write proceeds only if its client disconnects. Behind eight, none does.
+// window, a write proceeds only if its client disconnects. Behind 25, none does.
 func occupyWindow(s *Server, windows int) (release func()) {
 	permit := s.window.Admit(bulk.Request{Bytes: windows * s.window.Size()})
 	return func() { permit.End(0) }
@@ -164,7 +164,7 @@ func TestServerIsIdleAfterHangUpAtEachStage(t *testing.T) {
 		ticketed bool
 		enter    func(*testing.T, *Server, *slowLog) (resume func())
 	}{
-		"waiting for the window":    {200_000, false, func(_ *testing.T, s *Server, _ *slowLog) func() { return occupyWindow(s, 8) }},
+		"waiting for the window":    {200_000, false, func(_ *testing.T, s *Server, _ *slowLog) func() { return occupyWindow(s, 25) }},
 		"able to exceed the window": {400_000, false, func(_ *testing.T, s *Server, _ *slowLog) func() { return occupyWindow(s, 1) }},
 		"blocked at a full batch": {100_000, true, func(_ *testing.T, s *Server, log *slowLog) func() {
 			stall(s, log)

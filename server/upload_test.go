@@ -12,27 +12,32 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 )
 
-// A program that writes and exits cannot wait for several commits. But a megabyte at once could
-// stall links that the server has not measured, so that must wait for its first part.
-func TestUploadIsCompletedPromptlyForClientThatExits(t *testing.T) {
+// A program that writes and exits cannot wait for several commits, and the rest of its write must
+// not follow the next program's write.
+func TestUploadIsCompletedAtOnceOrNeverForClientThatExits(t *testing.T) {
 	for _, protocol := range []string{"etcd connection", "ZooKeeper"} {
-		for bytes, atOnce := range map[int]bool{250_000: true, 500_000: true, 1_000_000: false} {
-			bubble.Run(t, fmt.Sprint(protocol, " ", bytes), func(t *testing.T) {
-				s, _ := startSlowLog(t, hangUpGrace*2/5, withZooKeeper, withEtcd)
-				start, leave, applied := leavingWriters[protocol](t, s, bytes)
-				time.Sleep(time.Second + hangUpGrace) // between two lease renewals
-				start()
-				synctest.Wait()
-				leave()
-				synctest.Wait()
-				if inFlight := s.window.InFlight(); (inFlight >= bytes) != atOnce {
-					t.Errorf("%d bytes are in flight", inFlight)
-				}
-				time.Sleep(time.Second)
-				if !applied() {
-					t.Error("the write is lost")
-				}
-			})
+		for _, bytes := range []int{250_000, 600_000, 1_000_000} {
+			for windows, want := range map[int]bool{0: true, 24: false} {
+				bubble.Run(t, fmt.Sprint(protocol, " ", bytes, " behind ", windows), func(t *testing.T) {
+					s, _ := startSlowLog(t, hangUpGrace/10, withZooKeeper, withEtcd)
+					start, leave, applied := leavingWriters[protocol](t, s, bytes)
+					time.Sleep(time.Second + hangUpGrace) // between two lease renewals
+					release := occupyWindow(s, windows)
+					start()
+					synctest.Wait()
+					leave()
+					synctest.Wait()
+					release()
+					synctest.Wait()
+					if inFlight := s.window.InFlight(); (inFlight >= bytes) != want {
+						t.Errorf("%d bytes are in flight", inFlight)
+					}
+					time.Sleep(time.Second)
+					if applied() != want {
+						t.Errorf("applied = %t", !want)
+					}
+				})
+			}
 		}
 	}
 }

@@ -15,14 +15,14 @@ const SmallBytesMax = 8 << 10
 // Sizes of the window, in bytes.
 const (
 	sizeMin     = 16 << 10  // five servers commit this much each in 0.7 s at 4 Mbit/s
-	sizeUnknown = 64 << 10  // before the first measurement; the minimum after forgetAfter
-	sizeIdle    = 128 << 10 // the maximum after idleAfter
+	sizeUnknown = 64 << 10  // before the first measurement
+	sizeIdle    = 128 << 10 // the maximum after idleAfter; links that force a smaller window are narrow
+	sizeWide    = 512 << 10 // links that allow this window are no longer narrow
 	sizeMax     = 8 << 20   // equals the proposer's limit
 )
 
 const (
-	idleAfter   = time.Second
-	forgetAfter = time.Minute
+	idleAfter = time.Second
 
 	// backlog is how long the bytes in flight should delay other commits. targetMax caps the
 	// resulting commit time on slow disks, because a lease renewal must commit within about that.
@@ -30,9 +30,11 @@ const (
 	targetMax = 2 * time.Second
 
 	// A commit can raise the window to growthMax times the bytes that it delivered, or to
-	// firstGrowthMax times if it is the first after an idle period.
-	growthMax      = 4
-	firstGrowthMax = 16
+	// firstGrowthMax times if it is the first after an idle period. On narrow links the limit is
+	// always narrowGrowthMax, because a traffic shaper lets a burst through after each pause.
+	growthMax       = 4
+	firstGrowthMax  = 16
+	narrowGrowthMax = 2
 
 	// A server may always use 1/logShare of what the log carries. A flood of small writes, which
 	// bypass the window, would otherwise reduce it to sizeMin.
@@ -44,8 +46,10 @@ const (
 	partsPerCommit = 16
 
 	// disconnectedWindows bounds the bytes in flight for writes whose clients have disconnected.
-	// They then delay the log by a few seconds at most, which locks survive.
-	disconnectedWindows = 8
+	// They then delay the log by a few seconds at most, which locks survive. Unless the links are
+	// narrow, the bound is at least disconnectedBytesMin, which fits etcd's largest request.
+	disconnectedWindows  = 8
+	disconnectedBytesMin = 1600 << 10
 )
 
 // Log gives a window measurements of the server's log. Its functions run under the window's lock.
@@ -63,6 +67,7 @@ type Window struct {
 
 	mu         sync.Mutex
 	size       int
+	narrow     bool // see sizeIdle and sizeWide
 	inFlight   int
 	delivered  int       // total bytes of the permits that were committed
 	activeAt   time.Time // when the latest permit ended
@@ -96,7 +101,9 @@ type Permit struct {
 }
 
 // NewWindow returns the window of a server.
-func NewWindow(log Log) *Window { return &Window{log: log, opened: make(chan struct{}, 1)} }
+func NewWindow(log Log) *Window {
+	return &Window{log: log, opened: make(chan struct{}, 1), size: sizeUnknown}
+}
 
 // Size returns the size of the window in bytes.
 func (w *Window) Size() int {
@@ -110,13 +117,6 @@ func (w *Window) InFlight() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.inFlight
-}
-
-// Fits reports whether all of r would be admitted now.
-func (w *Window) Fits(r Request) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.admissible(r) == r.Bytes
 }
 
 // Admit returns a permit for all or a part of r, or nil if r must wait.
@@ -201,13 +201,10 @@ func (p *Permit) End(entryBytes int) {
 
 // The remaining methods require w.mu.
 
-func (w *Window) idleFor(d time.Duration) bool { return w.inFlight == 0 && time.Since(w.activeAt) > d }
+func (w *Window) idle() bool { return w.inFlight == 0 && time.Since(w.activeAt) > idleAfter }
 
 func (w *Window) currentSize() int {
-	switch {
-	case w.idleFor(forgetAfter):
-		return min(max(w.size, sizeUnknown), sizeIdle)
-	case w.idleFor(idleAfter):
+	if w.idle() {
 		return min(w.size, sizeIdle)
 	}
 	return w.size
@@ -220,13 +217,14 @@ func (w *Window) admissible(r Request) int {
 	switch {
 	case r.Bytes <= free,
 		r.Disconnected && w.inFlight+r.Bytes <= disconnectedWindows*size,
+		r.Disconnected && w.inFlight+r.Bytes <= disconnectedBytesMin && !w.narrow,
 		w.inFlight == 0 && (!r.Divisible || !r.Started && r.Bytes <= 2*size):
 		return r.Bytes
 	case !r.Divisible, !r.Started && r.Bytes <= size:
 		return 0
 	}
 	part := max(size/partsPerWindow, sizeMin)
-	if w.idleFor(idleAfter) { // a larger sample measures the links better
+	if w.idle() { // a larger sample measures the links better
 		part = size
 	}
 	if part > free || time.Now().Before(w.nextPartAt) {
@@ -238,7 +236,7 @@ func (w *Window) admissible(r Request) int {
 
 func (w *Window) issue(bytes int) *Permit {
 	p := &Permit{
-		window: w, bytes: bytes, at: time.Now(), term: w.log.Term(), first: w.idleFor(idleAfter),
+		window: w, bytes: bytes, at: time.Now(), term: w.log.Term(), first: w.idle(),
 		delivered: w.delivered, largeBytes: w.largeBytes,
 		// Round omits the time to apply and the leader's distance from its quorum, but needs no commits.
 		smallCommit: max(slices.Min(w.smallCommits[:]), w.log.Round()),
@@ -253,13 +251,19 @@ func (w *Window) issue(bytes int) *Permit {
 func (w *Window) resize(p *Permit, took time.Duration) {
 	target := min(backlog+2*p.smallCommit, targetMax)
 	growth := min(float64(target)/float64(max(took, 1)), growthMax)
-	if p.first {
+	if w.narrow {
+		growth = min(growth, narrowGrowthMax)
+	} else if p.first {
 		transfer := max(took-p.smallCommit, backlog/firstGrowthMax)
 		growth = max(growth, float64(backlog)/float64(transfer))
 	}
 	delivered := max(w.delivered-p.delivered, (w.largeBytes-p.largeBytes)/logShare)
 	size := int(float64(delivered) * growth)
-	if took > target || size > w.size {
-		w.size = min(max(size, sizeMin), sizeMax)
+	size = min(max(size, sizeMin), sizeMax)
+	switch {
+	case took > target:
+		w.size, w.narrow = size, w.narrow || size < sizeIdle
+	case size > w.size:
+		w.size, w.narrow = size, w.narrow && size < sizeWide
 	}
 }

@@ -15,6 +15,7 @@ const megabyte = 1_000_000
 type link struct {
 	rate  int           // bytes per second
 	round time.Duration // of a small commit
+	burst int           // bytes that a traffic shaper lets through at once after a pause
 
 	mu      sync.Mutex
 	busy    time.Time     // until when the link is in use
@@ -33,8 +34,9 @@ func (l *link) transfer(bytes int) time.Duration {
 // commit returns when the bytes have been committed.
 func (l *link) commit(bytes int) {
 	l.mu.Lock()
-	backlog := max(time.Until(l.busy), 0) + l.transfer(bytes)
-	l.busy, l.backlog = time.Now().Add(backlog), max(l.backlog, backlog)
+	owed := max(time.Until(l.busy), 0) + l.transfer(bytes)
+	backlog := max(owed-l.transfer(l.burst), 0)
+	l.busy, l.backlog = time.Now().Add(owed), max(l.backlog, backlog)
 	l.mu.Unlock()
 	time.Sleep(backlog + l.round)
 }
@@ -76,7 +78,8 @@ func TestWindowAdmits(t *testing.T) {
 		"no capacity for a part":        {size - sizeMin + 1, Request{Bytes: megabyte, Divisible: true}, 0},
 		"part leaves the header":        {size - sizeMin, Request{Bytes: sizeMin + 1, Divisible: true, Started: true}, sizeMin - 127},
 		"disconnected":                  {size, Request{Bytes: 7 * size, Divisible: true, Disconnected: true}, 7 * size},
-		"disconnected, too large":       {size, Request{Bytes: 7*size + 1, Divisible: true, Disconnected: true}, 0},
+		"disconnected, largest":         {size, Request{Bytes: disconnectedBytesMin - size, Divisible: true, Disconnected: true}, disconnectedBytesMin - size},
+		"disconnected, too large":       {size + 1, Request{Bytes: disconnectedBytesMin - size, Divisible: true, Disconnected: true}, 0},
 		"below the level, alone":        {0, Request{Bytes: megabyte}, megabyte},
 		"below the level, not alone":    {1, Request{Bytes: megabyte}, 0},
 		"below the level, fits as well": {1, Request{Bytes: size - 1}, size - 1},
@@ -85,8 +88,8 @@ func TestWindowAdmits(t *testing.T) {
 		if tc.inFlight > 0 {
 			w.Admit(Request{Bytes: tc.inFlight})
 		}
-		if fits := w.Fits(tc.request); fits != (tc.want == tc.request.Bytes) || !fits && w.AdmitWhole(tc.request) != nil {
-			t.Errorf("%s: Fits = %t, or AdmitWhole disagrees", name, fits)
+		if tc.want != tc.request.Bytes && w.AdmitWhole(tc.request) != nil {
+			t.Errorf("%s: it was admitted whole", name)
 		}
 		w.Admit(tc.request)
 		if got := w.InFlight() - tc.inFlight; got != tc.want {
@@ -136,7 +139,7 @@ func TestWindowTellsSlowCommitFromNarrowLink(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := &link{rate: 100 * megabyte, round: round}
 				w := l.newWindow()
-				for _, idle := range []time.Duration{0, 2 * idleAfter, 2 * forgetAfter} {
+				for _, idle := range []time.Duration{0, 2 * idleAfter, time.Hour} {
 					time.Sleep(idle)
 					if took := l.write(w, bytes); took > commits*round+l.transfer(bytes) {
 						t.Errorf("%d bytes take %v after %v, with commits of %v", bytes, took, idle, round)
@@ -175,6 +178,44 @@ func TestWindowShrinksWhenLinkNarrowsWhileIdle(t *testing.T) {
 		l.write(w, megabyte)
 		if l.backlog > l.transfer(sizeIdle) || w.Size() > 2*sizeMin {
 			t.Errorf("the backlog was %v, and the window is %d bytes", l.backlog, w.Size())
+		}
+	})
+}
+
+func TestWindowRemembersNarrowLinkBehindShaper(t *testing.T) {
+	for _, burst := range []int{0, 16 << 10, 64 << 10, 128 << 10} {
+		for _, idle := range []time.Duration{3 * time.Second, time.Hour} {
+			synctest.Test(t, func(t *testing.T) {
+				l := &link{rate: 125_000, round: 5 * time.Millisecond, burst: burst}
+				w := l.newWindow()
+				l.write(w, megabyte)
+				l.backlog = 0
+				for range 3 {
+					time.Sleep(idle)
+					l.write(w, megabyte)
+				}
+				if limit := time.Second + l.transfer(burst); l.backlog > limit {
+					t.Errorf("with a burst of %d bytes after %v, a renewal waits for %v", burst, idle, l.backlog)
+				}
+				if w.AdmitWhole(Request{Bytes: megabyte, Divisible: true, Disconnected: true}) != nil {
+					t.Error("a disconnected client's megabyte was admitted")
+				}
+			})
+		}
+	}
+}
+
+func TestWindowRecoversFromOneSlowCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &link{rate: 100 * megabyte, round: 40 * time.Millisecond}
+		w := l.newWindow()
+		p := w.Admit(Request{Bytes: 10_000})
+		time.Sleep(3 * time.Second)
+		p.End(10_000)
+		l.write(w, megabyte)
+		time.Sleep(time.Hour)
+		if took := l.write(w, megabyte); took > 2*l.round+l.transfer(megabyte) {
+			t.Errorf("the second write took %v", took)
 		}
 	})
 }

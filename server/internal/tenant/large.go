@@ -93,15 +93,11 @@ func (x candidate) waitedLonger(y candidate) bool {
 // grantLarge fills the window with large writes and parts.
 func (s *Scheduler) grantLarge(grants []func(), now time.Duration) []func() {
 	for {
-		x, found := s.chooseLarge(now)
-		if !found {
-			return grants
-		}
-		w := x.write
-		permit := s.bulk.Admit(w.request())
+		x, permit := s.admitLarge(now)
 		if permit == nil {
 			return grants
 		}
+		w := x.write
 		if s.lead > 0 {
 			s.lead -= permit.Bytes()
 		} else {
@@ -121,8 +117,28 @@ func (s *Scheduler) grantLarge(grants []func(), now time.Duration) []func() {
 	}
 }
 
-// chooseLarge returns the large write that gets the next permit; see the package comment. A write
-// whose client has disconnected goes first if it can be completed at once.
+// admitLarge returns the next permit and its write, or a nil permit. A write whose client has
+// disconnected goes first, or never: later it could overwrite what the caller has written since.
+func (s *Scheduler) admitLarge(now time.Duration) (candidate, *bulk.Permit) {
+	for x := range s.largeCandidates() {
+		w := x.write
+		mayGo := w.disconnected && !w.tried && !w.paused
+		w.tried = w.disconnected
+		if !mayGo {
+			continue
+		}
+		if permit := s.bulk.AdmitWhole(w.request()); permit != nil {
+			return x, permit
+		}
+	}
+	x, found := s.chooseLarge(now)
+	if !found {
+		return x, nil
+	}
+	return x, s.bulk.Admit(x.write.request())
+}
+
+// chooseLarge returns the connected client's write that gets the next permit; see the package comment.
 func (s *Scheduler) chooseLarge(now time.Duration) (best candidate, found bool) {
 	if s.large == 0 {
 		return best, false
@@ -135,11 +151,8 @@ func (s *Scheduler) chooseLarge(now time.Duration) (best candidate, found bool) 
 	}
 	for x := range s.largeCandidates() {
 		w := x.write
-		if w.paused || !w.polled && w.Bytes > window || !s.withinShare(x.client.flow, w, now) {
+		if w.disconnected || w.paused || !w.polled && w.Bytes > window || !s.withinShare(x.client.flow, w, now) {
 			continue
-		}
-		if w.disconnected && s.bulk.Fits(w.request()) {
-			return x, true
 		}
 		if uploads >= uploadsMax && w.uploaded == 0 && w.Bytes > window {
 			continue

@@ -85,6 +85,7 @@ type Write struct {
 	uploaded      int
 	polled        bool // see Scheduler.poll
 	paused        bool
+	tried         bool // it has had its one attempt after the disconnect
 	payloadUnused bool
 }
 
@@ -180,13 +181,13 @@ func (s *Scheduler) Resume() {
 	}
 }
 
-// MarkDisconnected lets c's held writes exceed the [bulk.Window], because c has disconnected and
-// they cannot wait.
-func (s *Scheduler) MarkDisconnected(c *Client) {
+// MarkDisconnected gives c's large writes one prompt attempt, which may exceed the [bulk.Window],
+// because c has disconnected. If only is not nil, it is the only write to mark.
+func (s *Scheduler) MarkDisconnected(c *Client, only *Write) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, w := range c.held {
-		w.disconnected = true
+		w.disconnected = w.disconnected || only == nil || w == only
 	}
 	s.signal()
 }

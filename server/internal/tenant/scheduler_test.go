@@ -50,6 +50,12 @@ func TestSchedulerModel(t *testing.T) {
 		var log []entry
 		var grants []func()
 		var uploads []*fakeUpload
+		disconnected := map[*connection]bool{}
+		closeConn := func(i int) {
+			conns[i].closed = true
+			s.Close(&conns[i].Client)
+			conns[i] = new(connection)
+		}
 		dispatch := func() {
 			if len(grants) > 0 {
 				grants[0]()
@@ -109,19 +115,23 @@ func TestSchedulerModel(t *testing.T) {
 			now += time.Duration(random.IntN(100)) * time.Microsecond
 			switch i, step := random.IntN(len(conns)), random.IntN(100); {
 			case step < 2:
-				conns[i].closed = true
-				s.Close(&conns[i].Client)
-				conns[i] = new(connection)
+				closeConn(i)
 			case step < 6:
 				s.Contention.light.Store(random.Int32N(3))
 			case step < 7:
-				s.MarkDisconnected(&conns[i].Client)
+				s.MarkDisconnected(&conns[i].Client, nil)
+				disconnected[conns[i]] = true
 			case step < 40:
 				write(conns[i])
 			case step < 75:
 				dispatch()
 			default:
 				apply()
+			}
+		}
+		for i, c := range conns {
+			if disconnected[c] { // its grace period is over
+				closeConn(i)
 			}
 		}
 		for len(log)+len(grants)+len(s.wake) > 0 {
