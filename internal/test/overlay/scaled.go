@@ -32,6 +32,7 @@ func scaled() []Replacement {
 		scale("server/internal/bulk/window.go", "sizeMin", 9<<10),
 		scale("server/internal/bulk/window.go", "sizeUnknown", 16<<10),
 		scale("server/internal/bulk/window.go", "sizeIdle", 24<<10),
+		scale("server/internal/bulk/window.go", "sizeStale", 24<<10),
 		scale("internal/core/state/limits.go", "uploadRetentionMS", 6000),
 		scale("internal/ports/etcd/watch.go", "progressEvery", int64(400*time.Millisecond)),
 		scale("internal/standby/mirror/mirror.go", "retryPause", int64(200*time.Millisecond)), // it follows each replicateDeletesMax

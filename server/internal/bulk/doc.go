@@ -14,7 +14,7 @@
 //	fits the free part of the window                           whole
 //	has just lost its client, and fits eight windows           whole
 //	has just lost its client, and fits 1.6 MB                  whole, unless the links are narrow
-//	is all of it, and fits two windows with nothing in flight  whole
+//	is all of it, and fits two windows and 128 KiB             whole, if nothing is in flight
 //	cannot be divided at the cluster's feature level           whole, once nothing is in flight
 //	is all of it, and fits the window                          whole, once enough of that is free
 //	is larger                                                  in parts of a quarter window
@@ -28,10 +28,10 @@
 //
 // The links may change while a server is idle, so its first permit afterwards is limited, and
 // measures them again. The duration of a small commit is subtracted from that measurement, which
-// tells a slow disk or a long link from a narrow one. A write of 1 MB then takes two commits.
+// tells a slow disk or a long link from a narrow one. After an idle minute, a write of 1 MB
+// therefore takes two commits.
 //
-// That measurement is too optimistic behind a traffic shaper, which lets a burst through. Links that
-// have forced the window below 128 KiB therefore count as narrow, however long the server is idle,
+// Links that have forced the window below 128 KiB count as narrow, however long the server is idle,
 // until the window has reached 512 KiB. Meanwhile it at most doubles per commit.
 //
 // No guarantee depends on the window's size.

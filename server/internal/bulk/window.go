@@ -14,26 +14,30 @@ const SmallBytesMax = 8 << 10
 
 // Sizes of the window, in bytes.
 const (
-	sizeMin     = 16 << 10  // five servers commit this much each in 0.7 s at 4 Mbit/s
-	sizeUnknown = 64 << 10  // before the first measurement
-	sizeIdle    = 128 << 10 // the maximum after idleAfter; links that force a smaller window are narrow
-	sizeWide    = 512 << 10 // links that allow this window are no longer narrow
-	sizeMax     = 8 << 20   // equals the proposer's limit
+	sizeMin     = 16 << 10   // five servers commit this much each in 0.7 s at 4 Mbit/s
+	sizeUnknown = 64 << 10   // before the first measurement
+	sizeNarrow  = 128 << 10  // links that force a smaller window are narrow
+	sizeWide    = 512 << 10  // links that allow this window are no longer narrow
+	sizeIdle    = 1100 << 10 // the maximum after idleAfter; fits the largest value
+	sizeStale   = 256 << 10  // the maximum after staleAfter
+	sizeMax     = 8 << 20    // equals the proposer's limit
+
+	// wholeMax is the largest write that may exceed the window to save a commit.
+	wholeMax = 2 * sizeUnknown
 )
 
 const (
-	idleAfter = time.Second
+	idleAfter  = time.Second
+	staleAfter = time.Minute
 
 	// backlog is how long the bytes in flight should delay other commits. targetMax caps the
 	// resulting commit time on slow disks, because a lease renewal must commit within about that.
 	backlog   = 250 * time.Millisecond
 	targetMax = 2 * time.Second
 
-	// A commit can raise the window to growthMax times the bytes that it delivered, or to
-	// firstGrowthMax times if it is the first after an idle period. On narrow links the limit is
-	// always narrowGrowthMax, because a traffic shaper lets a burst through after each pause.
+	// A commit can raise the window to this multiple of the bytes that it delivered. The limits are
+	// low because a traffic shaper lets a burst through after each pause, like a fast link.
 	growthMax       = 4
-	firstGrowthMax  = 16
 	narrowGrowthMax = 2
 
 	// A server may always use 1/logShare of what the log carries. A flood of small writes, which
@@ -67,7 +71,7 @@ type Window struct {
 
 	mu         sync.Mutex
 	size       int
-	narrow     bool // see sizeIdle and sizeWide
+	narrow     bool // see sizeNarrow and sizeWide
 	inFlight   int
 	delivered  int       // total bytes of the permits that were committed
 	activeAt   time.Time // when the latest permit ended
@@ -201,10 +205,13 @@ func (p *Permit) End(entryBytes int) {
 
 // The remaining methods require w.mu.
 
-func (w *Window) idle() bool { return w.inFlight == 0 && time.Since(w.activeAt) > idleAfter }
+func (w *Window) idleFor(d time.Duration) bool { return w.inFlight == 0 && time.Since(w.activeAt) > d }
 
 func (w *Window) currentSize() int {
-	if w.idle() {
+	switch {
+	case w.idleFor(staleAfter):
+		return min(w.size, sizeStale)
+	case w.idleFor(idleAfter):
 		return min(w.size, sizeIdle)
 	}
 	return w.size
@@ -218,13 +225,13 @@ func (w *Window) admissible(r Request) int {
 	case r.Bytes <= free,
 		r.Disconnected && w.inFlight+r.Bytes <= disconnectedWindows*size,
 		r.Disconnected && w.inFlight+r.Bytes <= disconnectedBytesMin && !w.narrow,
-		w.inFlight == 0 && (!r.Divisible || !r.Started && r.Bytes <= 2*size):
+		w.inFlight == 0 && (!r.Divisible || !r.Started && r.Bytes <= min(2*size, wholeMax)):
 		return r.Bytes
 	case !r.Divisible, !r.Started && r.Bytes <= size:
 		return 0
 	}
 	part := max(size/partsPerWindow, sizeMin)
-	if w.idle() { // a larger sample measures the links better
+	if w.idleFor(idleAfter) { // a larger sample measures the links better
 		part = size
 	}
 	if part > free || time.Now().Before(w.nextPartAt) {
@@ -236,7 +243,7 @@ func (w *Window) admissible(r Request) int {
 
 func (w *Window) issue(bytes int) *Permit {
 	p := &Permit{
-		window: w, bytes: bytes, at: time.Now(), term: w.log.Term(), first: w.idle(),
+		window: w, bytes: bytes, at: time.Now(), term: w.log.Term(), first: w.idleFor(idleAfter),
 		delivered: w.delivered, largeBytes: w.largeBytes,
 		// Round omits the time to apply and the leader's distance from its quorum, but needs no commits.
 		smallCommit: max(slices.Min(w.smallCommits[:]), w.log.Round()),
@@ -250,19 +257,20 @@ func (w *Window) issue(bytes int) *Permit {
 // window, because the server may have had too little to send.
 func (w *Window) resize(p *Permit, took time.Duration) {
 	target := min(backlog+2*p.smallCommit, targetMax)
-	growth := min(float64(target)/float64(max(took, 1)), growthMax)
+	growth := float64(target) / float64(max(took, 1))
+	if p.first {
+		growth = max(growth, float64(backlog)/float64(max(took-p.smallCommit, 1)))
+	}
+	growth = min(growth, growthMax)
 	if w.narrow {
 		growth = min(growth, narrowGrowthMax)
-	} else if p.first {
-		transfer := max(took-p.smallCommit, backlog/firstGrowthMax)
-		growth = max(growth, float64(backlog)/float64(transfer))
 	}
 	delivered := max(w.delivered-p.delivered, (w.largeBytes-p.largeBytes)/logShare)
 	size := int(float64(delivered) * growth)
 	size = min(max(size, sizeMin), sizeMax)
 	switch {
 	case took > target:
-		w.size, w.narrow = size, w.narrow || size < sizeIdle
+		w.size, w.narrow = size, w.narrow || size < sizeNarrow
 	case size > w.size:
 		w.size, w.narrow = size, w.narrow && size < sizeWide
 	}

@@ -134,15 +134,17 @@ func TestWindowModel(t *testing.T) {
 }
 
 func TestWindowTellsSlowCommitFromNarrowLink(t *testing.T) {
+	// A server's first two writes measure its links. The table has the commits that each write may take.
+	idle := []time.Duration{0, 0, 2 * idleAfter, 2 * staleAfter}
 	for _, round := range []time.Duration{time.Millisecond, 40 * time.Millisecond, 500 * time.Millisecond, 1200 * time.Millisecond} {
-		for bytes, commits := range map[int]time.Duration{100_000: 1, megabyte: 2} {
+		for bytes, commits := range map[int][]time.Duration{100_000: {1, 1, 1, 1}, 250_000: {2, 1, 1, 1}, megabyte: {4, 2, 1, 2}} {
 			synctest.Test(t, func(t *testing.T) {
 				l := &link{rate: 100 * megabyte, round: round}
 				w := l.newWindow()
-				for _, idle := range []time.Duration{0, 2 * idleAfter, time.Hour} {
-					time.Sleep(idle)
-					if took := l.write(w, bytes); took > commits*round+l.transfer(bytes) {
-						t.Errorf("%d bytes take %v after %v, with commits of %v", bytes, took, idle, round)
+				for i := range idle {
+					time.Sleep(idle[i])
+					if took := l.write(w, bytes); took > commits[i]*round+round/2+l.transfer(bytes) {
+						t.Errorf("%d bytes take %v after %v, with commits of %v", bytes, took, idle[i], round)
 					}
 				}
 			})
@@ -161,7 +163,7 @@ func TestWindowLearnsSmallCommitTimeOnlyFromQuietLog(t *testing.T) {
 				w.ObserveEntry(entryBytes)
 				w.ObserveCommit(l.round)
 			}
-			if took := l.write(w, megabyte); (took < 3*l.round) != learns {
+			if took := l.write(w, megabyte); (took < 5*l.round) != learns {
 				t.Errorf("after entries of %d bytes, a write takes %v", entryBytes, took)
 			}
 		})
@@ -173,10 +175,10 @@ func TestWindowShrinksWhenLinkNarrowsWhileIdle(t *testing.T) {
 		l := &link{rate: 100 * megabyte, round: time.Millisecond}
 		w := l.newWindow()
 		l.write(w, megabyte)
-		time.Sleep(2 * idleAfter)
+		time.Sleep(2 * staleAfter)
 		l.rate = 125_000
 		l.write(w, megabyte)
-		if l.backlog > l.transfer(sizeIdle) || w.Size() > 2*sizeMin {
+		if l.backlog > l.transfer(sizeStale) || w.Size() > 2*sizeMin {
 			t.Errorf("the backlog was %v, and the window is %d bytes", l.backlog, w.Size())
 		}
 	})
@@ -202,6 +204,18 @@ func TestWindowRemembersNarrowLinkBehindShaper(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestWindowIsNotMisledByFirstBurst(t *testing.T) {
+	for _, burst := range []int{32 << 10, 64 << 10, 128 << 10} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &link{rate: 125_000, round: 5 * time.Millisecond, burst: burst}
+			l.write(l.newWindow(), megabyte)
+			if l.backlog > l.transfer(growthMax*sizeUnknown) {
+				t.Errorf("with a burst of %d bytes, a renewal waits for %v", burst, l.backlog)
+			}
+		})
 	}
 }
 
