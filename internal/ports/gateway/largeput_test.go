@@ -26,17 +26,19 @@ func (l *narrowLog) Submit(ctx context.Context, cmd []byte) error {
 	return l.Log.Submit(ctx, cmd)
 }
 
+func (l *narrowLog) install(c *server.Config) {
+	open := c.OpenLog
+	c.OpenLog = func(config consensus.Config, m consensus.Machine) (_ server.Log, err error) {
+		l.Log, err = open(config, m)
+		return l, err
+	}
+}
+
 // Each PUT takes longer than a request without a body may.
 func TestLargePutIsReplicatedOnceOverNarrowLink(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		log := new(narrowLog)
-		cluster := servertest.StartVirtual(t, 1, func(c *server.Config) {
-			open := c.OpenLog
-			c.OpenLog = func(config consensus.Config, m consensus.Machine) (_ server.Log, err error) {
-				log.Log, err = open(config, m)
-				return log, err
-			}
-		})
+		cluster := servertest.StartVirtual(t, 1, log.install)
 		s, large := serve(t, cluster, 0), strings.Repeat("x", 1_000_000)
 		for _, status := range []int{201, 200} {
 			log.bytes.Store(0)
@@ -44,6 +46,19 @@ func TestLargePutIsReplicatedOnceOverNarrowLink(t *testing.T) {
 			if copies := log.bytes.Load() / int64(len(large)); copies != 1 {
 				t.Errorf("status %d: the value was replicated %d times", status, copies)
 			}
+		}
+	})
+}
+
+// A server of 0.10.0 can replay only a key under which the set has the value.
+func TestLargePutSendsNoProbeAtLevel15(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		log := new(narrowLog)
+		cluster := servertest.StartVirtual(t, 1, log.install, func(c *server.Config) { c.HoldLevel = true })
+		large := strings.Repeat("x", 50_000)
+		serve(t, cluster, 0).expect(t, 201, "PUT /v1/nodes/a", large, "Idempotency-Key: create")
+		if copies := log.bytes.Load() / int64(len(large)); copies != 2 {
+			t.Errorf("the value was replicated %d times", copies)
 		}
 	})
 }

@@ -167,7 +167,8 @@ func (r *request) setNode(path string, data []byte) (client.Result, error) {
 		return result, err
 	}
 	first, second := set, probe
-	if !r.shared.peer().Exists(r.absolute(path)) {
+	// At a lower level, the retry may reach a server of 0.10.0, which would not repeat the probe.
+	if peer := r.shared.peer(); peer.AcceptsParts() && !peer.Exists(r.absolute(path)) {
 		first, second = probe, set
 	}
 	result, err := first()
