@@ -14,7 +14,8 @@ import (
 
 // Cancel removes a waiting, delayed or failed item. id is the path that [Queue.Put] returned, or its
 // last component. Cancel fails with [ErrHeld] if a consumer has claimed the item, and with
-// [client.ErrNoNode] if the queue has no such item that meets the guards.
+// [client.ErrNoNode] if the queue has no such item that meets the guards. It also deletes the
+// item's [Key], unless the item has moved from another queue.
 func (q *Queue) Cancel(ctx context.Context, id string, guards ...client.WriteOption) error {
 	for tried := ""; ; {
 		path, err := q.locate(ctx, id)

@@ -186,6 +186,39 @@ func TestFailedJobsDrainAtAFullQuota(t *testing.T) {
 	})
 }
 
+func TestErrorsGiveWayToOtherWrites(t *testing.T) {
+	for name, c := range map[string]struct {
+		spec admin.NamespaceSpec
+		jobs int
+	}{
+		"nodes": {admin.NamespaceSpec{Nodes: 1000}, 480}, // their delay nodes just fit
+		"bytes": {admin.NamespaceSpec{Bytes: 16 << 10}, 200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				team := newLimitedTeam(t, 1)
+				team.limit(c.spec)
+				member := team.member()
+				q := recipes.NewQueue(member, teamRoot+"/q")
+				fillQueue(t, member, q, c.jobs)
+				var last string
+				for range c.jobs {
+					job, err := q.TryTake(within(t))
+					must(t, err)
+					must(t, errorOf(job.PutBack(within(t), errors.New(strings.Repeat("e", 500)), recipes.WorkerOptions{RetryDelay: time.Hour})))
+					last = job.ID()
+				}
+				if len(errorsOf(t, q, last)) != 1 {
+					t.Error("the latest error is missing, although it fits")
+				}
+				for range 10 {
+					put(t, q, strings.Repeat("d", 1000))
+				}
+			})
+		})
+	}
+}
+
 func TestErrorsHaveTheJobsACL(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster, root := startWithRoot(t)

@@ -14,7 +14,8 @@ import (
 // effects of the preceding ones. Apply appends one Result per operation to results, appends the
 // node changes in order to changes, and returns both slices. On error it returns the slices
 // unchanged and rolls back the tree, including its sequence counters (M-3). The changes end
-// with the deletion of any spare queues that had to make space; see [Tree.IsSpare].
+// with the deletion of any spare queues and error records that had to make space; see
+// [Tree.IsSpare] and [errorRecords].
 //
 // A single write is a transaction with one operation. An empty transaction succeeds and changes
 // nothing. The tree retains each operation's Data, Path and To, so the caller must not modify them
@@ -80,7 +81,7 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 		}
 	}
 	own := len(what)
-	what, err := t.makeSpace(&txn, what, func() *Error {
+	what, err := t.evictAndCheck(&txn, what, func() *Error {
 		if overQuota != nil && t.quotas.check("", txn.Rules.Has(feature.Accounts)) == nil {
 			overQuota = nil // an eviction has made space
 		}

@@ -1,19 +1,27 @@
 package znode
 
 import (
+	"cmp"
 	"encoding/hex"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/base/sorted"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // JobKeysName is the child of a queue that contains its key markers. It is part of feature level 16.
 const JobKeysName = ".keys"
 
+// markerBytesMax limits the item names that [keyMarkers] copies. It is part of feature level 16.
+const markerBytesMax = 256
+
 // A JobKey de-duplicates queue items. A create that has one does nothing if the queue received an
 // item with the same Hash within that item's KeepMS. Its result then has the first item's path and
-// Existed, and the transaction also skips the creation of the item's children.
+// Existed, and the transaction also skips the creation of the item's children. Canceling the item
+// deletes its key; see [Tree.keyOfCanceled].
 type JobKey struct {
 	Hash   [16]byte
 	KeepMS int64
@@ -77,4 +85,53 @@ func (t *Tree) mayAddItem(txn *Txn, items string) *Error {
 		return nil
 	}
 	return permit(txn.Caller, access.Create, t.Get(nodepath.Parent(items)))
+}
+
+// keyMarkers indexes the key markers by the item that they name.
+type keyMarkers struct{ set sorted.Set[keyMarker] }
+
+type keyMarker struct{ queue, item, path string }
+
+func newKeyMarkers() keyMarkers {
+	return keyMarkers{sorted.New(func(a, b keyMarker) bool {
+		return cmp.Or(strings.Compare(a.queue, b.queue), strings.Compare(a.item, b.item), strings.Compare(a.path, b.path)) < 0
+	})}
+}
+
+func (n *Node) isKeyMarker() bool { return n.isLeafIn(JobKeysName) && n.data.len() <= markerBytesMax }
+
+func keyMarkerOf(n *Node) keyMarker {
+	return keyMarker{queue: nodepath.Parent(nodepath.Parent(n.at.path)), item: string(n.Data()), path: n.at.path}
+}
+
+// move updates the index when node version old is replaced by next. Either may be nil.
+func (k *keyMarkers) move(old, next *Node) {
+	if old.isKeyMarker() {
+		k.set.Delete(keyMarkerOf(old))
+	}
+	if next.isKeyMarker() {
+		k.set.Set(keyMarkerOf(next))
+	}
+}
+
+// keyOfCanceled returns the key marker that an OpDeleteTree of path also deletes, or nil. Deleting
+// the tree of an unclaimed item cancels it, whereas acknowledgments and retries delete a claimed
+// one. The key goes with a canceled item, or it would suppress the item's replacement.
+func (t *Tree) keyOfCanceled(txn *Txn, path string) (marker *Node) {
+	items := nodepath.Parent(path)
+	if !layout.MayHoldItems(items) || !txn.Rules.Has(feature.JobKeys) || t.Get(nodepath.Join(path, layout.ClaimName)) != nil {
+		return nil
+	}
+	name, rest, _ := strings.Cut(strings.TrimPrefix(nodepath.Name(path), layout.FailedPrefix), layout.RetryInfix)
+	if strings.HasPrefix(rest, layout.OriginMark) { // its key is in another queue
+		return nil
+	}
+	wanted := keyMarker{queue: nodepath.Parent(items), item: name}
+	sorted.Ascend(t.keyMarkers.set, wanted, func(found keyMarker) bool {
+		if found.queue == wanted.queue && found.item == wanted.item {
+			marker = t.Get(found.path)
+		}
+		return false
+	})
+	return marker
 }

@@ -50,6 +50,8 @@ func (l *Loader) Add(r Record) *Error {
 		t.countOrigins(nil, n)
 	}
 	t.ready.move(nil, n)
+	t.errorRecords.move(nil, n)
+	t.keyMarkers.move(nil, n)
 	if n.IsQueue() {
 		l.queues = append(l.queues, r.Path)
 	}

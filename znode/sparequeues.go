@@ -134,7 +134,8 @@ func (q *quota) needsNodesRemoved() bool {
 	return q.Nodes.Hard > 0 && q.UsedNodes > q.Nodes.Hard || q.Bytes.Hard > 0 && q.metadata > q.Allowance()
 }
 
-// evict deletes a spare queue's items container, and the containers above it that this leaves empty.
+// evict deletes a spare queue's items container or an error record, and the containers above it
+// that this leaves empty.
 func (t *Tree) evict(txn *Txn, changes []Change, n *Node) []Change {
 	for {
 		changes = t.unlink(txn, changes, n.at)

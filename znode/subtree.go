@@ -56,7 +56,11 @@ func (t *Tree) deleteTree(txn Txn, op *Op, top *Node, changes []Change) (Result,
 	if err := t.mayChangeAll(txn.Caller, op.Kind, all); err != nil {
 		return Result{}, nil, err
 	}
+	marker := t.keyOfCanceled(&txn, op.Path)
 	changes = t.unlinkAll(&txn, all, changes)
+	if marker != nil {
+		changes = t.unlink(&txn, changes, marker.at)
+	}
 	return Result{Path: op.Path, Kind: op.Kind, Count: count}, changes, nil
 }
 
@@ -123,7 +127,7 @@ func (t *Tree) planCopy(txn Txn, op *Op, top *Node) ([]*place, *Error) {
 		}
 		data += p.node.data.len()
 	}
-	growthMin := data + count*nodeOverheadBytes - t.evictable.bytesMax
+	growthMin := data + count*nodeOverheadBytes - t.evictableBytes(&txn)
 	if op.Kind == OpCopyTree && growthMin > 0 && (txn.Full || t.exceedsCapacity(&txn, growthMin)) {
 		return nil, txn.noSpace() // before the copy is allocated
 	}

@@ -29,6 +29,9 @@ type Tree struct {
 	ready      readyItems // the ready items of all queues
 	evictable  evictable  // the empty queues that a write may evict
 
+	errorRecords errorRecords // the errors of queue items, which a write may also evict
+	keyMarkers   keyMarkers   // the de-duplication keys of queue items
+
 	withOrigin int64 // number of nodes that have an [Origin]
 
 	itemTick int64    // see [Tree.ItemTick]
@@ -56,6 +59,7 @@ func emptyTree() *Tree {
 	return &Tree{
 		index: newIndex(), owners: map[uint64]*places{}, leased: map[string]*places{}, overdrafts: map[overdraftKey]int64{},
 		deadlines: newDeadlines(), contenders: newContenders(), ready: newReadyItems(), evictable: newEvictable(),
+		errorRecords: newErrorRecords(), keyMarkers: newKeyMarkers(),
 		acls: acls{}, maxNodes: MaxNodesWithCopies, maxData: MaxDataWithCopies,
 	}
 }

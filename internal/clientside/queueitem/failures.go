@@ -11,13 +11,14 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/writekey"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
 // An item's errors are in the TTL node ORIGIN/.errors/NAME. That path depends only on the ID, so the
-// node stays in place when the item moves.
+// node stays in place when the item moves. Since feature level 16, a write that needs its space
+// evicts it.
 const (
-	failuresName     = ".errors"
 	failuresMax      = 5
 	failureBytesMax  = 1 << 10
 	failuresBytesMax = 3 << 10 // a TTL node below 4 KiB may use some of a full quota's headroom
@@ -35,13 +36,13 @@ type Failure struct {
 // FailuresPath returns the node that stores the errors of the item with the given path or ID.
 func FailuresPath(p string) string {
 	id := ID(p)
-	return path.Join(QueueOf(id), failuresName) + "/" + nodepath.Name(id)
+	return path.Join(QueueOf(id), layout.ErrorsName) + "/" + nodepath.Name(id)
 }
 
 // IsRecord reports whether the node at p holds an item's errors or de-duplication key.
 func IsRecord(p string) bool {
 	parent := path.Base(path.Dir(p))
-	return parent == failuresName || parent == znode.JobKeysName
+	return parent == layout.ErrorsName || parent == znode.JobKeysName
 }
 
 // MayHaveFailures reports whether the item at p has been renamed, as every failure does.

@@ -16,11 +16,11 @@ const (
 	OwnPrefix = "~"
 
 	// FailedPrefix starts the name of a failed item.
-	FailedPrefix = OwnPrefix + "failed."
+	FailedPrefix = layout.FailedPrefix
 	failedSuffix = ".job"
 
 	// originInfix starts with RetryInfix, so that servers still find the priority in the name.
-	originInfix = layout.RetryInfix + "from="
+	originInfix = layout.RetryInfix + layout.OriginMark
 	// originEnd makes the name end in a number even without its delivery count. Release 0.10.0 takes
 	// that part for the ID, and would otherwise refuse to cancel or move the item.
 	originEnd = "=-0000000000"

@@ -91,8 +91,9 @@ const (
 	EtcdImport  Level = 16 // etcd keys and leases can be imported with their revisions
 	MovedLeases Level = 16 // standbys and imports keep leased etcd keys, and the order of revisions
 
-	Parts   Level = 16 // a large write can be replicated in parts
-	JobKeys Level = 16 // a queue item can have a de-duplication key
+	Parts       Level = 16 // a large write can be replicated in parts
+	JobKeys     Level = 16 // a queue item can have a de-duplication key
+	SpareErrors Level = 16 // a write that needs space evicts the errors of queue items
 )
 
 // Rules is the set of changes that are in effect at some level. The zero value has all of them.

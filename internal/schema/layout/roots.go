@@ -20,6 +20,9 @@ const (
 	MemberPrefix  = "member-"   // a member of a group or double barrier
 	TicketPrefix  = "ticket-"   // a consumer that is about to claim an item
 	PausedName    = ".paused"   // child of a queue that delivers no items
+	ErrorsName    = ".errors"   // parent of the errors of a queue's items
+	FailedPrefix  = "~failed."  // a queue item that has failed
+	OriginMark    = "from="     // follows RetryInfix in an item that came from another queue
 	ClaimName     = "claim"     // child of a claimed queue item
 	DelayName     = "delay"     // child of a lock that has a lock-delay
 )

@@ -1,6 +1,10 @@
 package replay
 
-import "github.com/coxswain-io/coxswain/znode"
+import (
+	"fmt"
+
+	"github.com/coxswain-io/coxswain/znode"
+)
 
 // jobKeys adds plain and delayed items with a few keys, and nodes that only resemble items.
 func jobKeys(r *run) {
@@ -13,6 +17,22 @@ func jobKeys(r *run) {
 		if r.oneIn(5) {
 			r.guest.do(removeTree(pick(r, "/q", "/q/items", "/q/.keys")))
 		}
+		if r.oneIn(40) {
+			r.restart()
+		}
+	}
+}
+
+// jobRecords cancels and acknowledges items that have keys, and adds error records below a quota.
+func jobRecords(r *run) {
+	r.setQuota("/q", "nodes 16 hard")
+	for range 400 {
+		name := fmt.Sprintf("500-%010d", r.random.IntN(8))
+		item := "/q/items/" + name
+		put := withFlags(create(item, "job"), znode.CreateKeyed|znode.CreateContainers)
+		put.Key = &znode.JobKey{Hash: [16]byte{pick[byte](r, 1, 2, 3, 4)}, KeepMS: 100_000}
+		record := withFlags(expiring("/q/.errors/"+mostly(r, name, "other"), "error"), znode.CreateContainers)
+		r.guest.do(pick(r, put, put, record, record, ephemeral(item+"/claim", ""), removeTree(item), create("/q/"+name, ""), remove("/q/"+name)))
 		if r.oneIn(40) {
 			r.restart()
 		}
