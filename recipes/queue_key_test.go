@@ -41,6 +41,48 @@ func TestKeyLastsForItsDelayAndKeep(t *testing.T) {
 	})
 }
 
+func TestKeyEndsOnlyWithACanceledJob(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		q := recipes.NewQueue(view(t, tree(t)), "/q")
+		add := func(key string, delay time.Duration) string {
+			id, err := q.PutAfter(within(t), delay, []byte("job"), recipes.Key(key, time.Hour))
+			must(t, err)
+			return id
+		}
+		other := add("other", time.Hour)
+		for name, c := range map[string]struct {
+			delay time.Duration
+			then  func()
+		}{
+			"ready":   {0, func() {}},
+			"delayed": {time.Hour, func() {}},
+			"retried": {0, func() { must(t, take(t, q, "job").Retry(within(t), time.Hour)) }},
+			"failed":  {0, func() { must(t, take(t, q, "job").Fail(within(t), nil)) }},
+		} {
+			first := add(name, c.delay)
+			c.then()
+			if add(name, c.delay) != first {
+				t.Errorf("a %s job has lost its key", name)
+			}
+			must(t, q.Cancel(within(t), first))
+			if add(name, time.Hour) == first {
+				t.Errorf("the key of a %s job outlasted its cancellation", name)
+			}
+		}
+		if add("other", 0) != other {
+			t.Error("another job has lost its key")
+		}
+	})
+}
+
+func TestPauseNeedsThePermissionToResume(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := startWithRoot(t)
+		must(t, errorOf(root.Multi(within(t), client.CreateOp("/q", nil, client.WithACL(access.List{{Perms: access.Create, ID: access.Anyone}})))))
+		wantError(t, "a producer's pause", recipes.NewQueue(cluster.Client(t), "/q").Pause(within(t)), client.ErrNoAuth)
+	})
+}
+
 func TestKeyDoesNotFailItsTransaction(t *testing.T) {
 	c := view(t, tree(t))
 	q := recipes.NewQueue(c, "/q")

@@ -24,7 +24,8 @@ func (q *Queue) Pause(ctx context.Context) error {
 			Detail: "pausing needs feature level 16; upgrade the servers, and raise it with coxswain members level"}
 	}
 	if errors.Is(err, client.ErrNoNode) || err == nil {
-		_, err = q.write(ctx, q.pauseOp())
+		// Delete the flag once, so that a caller that could not resume the queue cannot pause it.
+		_, err = q.write(ctx, q.pauseOp(), client.DeleteOp(q.pausePath()), q.pauseOp())
 	}
 	return failed("pause", q.path, err)
 }
