@@ -11,6 +11,11 @@ from ._session import POLL
 from ._transport import Request, Transport, recipe_resource
 
 PAUSE_MIN = 0.1  # between the requests of one wait
+SLACK = 1.0  # by how much the tokens' due time must recede to show that others have reserved them
+
+# The server lets a request reserve behind a backlog of 30 s plus a tenth of the time that it has
+# waited. A request that may last this many times the backlog therefore gets its turn.
+BACKLOGS = 11
 
 
 class RateLimiter:
@@ -30,21 +35,27 @@ class RateLimiter:
         if timeout is not None and not timeout >= 0:
             raise ValueError(f"timeout must not be negative, not {timeout}")
         transport = self._transport()
-        deadline = time.monotonic() + (math.inf if timeout is None else timeout)
+        began, longest, due = time.monotonic(), POLL, math.inf
+        deadline = began + (math.inf if timeout is None else timeout)
         try:
             async with asyncio.timeout(None if timeout is None else timeout + LAST_ATTEMPT):
                 while True:
                     request = self._request(take)
-                    wait = min(max(deadline - time.monotonic(), 0), POLL)
+                    wait = min(max(deadline - time.monotonic(), 0), longest)
                     request.wait, request.persistent = wait, True
                     response = (await transport.call(request)).body
                     if response["granted"]:
                         return
-                    needed, left = response["retry_ms"] / 1000, deadline - time.monotonic()
+                    now = time.monotonic()
+                    needed, left = response["retry_ms"] / 1000, deadline - now
                     if needed > left:
                         break
-                    # The limit may be raised meanwhile, so a long wait asks again.
-                    await _pause(transport, min(max(needed - wait / 2, PAUSE_MIN), POLL, left))
+                    due = min(due, now + needed)
+                    if now + needed > due + SLACK:  # only a long request can queue behind the others
+                        longest = max(BACKLOGS * needed, POLL)
+                    # The limit may be raised meanwhile, or others may reserve, so a long wait asks again.
+                    pause = min(needed - longest / 2, max(now - began, SLACK), POLL)
+                    await _pause(transport, min(max(pause, PAUSE_MIN), left))
         except TimeoutError:
             raise Unavailable(
                 f"gave up waiting for {self._url}; last error: {transport.last_failure}"

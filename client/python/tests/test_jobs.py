@@ -3,12 +3,13 @@
 import asyncio
 import threading
 from datetime import UTC, datetime, timedelta
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from conftest import Cluster, in_loop
 
 import coxswain
-from coxswain import Client, aio, op
+from coxswain import Client, _limiter, aio, op
 
 
 def test_failed_job_keeps_its_id_and_errors(client: Client) -> None:
@@ -137,3 +138,16 @@ async def test_close_ends_a_wait_for_tokens(cluster: Cluster) -> None:
         assert not await limiter.allow()
     with pytest.raises(coxswain.Closed):
         await waiting
+
+
+@pytest.mark.parametrize(
+    ("retry_ms", "want"), [([28_000, 30_000], [20, 20, 330]), ([28_000, 27_000], [20, 20, 20])]
+)
+def test_wait_for_tokens_sends_a_long_request_only_if_overtaken(
+    monkeypatch: pytest.MonkeyPatch, retry_ms: list[int], want: list[int]
+) -> None:
+    monkeypatch.setattr(_limiter, "_pause", AsyncMock())
+    bodies = [*({"granted": False, "retry_ms": ms} for ms in retry_ms), {"granted": True}]
+    transport = Mock(call=AsyncMock(side_effect=[Mock(body=body) for body in bodies]))
+    asyncio.run(_limiter.RateLimiter(lambda: transport, "busy", 1, 1).wait())
+    assert [call.args[0].wait for call in transport.call.call_args_list] == want

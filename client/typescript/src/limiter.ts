@@ -7,6 +7,12 @@ import { type Request, type Transport, recipeResource } from "./transport.js";
 import { type Json, checkOptions } from "./values.js";
 
 const pauseMin = 100; // between the requests of one wait
+const slack = 1000; // by how much the tokens' due time must recede to show that others have reserved them
+
+// The server lets a request reserve behind a backlog of 30 s plus a tenth of the time that it has
+// waited. A request that may last this many times the backlog therefore gets its turn.
+const backlogs = 11;
+const waitMax = 2 ** 30; // timers overflow at twice this
 
 /** A token bucket that all clients share. It needs no session. */
 export class RateLimiter {
@@ -31,19 +37,26 @@ export class RateLimiter {
   async wait(options: WaitOptions & { take?: number } = {}): Promise<void> {
     const { take, timeoutMs = Infinity, signal } = checkOptions(options, "take timeoutMs signal");
     if (!(timeoutMs >= 0)) throw new RangeError(`timeoutMs must not be negative, not ${timeoutMs}`);
-    const deadline = performance.now() + timeoutMs;
+    const began = performance.now();
+    const deadline = began + timeoutMs;
     const left = () => Math.max(deadline - performance.now(), 0);
     const scope = new Scope(signal, this.#transport().closed);
     const unavailable = () => new UnavailableError(`gave up waiting for ${this.#path}; last error: ${this.#transport().lastFailure}`);
     const stop = scope.abortAfter(timeoutMs + lastAttempt, unavailable);
+    let [longest, due] = [poll, Infinity];
     try {
       for (;;) {
-        const waitMs = Math.min(left(), poll);
+        const waitMs = Math.min(left(), longest);
         const { granted, retry_ms } = await this.#take(take, { waitMs, persistent: true, signal: scope.signal });
         if (granted) return;
         if (retry_ms > left()) throw new WaitTimeoutError(`${this.#path} has no tokens within ${timeoutMs} ms`);
-        // The limit may be raised meanwhile, so a long wait asks again.
-        await sleep(Math.min(Math.max(retry_ms - waitMs / 2, pauseMin), poll, left()), scope.signal);
+        const now = performance.now();
+        due = Math.min(due, now + retry_ms);
+        // Only a long request can queue behind the others.
+        if (now + retry_ms > due + slack) longest = Math.min(Math.max(backlogs * retry_ms, poll), waitMax);
+        // The limit may be raised meanwhile, or others may reserve, so a long wait asks again.
+        const pause = Math.min(retry_ms - longest / 2, Math.max(now - began, slack), poll);
+        await sleep(Math.min(Math.max(pause, pauseMin), left()), scope.signal);
       }
     } finally {
       stop();

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BadRequestError, Client, ClosedError, type Item, NoNodeError, WaitTimeoutError, op } from "coxswain";
+import { Transport } from "../dist/transport.js";
 import { startCluster } from "./cluster.js";
 
 const [server] = [...(await startCluster(1)).keys()] as [string];
@@ -124,4 +125,16 @@ test("close ends a wait for tokens", async () => {
   assert.equal(await limiter.allow(), false);
   await client.close();
   await waiting;
+});
+
+test("a wait for tokens sends a long request only if it is overtaken", async (t) => {
+  await using client = connect();
+  for (const [second, long] of [[30_000, 330_000], [100, 20_000]]) {
+    const bodies = [{ granted: false, retry_ms: 100 }, { granted: false, retry_ms: second }, { granted: true }];
+    const waits: unknown[] = [];
+    const call = t.mock.method(Transport.prototype, "call", async ({ waitMs }: { waitMs: number }) => ({ body: bodies[waits.push(waitMs) - 1] }));
+    await client.limiter("busy", 1, 1).wait();
+    call.mock.restore();
+    assert.deepEqual(waits, [20_000, 20_000, long]);
+  }
 });

@@ -1,6 +1,8 @@
 package gateway_test
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -57,5 +59,34 @@ func TestLimiterKeepsItsRateForManyCallers(t *testing.T) {
 		if n := granted.Load(); n < 100 || n > 105 {
 			t.Errorf("%d of 105 tokens were granted", n)
 		}
+	})
+}
+
+// Python and TypeScript rely on this when other callers keep overtaking them.
+func TestLimiterServesAWaitOfElevenBacklogs(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, sites := upToDate(t, 1)
+		const take = "POST /v1/limiters/l?rate=1&burst=1&wait="
+		var served atomic.Bool
+		var rivals sync.WaitGroup
+		for range 50 {
+			rivals.Go(func() {
+				for !served.Load() {
+					sites[0].ask(t, take+"1h", "")
+				}
+			})
+		}
+		time.Sleep(time.Minute) // virtual
+		var denied struct {
+			RetryMS int `json:"retry_ms"`
+		}
+		if err := json.Unmarshal([]byte(sites[0].ask(t, take+"20s", "").body), &denied); err != nil || denied.RetryMS < 20_000 {
+			t.Errorf("the backlog is %d ms: %v", denied.RetryMS, err)
+		}
+		if a := sites[0].ask(t, fmt.Sprint(take, 11*denied.RetryMS, "ms"), ""); !strings.Contains(a.body, "true") {
+			t.Errorf("got %v", a)
+		}
+		served.Store(true)
+		rivals.Wait()
 	})
 }
