@@ -35,6 +35,7 @@ type taker struct {
 	policy queueitem.Policy // identifies suspects
 	acks   *ackBatch        // applied together with the claims; may be nil
 	proxy  CommitFunc       // writes the claims for another session; nil for the client's own
+	look   queueitem.Look   // what the worker's earlier takes have seen
 
 	nextRun time.Time // when to look at the schedules again; zero if there are none
 }
@@ -47,7 +48,30 @@ type freeItem struct {
 }
 
 // take claims the first items that are neither claimed nor assigned to another consumer's ticket.
-func (t *taker) take(ctx context.Context) (_ []*Delivery, err error) {
+func (t *taker) take(ctx context.Context) ([]*Delivery, error) {
+	if t.acks.hasPending() && t.look.IsValid() {
+		jobs, err := t.takeUncontended(ctx)
+		if jobs != nil || err != nil && !isConflict(err) {
+			return jobs, err
+		}
+	}
+	t.look.Forget()
+	return t.lookAndTake(ctx)
+}
+
+// takeUncontended claims the first free items. It fails with a conflict if there are tickets.
+func (t *taker) takeUncontended(ctx context.Context) ([]*Delivery, error) {
+	free, _, err := t.free(ctx, t.count)
+	if len(free) == 0 {
+		return nil, err
+	}
+	return t.claim(ctx, t.batch(free), client.AbsentOp(t.tickets()))
+}
+
+func (q *Queue) tickets() string { return nodepath.Join(q.path, ticketsName) }
+
+// lookAndTake is like take, but always runs the schedules and looks for tickets.
+func (t *taker) lookAndTake(ctx context.Context) (_ []*Delivery, err error) {
 	if t.nextRun, err = t.runSchedules(ctx); err != nil {
 		return nil, err
 	}
@@ -56,15 +80,20 @@ func (t *taker) take(ctx context.Context) (_ []*Delivery, err error) {
 		return nil, err
 	}
 	free = t.batch(free)
-	tickets := nodepath.Join(t.path, ticketsName)
+	tickets := t.tickets()
 	_, contended, err := t.c.Exists(ctx, tickets, local)
 	if err != nil && !errors.Is(err, client.ErrNoAuth) {
 		return nil, err
 	}
 	if err == nil && !contended {
+		// A worker that had to wait for its jobs would usually find none, and then list them twice.
+		if t.acks.hasPending() {
+			t.look.Renew(t.nextRun)
+		}
 		if jobs, err := t.claim(ctx, free, client.AbsentOp(tickets)); !isConflict(err) {
 			return jobs, err
 		}
+		t.look.Forget()
 	}
 	entered, err := t.joinLine(ctx, tickets, ticketPrefix, ticketData(len(free)))
 	if errors.Is(err, client.ErrNoAuth) {

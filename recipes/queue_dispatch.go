@@ -25,6 +25,7 @@ type dispatcher struct {
 	freed     chan freedSlot
 	exchanged chan exchanged
 	jobs      sync.WaitGroup
+	looks     queueitem.Looks // shared with the exchanges
 
 	busy           int         // slots in use
 	finished       []freedSlot // their jobs wait for the next exchange
@@ -118,6 +119,7 @@ func (d *dispatcher) startExchange() {
 func (d *dispatcher) exchange(finished []freedSlot, take int) exchanged {
 	e := exchanged{takes: take > 0, acks: len(finished) > 0}
 	t := d.queue.newTaker(take, d.policy)
+	t.look = d.looks.Of(d.queue.path)
 	if !e.acks {
 		e.jobs, e.err = t.takeOrWait(d.taking)
 		return e

@@ -42,6 +42,7 @@ func (q *Queue) ExchangeFor(ctx context.Context, e Exchange, commit CommitFunc) 
 	}
 	t := q.newTaker(e.Take, queueitem.Policy{MaxAttempts: int64(e.MaxAttempts)})
 	t.proxy, t.acks = commit, newAckBatch(claims)
+	t.look = queueitem.LookOf(ctx)
 	var jobs []*Delivery
 	switch {
 	case e.Take == 0:
@@ -94,11 +95,14 @@ func newAckBatch(claims []node) *ackBatch {
 	return b
 }
 
+// hasPending reports whether an acknowledgment has no outcome yet. b may be nil.
+func (b *ackBatch) hasPending() bool { return b != nil && len(b.pending) > 0 }
+
 // commitWith applies the pending acknowledgments and ops, and returns the results of ops. If the
 // service rejects an acknowledgment, it records that and tries again without it. b may be nil.
 func (b *ackBatch) commitWith(ctx context.Context, commit CommitFunc, ops []client.Op) ([]client.Result, error) {
 	const opsPerAck = 2
-	for b != nil && len(b.pending) > 0 {
+	for b.hasPending() {
 		all := make([]client.Op, 0, opsPerAck*len(b.pending)+len(ops))
 		for _, i := range b.pending {
 			all = append(all, b.claims[i].checkOp(), client.DeleteTreeOp(nodepath.Parent(b.claims[i].path)))

@@ -16,6 +16,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -173,4 +174,62 @@ func TestWaitingWorkersAddNoCost(t *testing.T) {
 	if many > 1.2*few {
 		t.Error("the difference exceeds 20%")
 	}
+}
+
+// requestsServed returns how many requests of the given kinds, a regular expression, s has served.
+func requestsServed(s *server.Server, kinds string) (n int) {
+	var metrics strings.Builder
+	s.WriteMetrics(&metrics)
+	for _, m := range regexp.MustCompile(`(?m)^coxswain_requests_total.*"(?:`+kinds+`)".* (\d+)$`).FindAllStringSubmatch(metrics.String(), -1) {
+		count, _ := strconv.Atoi(m[1])
+		n += count
+	}
+	return n
+}
+
+func TestBusyWorkerReadsOncePerExchange(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const jobs = 400
+		cluster := servertest.StartVirtual(t, 1)
+		c := cluster.Client(t)
+		q := recipes.NewQueue(c, "/q")
+		fillQueue(t, c, q, jobs)
+		before, done := requestsServed(cluster.Server(0), "children|exists"), make(chan struct{})
+		defer consume(t, q, recipes.WorkerOptions{}, func(_ context.Context, job *recipes.Delivery) error {
+			if string(job.Data()) == strconv.Itoa(jobs-1) {
+				close(done)
+			}
+			return nil
+		})()
+		<-done
+		if reads := requestsServed(cluster.Server(0), "children|exists") - before; reads < jobs || reads > jobs*5/4 {
+			t.Errorf("%d jobs took %d reads", jobs, reads)
+		}
+	})
+}
+
+func TestScheduleRunsBesideABusyWorker(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		c := view(t, tree(t))
+		q := recipes.NewQueue(c, "/q")
+		fillQueue(t, c, q, 900)
+		late := make(chan time.Duration, 100)
+		defer consume(t, q, recipes.WorkerOptions{}, func(_ context.Context, job *recipes.Delivery) error {
+			if !job.Due().IsZero() {
+				late <- time.Since(job.Due())
+			}
+			time.Sleep(5 * time.Millisecond) // virtual
+			return nil
+		})()
+		time.Sleep(100 * time.Millisecond) // virtual
+		must(t, q.Schedule(within(t), "s", "* * * * * *", "", nil, recipes.Priority(0)))
+		for range 3 {
+			if by := <-late; by > 100*time.Millisecond {
+				t.Errorf("a run was %v late", by)
+			}
+		}
+		if n, err := q.Len(within(t)); n < 100 {
+			t.Errorf("the worker was not busy, with %d jobs left: %v", n, err)
+		}
+	})
 }

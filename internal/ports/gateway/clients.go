@@ -19,6 +19,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -151,6 +152,7 @@ type shared struct {
 	lasting bool                 // the session was opened by an HTTP user, and outlives this client
 	reader  bool                 // the client only reads for feeds, and is closed with its last feed
 	end     atomic.Pointer[peer] // the server's end of the client's latest connection
+	looks   queueitem.Looks      // of the session's queue workers
 
 	// Guarded by clients.mu.
 	users int         // reference count

@@ -191,7 +191,8 @@ func (b *batch) exchange(w *wait, commit recipes.CommitFunc) ([]recipes.Item, *p
 			e.Ack = append(e.Ack, recipes.Item{Claim: f.hold.path, Fence: f.hold.fence})
 		}
 	}
-	taken, ackErrs, err := recipes.NewQueue(w.client, b.path).ExchangeFor(w.ctx, e, commit)
+	ctx := queueitem.WithLook(w.ctx, b.shared.looks.Of(b.absolute(b.path)))
+	taken, ackErrs, err := recipes.NewQueue(w.client, b.path).ExchangeFor(ctx, e, commit)
 	if err = w.interrupted(err, nil); errors.Is(err, recipes.ErrLost) { // its place among the consumers
 		err = nil
 	}
