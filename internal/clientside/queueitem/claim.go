@@ -70,6 +70,11 @@ func (c Claim) Refund(ctx context.Context) error {
 	return c.replace(ctx, func(i Item) ([]client.Op, error) { return i.refundOps(), nil })
 }
 
+// Skip is like Refund, but has no limit. It is for a consumer that chooses to return the item.
+func (c Claim) Skip(ctx context.Context) error {
+	return c.replace(ctx, func(i Item) ([]client.Op, error) { return i.skipOps(), nil })
+}
+
 // Postpone delays the item without counting the delivery.
 func (c Claim) Postpone(ctx context.Context, delay time.Duration) error {
 	return c.replace(ctx, func(i Item) ([]client.Op, error) { return i.postponeOps(delay) })

@@ -124,18 +124,30 @@ func (i Item) postponeOps(delay time.Duration) ([]client.Op, error) {
 	return i.delayOps(Attempt(i.path, i.stat)-1, max(delay, time.Millisecond)), nil
 }
 
-// refundOps returns the operations that end the item's claim without counting the delivery. The
-// item goes behind the waiting items of its priority, and keeps up to [SuspectInterruptions] of its
-// interruptions. If its ACL cannot be copied or it has had refundsMax refunds, it is only released.
+// refundOps is like [Item.skipOps] for a worker that stops. After refundsMax refunds, the delivery
+// counts as an interrupted attempt.
 func (i Item) refundOps() []client.Op {
-	if i.hidesHashes() || i.refunds() == refundsMax {
+	attempt := Attempt(i.path, i.stat)
+	if i.refunds() == refundsMax {
+		return i.returnOps(attempt+1, refundsMax)
+	}
+	return i.returnOps(attempt, i.refunds()+1)
+}
+
+// skipOps returns the operations that end the item's claim without counting the delivery.
+func (i Item) skipOps() []client.Op { return i.returnOps(Attempt(i.path, i.stat), i.refunds()) }
+
+// returnOps ends the item's claim, so that its next delivery is the given attempt. The item goes
+// behind the waiting items of its priority, and keeps up to [SuspectInterruptions] of its
+// interruptions. If its ACL cannot be copied, it is only released.
+func (i Item) returnOps(attempt, refunds int64) []client.Op {
+	if i.hidesHashes() {
 		return []client.Op{i.releaseOp()}
 	}
 	stem, _ := Split(i.path)
-	attempt := Attempt(i.path, i.stat)
 	interruptions := min(Interruptions(i.path, attempt), SuspectInterruptions)
 	// [Attempt] expects one child for the delay node that the name implies, and one per interruption.
-	return i.replaceOps(retryPath(stem, attempt-1-interruptions), 1+interruptions, i.refunds()+1)
+	return i.replaceOps(retryPath(stem, attempt-1-interruptions), 1+interruptions, refunds)
 }
 
 // failOps returns the operations that end the item's claim and mark it as failed. They add no node

@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -273,5 +274,67 @@ func TestKeysPausesAndSchedules(t *testing.T) {
 			{"DELETE /v1/queues/q/schedules/s", "", "", 204, ""},
 			{"GET /v1/queues/q/schedules", "", "", 200, `{"schedules":[]}`},
 		})
+	})
+}
+
+func TestRefundedItemAlwaysGoesBehindTheOthers(t *testing.T) {
+	withJobs(t, "", func(t *testing.T, s *site, session string) {
+		for _, batched := range []bool{false, true} {
+			s.expect(t, 201, "POST /v1/queues/q", "a")
+			for refunds := range 14 {
+				want := 1
+				if batched { // as a worker that stops
+					want = max(1, refunds-9)
+				}
+				taken := s.batch(t, "take=1", "", session)
+				if taken.texts() != "a" || taken.Items[0].Attempt != want {
+					t.Fatalf("after %d refunds, got %+v, want attempt %d", refunds, taken.Items, want)
+				}
+				s.expect(t, 201, "POST /v1/queues/q", "b")
+				if batched {
+					s.batch(t, "", taken.finish("refund"), session)
+				} else {
+					s.expect(t, 204, "POST /v1/queues/q/release?refund", "", "Coxswain-Hold: "+taken.Items[0].Hold)
+				}
+				next := s.batch(t, "take=1", "", session)
+				if next.texts() != "b" {
+					t.Fatalf("refund %d left the item in front", refunds+1)
+				}
+				s.batch(t, "", next.finish("ack"), session)
+			}
+			s.batch(t, "", s.batch(t, "take=1", "", session).finish("ack"), session)
+		}
+	})
+}
+
+func TestBusyBatchesSkipReadsButRunSchedules(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, sites := upToDate(t, 1)
+		s := sites[0]
+		session := s.open(t, "?ttl=10m")
+		lookups := func() string {
+			var metrics strings.Builder
+			cluster.Server(0).WriteMetrics(&metrics)
+			return regexp.MustCompile(`(?m)^coxswain_requests_total.*"exists".*$`).FindString(metrics.String())
+		}
+		s.expect(t, 201, "POST /v1/queues/q", "a")
+		taken, skipped := s.batch(t, "take=1", "", session), 0
+		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second))) // virtual; the next run is a second away
+		s.expect(t, 204, "PUT /v1/queues/q/schedules/s?priority=0&cron=*+*+*+*+*+*", "scheduled")
+		for end := time.Now().Add(3 * time.Second); taken.texts() != "scheduled"; {
+			if time.Now().After(end) {
+				t.Fatal("the schedule did not run")
+			}
+			s.expect(t, 201, "POST /v1/queues/q", "a")
+			time.Sleep(10 * time.Millisecond) // virtual
+			before := lookups()
+			taken = s.batch(t, "take=1", taken.finish("ack"), session)
+			if before != "" && lookups() == before {
+				skipped++
+			}
+		}
+		if skipped == 0 {
+			t.Error("every batch looked for tickets")
+		}
 	})
 }

@@ -39,7 +39,7 @@ func postRelease(r *request) error {
 			return stateDelayed, c.Postpone(ctx, delay)
 		})
 	case refunds:
-		_, err = r.endClaim(func(ctx context.Context, c queueitem.Claim) (string, error) { return stateReady, c.Refund(ctx) })
+		_, err = r.endClaim(func(ctx context.Context, c queueitem.Claim) (string, error) { return stateReady, c.Skip(ctx) })
 	case delay > 0:
 		_, err = r.endClaim(func(ctx context.Context, c queueitem.Claim) (string, error) { return stateDelayed, c.Retry(ctx, delay) })
 	default:
