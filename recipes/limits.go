@@ -105,7 +105,7 @@ const (
 	// long an item waits if that consumer has died.
 	queuePollInterval = time.Second
 
-	// queuePollers is how many of a queue's waiting consumers poll in each interval.
+	// queuePollers is how many of a session's waiting consumers poll each queue.
 	queuePollers = 8
 
 	// stopTimeoutDefault is below 30 s because Kubernetes kills a process 30 s after asking it to

@@ -62,6 +62,7 @@ type lineEntry struct {
 	contenders []contender // one per queue
 	alone      bool        // no queue has another contender
 	ahead      int         // number of other nodes in the last queue
+	lineCzxid  client.Zxid // of the last queue
 }
 
 // joinLines adds a contender to each wait queue in one transaction, so processes that join the same
@@ -112,6 +113,7 @@ func createContenders(ctx context.Context, commit CommitFunc, lines []string, pr
 		}
 		entry.contenders = append(entry.contenders, me)
 		entry.ahead = int(parent.Stat.NumChildren) - len(prefixes)
+		entry.lineCzxid = parent.Stat.Czxid
 		entry.alone = entry.alone && entry.ahead == 0
 	}
 	return entry, nil

@@ -31,7 +31,8 @@ import (
 //	/jobs/tickets/ticket-0000000004   a consumer that is claiming an item, under contention only
 //
 // Only the first waiting consumer watches the items, and it wakes one other consumer per additional
-// item. A few of the others poll each second, so a dead consumer does not stall the queue.
+// item. A few of each session's other consumers poll each second, so dead consumers do not stall
+// the queue.
 //
 // An item added by Put or [Queue.PutOp] remains until acknowledged. No other consumer receives it
 // until the context of its [Delivery] is canceled. If the consumer crashes or releases the item,

@@ -321,6 +321,32 @@ func TestQueueSkipsDeadIdleConsumers(t *testing.T) {
 	})
 }
 
+func TestQueueSkipsManyDeadIdleConsumersWithinASecond(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		const dead, live = 200, 10 // more live ones than poll at a time
+		c, path, ctx := dial(t), tree(t), within(t)
+		for range dead {
+			createSequential(t, c, path+"/consumers/take-")
+		}
+		q, taken := recipes.NewQueue(c, path), make(chan error, 1)
+		for range live {
+			go func() { taken <- errorOf(q.Take(ctx)) }()
+		}
+		poll.Eventually(t, "the consumers wait", func() bool {
+			n, _ := q.Consumers(ctx)
+			return n == dead+live
+		})
+		for range live {
+			must(t, errorOf(q.Put(ctx, nil)))
+			began := time.Now()
+			must(t, <-taken)
+			if took := time.Since(began); took > 1200*time.Millisecond {
+				t.Errorf("an item waited for %v", took)
+			}
+		}
+	})
+}
+
 // Consumers that take at the same time get the first items between them, also beside a dead
 // consumer's ticket, which must not strand an item.
 func TestQueueContendedTakesKeepOrder(t *testing.T) {

@@ -2,7 +2,6 @@ package recipes
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -33,7 +32,7 @@ func (t *taker) await(ctx context.Context) ([]*Delivery, error) {
 	defer withdraw(ctx, t.c, entered.contenders) // lets the next consumer watch for items
 	me := entered.contenders[0]
 	if !entered.alone {
-		if jobs, err := t.awaitTurn(ctx, me, entered.ahead); jobs != nil || err != nil {
+		if jobs, err := t.awaitTurn(ctx, me, entered.lineCzxid); jobs != nil || err != nil {
 			return jobs, err
 		}
 	}
@@ -105,7 +104,7 @@ func (t *taker) consumersWithItems(ctx context.Context, me contender) []client.C
 // awaitTurn waits until me is the first consumer, and then returns nil. While waiting it also polls
 // for items, and returns early if it claims one. Polling is needed because only the first consumer
 // watches the items, and a dead consumer stays first until its session expires.
-func (t *taker) awaitTurn(ctx context.Context, me contender, ahead int) ([]*Delivery, error) {
+func (t *taker) awaitTurn(ctx context.Context, me contender, line client.Zxid) ([]*Delivery, error) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	waiting, cancel := context.WithCancel(ctx)
@@ -123,13 +122,18 @@ func (t *taker) awaitTurn(ctx context.Context, me contender, ahead int) ([]*Deli
 		w.close()
 		first <- err
 	})
+	p := poller{group: pollGroup{me.owner, line, me.line}}
+	defer p.leave()
 	var failures retrylog.Streak
 	for {
 		select {
 		case err := <-first:
 			return nil, err
 		case <-woken:
-		case <-time.After(pollPause(ahead)):
+		case <-time.After(queuePollInterval):
+			if !p.mayPoll() {
+				continue
+			}
 		}
 		// An outage does not fail a waiting Take.
 		jobs, err := t.take(patience.Endless(ctx))
@@ -138,17 +142,6 @@ func (t *taker) awaitTurn(ctx context.Context, me contender, ahead int) ([]*Deli
 		}
 		failures.Note("take", t.path, err)
 	}
-}
-
-// pollPause returns how long a consumer that joined behind ahead others waits before it polls. In a
-// long wait queue the pauses are random, so that all consumers together poll about queuePollers
-// times per interval, however many there are and whenever they joined.
-func pollPause(ahead int) time.Duration {
-	if ahead <= queuePollers {
-		return queuePollInterval
-	}
-	intervals := rand.ExpFloat64() * float64(ahead) / queuePollers
-	return time.Duration(max(intervals, 1) * float64(queuePollInterval))
 }
 
 // concerns reports whether there may be an item to take after an event.
