@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 )
 
@@ -34,27 +33,14 @@ func (q *Queue) Failures(ctx context.Context, id string) (failures []Failure, _ 
 	return failures, failed("failures", q.path, err)
 }
 
-// Failed is like [Queue.Items] for the items in the state [ItemFailed], but is not a snapshot. It does
-// not read the other items.
+// Failed is like [Queue.Items] for the items that [Queue.Requeue] accepts: those in the state
+// [ItemFailed], and those that came to q as their [WorkerOptions.FailedQueue].
 func (q *Queue) Failed(ctx context.Context) iter.Seq2[ItemInfo, error] {
 	return func(yield func(ItemInfo, error) bool) {
-		var unreadable bool
-		for child, err := range q.children(ctx, queueitem.FailedPrefix, client.WithStats()) {
-			if err != nil {
-				yield(ItemInfo{}, failed("list", q.path, err))
+		for item, err := range q.Items(ctx) {
+			if (err != nil || queueitem.HasFailed(item.Path)) && !yield(item, err) {
 				return
 			}
-			if isUnreadable(child) {
-				unreadable = true
-				continue
-			}
-			item := newItemInfo(client.Entry{Path: nodepath.Join(q.items(), child.Name), Stat: child.Stat})
-			if item.State == ItemFailed && !yield(item, nil) {
-				return
-			}
-		}
-		if unreadable {
-			yield(ItemInfo{}, failed("list", q.path, unreadableError(q.items())))
 		}
 	}
 }

@@ -69,6 +69,9 @@ func TestFailedJobKeepsItsIDAndErrors(t *testing.T) {
 			if got.ID() != id || got.Origin() != "/q" || got.Priority != 3 || got.State != want.State || got.Attempts != want.Attempts {
 				t.Errorf("%s became %+v", id, got)
 			}
+			if failed := awaitFailed(t, holder, 1)[0]; failed.ID() != id {
+				t.Errorf("%s is listed as %+v", id, failed)
+			}
 			if got := errorsOf(t, holder, id); !slices.Equal(got, []string{"2 <e2>", "3 <e3>", "4 <e4>", "5 <e5>", "6 <e6>"}) {
 				t.Errorf("the errors are %q", got)
 			}

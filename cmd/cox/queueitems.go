@@ -14,6 +14,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -86,8 +87,10 @@ func (c *call) listFailed(queue string) error {
 // failedItems returns the items that have failed in queue, or in a queue whose failed queue it is.
 func (c *call) failedItems(queue string) ([]recipes.ItemInfo, error) {
 	items, err := c.queueItems(queue)
-	return slices.DeleteFunc(items, func(i recipes.ItemInfo) bool { return i.State != recipes.ItemFailed && i.From() == "" }), err
+	return slices.DeleteFunc(items, func(i recipes.ItemInfo) bool { return !canRequeue(i) }), err
 }
+
+func canRequeue(i recipes.ItemInfo) bool { return queueitem.HasFailed(i.Path) }
 
 // printItems prints items as JSON, or as a table in which cells follow each item's ID.
 func (c *call) printItems(queue string, items []recipes.ItemInfo, heading []string, cells func(*listedItemRecord) []string) error {

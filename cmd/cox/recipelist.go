@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -79,7 +79,7 @@ func (c *call) queueList(folder string) error {
 			queue := recipes.NewQueue(cl, at)
 			length, lengthErr := queue.Len(ctx)
 			waiting, waitingErr := queue.Consumers(ctx)
-			failed, failedErr := countFailed(ctx, queue)
+			failed, failedErr := queueitem.CountFailed(ctx, cl, at)
 			paused, pausedErr := queue.Paused(ctx)
 			r.Queues[i] = queueSummary{strings.TrimPrefix(at, layout.QueuesRoot+"/"), at, length, waiting, failed, paused}
 			return cmp.Or(lengthErr, waitingErr, failedErr, pausedErr)
@@ -92,16 +92,6 @@ func (c *call) queueList(folder string) error {
 		return err
 	}
 	return fmt.Errorf("the list may be incomplete: %s has unreadable nodes or too many; list a folder below it", folder)
-}
-
-func countFailed(ctx context.Context, queue *recipes.Queue) (n int64, _ error) {
-	for _, err := range queue.Failed(ctx) {
-		if err != nil {
-			return n, err
-		}
-		n++
-	}
-	return n, nil
 }
 
 type configListRecord struct {

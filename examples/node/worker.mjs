@@ -6,7 +6,7 @@ const stopping = new AbortController();
 process.once("SIGTERM", () => stopping.abort());
 
 const client = new Client();
-const options = { concurrency: 8, maxAttempts: 5, failedQueue: "failed", stop: stopping.signal };
+const options = { concurrency: 8, maxAttempts: 5, stop: stopping.signal };
 await client.consume("jobs", async (job) => { // an error affects only this job
   const path = `/results/${encodeURIComponent(job.text)}`;
   const store = op.create(path, job.text.toUpperCase(), { parents: true, ifAbsent: true });

@@ -12,4 +12,4 @@ def handle(job: Item) -> None:  # an error affects only this job
 stop = threading.Event()
 signal.signal(signal.SIGTERM, lambda *_: stop.set())
 with Client() as client:
-    client.consume("jobs", handle, concurrency=8, max_attempts=5, failed_queue="failed", stop=stop)
+    client.consume("jobs", handle, concurrency=8, max_attempts=5, stop=stop)

@@ -29,7 +29,7 @@ func main() {
 			return
 		}
 	}
-	options := recipes.WorkerOptions{Concurrency: 8, MaxAttempts: 5, FailedQueue: "/queues/failed"}
+	options := recipes.WorkerOptions{Concurrency: 8, MaxAttempts: 5}
 	if err := jobs.Consume(ctx, handle, options); err != nil {
 		log.Print(err)
 	}

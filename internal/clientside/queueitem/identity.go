@@ -56,6 +56,12 @@ func From(p string) string {
 	return ""
 }
 
+// HasFailed reports whether the item at p has failed, in its queue or in the one that it came [From].
+func HasFailed(p string) bool {
+	_, failed := Unfailed(p)
+	return failed || From(p) != ""
+}
+
 func identify(p string) (id, from string) {
 	p, _ = Unfailed(p)
 	stem, _ := Split(p)

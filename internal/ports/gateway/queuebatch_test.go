@@ -240,6 +240,7 @@ func TestFailPostponeAndRequeue(t *testing.T) {
 			{"POST /v1/queues/q/fail?to=f", "", take(1), 200, `"failed"`},
 			{"GET /v1/queues/f/items", "", "", 200, `"origin":"/queues/q","from":"/queues/q","errors":[{"attempt":1,`},
 			{"GET /v1/queues/f/items", "", "", 200, `"error":"second"}]`},
+			{"GET /v1/queues/f/items?state=failed", "", "", 200, `"from":"/queues/q"`},
 			{"POST /v1/queues/f/requeue", body, "", 204, ""},
 			{"POST /v1/queues/f/requeue", body, "", 404, ""},
 		})

@@ -30,7 +30,7 @@ const (
 
 var (
 	itemStates = []string{stateReady, string(recipes.ItemClaimed), stateDelayed, stateFailed, string(recipes.ItemBlocked)}
-	stateParam = param{"state", "list only the items in this state", enum(itemStates...)}
+	stateParam = param{"state", "list only the items in this state; failed includes those that failed in another queue", enum(itemStates...)}
 )
 
 var queueItemRoutes = []route{
@@ -260,10 +260,14 @@ func getItems(r *request) error {
 			return err
 		}
 		answer.Counts.add(item)
-		if only != "" && only != string(item.State) {
+		group := item.State
+		if only == stateFailed && queueitem.HasFailed(item.Path) {
+			group = recipes.ItemFailed
+		}
+		if only != "" && only != string(group) {
 			continue
 		}
-		if item.State == recipes.ItemReady {
+		if group == recipes.ItemReady {
 			// An item without a rank has become ready since the ranks were read. Rank it last.
 			if rank[item.Name] == 0 && len(rank) < readyListedMax {
 				rank[item.Name] = len(rank) + 1
@@ -272,7 +276,7 @@ func getItems(r *request) error {
 				ready = append(ready, item)
 			}
 		} else if itemCursor(item) > after {
-			listed[item.State] = addToPage(listed[item.State], item)
+			listed[group] = addToPage(listed[group], item)
 		}
 	}
 	slices.SortFunc(ready, func(a, b recipes.ItemInfo) int { return cmp.Compare(rank[a.Name], rank[b.Name]) })
