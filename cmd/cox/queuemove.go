@@ -50,8 +50,24 @@ func (c *call) requeueItems(from string) error {
 	case !all:
 		return requeue(c.Args[2])
 	}
-	items, listErr := c.failedItems(from)
-	return cmp.Or(moveEach(from, items, requeue), listErr)
+	items, listErr := c.queueItems(from)
+	var failed []recipes.ItemInfo
+	var skipped int64
+	for _, item := range items {
+		switch {
+		case canRequeue(item):
+			failed = append(failed, item)
+		case item.Origin() != from:
+			skipped++
+		}
+	}
+	if len(failed) == 0 { // release 0.10.0 records no origin when it moves a job to a failed queue
+		skipped = int64(len(items))
+	}
+	if skipped > 0 {
+		c.out.Note("%s not requeued: not failed, or moved here without a record of the failure; see queue move", render.Count(skipped, "job"))
+	}
+	return cmp.Or(moveEach(from, failed, requeue), listErr)
 }
 
 func (c *call) moveItems(from string) error {
@@ -79,19 +95,29 @@ func (c *call) moveItems(from string) error {
 		return move(c.Args[2])
 	}
 	items, listErr := c.queueItems(from)
-	var origins []string
-	for _, item := range items {
-		origins = append(origins, item.Origin())
-	}
-	slices.Sort(origins)
-	if origins = slices.Compact(origins); len(origins) > 1 {
-		return fmt.Errorf("nothing was moved: the jobs come from several queues (%s); use queue requeue --all, or move them by ID", some(origins))
-	}
 	unfailed := slices.DeleteFunc(slices.Clone(items), func(i recipes.ItemInfo) bool { return i.State == recipes.ItemFailed })
+	if err := checkOneSource(unfailed); err != nil {
+		return err
+	}
 	if failed := len(items) - len(unfailed); failed > 0 {
 		c.out.Note("%s not moved; requeue them first, or move them by ID", render.Count(int64(failed), "failed job"))
 	}
 	return cmp.Or(moveEach(from, unfailed, move), listErr)
+}
+
+// checkOneSource rejects moving items together if some of them failed in another queue than the rest
+// came from. Items that were only moved may be mixed, because they have no queue to return to.
+func checkOneSource(items []recipes.ItemInfo) error {
+	var sources []string
+	for _, item := range items {
+		sources = append(sources, cmp.Or(item.From(), item.Origin()))
+	}
+	slices.Sort(sources)
+	sources = slices.Compact(sources)
+	if len(sources) > 1 && slices.ContainsFunc(items, canRequeue) {
+		return fmt.Errorf("nothing was moved: the jobs come from several queues (%s); use queue requeue --all, or move them by ID", some(sources))
+	}
+	return nil
 }
 
 // moveEach calls move for a snapshot of items, so that it ends even if workers keep moving them back.
