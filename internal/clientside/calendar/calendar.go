@@ -32,7 +32,7 @@ func Parse(expression, zone string) (Calendar, error) {
 	case strings.Contains(expression, "@every"):
 		err = errors.New("@every has no fixed due times; use a step such as */5")
 	default:
-		walls, err = parser.Parse("TZ=UTC " + strings.Join(fields, " "))
+		walls, err = parser.Parse("TZ=UTC " + strings.Join(withSundayAsZero(fields), " "))
 	}
 	if err != nil {
 		return Calendar{}, fmt.Errorf("invalid cron expression %q: %w", expression, err)
