@@ -31,7 +31,8 @@ import (
 //	/jobs/tickets/ticket-0000000004   a consumer that is claiming an item, under contention only
 //
 // Only the first waiting consumer watches the items, and it wakes one other consumer per additional
-// item. A few of the others poll each second, so a dead consumer does not stall the queue.
+// item. A few of each session's other consumers poll each second, so dead consumers do not stall
+// the queue.
 //
 // An item added by Put or [Queue.PutOp] remains until acknowledged. No other consumer receives it
 // until the context of its [Delivery] is canceled. If the consumer crashes or releases the item,
@@ -116,7 +117,8 @@ func Priority(p int) PutOption { return func(o *putOptions) { o.priority = p } }
 // the other operations still apply.
 //
 // The queue keeps the key for the first item's delay plus keep, or five minutes if keep is 0, even if
-// the item finishes earlier. Below feature level 16, the write fails with [client.ErrUnimplemented].
+// the item finishes earlier; [Queue.Cancel] deletes it. Below feature level 16, the write fails with
+// [client.ErrUnimplemented].
 func Key(key string, keep time.Duration) PutOption {
 	return func(o *putOptions) { o.keyed, o.key, o.keep = true, key, cmp.Or(keep, keyKeepDefault) }
 }
