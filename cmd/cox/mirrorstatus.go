@@ -119,7 +119,7 @@ func (r *mirrorRecord) lastCurrent() string {
 	}
 	when := time.UnixMilli(r.CurrentAsOfMS).UTC().Format(time.RFC3339)
 	if r.Lossless {
-		return when + ", at the switch-over; only ephemeral nodes and leased keys stayed behind"
+		return when + ", at the switch-over; only ephemeral nodes stayed behind"
 	}
 	if r.PromotionLagMS != nil {
 		when += fmt.Sprintf(", %v before the promotion", time.Duration(*r.PromotionLagMS)*time.Millisecond)
