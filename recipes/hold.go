@@ -158,9 +158,9 @@ func (h *Hold) Err() error {
 	return nil
 }
 
-// Fence returns the fencing token, the zxid that created the hold's node. It is unique across the
-// service and exceeds all earlier tokens for the same lock, even if the lock's path was deleted and
-// recreated.
+// Fence returns the fencing token, the zxid that created the hold's node. It exceeds all earlier
+// tokens for the same lock or job, even if the lock's path was deleted and recreated. It is unique
+// across the service, except that jobs which a worker claims together share one.
 func (h *Hold) Fence() client.Zxid { return h.nodes[0].czxid }
 
 // Path returns the path of the hold's first or only node.
