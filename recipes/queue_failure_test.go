@@ -69,6 +69,9 @@ func TestFailedJobKeepsItsIDAndErrors(t *testing.T) {
 			if got.ID() != id || got.Origin() != "/q" || got.Priority != 3 || got.State != want.State || got.Attempts != want.Attempts {
 				t.Errorf("%s became %+v", id, got)
 			}
+			if failed := awaitFailed(t, holder, 1)[0]; failed.ID() != id {
+				t.Errorf("%s is listed as %+v", id, failed)
+			}
 			if got := errorsOf(t, holder, id); !slices.Equal(got, []string{"2 <e2>", "3 <e3>", "4 <e4>", "5 <e5>", "6 <e6>"}) {
 				t.Errorf("the errors are %q", got)
 			}
@@ -184,6 +187,39 @@ func TestFailedJobsDrainAtAFullQuota(t *testing.T) {
 		awaitLen(t, q, 0)
 		awaitFailed(t, q, 0)
 	})
+}
+
+func TestErrorsGiveWayToOtherWrites(t *testing.T) {
+	for name, c := range map[string]struct {
+		spec admin.NamespaceSpec
+		jobs int
+	}{
+		"nodes": {admin.NamespaceSpec{Nodes: 1000}, 480}, // their delay nodes just fit
+		"bytes": {admin.NamespaceSpec{Bytes: 16 << 10}, 200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				team := newLimitedTeam(t, 1)
+				team.limit(c.spec)
+				member := team.member()
+				q := recipes.NewQueue(member, teamRoot+"/q")
+				fillQueue(t, member, q, c.jobs)
+				var last string
+				for range c.jobs {
+					job, err := q.TryTake(within(t))
+					must(t, err)
+					must(t, errorOf(job.PutBack(within(t), errors.New(strings.Repeat("e", 500)), recipes.WorkerOptions{RetryDelay: time.Hour})))
+					last = job.ID()
+				}
+				if len(errorsOf(t, q, last)) != 1 {
+					t.Error("the latest error is missing, although it fits")
+				}
+				for range 10 {
+					put(t, q, strings.Repeat("d", 1000))
+				}
+			})
+		})
+	}
 }
 
 func TestErrorsHaveTheJobsACL(t *testing.T) {
