@@ -330,7 +330,7 @@
 //     heartbeat response, which Raft is assumed to ignore. Otherwise a leader whose heartbeats
 //     arrive but whose entries do not would never be replaced. Checked by stuck-leader-stays.
 //
-// These assumptions improve speed. bench/README.md has measurements with and without each of them:
+// These assumptions improve speed:
 //
 //   - transport/window.go: The code assumes that an append remains valid when entries are stripped
 //     from it, and that an injected Unreachable message stops the leader from reading ahead. As a
