@@ -16,7 +16,8 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import ConnectionLoss, NoNodeError, SessionExpiredError
 from kazoo.recipe.lock import Lock
 
-# With these patterns kazoo also waits for Go, cox and HTTP contenders.
+# Go, cox and HTTP contenders need a compatibility mode to share a lock with kazoo. At feature
+# level 15 the server admits them without one, and these patterns make kazoo wait for them.
 NATIVE_CONTENDERS = ["lock-", "read-", "candidate-"]
 
 

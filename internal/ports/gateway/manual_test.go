@@ -1,25 +1,27 @@
 package gateway
 
 import (
+	"fmt"
 	"os"
 	"regexp"
-	"strings"
 	"testing"
 )
 
-func TestManualListsEveryRoute(t *testing.T) {
+func TestManualListsErrorCodesWithTheirStatus(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/http.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The manual writes the wildcard {path...} as PATH.
-	wildcards := regexp.MustCompile(`\{.*?\}`)
-	for _, r := range routes() {
-		path := wildcards.ReplaceAllStringFunc(r.path, func(w string) string {
-			return strings.ToUpper(strings.Trim(w, "{.$}"))
-		})
-		if entry := "`" + r.method + " " + path + "`"; !strings.Contains(string(page), entry) {
-			t.Errorf("docs/http.md does not list %s", entry)
+	want := map[string]int{}
+	for code, status := range statuses {
+		want[code.Name()] = status
+	}
+	for _, p := range recipeProblems {
+		want[p.Code] = p.Status
+	}
+	for code, status := range want {
+		if row := fmt.Sprintf("(?m)^\\| `%s` \\| [0-9, ]*%d", code, status); !regexp.MustCompile(row).Match(page) {
+			t.Errorf("docs/http.md has no row for %s with status %d", code, status)
 		}
 	}
 }
