@@ -18,14 +18,14 @@ export GOFLAGS := $(strip $(SHARED_FLAGS) $(filter-out $(SHARED_FLAGS),$(shell $
 
 # Tools are pinned, so that a new release cannot break an old commit.
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
-APIDIFF = golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
-NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2
+APIDIFF = golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
+NFPM = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
 ACTIONLINT = github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
-GOVULNCHECK = golang.org/x/vuln/cmd/govulncheck@v1.10.0
-AXE = axe-core@4.14.1
-RUFF = ruff==0.14.0
-MYPY = mypy==1.18.2
-PYTEST = pytest==8.4.2
+GOVULNCHECK = golang.org/x/vuln/cmd/govulncheck@v1.11.0
+AXE = axe-core@4.14.2
+RUFF = ruff==0.17.9
+MYPY = mypy==2.5.0
+PYTEST = pytest==9.2.0
 TYPEDOC = typedoc@0.28.20 typedoc-plugin-markdown@4.14.1 typescript@5.9.3
 GEVENT = gevent==26.9.0
 JS_TOOLS = eslint@9.39.5 @eslint/js@9.39.5 typescript-eslint@8.46.0 typescript@5.9.3 @types/node@20.19.43

@@ -207,7 +207,7 @@ bench-clients: ## compare the Python client with kazoo on ZooKeeper (needs zooke
 	$(GO) test -vet=off -tags interop ./internal/test/clients -run '^$$' -bench Kazoo -benchtime 5x
 
 .PHONY: bench-jobs
-BULLMQ = bullmq@6.9.0 ioredis@6.2.0
+BULLMQ = bullmq@6.9.14 ioredis@6.2.0
 bench-jobs: binaries clients ## compare the workers' CPU time per job with BullMQ's (needs redis-server); JOBS_FLAGS=--help lists the options
 	mkdir -p bin/_bench-jobs && cp bench/jobs/workers/* bin/_bench-jobs
 	npm install --silent --no-audit --no-save --prefix bin/_bench-jobs $(BULLMQ) ./bin/_clients/*.tgz
