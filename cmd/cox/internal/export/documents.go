@@ -2,12 +2,11 @@ package export
 
 import (
 	"bytes"
+	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/go-json-experiment/json/jsontext"
-	json "github.com/go-json-experiment/json/v1"
 )
 
 // documents reads a sequence of etcd responses or Consul exports, up to the end of the input.

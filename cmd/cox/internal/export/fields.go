@@ -2,11 +2,10 @@ package export
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // fieldsMax limits the fields per object, and thus the cost of checking for duplicates. No
