@@ -151,7 +151,7 @@ CORE = $(addprefix ./,znode session wire internal/core/state internal/core/watch
 # are instrumented.
 RACE_GO = CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO)
 RACE = $(TOOLEXEC) -race -gcflags='crypto/internal/fips140/...=-dwarf=false -race=false' \
-	-gcflags='golang.org/x/crypto/argon2=-dwarf=false -race=false' -overlay "$$($(GO) run ./internal/test/overlay/make race)"
+	-gcflags='golang.org/x/crypto/argon2=-dwarf=false -race=false'
 # A race-enabled process otherwise sleeps for a second before it exits.
 RACE_TEST = GORACE=atexit_sleep_ms=0 $(RACE_GO) test $(RACE) -vet=off
 

@@ -87,7 +87,6 @@
 //   - The in-memory network has no host names or wildcard addresses. For a ZooKeeper client, pass
 //     an option that sets ZooKeeperAddr to 127.0.0.1:0, and dial the server's ZooKeeperAddr with
 //     [Cluster.DialContext].
-//   - With -race, Go 1.26 occasionally crashes in a bubble's timers. -cpu 1 avoids that.
 //
 // # Concurrency
 //

@@ -20,28 +20,29 @@ func addressFree() []Replacement {
 			New:  "	c.elemtype, c.simSerial = elem, simChannels.Add(1)\n",
 		},
 		{ // Use the hash functions that are written in Go, on every processor.
-			File: "GOROOT/runtime/alg.go",
-			Old:  "func initAlgAES() {\n",
-			New: `func initAlgAES() {
-	for i := range hashkey {
-		hashkey[i] = uintptr(bootstrapRand())
-	}
-}
-
-func _() {
-`,
+			File: "GOROOT/internal/runtime/maps/runtime_alg.go",
+			Old:  "	// Install AES hash algorithms if the instructions needed are present.\n",
+			New:  "	return\n",
 		},
 		{
-			File: "GOROOT/runtime/hash64.go",
-			Old:  "func memhash64Fallback(p unsafe.Pointer, seed uintptr) uintptr {\n	a := r8(p)\n",
-			New:  "func memhash64Fallback(p unsafe.Pointer, seed uintptr) uintptr {\n	a := simSerial(r8(p))\n",
+			File: "GOROOT/internal/runtime/maps/runtime_hash64.go",
+			Old:  "func memHash64Fallback(k uint64, seed uintptr) uintptr {\n	a := uintptr(k)\n",
+			New: `//go:linkname simSerial
+func simSerial(word uintptr) uintptr
+
+func memHash64Fallback(k uint64, seed uintptr) uintptr {
+	a := simSerial(uintptr(k))
+`,
 		},
 	}
 }
 
 const addressRuntime = `package runtime
 
-import "internal/runtime/atomic"
+import (
+	"internal/runtime/atomic"
+	_ "unsafe" // for go:linkname
+)
 
 var simChannels atomic.Uintptr
 
@@ -53,6 +54,8 @@ var (
 )
 
 // simSerial returns the serial number of a heap address, and any other word unchanged.
+//
+//go:linkname simSerial internal/runtime/maps.simSerial
 func simSerial(word uintptr) uintptr {
 	if gcController.gcPercent.Load() >= 0 || spanOfHeap(word) == nil {
 		return word

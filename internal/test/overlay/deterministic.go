@@ -11,12 +11,12 @@ import (
 // collector is off from the start. Its goroutines can be grouped into simulated processes and
 // preempted. The product's size limits are small enough to reach, and it reports rare branches.
 //
-// It fails with any Go but 1.26. The replacements depend on the runtime's internals, and so does the
+// It fails with any Go but 1.27. The replacements depend on the runtime's internals, and so does the
 // schedule that a seed selects.
 func Deterministic() ([]Replacement, error) {
-	if !isGo126() {
-		return nil, fmt.Errorf("the simulation patches the runtime of Go 1.26 and cannot run with %s; "+
-			"install Go 1.26, put it first in PATH and set GOTOOLCHAIN=local", runtime.Version())
+	if !isGo127() {
+		return nil, fmt.Errorf("the simulation patches the runtime of Go 1.27 and cannot run with %s; "+
+			"install Go 1.27, put it first in PATH and set GOTOOLCHAIN=local", runtime.Version())
 	}
 	return slices.Concat(seeded(), isolated(), addressFree(), processes(), preemptible(), scaled(), probed()), nil
 }
@@ -160,8 +160,8 @@ func simRestore(state uint64) { simState = state }
 		},
 		{ // When the runtime needs another thread depends on the machine.
 			File: "GOROOT/runtime/rand.go",
-			Old:  "	mp.cheaprand = rand()\n",
-			New:  "	mp.cheaprand = uint64(nanotime())\n",
+			Old:  "	mp.cheaprand = uint32(rand())\n	mp.cheaprand64 = rand()\n",
+			New:  "	mp.cheaprand, mp.cheaprand64 = uint32(nanotime()), uint64(nanotime())\n",
 		},
 		{ // Memory is given back between runs.
 			File: "GOROOT/runtime/proc.go",

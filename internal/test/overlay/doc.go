@@ -4,18 +4,15 @@
 //
 //	GOROOT/src, the project ──▶ Replacement: file, old text, new text ──▶ changed copies + overlay.json ──▶ go test -overlay
 //
-// There are three sets. [Deterministic] makes a testing/synctest bubble run the same way for the same
+// There are two sets. [Deterministic] makes a testing/synctest bubble run the same way for the same
 // seed: the runtime's random choices (select, map iteration, simultaneous timers, math/rand) come
 // from a seeded stream, real time preempts no goroutine, and no hash depends on an address. It adds
 // simulated processes, which can be stopped, killed and preempted, scales down the product's size
 // limits, counts its rare branches, and exposes a few steps of the log. [WallClock] shifts the wall
-// clock of a running program by the content of a file. [Race] fixes a crash of the race detector.
+// clock of a running program by the content of a file.
 // Callers can add replacements, such as planted bugs.
 //
-// Go 1.26's race detector can crash when two goroutines of a bubble receive from expired timers at
-// once. make race applies the overlay; plain go test -race does not.
-//
-// [Deterministic] needs Go 1.26. The Go tree must be installed: the go command refuses to replace
+// [Deterministic] needs Go 1.27. The Go tree must be installed: the go command refuses to replace
 // files of a toolchain that GOTOOLCHAIN has downloaded into the module cache.
 //
 // # What it does not do

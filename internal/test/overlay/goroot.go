@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// isGo126 reports whether this program, and so the go command that runs it, is from Go 1.26.
-func isGo126() bool {
+// isGo127 reports whether this program, and so the go command that runs it, is from Go 1.27.
+func isGo127() bool {
 	release, _, _ := strings.Cut(runtime.Version(), " ") // experiments may follow
-	return version.Lang(release) == "go1.26"
+	return version.Lang(release) == "go1.27"
 }
 
 // goRoot asks the Go command in PATH, which is the one that will read the overlay.

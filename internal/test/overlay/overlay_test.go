@@ -121,10 +121,10 @@ func TestSetsFitThisGo(t *testing.T) {
 		t.Skip("there is no Go tree here:", err)
 	}
 	deterministic, err := Deterministic()
-	if (err == nil) != strings.HasPrefix(runtime.Version(), "go1.26") {
+	if (err == nil) != strings.HasPrefix(runtime.Version(), "go1.27") {
 		t.Errorf("Deterministic with %s: got error %v", runtime.Version(), err)
 	}
-	for name, set := range map[string][]Replacement{"deterministic": deterministic, "wallclock": WallClock(), "race": Race()} {
+	for name, set := range map[string][]Replacement{"deterministic": deterministic, "wallclock": WallClock()} {
 		path, err := tree.Write(t.TempDir(), set)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -51,8 +51,6 @@ func named(set string) ([]overlay.Replacement, error) {
 		return overlay.Deterministic()
 	case "wallclock":
 		return overlay.WallClock(), nil
-	case "race":
-		return overlay.Race(), nil
 	}
-	return nil, errors.New("want the name of a set: deterministic, wallclock or race")
+	return nil, errors.New("want the name of a set: deterministic or wallclock")
 }
