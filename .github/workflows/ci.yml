@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-latest
     # .ci/run installs Debian packages as root.
     container:
-      image: golang:1.26-bookworm
+      image: python:3.15-bookworm
       options: --init
     timeout-minutes: 45
     steps:
@@ -21,8 +21,15 @@ jobs:
         with:
           fetch-depth: 0 # the compatibility checks build the released commits
           persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
       - uses: actions/setup-node@v5
         with:
-          node-version: 20 # the oldest that the client supports
+          node-version: 26
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run

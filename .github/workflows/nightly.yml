@@ -16,7 +16,7 @@ jobs:
         part: [core, interop, race, system]
     runs-on: ubuntu-latest
     container:
-      image: golang:1.26-bookworm
+      image: python:3.15-bookworm
       # The fault tests mount file systems and create network namespaces.
       options: --init --privileged
     timeout-minutes: 240
@@ -25,9 +25,16 @@ jobs:
         with:
           fetch-depth: 0 # the compatibility checks build the released commits
           persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
       - uses: actions/setup-node@v5
         with:
-          node-version: 20 # the oldest that the client supports
+          node-version: 26
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: azure/setup-helm@v4
         with:
           version: v4.2.0
@@ -42,7 +49,7 @@ jobs:
 
   fresh-seeds:
     runs-on: ubuntu-latest
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
@@ -52,7 +59,7 @@ jobs:
       # Seed 0 starts at a random seed. A failure prints the command that repeats it.
       - run: make simulate RUNS=400 SEED=0
 
-  # The job "full" has the oldest Go and Node, and Debian 12's Python 3.11, which is also the oldest.
+  # The job "full" has the required versions of Go, Python and Node. This one tries any later releases.
   newest:
     runs-on: ubuntu-latest
     timeout-minutes: 120

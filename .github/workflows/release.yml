@@ -24,10 +24,10 @@ jobs:
           cache: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.x"
+          python-version-file: .python-version
       - uses: actions/setup-node@v5
         with:
-          node-version: lts/*
+          node-version: 26
       # make release only warns of a finding or of a check that could not run. This step fails.
       - run: make vulnerabilities
       - run: make release

@@ -12,7 +12,7 @@ jobs:
   planted:
     runs-on: ubuntu-latest
     container:
-      image: golang:1.26-bookworm
+      image: python:3.15-bookworm
       # The fault tests mount file systems and create network namespaces.
       options: --init --privileged
     timeout-minutes: 330
@@ -21,15 +21,22 @@ jobs:
         with:
           fetch-depth: 0 # .ci/run would otherwise fetch the history itself
           persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
       - uses: actions/setup-node@v5
         with:
-          node-version: 20 # the oldest that the client supports
+          node-version: 26
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run planted
 
   fuzz:
     runs-on: ubuntu-latest
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm
     timeout-minutes: 330
     steps:
       - uses: actions/checkout@v5
