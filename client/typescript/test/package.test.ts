@@ -6,20 +6,22 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { test } from "node:test";
 import * as coxswain from "coxswain";
-import ts from "typescript";
+import * as ts from "typescript/sync";
 import { shared } from "./cluster.js";
 
 const options = { strict: true, skipLibCheck: true, target: ts.ScriptTarget.ES2022, lib: ["lib.es2022.d.ts"], types: [] };
 
 test("released names exist", () => {
-  const program = ts.createProgram(["dist/index.d.ts"], { ...options, module: ts.ModuleKind.CommonJS });
-  const checker = program.getTypeChecker();
-  const root = checker.getSymbolAtLocation(program.getSourceFile("dist/index.d.ts")!)!;
+  using compiler = new ts.API();
+  const index = resolve("dist/index.d.ts");
+  const program = compiler.createProgram([index], { ...options, module: ts.ModuleKind.CommonJS });
+  const { checker } = program.getProject();
+  const root = checker.getSymbolAtLocation(program.getSourceFile(index)!)!;
   const member = (owner: ts.Symbol | undefined, name: string) => {
     if (!owner) return undefined;
     const symbol = owner.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(owner) : owner;
-    if (symbol.flags & ts.SymbolFlags.ValueModule) return checker.tryGetMemberInModuleExports(name, symbol);
-    return checker.getDeclaredTypeOfSymbol(symbol).getProperty(name);
+    if (symbol.flags & ts.SymbolFlags.ValueModule) return checker.getMemberInModuleExports(symbol, name);
+    return checker.getPropertyOfType(checker.getDeclaredTypeOfSymbol(symbol), name);
   };
   for (const name of shared("released.json").typescript as string[]) {
     assert.ok(name.split(".").reduce(member, root), name);
@@ -39,8 +41,9 @@ test("CommonJS projects compile", (t) => {
     'export const sum: Promise<number> = new Client().incr("/a");',
   ];
   writeFileSync(main, source.join("\n"));
+  using compiler = new ts.API();
   for (const module of [ts.ModuleKind.CommonJS, ts.ModuleKind.Node16]) {
-    const program = ts.createProgram([main], { ...options, module });
-    assert.deepEqual(program.getSemanticDiagnostics(program.getSourceFile(main)).map((d) => d.messageText), []);
+    const program = compiler.createProgram([main], { ...options, module });
+    assert.deepEqual(program.getSemanticDiagnostics(main).map((d) => d.text), []);
   }
 });
