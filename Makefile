@@ -26,9 +26,11 @@ AXE = axe-core@4.14.2
 RUFF = ruff==0.17.9
 MYPY = mypy==2.5.0
 PYTEST = pytest==9.2.0
-TYPEDOC = typedoc@0.28.20 typedoc-plugin-markdown@4.14.1 typescript@5.9.3
+# TypeDoc needs the JavaScript compiler API of TypeScript 6, which TypeScript 7 replaced.
+TYPEDOC = typedoc@0.28.20 typedoc-plugin-markdown@4.14.2 typescript@6.0.3
 GEVENT = gevent==26.9.0
-JS_TOOLS = eslint@9.39.5 @eslint/js@9.39.5 typescript-eslint@8.46.0 typescript@5.9.3 @types/node@20.19.43
+# typescript-eslint also needs that API. Type checks use the tsc of client/typescript.
+JS_TOOLS = eslint@10.17.0 @eslint/js@10.0.1 typescript-eslint@8.80.0 typescript@6.0.3
 
 # The compiler is about 15% faster with fewer garbage collections. -toolexec keeps the setting from
 # the tests and, unlike -exec, leaves the test cache on.
@@ -129,8 +131,8 @@ lint-scripts: clients bin/python/bin/pytest bin/_js/installed client/typescript/
 	@# Scripts are checked against the installed package. make test-clients type-checks its own sources.
 	echo '{"compilerOptions": {"paths": {"coxswain": ["./node_modules/coxswain/dist/index.d.ts"]}},' \
 		"\"files\": [$$(printf '"../../%s",' $(JS_SOURCES))]}" >bin/_clients/tsconfig.json
-	bin/_js/node_modules/.bin/tsc -p bin/_clients --noEmit --allowJs --strict --skipLibCheck --target es2024 --module preserve \
-		--typeRoots bin/_js/node_modules/@types --types node
+	client/typescript/node_modules/.bin/tsc -p bin/_clients --noEmit --allowJs --strict --skipLibCheck --target es2025 --module preserve \
+		--typeRoots client/typescript/node_modules/@types --types node
 
 clients: bin/_clients/installed ## build the Python and TypeScript packages, and install them under bin/ (needs python3 and npm)
 bin/_clients/installed: deploy/clients $(wildcard client/python/*.* client/python/coxswain/*.* client/typescript/*.* client/typescript/src/*)
