@@ -37,7 +37,7 @@ export class Dialer {
   /** Races the host's addresses. If the winner's TLS handshake fails, it races the others. */
   async connect(handshake: Handshake, signal: AbortSignal): Promise<Socket> {
     const resolved = await this.resolver.resolve(this.host);
-    let addresses = [...resolved].sort((a, b) => Number(b === this.#address) - Number(a === this.#address));
+    let addresses = resolved.toSorted((a, b) => Number(b === this.#address) - Number(a === this.#address));
     for (;;) {
       signal.throwIfAborted();
       const { address, socket } = await this.#race(addresses, signal);
@@ -62,7 +62,7 @@ export class Dialer {
     this.#address = undefined;
   }
 
-  /** Node's autoSelectFamily does not race: it abandons an address after 250 ms, which a long link can need. */
+  /** Node's autoSelectFamily does not race: it abandons an address after 500 ms, which a long link can need. */
   #race(addresses: string[], signal: AbortSignal): Promise<{ address: string; socket: Socket }> {
     return new Promise((resolve, reject) => {
       const sockets: Socket[] = [];

@@ -92,7 +92,7 @@ class Level {
 type Work<T> = (hold: Hold) => T | Promise<T>;
 type Wait = { shared?: boolean; timeoutMs?: number };
 
-/** By client and lock. Clients share it, because Node never frees a storage that has been used. */
+/** By client and lock. Clients share it, because contexts retain every storage they have used. */
 const levels = new AsyncLocalStorage<ReadonlyMap<string, Level>>();
 let clients = 0;
 

@@ -176,7 +176,7 @@ export class Settings {
   #parseTLS(read: Read): Credentials["tls"] {
     const files = Object.entries(this.#tlsFiles).filter(([, file]) => file);
     const tls: Credentials["tls"] = Object.fromEntries(files.map(([name, file]) => [name, readPEM(file, read)]));
-    if (tls.ca) tls.allowPartialTrustChain = true; // it may be an intermediate; Node before 20.18 ignores this
+    if (tls.ca) tls.allowPartialTrustChain = true; // it may be an intermediate
     if (isDeepStrictEqual(tls, this.#credentials.tls)) return this.#credentials.tls;
     try {
       createSecureContext(tls);

@@ -1,17 +1,18 @@
-import { setMaxListeners } from "node:events";
 import { uptime } from "node:os";
 
 const timerMax = 2 ** 31 - 1; // setTimeout treats a longer delay as 1 ms
 const batch = 16; // callbacks that a Pacer runs in one iteration of the event loop
 const clockNoise = 10;
 
-/** An AbortController that also aborts with its parents until it is detached. AbortSignal.any leaks in Node 20. */
+/**
+ * An AbortController that also aborts with its parents until it is detached. AbortSignal.any cannot
+ * detach, so a long-lived parent would retain every signal that still has a listener.
+ */
 export class Scope extends AbortController {
   readonly #undo: (() => void)[] = [];
 
   constructor(...parents: (AbortSignal | undefined)[]) {
     super();
-    setMaxListeners(0, this.signal); // for the application's listeners on a hold's signal
     for (const parent of parents) {
       if (parent) this.#undo.push(onAbort(parent, () => this.abort(parent.reason)));
     }
@@ -85,7 +86,7 @@ export async function atMost(ms: number, work: Promise<unknown>): Promise<void> 
   clearTimeout(timer);
 }
 
-/** Each signal's actions share one listener, because Node warns about more than ten. */
+/** Each signal's actions share one listener, because addEventListener takes linear time. */
 const abortActions = new WeakMap<AbortSignal, Set<() => void>>();
 
 function runAbortActions(this: AbortSignal): void {
@@ -121,8 +122,7 @@ export class Slots {
     if (this.#free > 0) {
       this.#free--;
     } else {
-      let admit!: () => void;
-      const turn = new Promise<void>((resolve) => (admit = resolve));
+      const { promise: turn, resolve: admit } = Promise.withResolvers<void>();
       this.#queued.add(admit);
       await until(turn, signal).catch((reason: unknown) => {
         const admitted = !this.#queued.delete(admit);
