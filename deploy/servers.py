@@ -38,6 +38,7 @@ def write_wheel(system: str, version: str, source: Path, out: Path) -> None:
     info = f"{name}.dist-info"
     platforms = WHEEL_PLATFORMS[system]
     metadata = ["Metadata-Version: 2.4", "Name: coxswain-server", f"Version: {version}", f"Summary: {SUMMARY}"]
+    metadata += ["Requires-Python: >=3.15"]
     metadata += ["License-Expression: Apache-2.0", *(f"License-File: {file}" for file in LICENSES)]
     wheel = ["Wheel-Version: 1.0", "Generator: coxswain", "Root-Is-Purelib: false"]
     wheel += [f"Tag: py3-none-{platform}" for platform in platforms.split(".")]
