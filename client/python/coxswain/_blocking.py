@@ -12,7 +12,7 @@ import weakref
 from collections.abc import Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import ContextDecorator, suppress
 from types import MethodType, TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Concatenate, Self, Unpack
 
 from . import aio
 from ._blocks import Block, adopt_block, block_exit
@@ -31,22 +31,16 @@ from ._values import Claim, Data, Node, _Payload
 from ._worker import Worker
 from ._writes import enter_block, leave_block
 
-A = TypeVar("A", covariant=True)
-F = TypeVar("F", bound=Callable[..., Any])
-H = TypeVar("H", bound="Hold", covariant=True)
-P = ParamSpec("P")
-T = TypeVar("T")
-
 _open_clients: dict[aio.Client, dict[int, Runner]] = {}  # with their runners, by process
 
 
-class _Wrapper(Generic[A]):
-    def __init__(self, client: "Client", inner: A) -> None:
+class _Wrapper[A]:
+    def __init__(self, client: Client, inner: A) -> None:
         self._client = client  # which is closed once nothing refers to it
         self._runner, self._inner = client._runner, inner
 
 
-def _blocking(
+def _blocking[**P, T](
     method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]],
 ) -> Callable[Concatenate[Any, P], T]:
     @functools.wraps(method)
@@ -56,7 +50,7 @@ def _blocking(
     return call
 
 
-def _simple(
+def _simple[**P, T](
     method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]],
 ) -> Callable[Concatenate[Any, P], T]:
     """Like _blocking, for a method that may run in the calling thread. See the module _direct."""
@@ -68,7 +62,7 @@ def _simple(
     return call
 
 
-class Watch(_Wrapper[aio.Watch[T]], Generator[T, None, None]):
+class Watch[T](_Wrapper[aio.Watch[T]], Generator[T]):
     """An endless iterator. Interrupting a wait for its next value loses nothing, and an error repeats."""
 
     def next_within(self, seconds: float | None) -> T:
@@ -97,11 +91,11 @@ class Watch(_Wrapper[aio.Watch[T]], Generator[T, None, None]):
         raise error
 
 
-def _iterating(
+def _iterating[**P, T](
     method: Callable[Concatenate[Any, P], aio.Watch[T]],
 ) -> Callable[Concatenate[Any, P], Watch[T]]:
     @functools.wraps(method)
-    def watch(self: "Client", /, *args: P.args, **kwargs: P.kwargs) -> Watch[T]:
+    def watch(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> Watch[T]:
         return Watch(self, method(self._inner, *args, **kwargs))
 
     return watch
@@ -113,7 +107,7 @@ class Cache:
     Reads never block, except that the first one in a forked child loads the subtree again.
     """
 
-    def __init__(self, client: "Client", path: str, skip_unreadable: bool = False) -> None:
+    def __init__(self, client: Client, path: str, skip_unreadable: bool = False) -> None:
         self._client, self._path, self._skip_unreadable = client, path, skip_unreadable
         self._closed = False
         self._by_process: dict[int, aio.Cache] = {}
@@ -159,7 +153,7 @@ class Cache:
         self.close()
 
 
-def _completed(result: T) -> T:
+def _completed[T](result: T) -> T:
     """Reject the result of an async callback, whose work would run after the hold has ended."""
     if asyncio.iscoroutine(result):
         result.close()
@@ -212,7 +206,7 @@ def _exit(runner: Runner, hold: aio.Hold, last: bool, error: BaseException | Non
 class Item(Hold, _Payload):
     """A claimed job. Unless it is acknowledged, it returns to the queue."""
 
-    def __init__(self, client: "Client", inner: aio.Item) -> None:
+    def __init__(self, client: Client, inner: aio.Item) -> None:
         super().__init__(client, inner)
         self.path, self.data = inner.path, inner.data
         self.id = inner.id
@@ -240,7 +234,7 @@ class Item(Hold, _Payload):
 class RateLimiter(_Wrapper[aio.RateLimiter]):
     """A token bucket that all clients share. It needs no session."""
 
-    def __init__(self, client: "Client", inner: aio.RateLimiter) -> None:
+    def __init__(self, client: Client, inner: aio.RateLimiter) -> None:
         self._client, self._inner = client, inner
 
     @property
@@ -260,7 +254,7 @@ class Registration(_Wrapper[aio.Registration]):
 
 
 class _Decorator(ContextDecorator):
-    def __call__(self, func: F) -> F:
+    def __call__[F: Callable[..., Any]](self, func: F) -> F:
         deferring = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
         if any(test(func) for test in deferring):
             raise TypeError(
@@ -271,10 +265,10 @@ class _Decorator(ContextDecorator):
 
 
 class _Registering(_Decorator):
-    def __init__(self, client: "Client", inner: Registering) -> None:
+    def __init__(self, client: Client, inner: Registering) -> None:
         self._client, self._inner = client, inner
 
-    def __call__(self, func: F) -> F:
+    def __call__[F: Callable[..., Any]](self, func: F) -> F:
         self._inner._unused.message = None
         return super().__call__(func)
 
@@ -293,13 +287,13 @@ class _Registering(_Decorator):
     __exit__ = block_exit(_end_block)
 
 
-class Lock(_Decorator, Generic[H]):
+class Lock[H: Hold](_Decorator):
     """A lock, semaphore, election or queue, for a with block or for acquire and release.
 
     It can be reused and shared by threads. Each acquisition waits for its own turn.
     """
 
-    def __init__(self, client: "Client", inner: aio.Lock[Any], wrap: Callable[["Client", Any], H]) -> None:
+    def __init__(self, client: Client, inner: aio.Lock[Any], wrap: Callable[[Client, Any], H]) -> None:
         self._client, self._inner, self._wrap = client, inner, wrap
 
     if not TYPE_CHECKING:  # a type checker would accept any attribute
@@ -403,7 +397,7 @@ class Client:
         self._runners: dict[int, Runner] = {}  # by process
         self._start_runner()
         _open_clients[self._inner] = self._runners
-        weakref.finalize(self, _close_dropped, self._inner).atexit = False  # type: ignore[misc]
+        weakref.finalize(self, _close_dropped, self._inner).atexit = False
 
     @property
     def _runner(self) -> Runner:
@@ -524,7 +518,7 @@ class Client:
         """Like lock, for a queue's next item. It returns to the queue unless the block calls ack."""
         return Lock(self, self._inner.take(queue, timeout=timeout), Item)
 
-    def lead(self, name: str, work: Callable[[Hold], T], value: Data = b"") -> T:
+    def lead[T](self, name: str, work: Callable[[Hold], T], value: Data = b"") -> T:
         """Run work as the leader and return its result. If a loss interrupts it, campaign again."""
         while True:
             hold, finished = None, False

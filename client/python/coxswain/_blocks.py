@@ -10,11 +10,9 @@ import weakref
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from types import MethodType
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ._owners import running_owner
-
-R = TypeVar("R")
 
 
 class Block:
@@ -62,7 +60,7 @@ class _Exit:
         return exit if manager is None else MethodType(exit, manager)
 
 
-def block_exit(
+def block_exit[R](
     end: Callable[[Any, Block, BaseException | None], R],
 ) -> Callable[[Any, object, BaseException | None, object], R]:
     """Return an __exit__ or __aexit__ that calls end with the block and its error."""

@@ -70,7 +70,7 @@ class Cache:
         if self._error:
             raise self._error.with_traceback(None)
 
-    async def _keep_current(self, path: str, events: AsyncGenerator[Event, None]) -> None:
+    async def _keep_current(self, path: str, events: AsyncGenerator[Event]) -> None:
         try:
             while True:
                 try:
@@ -82,7 +82,7 @@ class Cache:
         finally:
             self._error = Closed("the cache is closed")
 
-    async def _follow(self, events: AsyncGenerator[Event, None]) -> None:
+    async def _follow(self, events: AsyncGenerator[Event]) -> None:
         transaction: list[Event] = []
         async with aclosing(events):
             async for event in events:

@@ -15,7 +15,7 @@ from ._state import log
 REJECTION_PATIENCE = 30.0  # for a late renewal; the default timeout of a call
 REJECTION_FRESH = 1.0  # for which a rejection also speaks for the requests that it has aborted
 
-Spawn = Callable[[Coroutine[Any, Any, None]], "asyncio.Task[None]"]
+Spawn = Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]]
 
 
 class Reloader:
@@ -28,7 +28,7 @@ class Reloader:
         self._settings, self._spawn = settings, spawn
         self._running: dict[str, asyncio.Task[None]] = {}
 
-    def start(self, login: bool) -> list["asyncio.Task[None]"]:
+    def start(self, login: bool) -> list[asyncio.Task[None]]:
         """Reread the TLS files, and with login the password or token."""
         reloads = [self._reload_tls] if self._settings.tls else []
         if login and self._settings.has_secret_file:

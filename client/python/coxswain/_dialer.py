@@ -8,15 +8,13 @@ import asyncio
 import socket
 import ssl
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from aiohappyeyeballs import start_connection
 
 from ._exchange import LOCAL_ERRORS
 from ._resolver import Address, Resolver
-
-P = TypeVar("P", bound=asyncio.Protocol)
 
 RACE_DELAY = 0.25  # before the next address is tried as well; RFC 8305 recommends it
 
@@ -42,7 +40,7 @@ class Dialer:
         if parts.port:
             self.authority += f":{parts.port}"
 
-    async def connect(self, protocol: Callable[[], P], tls: ssl.SSLContext | None) -> P:
+    async def connect[P: asyncio.Protocol](self, protocol: Callable[[], P], tls: ssl.SSLContext | None) -> P:
         """Race the host's addresses. If the winner's TLS handshake fails, race the others."""
         options: dict[str, Any] = {"ssl": tls, "server_hostname": self.name} if self.scheme == "https" else {}
         addresses = sorted(await self._resolver.resolve(self._host), key=lambda each: each != self.address)

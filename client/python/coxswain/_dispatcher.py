@@ -154,7 +154,7 @@ class Dispatcher:
         self._taking |= take > 0
         self._finishing += finishing
 
-        def ended(task: "asyncio.Task[list[Job]]") -> None:  # it runs even if the task never starts
+        def ended(task: asyncio.Task[list[Job]]) -> None:  # it runs even if the task never starts
             self._taking &= take == 0
             self._finishing -= finishing
             if not task.cancelled():

@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 from weakref import WeakSet
 
 from ._blocks import Block
@@ -25,9 +24,7 @@ from ._owners import (
     task_or_thread,
 )
 
-T = TypeVar("T")
-
-_made_here: ContextVar[tuple["Caller", ...]] = ContextVar("made_here", default=())
+_made_here: ContextVar[tuple[Caller, ...]] = ContextVar("made_here", default=())
 
 
 class Caller:
@@ -47,7 +44,7 @@ class Caller:
 
 
 @dataclass(eq=False)
-class Entry(Generic[T]):
+class Entry[T]:
     """One acquisition that has not been released."""
 
     caller: Caller
@@ -58,7 +55,7 @@ class Entry(Generic[T]):
     scope: asyncio.Timeout | None = None
 
 
-class Entries(Generic[T]):
+class Entries[T]:
     """The acquisitions of one object. It takes no lock, because signal handlers may use it."""
 
     def __init__(self) -> None:
@@ -179,6 +176,6 @@ class Entries(Generic[T]):
         )
 
 
-def _of_this_context(entries: list[Entry[T]]) -> list[Entry[T]]:
+def _of_this_context[T](entries: list[Entry[T]]) -> list[Entry[T]]:
     callers = set(_made_here.get())
     return [entry for entry in entries if entry.caller in callers]

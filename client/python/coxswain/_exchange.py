@@ -56,10 +56,10 @@ def failure_of(error: BaseException | None, otherwise: Cause) -> Failure:
 
 
 class Connection(Protocol):
-    def resume(self, exchange: "Exchange", size: int) -> None:
+    def resume(self, exchange: Exchange, size: int) -> None:
         """Note that the reader of a stream has taken size bytes."""
 
-    def detach(self, exchange: "Exchange") -> None:
+    def detach(self, exchange: Exchange) -> None:
         """Stop delivering to exchange, and cancel its request if it is incomplete."""
 
 
@@ -74,7 +74,7 @@ class Exchange:
     silence = 0.0  # seconds without progress, as counted by the link
     give_up = math.inf  # on the monotonic clock
     pacer: Pacer | None = None
-    _waiter: "asyncio.Future[None] | None" = None
+    _waiter: asyncio.Future[None] | None = None
 
     def __init__(
         self,
@@ -118,9 +118,12 @@ class Exchange:
         if self.stream:
             self.buffered += len(data)
             self._wake()
-        elif self.lane is Lane.EXTRA and self.method == "GET":
-            if sum(map(len, self._chunks)) > EXTRA_READ_BYTES_MAX:
-                self.fail(TOO_LARGE)
+        elif (
+            self.lane is Lane.EXTRA
+            and self.method == "GET"
+            and sum(map(len, self._chunks)) > EXTRA_READ_BYTES_MAX
+        ):
+            self.fail(TOO_LARGE)
 
     def finish(self) -> None:
         if not self.ended:
@@ -151,7 +154,7 @@ class Exchange:
     def content(self) -> bytes:
         return b"".join(self._chunks)
 
-    def _changed(self) -> "asyncio.Future[None]":
+    def _changed(self) -> asyncio.Future[None]:
         self._waiter = asyncio.get_running_loop().create_future()
         return self._waiter
 

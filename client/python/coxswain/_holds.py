@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TypeVar
 
 from ._contender import Contender
 from ._direct import enter_loop
@@ -12,8 +11,6 @@ from ._session import Grant
 from ._values import Result
 from ._writes import body_of, enclosing, transact
 from .op import Op
-
-T = TypeVar("T")
 
 
 class Hold:
@@ -84,7 +81,7 @@ class Hold:
     async def _transact(self, path: str, ops: Sequence[Op]) -> tuple[Result, ...]:
         return (await transact(self._contender.sessions, path, {"then": ops}, self._grant)).results
 
-    async def _write(self, send: Callable[[], Awaitable[T]]) -> T:
+    async def _write[T](self, send: Callable[[], Awaitable[T]]) -> T:
         self.check()
         try:
             return await send()
@@ -93,7 +90,7 @@ class Hold:
             e.commits = self._grant.commits
             raise
 
-    async def _write_last(self, send: Callable[[], Awaitable[T]]) -> T:
+    async def _write_last[T](self, send: Callable[[], Awaitable[T]]) -> T:
         """Like _write, for a write that deletes the hold's node."""
         self._tried_to_end = True
         await enter_loop()

@@ -149,7 +149,7 @@ class Link:
             if shared.silence >= SUSPECT_AFTER:
                 shared.close(ABORTED)
 
-    def close(self) -> list["asyncio.Task[None]"]:
+    def close(self) -> list[asyncio.Task[None]]:
         """Abort every exchange, and return the tasks that are still ending."""
         self._closed = True
         if self.direct:
@@ -271,7 +271,7 @@ class Link:
                 shared = await dialer.connect(
                     lambda: Http2(dialer.scheme, dialer.authority, changed.set), self._settings.http2_tls
                 )
-        except (ssl.SSLError, ConnectionResetError):  # a proxy's response to an unknown protocol
+        except ssl.SSLError, ConnectionResetError:  # a proxy's response to an unknown protocol
             self._http2_rejected = time.monotonic()
             return
         except (OSError, RuntimeError) as e:

@@ -4,7 +4,7 @@ import asyncio
 import functools
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AsyncContextDecorator
-from typing import Any, Generic, TypeVar
+from typing import Any, cast
 
 from ._blocks import Block, adopt_block, block_exit
 from ._contender import Contender
@@ -16,10 +16,8 @@ from ._unused import Unused
 from ._values import Claim
 from ._writes import enter_block, leave_block
 
-H = TypeVar("H", bound=Hold, covariant=True)
 
-
-class Lock(AsyncContextDecorator, Generic[H]):
+class Lock[H: Hold](AsyncContextDecorator):
     """A lock, semaphore, election or queue, for async with or for acquire and release.
 
     It can be reused and shared by tasks. Each acquisition waits for its own turn.
@@ -35,7 +33,7 @@ class Lock(AsyncContextDecorator, Generic[H]):
     ) -> None:
         self._contender, self._kind, self._timeout = contender, kind, timeout
         self._claims, self._reentrant = claims, reentrant
-        self._entries: Entries[H] = Entries()
+        self._entries: Entries[Hold] = Entries()  # Entries[H] would make Lock invariant
         self._unused = Unused("nothing is held without a with block or acquire()")
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> Coroutine[Any, Any, H | None]:
@@ -65,12 +63,13 @@ class Lock(AsyncContextDecorator, Generic[H]):
 
     async def __aenter__(self) -> H:
         block, caller = adopt_block(self), Caller()
-        entry = self._add(Entry(caller, await self._obtain(caller, self._timeout), True, block))
-        grant = entry.value._grant
+        hold = await self._obtain(caller, self._timeout)
+        entry = self._add(Entry(caller, hold, True, block))
+        grant = hold._grant
         entry.scope = await asyncio.timeout(None).__aenter__()
         entry.leave = grant.on_lost(functools.partial(entry.scope.reschedule, 0))
         enter_block(grant)
-        return entry.value
+        return hold
 
     async def _end_block(self, block: Block, error: BaseException | None) -> None:
         entry = self._entries.end_block(block)
@@ -94,9 +93,10 @@ class Lock(AsyncContextDecorator, Generic[H]):
             if blocking:
                 raise
             return None
-        return self._add(Entry(caller, hold, in_block=False)).value
+        self._add(Entry(caller, hold, in_block=False))
+        return hold
 
-    async def _release(self, candidates: list[Entry[H]]) -> None:
+    async def _release(self, candidates: list[Entry[Hold]]) -> None:
         hold = self._entries.remove_first(candidates).value
         await hold._exit(self._is_unused(hold), None)
 
@@ -130,9 +130,9 @@ class Lock(AsyncContextDecorator, Generic[H]):
         if hold is None or hold._grant.session.transport.inherited:
             return None
         hold.check()
-        return hold
+        return cast(H, hold)
 
-    def _add(self, entry: Entry[H]) -> Entry[H]:
+    def _add(self, entry: Entry[Hold]) -> Entry[Hold]:
         self._unused.message = None
         entry.value._remove_entry = self._remove_entry
         return self._entries.add(entry)

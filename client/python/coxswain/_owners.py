@@ -38,8 +38,8 @@ class Owner:
 
 
 _own: ContextVar[Owner | None] = ContextVar("own", default=None)
-_submitted: ContextVar["_CallerMethod | None"] = ContextVar("submitted", default=None)
-_unbound: "weakref.WeakKeyDictionary[object, Owner]" = weakref.WeakKeyDictionary()  # by task or thread
+_submitted: ContextVar[_CallerMethod | None] = ContextVar("submitted", default=None)
+_unbound: weakref.WeakKeyDictionary[object, Owner] = weakref.WeakKeyDictionary()  # by task or thread
 
 
 def running_owner() -> Owner:

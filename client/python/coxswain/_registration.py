@@ -4,7 +4,7 @@ import asyncio
 import json
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncContextDecorator
-from typing import Any, TypeVar
+from typing import Any
 
 from ._blocks import Block, adopt_block, block_exit
 from ._contender import RELEASE_WAIT
@@ -24,8 +24,6 @@ def tag_list(tags: Sequence[str]) -> list[str]:
     if isinstance(tags, str):
         raise TypeError("tags must be a sequence of strings, not a string")
     return list(tags)
-
-F = TypeVar("F", bound=Callable[..., Awaitable[Any]])
 
 
 class Registration:
@@ -179,7 +177,7 @@ class Registering(AsyncContextDecorator):
         self._entries: Entries[Registration] = Entries()
         self._unused = Unused("register() has registered nothing, because no with block entered it")
 
-    def __call__(self, func: F) -> F:
+    def __call__[F: Callable[..., Awaitable[Any]]](self, func: F) -> F:
         self._unused.message = None
         return super().__call__(func)
 

@@ -84,7 +84,7 @@ class Resolver:
         """List address last from now on."""
         self._demoted[host] = [each for each in self._demoted.get(host, ()) if each != address] + [address]
 
-    def _look_up(self, host: str) -> "asyncio.Future[Exception | None]":
+    def _look_up(self, host: str) -> asyncio.Future[Exception | None]:
         loop = asyncio.get_running_loop()
         lookup: asyncio.Future[Exception | None] = loop.create_future()
 

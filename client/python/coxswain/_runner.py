@@ -10,12 +10,10 @@ import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Generator
 from contextlib import suppress
 from contextvars import ContextVar
-from typing import Any, TypeVar
+from typing import Any
 
 from ._errors import Closed
 from ._runtime import start_thread, unpatched, uses_gevent
-
-T = TypeVar("T")
 
 
 class _ThreadSignal:
@@ -56,7 +54,7 @@ def _new_signal() -> _ThreadSignal | _GreenletSignal:
 
 
 class _Call:
-    task: "asyncio.Task[None] | None" = None
+    task: asyncio.Task[None] | None = None
     result: Any = None
     error: BaseException | None = None
     interrupted = False  # set by the calling thread
@@ -82,7 +80,7 @@ def cancellation_pending() -> bool:
     return call is not None and call.interrupted and not call.cancelled
 
 
-async def _resume(work: Coroutine[Any, Any, T]) -> T:
+async def _resume[T](work: Coroutine[Any, Any, T]) -> T:
     """Await a coroutine that has already started, which await itself refuses to do."""
 
     @types.coroutine
@@ -109,7 +107,7 @@ class Runner:
         """Free a runner that was not started."""
         self._loop.close()
 
-    def run(self, work: Coroutine[Any, Any, T]) -> T:
+    def run[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Run work in the loop and wait for it. It takes no lock, so a signal handler may call it."""
         call = _Call(work)
         self._calls.add(call)
@@ -144,7 +142,7 @@ class Runner:
         self._calls.add(call)
         self._submit(call)
 
-    def run_here(self, work: Coroutine[Any, Any, T]) -> T:
+    def run_here[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Like run, but run work in this thread until it calls enter_loop."""
         if asyncio._get_running_loop() or uses_gevent() or sys.is_finalizing():
             return self.run(work)

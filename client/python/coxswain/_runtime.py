@@ -9,9 +9,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 BATCH = 32  # callbacks that a Pacer runs in one iteration of the event loop
 
@@ -46,7 +44,7 @@ def start_thread(name: str, run: Callable[[], None]) -> None:
         threading.Thread(target=run, name=name, daemon=True).start()
 
 
-async def in_thread(work: Callable[[], T]) -> T:
+async def in_thread[T](work: Callable[[], T]) -> T:
     """Run work in its own thread. In the loop's pool it could wait behind the program's, and delay exit."""
     loop = asyncio.get_running_loop()
     done: asyncio.Future[None] = loop.create_future()
@@ -71,7 +69,7 @@ async def in_thread(work: Callable[[], T]) -> T:
     return results.pop()
 
 
-def settle(future: "asyncio.Future[None] | None") -> None:
+def settle(future: asyncio.Future[None] | None) -> None:
     if future is not None and not future.done():
         future.set_result(None)
 
@@ -83,7 +81,7 @@ class Pacer:
         self._queue: deque[asyncio.Future[None]] = deque()
         self._budget = BATCH
 
-    def settle(self, future: "asyncio.Future[None]") -> None:
+    def settle(self, future: asyncio.Future[None]) -> None:
         if self._budget == BATCH:
             future.get_loop().call_soon(self._refill)
         if self._budget > 0:

@@ -29,7 +29,7 @@ POLL = 20.0  # the longest wait of one request
 class Grant:
     """Something that a session holds. Once it has ended, it never becomes valid again."""
 
-    def __init__(self, session: "Session", token: str) -> None:
+    def __init__(self, session: Session, token: str) -> None:
         self.session, self.token = session, token
         path, _, fence = token.rpartition("@")
         self.node, self.fence = unquote(path), int(fence, 16)

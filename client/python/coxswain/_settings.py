@@ -202,13 +202,13 @@ class Settings:
     def read_certificate(self) -> str | None:
         return _read_pem(self._tls_files[1]) if self._tls_files[1] else None
 
-    def with_current_tls(self) -> "Settings":
+    def with_current_tls(self) -> Settings:
         """Return a copy that has reread the TLS files."""
         current = copy.copy(self)
         current._reload_tls()
         return current
 
-    def adopt_tls(self, other: "Settings") -> None:
+    def adopt_tls(self, other: Settings) -> None:
         if other._tls_contents != self._tls_contents:
             self.tls, self.http2_tls, self._tls_contents = other.tls, other.http2_tls, other._tls_contents
 

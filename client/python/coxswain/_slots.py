@@ -12,7 +12,7 @@ import time
 import traceback
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
-from typing import Any, Protocol, TypeVar, cast
+from typing import Any, Protocol, cast
 
 from ._entries import _made_here
 from ._errors import Closed
@@ -20,8 +20,6 @@ from ._items import Item
 from ._state import log
 from ._worker import Worker
 from ._writes import enter_block, leave_block
-
-T = TypeVar("T")
 
 STOP_CHECK = 0.2  # how soon a blocking worker notices that it has failed
 
@@ -85,14 +83,14 @@ async def run_tasks(
     # cancelling() cannot tell, because a TaskGroup in its handler can leave that set.
     canary = asyncio.create_task(asyncio.Event().wait())
 
-    def settle_cancellations(task: "asyncio.Task[None]") -> None:
+    def settle_cancellations(task: asyncio.Task[None]) -> None:
         if canary.cancelling():  # a slot may wake before consume does
             worker.aborted = True
         # A count that a handler leaves would make asyncio.timeout let its own cancellation escape.
         while not worker.aborted and task.uncancel():
             pass
 
-    async def call(task: "asyncio.Task[None]", item: Item) -> BaseException | None:
+    async def call(task: asyncio.Task[None], item: Item) -> BaseException | None:
         forget = item._grant.on_lost(task.cancel)
         enter_block(item._grant)
         try:
@@ -112,7 +110,7 @@ async def run_tasks(
             settle_cancellations(task)
         raise TypeError("the handler must be async; coxswain.Client takes a blocking one")
 
-    async def next_item(task: "asyncio.Task[None]") -> Item | None:
+    async def next_item(task: asyncio.Task[None]) -> Item | None:
         while not worker.aborted:
             try:
                 return await worker.next()
@@ -123,7 +121,7 @@ async def run_tasks(
         return None
 
     async def slot() -> None:
-        task, item = cast("asyncio.Task[None]", asyncio.current_task()), None
+        task, item = cast(asyncio.Task[None], asyncio.current_task()), None
         try:
             while item := await next_item(task):
                 worker.finish(item, await call(task, item))
@@ -168,7 +166,7 @@ async def run_tasks(
 
 
 class Run(Protocol):
-    def __call__(self, work: Coroutine[Any, Any, T], /) -> T: ...
+    def __call__[T](self, work: Coroutine[Any, Any, T], /) -> T: ...
 
 
 def run_threads(

@@ -17,7 +17,7 @@ import time
 from collections.abc import AsyncGenerator, Callable, Coroutine, Mapping
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from ._concurrency import SMALL_BYTES_MAX, Concurrency, Slot
@@ -35,8 +35,6 @@ from ._runtime import Pacer, in_thread, now
 from ._settings import Settings
 from ._state import States, log
 from ._values import Json
-
-T = TypeVar("T")
 
 ATTEMPT_TIMEOUT = 3.0  # doubles with each timeout, for large values on slow links
 PROBE_INTERVAL = 2.0  # detects a silent server while only streams and waits are open
@@ -193,7 +191,7 @@ class Transport:
                 "this client belongs to another event loop; create one in each loop, or use coxswain.Client"
             )
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Run work until it finishes or the client is closed."""
         task = asyncio.create_task(work, context=contextvars.Context())
         self._tasks.add(task)
@@ -251,7 +249,7 @@ class Transport:
         async with Slot(self._concurrency.requests, request.small) as slot:
             return (await self._open(request, stream=False, slot=slot))[0]
 
-    async def events(self, request: Request) -> AsyncGenerator[tuple[str | None, Json], None]:
+    async def events(self, request: Request) -> AsyncGenerator[tuple[str | None, Json]]:
         """Yield the ID and data, either of which may be None, of each event until the stream breaks."""
         _, (link, exchange, _, _) = await self._open(request, stream=True)
         exchange.limit, exchange.give_up = STREAM_SILENCE, math.inf

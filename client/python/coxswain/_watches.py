@@ -7,21 +7,19 @@ from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing, contextmanager, suppress
 from copy import deepcopy
 from types import TracebackType
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from ._errors import Closed, Error, NoAuth, NoNode, WaitTimeout
 from ._transport import Request, Transport, node_resource
 from ._values import Event, Json, event_of, node_of
 
-T = TypeVar("T")
-
 RESERVED_ROOT = "/coxswain"  # the service's own subtree, which ordinary users may not read
 
 
-class Watch(AsyncGenerator[T, None]):
+class Watch[T](AsyncGenerator[T]):
     """An endless iterator. Cancelling a wait for its next value loses nothing, and an error repeats."""
 
-    def __init__(self, transport: Transport, source: AsyncGenerator[T, None]) -> None:
+    def __init__(self, transport: Transport, source: AsyncGenerator[T]) -> None:
         self._transport, self._source = transport, source
         self._next: asyncio.Task[T] | None = None  # outlives a cancelled wait
         self._waiting = False
@@ -90,11 +88,11 @@ class Watch(AsyncGenerator[T, None]):
         return task.result()
 
 
-async def _pull(source: AsyncGenerator[T, None]) -> T:
+async def _pull[T](source: AsyncGenerator[T]) -> T:
     return await anext(source)
 
 
-def _silence(task: "asyncio.Task[Any]") -> None:
+def _silence(task: asyncio.Task[Any]) -> None:
     """Keep asyncio from logging the error of a watch that nobody reads any more."""
     if not task.cancelled():
         task.exception()
@@ -168,7 +166,7 @@ async def changes(
     recursive: bool = False,
     since: int | None = None,
     skip_unreadable: bool = False,
-) -> AsyncGenerator[Event, None]:
+) -> AsyncGenerator[Event]:
     """Yield the events of Client.watch."""
     if isinstance(since, (str, bytes)):
         raise TypeError("since must be an event's position, which is an int; convert saved text with int()")
@@ -198,9 +196,9 @@ async def changes(
                     position, pending = end, []
 
 
-async def follow(
+async def follow[T](
     transport: Transport, url: str, parse: Callable[[Json], T], **query: Any
-) -> AsyncGenerator[T, None]:
+) -> AsyncGenerator[T]:
     """Yield each different state of a stream whose events are complete, as is the first after a retry."""
     last: list[T] = []
     while True:

@@ -7,7 +7,7 @@ import os
 import warnings
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 from contextlib import aclosing
-from typing import Any, Literal, Self, TypeVar, Unpack
+from typing import Any, Literal, Self, Unpack
 
 from . import _queues, _watches, op
 from ._cache import Cache
@@ -51,7 +51,6 @@ from ._writes import transact, write
 
 __all__ = ["Cache", "Client", "Hold", "Item", "Lock", "RateLimiter", "Registration", "Watch"]
 
-T = TypeVar("T")
 Library = Literal["kazoo", "curator", "curator-rw", "curator-latch"]
 
 # What a forked child has inherited. Finalizing it would disturb the parent, which shares its sockets.
@@ -257,7 +256,7 @@ class Client:
         contender = self._contenders(url, {"compatible": compatible}, to_bytes(value))
         return Lock(contender, Hold, timeout, lambda: self._claims("elections", name))
 
-    async def lead(self, name: str, work: Callable[[Hold], Awaitable[T]], value: Data = b"") -> T:
+    async def lead[T](self, name: str, work: Callable[[Hold], Awaitable[T]], value: Data = b"") -> T:
         """Run work as the leader and return its result. A loss meanwhile cancels it and campaigns again."""
         while True:
             hold, finished = None, False
@@ -452,7 +451,7 @@ class Client:
                 return None
             return Config(body["value"], body["version"], int(body["zxid"], 16))
 
-        async def valid(transport: Transport) -> AsyncGenerator[Config, None]:
+        async def valid(transport: Transport) -> AsyncGenerator[Config]:
             async with aclosing(
                 _watches.follow(transport, recipe_resource("config", name), parse)
             ) as versions:
@@ -462,7 +461,7 @@ class Client:
 
         return self._watch(valid)
 
-    def _watch(self, source: Callable[[Transport], AsyncGenerator[T, None]]) -> Watch[T]:
+    def _watch[T](self, source: Callable[[Transport], AsyncGenerator[T]]) -> Watch[T]:
         transport = self._transport
         return Watch(transport, source(transport))
 

@@ -81,7 +81,7 @@ def _free_addresses() -> list[str]:
         return [f"127.0.0.1:{s.getsockname()[1]}" for s in sockets]
 
 
-def _await_ready(process: "subprocess.Popen[bytes]", health: list[str], environment: dict[str, str]) -> bool:
+def _await_ready(process: subprocess.Popen[bytes], health: list[str], environment: dict[str, str]) -> bool:
     deadline = time.monotonic() + START_TIMEOUT
     while process.poll() is None and time.monotonic() < deadline:
         if subprocess.run(health, env=environment, capture_output=True).returncode == 0:

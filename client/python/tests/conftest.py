@@ -10,7 +10,7 @@ from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from http.client import HTTPConnection
 from pathlib import Path
-from typing import Any, ParamSpec
+from typing import Any
 
 import pytest
 
@@ -19,10 +19,8 @@ import coxswain
 pytest_plugins = ["coxswain.pytest_plugin"]
 SHARED = Path(__file__).parents[3] / "internal/test/clients/testdata"  # with the TypeScript client
 
-P = ParamSpec("P")
 
-
-def in_loop(test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
+def in_loop[**P](test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:
     @functools.wraps(test)
     def run(*args: P.args, **kwargs: P.kwargs) -> None:
         asyncio.run(asyncio.wait_for(test(*args, **kwargs), 60))

@@ -18,6 +18,15 @@ from coxswain import Client, aio, op
 from coxswain._errors import from_problem
 
 
+def test_locks_are_covariant(client: Client) -> None:
+    """mypy checks the assignments. It infers variance from all members, including private ones."""
+    items: coxswain.Lock[coxswain.Item] = client.take("covariant")
+    inner: aio.Lock[aio.Item] = items._inner
+    holds: coxswain.Lock[coxswain.Hold] = items
+    inner_holds: aio.Lock[aio.Hold] = inner
+    assert holds.contenders() == [] and not inner_holds.locked()
+
+
 def test_released_names_and_parameters_exist() -> None:
     for name, released in json.loads((SHARED / "released.json").read_text())["python"].items():
         *parents, last = name.split(".")

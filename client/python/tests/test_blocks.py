@@ -19,7 +19,7 @@ from conftest import Cluster, in_loop
 from coxswain import Client, Hold, Lock, Registration, WaitTimeout, aio
 from coxswain._contender import Contender
 
-Block = Generator[Hold | None, None, None]
+Block = Generator[Hold | None]
 
 
 def statement(lock: Lock[Hold]) -> Block:
@@ -70,7 +70,7 @@ def test_block_releases_its_own_hold(client: Client, block: Callable[[Lock[Hold]
 
 @in_loop
 async def test_async_block_releases_its_own_hold(cluster: Cluster) -> None:
-    async def block() -> AsyncGenerator[aio.Hold, None]:
+    async def block() -> AsyncGenerator[aio.Hold]:
         async with permits as hold:
             yield hold
 
@@ -378,7 +378,7 @@ def test_every_way_of_locking_excludes_the_others(cluster: Cluster, seed: int, m
 
 
 def test_block_ends_its_own_registration(client: Client) -> None:
-    def block() -> Generator[Registration, None, None]:
+    def block() -> Generator[Registration]:
         with registering as registration:
             yield registration
 

@@ -77,7 +77,7 @@ class Case:
     fault: str
     index: int  # of the first request that fails
     delivered: bool  # that request reaches the server, and only its response is lost
-    ending: "asyncio.Task[None] | None" = None
+    ending: asyncio.Task[None] | None = None
 
     async def begin(self) -> None:
         nodes = [node.path for node in await subtree(self.admin, self.path)] if self.fault == "denial" else []

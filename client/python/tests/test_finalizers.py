@@ -10,12 +10,12 @@ import pytest
 from coxswain import Client
 
 
-def with_block(manager: Any) -> Generator[None, None, None]:
+def with_block(manager: Any) -> Generator[None]:
     with manager:
         yield
 
 
-def bare_exit(manager: Any) -> Generator[None, None, None]:
+def bare_exit(manager: Any) -> Generator[None]:
     manager.__enter__()
     try:
         yield
@@ -23,7 +23,7 @@ def bare_exit(manager: Any) -> Generator[None, None, None]:
         manager.__exit__(None, None, None)
 
 
-def release(lock: Any) -> Generator[None, None, None]:
+def release(lock: Any) -> Generator[None]:
     lock.acquire()
     try:
         yield

@@ -221,11 +221,7 @@ def usage(c: aio.Client | coxswain.Client) -> tuple[int, int]:
     """Return the bytes in use, and the number of tasks, threads and sockets."""
     if isinstance(c, coxswain.Client):
         c._runner.run(asyncio.sleep(0))  # its thread closes a call's socket after the call returns
-    # The type cache keeps the names of recently used attributes.
-    if sys.version_info >= (3, 13):
-        sys._clear_internal_caches()
-    else:
-        sys._clear_type_cache()
+    sys._clear_internal_caches()  # the type cache keeps the names of recently used attributes
     gc.collect()
     tasks = sum(isinstance(each, asyncio.Task) for each in gc.get_objects())
     return tracemalloc.get_traced_memory()[0], tasks + threading.active_count() + len(os.listdir("/dev/fd"))

@@ -190,7 +190,7 @@ class Trial:
             "break": coxswain.HoldLost | coxswain.OutcomeUnknown,
             "break-and-drop": coxswain.HoldLost | coxswain.OutcomeUnknown,
         }
-        assert error is None or isinstance(error, allowed.get(self.fault, ())), about  # type: ignore[arg-type]
+        assert error is None or isinstance(error, allowed.get(self.fault, ())), about
         if error is None:
             assert effects == self.call.writes, about
         elif isinstance(error, coxswain.OutcomeUnknown | asyncio.CancelledError):

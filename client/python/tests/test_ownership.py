@@ -537,7 +537,7 @@ async def test_async_release_spares_a_later_holder(cluster: Cluster) -> None:
 
 
 def test_failed_acquire_keeps_no_variable_alive(client: Client) -> None:
-    def contend() -> "weakref.ref[Any]":
+    def contend() -> weakref.ref[Any]:
         variable = threading.Event()
         assert lock.acquire(blocking=False) is None
         return weakref.ref(variable)
