@@ -301,7 +301,7 @@ class Lock[H: Hold](_Decorator):
         def __getattribute__(self, name):  # unlike a descriptor, it does not confuse mock's autospec
             value = super().__getattribute__(name)
             if name in ("acquire", "release") and isinstance(value, MethodType):
-                return bind_caller(value, acquires=name == "acquire")
+                return bind_caller(value)
             return value
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> H | None:

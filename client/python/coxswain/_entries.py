@@ -16,7 +16,6 @@ from weakref import WeakSet
 from ._blocks import Block
 from ._owners import (
     Owner,
-    bind_owner,
     current_owner,
     pending_failures,
     running_owner,
@@ -35,7 +34,6 @@ class Caller:
     """
 
     def __init__(self) -> None:
-        bind_owner()
         self.owner = current_owner()
         self.submitter = None if self.owner.is_running else self.owner
         self.thread = threading.current_thread()

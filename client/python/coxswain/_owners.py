@@ -3,9 +3,6 @@
 The caller is the running task or thread, in its current context. If a blocking lock's method is
 passed to another thread, as in pool.submit(lock.acquire), the caller is the task or thread that
 looked the method up. Otherwise unrelated submitters would share the holds of a pool's thread.
-
-A release sets no context variable, because a finalizer may make it. Python 3.11 can run the garbage
-collector inside ContextVar.set, and crashes if a finalizer then sets another in the same context.
 """
 
 import asyncio
@@ -14,7 +11,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable
-from contextvars import ContextVar, copy_context
+from contextvars import ContextVar
 from types import MethodType
 from typing import Any
 
@@ -39,22 +36,14 @@ class Owner:
 
 _own: ContextVar[Owner | None] = ContextVar("own", default=None)
 _submitted: ContextVar[_CallerMethod | None] = ContextVar("submitted", default=None)
-_unbound: weakref.WeakKeyDictionary[object, Owner] = weakref.WeakKeyDictionary()  # by task or thread
 
 
 def running_owner() -> Owner:
     owner = _own.get()
-    if owner and owner.is_running:
-        return owner
-    return _unbound.setdefault(task_or_thread(), Owner())
-
-
-def bind_owner() -> None:
-    """Tie the running owner to the current context, before an acquisition."""
-    owner = running_owner()
-    if owner is not _own.get():
+    if owner is None or not owner.is_running:
+        owner = Owner()
         _own.set(owner)
-        _unbound.pop(task_or_thread(), None)
+    return owner
 
 
 def current_owner() -> Owner:
@@ -77,19 +66,11 @@ def submitted_failures() -> set[int | None]:
 
 
 class _CallerMethod:
-    def __init__(self, function: Callable[..., Any], acquires: bool) -> None:
+    def __init__(self, function: Callable[..., Any]) -> None:
         functools.update_wrapper(self, function)
-        self._acquires = acquires
-        if acquires:
-            bind_owner()
         self._function, self.owner, self.failures = function, running_owner(), pending_failures()
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
-        if self._acquires:
-            return self._run(*args, **kwargs)
-        return copy_context().run(self._run, *args, **kwargs)
-
-    def _run(self, *args: Any, **kwargs: Any) -> Any:
         token = _submitted.set(None if self.owner.is_running else self)
         try:
             return self._function(*args, **kwargs)
@@ -103,6 +84,6 @@ class _CallerMethod:
         return hash(self._function)
 
 
-def bind_caller(method: MethodType, acquires: bool) -> MethodType:
+def bind_caller(method: MethodType) -> MethodType:
     """Make method act for the running owner, whichever thread calls it."""
-    return MethodType(_CallerMethod(method.__func__, acquires), method.__self__)
+    return MethodType(_CallerMethod(method.__func__), method.__self__)

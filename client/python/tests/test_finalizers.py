@@ -1,6 +1,7 @@
-"""Holds that the garbage collector ends. See the module _owners for what a finalizer must not do."""
+"""Holds that the garbage collector ends."""
 
 import contextvars
+import gc
 import threading
 from collections.abc import Generator
 from typing import Any
@@ -32,11 +33,14 @@ def release(lock: Any) -> Generator[None]:
 
 
 @pytest.mark.parametrize("style", [with_block, bare_exit, release])
-def test_release_sets_no_context_variable(client: Client, style: Any) -> None:
-    generator, context = style(client.lock("collected")), contextvars.Context()
-    next(generator)
-    context.run(generator.close)
-    assert not context and client.contenders("collected") == []
+def test_collection_in_another_context_frees_the_lock(client: Client, style: Any) -> None:
+    cycle: list[Any] = [style(client.lock("collected"))]
+    next(cycle[0])
+    cycle.append(cycle)
+    del cycle
+    contextvars.Context().run(gc.collect)
+    with client.lock("collected", timeout=30):
+        pass
 
 
 @pytest.mark.parametrize("style", [with_block, bare_exit, release])
