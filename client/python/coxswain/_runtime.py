@@ -61,7 +61,7 @@ async def in_thread[T](work: Callable[[], T]) -> T:
 
     try:
         start_thread("coxswain reader", run)
-    except RuntimeError:  # Python 3.12 starts no thread during exit handlers
+    except RuntimeError:  # no thread is available
         run()
     await done
     if errors:

@@ -216,14 +216,12 @@ class Settings:
         contents = [_read_pem(file) if file else None for file in self._tls_files]
         if contents == self._tls_contents:
             return
-        ca, cert, key = self._tls_files
+        _, cert, key = self._tls_files
         try:
             tls, http2_tls = (ssl.create_default_context(cadata=contents[0]) for _ in range(2))
             for context in tls, http2_tls:
-                # Python 3.13 sets this, and then rejects CAs that the servers and other clients accept.
+                # This default rejects CAs that the servers and other clients accept.
                 context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-                if ca:  # it may be an intermediate
-                    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
                 if cert:
                     with (
                         _openssl_path(cert, contents[1]) as cert_path,

@@ -80,7 +80,7 @@ async def run_tasks(
     worker.begin()
 
     # This task detects that the program cancels all its tasks, as asyncio.run does at exit. A slot's own
-    # cancelling() cannot tell, because a TaskGroup in its handler can leave that set.
+    # cancelling() cannot tell, because its handler or the loss of its job can also set that.
     canary = asyncio.create_task(asyncio.Event().wait())
 
     def settle_cancellations(task: asyncio.Task[None]) -> None:

@@ -93,7 +93,7 @@ def test_release_leaves_the_holds_of_others_alone(client: Client) -> None:
 @in_loop
 async def test_hold_belongs_to_the_task_that_called_acquire(cluster: Cluster) -> None:
     async def work() -> None:
-        hold = await asyncio.create_task(permits.acquire())  # as wait_for does before Python 3.12
+        hold = await asyncio.create_task(permits.acquire())
         await both.wait()
         await asyncio.shield(permits.release())
         assert hold and not hold.valid

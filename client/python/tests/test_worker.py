@@ -138,8 +138,12 @@ async def test_cancellations_inside_a_handler_do_not_stop_the_worker(cluster: Cl
         if job.attempt == 1:
             raise asyncio.CancelledError
         with suppress(ExceptionGroup):
-            async with asyncio.TaskGroup() as tasks:  # before Python 3.13 it leaves the task cancelling
+            async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(fail())
+        task = asyncio.current_task()
+        assert task and task.cancel()
+        with suppress(asyncio.CancelledError):  # without uncancel, it leaves the task cancelling
+            await asyncio.sleep(0)
         stop.set()
 
     stop = asyncio.Event()
