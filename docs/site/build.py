@@ -21,7 +21,7 @@ REFERENCE = PAGES / "docs/reference"
 INDEX = Path("docs/README.md")
 PYTHON_MODULES = ["coxswain", "coxswain.aio", "coxswain.op", "coxswain.testing", "coxswain.pytest_plugin"]
 
-FENCED = re.compile(r"(^ *```.*?^ *```$)", re.M | re.S)
+FENCED = re.compile(r"(^ *```.*?^ *```$)", re.MULTILINE | re.DOTALL)
 CODE = re.compile(r"`[^`\n]*`")
 LINK = re.compile(r"(?<=\]\()[^)#:\s]+(?=[)#])")
 
@@ -62,13 +62,13 @@ def convert(page: Path, pending: list[Path]) -> str:
 
     parts = FENCED.split(page.read_text())
     for i in range(0, len(parts), 2):
-        text = re.sub(r"^#+ (.*)$", heading, LINK.sub(link, parts[i]), flags=re.M)
-        text = re.sub(r"^ {2,3}(?=\S)", "    ", text, flags=re.M)  # the content of a list item
+        text = re.sub(r"^#+ (.*)$", heading, LINK.sub(link, parts[i]), flags=re.MULTILINE)
+        text = re.sub(r"^ {2,3}(?=\S)", "    ", text, flags=re.MULTILINE)  # the content of a list item
         parts[i] = CODE.sub(lambda code: code[0].replace(r"\|", "|"), text)  # in a table cell
     for i in range(1, len(parts), 2):
         text = re.sub(r"(?<=```)(\w+) .*", r"\1", parts[i], count=1)  # such as "sh not-run"
         indent = text.index("`")
-        parts[i] = re.sub(r"^", " " * (-indent % 4), text, flags=re.M)
+        parts[i] = re.sub(r"^", " " * (-indent % 4), text, flags=re.MULTILINE)
     return "".join(parts)
 
 
@@ -172,7 +172,7 @@ def main() -> None:
         write(page, "".join(f"\n- [{title(p)}]({p.relative_to(REFERENCE)})" for p in api_pages(page)))
     settings = Path("docs/site/mkdocs.yml").read_text()
     write(BUILD / "mkdocs.yml", f"{settings}nav: {json.dumps(navigation())}\n")
-    if subprocess.run([sys.executable, "-m", "zensical", "build", "--strict"], cwd=BUILD).returncode:
+    if subprocess.call([sys.executable, "-m", "zensical", "build", "--strict"], cwd=BUILD):
         sys.exit(f"Zensical failed; the pages that it names are in {PAGES}")
     (BUILD / "site").rename(SITE)
     demote_api_in_search()

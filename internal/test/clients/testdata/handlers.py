@@ -16,6 +16,10 @@ JOB_STEPS = ("ack", "bad ack", "retry", "bad retry", "postpone", "give up", "wai
 opener = build_opener(ProxyHandler({}))
 
 
+class Escape(BaseException):
+    """An error that except Exception does not catch."""
+
+
 def tell(case: Any, event: str) -> None:
     opener.open(case["control"] + quote(event)).close()
 
@@ -44,7 +48,7 @@ def perform(case: Any, job: Any, step: str) -> Any:
         case "exit":
             sys.exit(0)
         case "escape":
-            raise BaseException("like gevent.Timeout")
+            raise Escape("like gevent.Timeout")
     raise LookupError("the handler has failed")
 
 

@@ -5,9 +5,9 @@ Each kind of work counts its progress below /progress/python. It adds no jobs on
 
 import asyncio
 import functools
+import logging
 import os
 import time
-import traceback
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
@@ -88,7 +88,7 @@ async def handle_or_exit(due: dict[str, float], job: aio.Item) -> None:
     except TOLERATED:
         raise
     except Exception:  # consume would only log it
-        traceback.print_exc()
+        logging.getLogger(__name__).exception("job %s failed", job.id)
         os._exit(1)
 
 

@@ -6,10 +6,9 @@ import unittest
 from typing import Any
 from unittest import mock
 
-from tooz import coordination, locking, utils
-
 import coxswain
 from coxswain import testing
+from tooz import coordination, locking, utils
 
 
 class Lock(locking.Lock):  # type: ignore[misc]

@@ -92,6 +92,8 @@ async def serve(r: Json) -> None:
         send(id=r["id"], result=await perform(r))
     except Exception as e:
         send(id=r["id"], error=type(e).__name__, detail=str(e))
+        if not isinstance(e, coxswain.Error):
+            raise  # asyncio logs the traceback
     finally:
         del calls[r["id"]]
 
