@@ -5,11 +5,11 @@ from urllib.parse import quote
 
 from coxswain import Client, Item, op
 
+stop = threading.Event()
+signal.signal(signal.SIGTERM, lambda *_: stop.set())
 def handle(job: Item) -> None:  # an error affects only this job
     store = op.create("/results/" + quote(job.text, safe=""), job.text.upper(), parents=True, if_absent=True)
     job.ack(store, op.incr("/finished"))
 
-stop = threading.Event()
-signal.signal(signal.SIGTERM, lambda *_: stop.set())
 with Client() as client:
     client.consume("jobs", handle, concurrency=8, max_attempts=5, stop=stop)
