@@ -24,7 +24,7 @@ def test_locks_are_covariant(client: Client) -> None:
     inner: aio.Lock[aio.Item] = items._inner
     holds: coxswain.Lock[coxswain.Hold] = items
     inner_holds: aio.Lock[aio.Hold] = inner
-    assert holds.contenders() == [] and not inner_holds.locked()
+    assert not holds.locked() and not inner_holds.locked()
 
 
 def test_released_names_and_parameters_exist() -> None:
