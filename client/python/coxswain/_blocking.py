@@ -258,8 +258,8 @@ class _Decorator(ContextDecorator):
         deferring = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
         if any(test(func) for test in deferring):
             raise TypeError(
-                "cannot decorate an async or generator function, which would run after the block has "
-                "ended; use a with block inside it, or coxswain.aio.Client"
+                "cannot decorate an async or generator function; "
+                "use a with block inside it, or coxswain.aio.Client"
             )
         return super().__call__(func)
 

@@ -3,11 +3,11 @@
 import asyncio
 import functools
 from collections.abc import Awaitable, Callable, Coroutine
-from contextlib import AsyncContextDecorator
 from typing import Any, cast
 
 from ._blocks import Block, adopt_block, block_exit
 from ._contender import Contender
+from ._decorator import AsyncDecorator
 from ._entries import Caller, Entries, Entry
 from ._errors import WaitTimeout
 from ._holds import Hold
@@ -17,7 +17,7 @@ from ._values import Claim
 from ._writes import enter_block, leave_block
 
 
-class Lock[H: Hold](AsyncContextDecorator):
+class Lock[H: Hold](AsyncDecorator):
     """A lock, semaphore, election or queue, for async with or for acquire and release.
 
     It can be reused and shared by tasks. Each acquisition waits for its own turn.

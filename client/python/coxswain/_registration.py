@@ -3,11 +3,11 @@
 import asyncio
 import json
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from contextlib import AsyncContextDecorator
 from typing import Any
 
 from ._blocks import Block, adopt_block, block_exit
 from ._contender import RELEASE_WAIT
+from ._decorator import AsyncDecorator
 from ._entries import Caller, Entries, Entry
 from ._errors import BadRequest, Closed, Error, NoAuth, NoNode, SessionExpired
 from ._session import Session, Sessions
@@ -169,7 +169,7 @@ class Registration:
             done()
 
 
-class Registering(AsyncContextDecorator):
+class Registering(AsyncDecorator):
     """Keeps an instance registered during an async with block. Dropping it does not end the block."""
 
     def __init__(self, create: Callable[[], Registration]) -> None:

@@ -5,7 +5,7 @@ import gc
 import inspect
 import json
 import time
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from queue import SimpleQueue
 
@@ -332,6 +332,22 @@ async def test_concurrent_closes_free_the_locks(cluster: Cluster, client: Client
         await holder.lock("closed-twice").acquire()
         await asyncio.gather(holder.close(), holder.close())
     assert client.lock("closed-twice").acquire(blocking=False)
+
+
+@in_loop
+async def test_async_decorator_awaits_the_result_of_any_callable(cluster: Cluster) -> None:
+    async def count_holders() -> int:
+        return len(await client.contenders("awaited")) + len(await client.instances("awaited"))
+
+    class Handler:
+        async def __call__(self) -> int:
+            return await count_holders()
+
+    functions: list[Callable[[], Awaitable[int]]] = [count_holders, lambda: count_holders(), Handler()]
+    async with aio.Client(cluster.addresses) as client:
+        for decorator in client.lock("awaited"), client.register("awaited", "a:80"):
+            for function in functions:
+                assert await decorator(function)() == 1
 
 
 def test_decorator_rejects_work_that_would_run_after_the_release(client: Client) -> None:
