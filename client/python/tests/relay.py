@@ -9,6 +9,15 @@ Gate = Callable[[bytes], Awaitable[bool]]
 """Gets each message in either direction, and returns whether to deliver it or to break the connection."""
 
 
+async def stop_listening(server: asyncio.Server) -> None:
+    """Close server. asyncio leaks a socket that it is still accepting when the server closes."""
+    for listener in server.sockets:
+        server.get_loop().remove_reader(listener)
+    for _ in range(3):  # an accepted socket reaches its handler within this many iterations
+        await asyncio.sleep(0)
+    server.close()
+
+
 @asynccontextmanager
 async def relay(
     target: str, gate: Gate, ip: str = "127.0.0.1", port: int = 0, tls: ssl.SSLContext | None = None
@@ -36,9 +45,7 @@ async def relay(
         host = f"[{ip}]" if ":" in ip else ip
         yield f"{host}:{server.sockets[0].getsockname()[1]}"
     finally:
-        for _ in range(3):  # asyncio leaks a socket that it is still accepting when the server closes
-            await asyncio.sleep(0)
-        server.close()
+        await stop_listening(server)
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)

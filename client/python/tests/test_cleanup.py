@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 from conftest import in_loop
-from relay import relay
+from relay import relay, stop_listening
 
 import coxswain
 from coxswain import Client, _blocking, _blocks, _entries, aio, testing
@@ -136,7 +136,7 @@ class Case:
         try:
             yield f"127.0.0.1:{listener.sockets[0].getsockname()[1]}"
         finally:
-            listener.close()
+            await stop_listening(listener)
 
 
 async def run_case(case: Case, recipe: str, blocking: bool, gives_up: bool) -> None:
