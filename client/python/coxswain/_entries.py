@@ -11,13 +11,11 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 from weakref import WeakSet
 
 from ._blocks import Block
 from ._owners import (
     Owner,
-    bind_owner,
     current_owner,
     pending_failures,
     running_owner,
@@ -25,9 +23,7 @@ from ._owners import (
     task_or_thread,
 )
 
-T = TypeVar("T")
-
-_made_here: ContextVar[tuple["Caller", ...]] = ContextVar("made_here", default=())
+_made_here: ContextVar[tuple[Caller, ...]] = ContextVar("made_here", default=())
 
 
 class Caller:
@@ -38,7 +34,6 @@ class Caller:
     """
 
     def __init__(self) -> None:
-        bind_owner()
         self.owner = current_owner()
         self.submitter = None if self.owner.is_running else self.owner
         self.thread = threading.current_thread()
@@ -47,7 +42,7 @@ class Caller:
 
 
 @dataclass(eq=False)
-class Entry(Generic[T]):
+class Entry[T]:
     """One acquisition that has not been released."""
 
     caller: Caller
@@ -58,7 +53,7 @@ class Entry(Generic[T]):
     scope: asyncio.Timeout | None = None
 
 
-class Entries(Generic[T]):
+class Entries[T]:
     """The acquisitions of one object. It takes no lock, because signal handlers may use it."""
 
     def __init__(self) -> None:
@@ -179,6 +174,6 @@ class Entries(Generic[T]):
         )
 
 
-def _of_this_context(entries: list[Entry[T]]) -> list[Entry[T]]:
+def _of_this_context[T](entries: list[Entry[T]]) -> list[Entry[T]]:
     callers = set(_made_here.get())
     return [entry for entry in entries if entry.caller in callers]

@@ -202,13 +202,13 @@ class Settings:
     def read_certificate(self) -> str | None:
         return _read_pem(self._tls_files[1]) if self._tls_files[1] else None
 
-    def with_current_tls(self) -> "Settings":
+    def with_current_tls(self) -> Settings:
         """Return a copy that has reread the TLS files."""
         current = copy.copy(self)
         current._reload_tls()
         return current
 
-    def adopt_tls(self, other: "Settings") -> None:
+    def adopt_tls(self, other: Settings) -> None:
         if other._tls_contents != self._tls_contents:
             self.tls, self.http2_tls, self._tls_contents = other.tls, other.http2_tls, other._tls_contents
 
@@ -216,14 +216,12 @@ class Settings:
         contents = [_read_pem(file) if file else None for file in self._tls_files]
         if contents == self._tls_contents:
             return
-        ca, cert, key = self._tls_files
+        _, cert, key = self._tls_files
         try:
             tls, http2_tls = (ssl.create_default_context(cadata=contents[0]) for _ in range(2))
             for context in tls, http2_tls:
-                # Python 3.13 sets this, and then rejects CAs that the servers and other clients accept.
+                # This default rejects CAs that the servers and other clients accept.
                 context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-                if ca:  # it may be an intermediate
-                    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
                 if cert:
                     with (
                         _openssl_path(cert, contents[1]) as cert_path,

@@ -5,7 +5,7 @@ import gc
 import inspect
 import json
 import time
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from queue import SimpleQueue
 
@@ -16,6 +16,15 @@ from relay import relay
 import coxswain
 from coxswain import Client, aio, op
 from coxswain._errors import from_problem
+
+
+def test_locks_are_covariant(client: Client) -> None:
+    """mypy checks the assignments. It infers variance from all members, including private ones."""
+    items: coxswain.Lock[coxswain.Item] = client.take("covariant")
+    inner: aio.Lock[aio.Item] = items._inner
+    holds: coxswain.Lock[coxswain.Hold] = items
+    inner_holds: aio.Lock[aio.Hold] = inner
+    assert not holds.locked() and not inner_holds.locked()
 
 
 def test_released_names_and_parameters_exist() -> None:
@@ -84,7 +93,7 @@ def test_release_leaves_the_holds_of_others_alone(client: Client) -> None:
 @in_loop
 async def test_hold_belongs_to_the_task_that_called_acquire(cluster: Cluster) -> None:
     async def work() -> None:
-        hold = await asyncio.create_task(permits.acquire())  # as wait_for does before Python 3.12
+        hold = await asyncio.create_task(permits.acquire())
         await both.wait()
         await asyncio.shield(permits.release())
         assert hold and not hold.valid
@@ -323,6 +332,22 @@ async def test_concurrent_closes_free_the_locks(cluster: Cluster, client: Client
         await holder.lock("closed-twice").acquire()
         await asyncio.gather(holder.close(), holder.close())
     assert client.lock("closed-twice").acquire(blocking=False)
+
+
+@in_loop
+async def test_async_decorator_awaits_the_result_of_any_callable(cluster: Cluster) -> None:
+    async def count_holders() -> int:
+        return len(await client.contenders("awaited")) + len(await client.instances("awaited"))
+
+    class Handler:
+        async def __call__(self) -> int:
+            return await count_holders()
+
+    functions: list[Callable[[], Awaitable[int]]] = [count_holders, lambda: count_holders(), Handler()]
+    async with aio.Client(cluster.addresses) as client:
+        for decorator in client.lock("awaited"), client.register("awaited", "a:80"):
+            for function in functions:
+                assert await decorator(function)() == 1
 
 
 def test_decorator_rejects_work_that_would_run_after_the_release(client: Client) -> None:
