@@ -25,7 +25,7 @@ plugins:
           paths: [../../../client/python]
           options:
             extensions: [../../../docs/site/blocking.py]
-            filters: ["!^_", "!^[A-Z]$"] # private names and type variables
+            filters: ["!^_"]
             inherited_members: true
             members_order: source
             merge_init_into_class: true
