@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"runtime"
 	"strconv"
 	"sync"
+	"syscall"
 )
 
 const (
@@ -39,6 +41,12 @@ func Free(n int) ([]string, error) {
 		if err := claim(rand.Perm(blocks)); err != nil {
 			return nil, err
 		}
+	}
+	// A child that is forked now would keep the listeners open until it calls exec. On other
+	// systems, net.Listen may take this lock itself.
+	if runtime.GOOS == "linux" {
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
 	}
 	var addrs []string
 	failure := errors.New("a block has no more")

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -174,5 +175,30 @@ func TestThePortOfAStoppedServerIsNotHeld(t *testing.T) {
 	}
 	if addrs := Refusing(t, len(refusing)+1); slices.Contains(addrs, next) {
 		t.Errorf("%s is among %q", next, addrs)
+	}
+}
+
+func TestFreePortIsNotHeldByStartingChild(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has this guarantee")
+	}
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		for range 200 {
+			err = errors.Join(err, exec.Command("true").Run())
+		}
+		done <- err
+	}()
+	for len(done) == 0 {
+		l, err := net.Listen("tcp4", free(t, 1)[0])
+		if err != nil {
+			t.Error(err)
+			break
+		}
+		l.Close()
+	}
+	if err := <-done; err != nil {
+		t.Fatal(err)
 	}
 }
