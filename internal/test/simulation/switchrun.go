@@ -24,11 +24,13 @@ type switching struct {
 	phases [2]wire.MirrorPhase
 	frozen image // of the source, at its freeze
 	holds  []*recipes.Hold
+
+	froze chan struct{} // unbuffered; tells one waiting operator that a source has just frozen
 }
 
 // runSwitches starts with a writable source, and a standby that has yet to follow it.
 func runSwitches(source, standby site) {
-	w := &switching{world: source.world, sites: [2]site{source, standby}}
+	w := &switching{world: source.world, sites: [2]site{source, standby}, froze: make(chan struct{})}
 	if w.failed() || !source.plant() {
 		return
 	}
@@ -58,10 +60,17 @@ func runSwitches(source, standby site) {
 	if !source.heals() || !standby.heals() {
 		return
 	}
+	// Nothing interrupts the last switch-overs, so they last long enough to evict a holder.
+	holders := newGroup()
+	for _, s := range w.sites {
+		holders.run(func(ctx context.Context) { w.holdLocks(ctx, s) })
+	}
 	order := w.rng.Perm(2)
 	for _, i := range order {
+		time.Sleep(faultLasts)
 		w.sites[i].eventually("M10: the switch-over does not finish", func(ctx context.Context) bool { return w.switchTo(ctx, i) == nil })
 	}
+	holders.stop()
 	stopChecks[0]()
 	stopChecks[1]()
 	last := w.sites[order[0]]
@@ -84,11 +93,23 @@ func (w *switching) operate(ctx context.Context) {
 		life, end := context.WithTimeout(ctx, w.about(oneOf(w.rng, 10*w.sites[i].commitTime(), sessionTimeout, switchesLast)))
 		if w.oneIn(2) {
 			m.Source, m.Target = killedWith(life, m.Source), killedWith(life, m.Target)
+		} else if w.oneIn(2) {
+			go w.interruptAtFreeze(life, end)
 		}
 		if _, unfinished := errors.AsType[*mirror.UnfinishedError](m.Switch(life, mirror.Patience{Wait: mirror.WaitDefault})); unfinished {
 			w.count("switch-over left unfinished")
 		}
 		end()
+	}
+}
+
+// interruptAtFreeze calls end when a source freezes, so that its switch-over must be undone. A random
+// deadline rarely falls between the freeze and the promotion.
+func (w *switching) interruptAtFreeze(life context.Context, end func()) {
+	select {
+	case <-w.froze:
+		end()
+	case <-life.Done():
 	}
 }
 
@@ -142,6 +163,10 @@ func (w *switching) follow(i int, st *step) {
 	case now == was:
 	case now == wire.MirrorFrozen:
 		w.frozen = s.image().durable(s.truth.st.Mirrors()[0].Successor.Leases)
+		select {
+		case w.froze <- struct{}{}:
+		default:
+		}
 	case was == wire.MirrorFrozen && now == wire.MirrorPromoted:
 		w.count("switch-over undone")
 	case was == wire.MirrorStandby:
