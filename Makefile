@@ -150,8 +150,9 @@ test-clients: binaries bin/python/bin/pytest client/typescript/node_modules ## r
 # These packages have single-threaded models that take ten times as long under the race detector.
 CORE = $(addprefix ./,znode session wire internal/core/state internal/core/watch client/internal/session)
 # gcc is faster without optimization. Password hashing takes three times as long if its primitives
-# are instrumented.
-RACE_GO = CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO)
+# are instrumented. Without instrumentation they would use size-specialized allocators, which hide
+# allocations from the race detector and so cause false reports.
+RACE_GO = CGO_ENABLED=1 CGO_CFLAGS=-O0 GOEXPERIMENT=nosizespecializedmalloc $(GO)
 RACE = $(TOOLEXEC) -race -gcflags='crypto/internal/fips140/...=-dwarf=false -race=false' \
 	-gcflags='golang.org/x/crypto/argon2=-dwarf=false -race=false'
 # A race-enabled process otherwise sleeps for a second before it exits.
@@ -195,8 +196,8 @@ test-model: ## check the Spin models of offers and uploads, and that they need e
 	$(TEST) -tags spin -timeout 30m -v -run '^TestModel(IsSafe|NeedsEachRule)$$' ./internal/consensus/internal/offers ./internal/core/state
 
 test-system: ## run test-e2e with the tests and their Go clients under the race detector (needs gcc)
-	$(RACE_TEST) -exec 'env CGO_ENABLED=0' -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
-	$(if $(PACKAGES),,$(RACE_TEST) -exec 'env CGO_ENABLED=0' $(RENEWAL))
+	$(RACE_TEST) -exec 'env -u GOEXPERIMENT CGO_ENABLED=0' -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
+	$(if $(PACKAGES),,$(RACE_TEST) -exec 'env -u GOEXPERIMENT CGO_ENABLED=0' $(RENEWAL))
 
 test-peers: ## run the short tests of bench/peers
 	cd bench/peers && $(TEST) -short ./...
