@@ -16,7 +16,8 @@ const repeats = Number(process.env.FLAT_CALLS ?? 40);
 const bytesPerCallMax = 200; // a retained promise with its closure takes more
 const roundsMax = 8; // pools and compiler data grow in some rounds, but a leak grows in all
 
-for (const flag of ["--expose-gc", "--no-flush-bytecode", "--no-opt", "--no-sparkplug"]) setFlagsFromString(flag);
+// Each of V8's compilers adds data to the heap during the first few hundred calls.
+for (const flag of ["--expose-gc", "--no-flush-bytecode", "--no-turbofan", "--no-maglev", "--no-sparkplug"]) setFlagsFromString(flag);
 const gc = runInNewContext("gc") as () => void;
 
 after(() => Promise.all([client.close(), rival.close()]));
