@@ -39,3 +39,17 @@ func (f *Fields) End() {
 		f.d.Skip()
 	}
 }
+
+func appendIfTrue(dst []byte, v bool) []byte {
+	if v {
+		return AppendBool(dst, true)
+	}
+	return dst
+}
+
+// skipFields skips the n unknown fields at the end of a message.
+func (d *Decoder) skipFields(n int) {
+	for range n {
+		d.Skip()
+	}
+}
