@@ -32,6 +32,8 @@ const (
 	commandPart
 	commandJoin
 	commandCloseUpload
+
+	commandUnknown // the first kind that this release does not know
 )
 
 // Header identifies the server that proposed an entry, and when.

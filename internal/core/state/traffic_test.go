@@ -148,7 +148,7 @@ func (tr *traffic) command(b *Batch, s *State, from *proposer) {
 			b.Raise(feature.First, LevelNewest, ClusterID{byte(from.entries)})
 		}
 	case roll < 127:
-		b.begin(commandCloseUpload+1+commandKind(tr.rng.IntN(200)), 2) // of a later release
+		b.begin(commandUnknown+commandKind(tr.rng.IntN(200)), 2) // of a later release
 		b.commands = wire.AppendUint(wire.AppendInt(b.commands, -1), 7)
 	case roll < 128:
 		_, changes := s.Observes(0)
