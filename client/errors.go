@@ -180,6 +180,9 @@ func (e *WaitError) Error() string {
 	if e.queued && e.Op != "close" {
 		text += ", but the write may still be applied"
 	}
+	if e.State == Connected && errors.Is(e.Cause, ErrSuspect) {
+		return text // an open connection does not prove that the session is alive
+	}
 	text += " (session " + e.State.String()
 	if e.Last != nil {
 		text += ": " + e.Last.Error()

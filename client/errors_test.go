@@ -53,6 +53,15 @@ func TestOtherCausesOfAContextAreFound(t *testing.T) {
 	})
 }
 
+func TestWaitErrorDoesNotCallASuspectSessionConnected(t *testing.T) {
+	for state, want := range map[State]string{Connected: "", Renewing: " (session renewing)"} {
+		err := &WaitError{Op: "get", Path: "/a", Cause: ErrSuspect, State: state}
+		if want = "get /a: " + ErrSuspect.Error() + want; err.Error() != want {
+			t.Errorf("got %q, want %q", err, want)
+		}
+	}
+}
+
 // The cause of a context may be the error of another call. It says nothing about whether this write was applied.
 func TestCauseOfAContextDoesNotSayWhatBecameOfAWrite(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *service, c *Client) {

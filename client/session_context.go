@@ -10,7 +10,7 @@ import (
 
 // ErrSuspect means that the service has been unresponsive long enough that the session may have
 // expired. It is a cancellation cause of [Client.SessionContext].
-var ErrSuspect = errors.New("the session can no longer be assumed to be alive")
+var ErrSuspect = errors.New("the session may have expired, because it was not renewed in time")
 
 // lease holds the context that lives as long as the session is certainly alive. It is guarded by
 // Client.mu.

@@ -41,11 +41,11 @@ see help lock for its environment, signals and exit status.
 
 In a crontab, write each % as \%, because cron ends the command at a bare one:
 
-  0 3 * * * cox once backup "$(date -u +\%F)" -- /usr/local/bin/backup
+  0 3 * * * cox once backup "$(date +\%F)" -- /usr/local/bin/backup
 
 Elsewhere:
 
-  cox once --keep 1000h invoices "$(date -u +%Y-%m)" -- ./invoices.sh
+  cox once --keep 1000h invoices "$(date +%Y-%m)" -- ./invoices.sh
   why -r /once/backup        show the current run
   ls /once/backup/results    list the records`,
 		run: runOnce,

@@ -82,11 +82,19 @@ func (c *call) moveItems(from string) error {
 	if err != nil {
 		return err
 	}
+	isNew, err := c.isNewQueue(to)
+	if err != nil {
+		return err
+	}
 	move := func(id string) error {
 		return c.withQueue(from, func(q *recipes.Queue, ctx context.Context) error {
 			id, err := q.Move(ctx, id, to)
 			if err != nil {
 				return err
+			}
+			if isNew {
+				isNew = false
+				c.out.Note("created the queue %s; if that name is a mistake, move its jobs again with queue move %[1]s --all --to NAME", to)
 			}
 			return c.print(&movedRecord{id, id, to})
 		})
@@ -103,6 +111,21 @@ func (c *call) moveItems(from string) error {
 		c.out.Note("%s not moved; requeue them first, or move them by ID", render.Count(int64(failed), "failed job"))
 	}
 	return cmp.Or(moveEach(from, unfailed, move), listErr)
+}
+
+// isNewQueue reports whether the queue at path is known not to exist.
+func (c *call) isNewQueue(path string) (bool, error) {
+	cl, err := c.client()
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	_, exists, err := cl.Exists(ctx, path)
+	if errors.Is(err, client.ErrNoAuth) { // adding jobs needs no read permission
+		return false, nil
+	}
+	return !exists, err
 }
 
 // checkOneSource rejects moving items together if some of them failed in another queue than the rest

@@ -185,7 +185,7 @@ func (o *operator) awaitVote(status server.Status, id string) error {
 			return err
 		}
 	}
-	if _, err := o.call(http.MethodPost, "/members/promote", url.Values{"id": {id}}); err != nil && !errors.Is(err, errTooOld) {
+	if _, err := o.call(http.MethodPost, "/members/promote", url.Values{"id": {id}}); err != nil {
 		return err
 	}
 	if n := len(status.Members); n%2 == 0 {

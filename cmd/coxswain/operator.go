@@ -70,8 +70,6 @@ func (o *operator) request(method, path string, query url.Values, result any) er
 	return json.NewDecoder(response.Body).Decode(result)
 }
 
-var errTooOld = errors.New("too old to support this request")
-
 // do sends a request. Any status other than 200 is an error.
 func (o *operator) do(request *http.Request) (*http.Response, error) {
 	response, err := o.http.Do(request)
@@ -83,7 +81,7 @@ func (o *operator) do(request *http.Request) (*http.Response, error) {
 	}
 	defer response.Body.Close()
 	if response.StatusCode == http.StatusNotFound {
-		return nil, fmt.Errorf("the server on %s is %w; restart it with this release", o.dir, errTooOld)
+		return nil, fmt.Errorf("the server on %s is too old to support this request; restart it with this release", o.dir)
 	}
 	body, err := io.ReadAll(io.LimitReader(response.Body, healthAnswerMax))
 	if err != nil {

@@ -39,10 +39,6 @@ func (r *Responder) visibleACL(n *znode.Node) access.List {
 // users.
 func (r *Responder) accessInfo(tree *znode.Tree, req *wire.Request) {
 	caller := r.view.Caller
-	if caller == nil {
-		r.fail(wire.CodeUnimplemented, &znode.Error{Detail: "the cluster has no access control yet: raise its feature level"})
-		return
-	}
 	if req.Want != 0 && req.Want.Word() == req.Want.String() {
 		r.fail(wire.CodeBadArguments, &znode.Error{Path: req.Path, Detail: "specify one permission: read, write, create, delete or admin"})
 		return

@@ -34,7 +34,7 @@ func describePurpose(e recipes.Explanation) string {
 		} else if len(hold) == 0 && wait > 0 && e.Claims[0].Lease != "" {
 			state = "blocked by an etcd lock below its prefix"
 		} else if len(hold) == 0 {
-			state = "kept from everybody by its lock-delay for about another " + timeLeft(e)
+			state = "blocked by its lock-delay for about another " + timeLeft(e)
 		}
 		return "a lock, " + state + waiting
 	case recipes.PurposeElection:
@@ -54,18 +54,18 @@ func describePurpose(e recipes.Explanation) string {
 	case recipes.PurposeMembers:
 		return Count(int64(len(hold)), "member")
 	case recipes.PurposePlace:
-		return "a place in the line of " + nodepath.Parent(e.Path)
+		return "a contender for " + nodepath.Parent(e.Path)
 	case recipes.PurposeEphemeral:
 		if len(hold) > 0 && hold[0].Lease != "" {
 			return "an etcd key with a lease"
 		}
-		return "a node of one session"
+		return "an ephemeral node"
 	case recipes.PurposeLease:
-		return fmt.Sprintf("a node with a time to live, gone in about %s if nobody sets it", timeLeft(e))
+		return fmt.Sprintf("a TTL node, which expires in about %s unless it is set again", timeLeft(e))
 	case recipes.PurposeConfig:
-		return "a config (config history tells its versions)"
+		return "a config (config history lists its versions)"
 	case recipes.PurposeIdle:
-		return "a container without children: nobody holds it, nobody waits, and the service removes it"
+		return "an empty container without holders or waiters, which the cluster will delete"
 	}
 	return describePlainNode(e)
 }
@@ -76,7 +76,7 @@ func describePlainNode(e recipes.Explanation) string {
 	childless := e.Stat.NumChildren == 0
 	switch parent := nodepath.Parent(e.Path); {
 	case parent == "/barriers" && childless && e.Stat.DataLength == 0:
-		return "a barrier, raised (barrier lift lets go on who waits)"
+		return "a barrier, raised (barrier lift releases its waiters)"
 	case parent == "/semaphores" && e.Permits > 0:
 		return fmt.Sprintf("a semaphore, 0 of %s taken", Count(int64(e.Permits), "permit"))
 	case parent == layout.ConfigRoot && childless:
@@ -84,11 +84,8 @@ func describePlainNode(e recipes.Explanation) string {
 	case childless:
 		return fmt.Sprintf("a %s node without children", e.Stat.Kind)
 	}
-	none := "none of which belongs to a session"
-	if e.Stat.NumChildren == 1 {
-		none = "which belongs to no session"
-	}
-	return fmt.Sprintf("a %s node with %s, %s", e.Stat.Kind, Count(e.Stat.NumChildren, "child"), none)
+	return fmt.Sprintf("a %s node with %s and no holder of its own; why -r shows the locks and members below it",
+		e.Stat.Kind, Count(e.Stat.NumChildren, "child"))
 }
 
 // timeLeft formats the remaining time of a lease or lock-delay.
