@@ -52,9 +52,9 @@ is running, two programs can overlap only if the lock is forcibly removed or clo
 than 1/16.
 
 A suspended cox (SIGSTOP, system sleep) cannot terminate the program until it resumes, so another
-holder may start once the session times out. If cox receives SIGKILL, Linux also kills the program,
-but not its children. Processes that leave the process group are not tracked. Check the fencing
-token wherever two writers could cause damage.
+holder may start once the session times out. If cox is killed, a watchdog kills the process group.
+Processes that leave that group are not tracked. Check the fencing token wherever two writers could
+cause damage.
 
 On a terminal, the program receives keyboard input and Ctrl-Z is ignored. A background program that
 reads from the terminal is suspended until fg, and cox keeps the lock.

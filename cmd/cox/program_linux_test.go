@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/test/poll"
@@ -21,6 +22,35 @@ func TestProgramDiesWithCox(t *testing.T) {
 	}
 	poll.Eventually(t, "the program is gone", func() bool { return !alive(program) })
 	_ = p.Wait() // killed
+}
+
+// A script's commands would otherwise keep running beside the next holder.
+func TestSubprocessesDieWithCox(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.Start(t, 1)
+	p := start(t, cluster, "lock", "a", "--", "sh", "-c", `trap '' HUP; sleep 1000 & trap 'echo $!' HUP; echo $$; while :; do wait; done`)
+	p.next(t)
+	// cox forwards signals only after it has started the watchdog.
+	if err := p.Process.Signal(syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
+	subprocess := p.next(t)
+	if err := p.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	poll.Eventually(t, "the subprocess is gone", func() bool { return !alive(subprocess) })
+	_ = p.Wait() // killed
+}
+
+func TestDaemonSurvivesTheProgram(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.Start(t, 1)
+	p := start(t, cluster, "lock", "a", "--", "sh", "-c", `sleep 1000 >/dev/null 2>&1 & echo $!`)
+	daemon := p.next(t)
+	defer syscall.Kill(daemon, syscall.SIGKILL)
+	if err := p.Wait(); err != nil || !alive(daemon) {
+		t.Errorf("cox exited with %v; the daemon is alive: %v", err, alive(daemon))
+	}
 }
 
 // At a terminal the program reads the input and gets Ctrl-C, and Ctrl-Z does not stop it. Afterwards the terminal is back with the shell.

@@ -115,6 +115,10 @@ func (h *Holding) Run(ctx context.Context, p *Program, variables []string) (Exit
 		return Exit{}, err
 	}
 	defer r.finish()
+	if h.exclusive {
+		dismiss := guardGroup(r.cmd.Process)
+		defer dismiss()
+	}
 	lost, interrupted := h.ctx.Done(), ctx.Done()
 	passed := false // a signal was forwarded
 	// expected is a signal that was already forwarded because it canceled ctx. If it also arrives

@@ -19,6 +19,8 @@ func setGroup(*exec.Cmd, *os.File) {}
 
 func takeForeground(*os.File) {}
 
+func guardGroup(*os.Process) (dismiss func()) { return func() {} }
+
 func signalGroup(p *os.Process, s syscall.Signal) {
 	if p.Signal(s) != nil {
 		_ = p.Kill() // fails harmlessly if the process has exited

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"strconv"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -47,6 +48,21 @@ func takeForeground(terminal *os.File) {
 	// Ignore errors, because the terminal may be gone.
 	_ = unix.IoctlSetPointerInt(int(terminal.Fd()), unix.TIOCSPGRP, unix.Getpgrp())
 	signal.Reset(syscall.SIGTTOU)
+}
+
+// guardGroup starts a watchdog that kills p's process group if cox exits before it calls dismiss,
+// as after SIGKILL. The watchdog waits for the end of a pipe that only cox can write to.
+func guardGroup(p *os.Process) (dismiss func()) {
+	watchdog := exec.Command("/bin/sh", "-c", `read _; kill -s KILL -- "-$1"`, "cox-watchdog", strconv.Itoa(p.Pid))
+	watchdog.Env = []string{}
+	setGroup(watchdog, nil) // signals to cox's group must not reach it
+	if _, err := watchdog.StdinPipe(); err != nil || watchdog.Start() != nil {
+		return func() {} // an image may have no shell; dieWithParent still covers the program itself
+	}
+	return func() {
+		_ = watchdog.Process.Kill()
+		_ = watchdog.Wait()
+	}
 }
 
 // signalGroup sends a signal to a process group, and wakes a stopped one so that it gets the signal.
