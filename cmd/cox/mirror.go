@@ -37,6 +37,7 @@ func mirrorVerb() *verb {
 				parse.Flag("", "both-ways", "run: copy in the other direction once the source is the standby"),
 				parse.Setting("", "max-wait", "DURATION", "switch, promote: the longest session timeout or lease TTL to wait for (default 1m)"),
 				parse.Flag("", "rehearsal", "promote: leave the source writable, so that both clusters accept writes"),
+				parse.Flag("", "discard-failover", "reset: also replace a subtree that was promoted in a failover"),
 				parse.Flag("", "undo", "switch: make the source the writable cluster again"),
 				parse.Flag("", "force", "switch: ignore longer timeouts and pending revocations; promote: use this copy as it is; reset: replace the nodes at PATH"),
 			},
@@ -68,8 +69,9 @@ the source. The unmirrored writes stay in the source. It does not wait for the s
 so their holders may overlap with new ones.
 
 reset --force turns a subtree that has data, was promoted or follows another source into a new
-standby, and discards every write that the source lacks. forget removes the record of a promoted
-mirror, which stops run unless it has --both-ways.
+standby, and discards every write that the source lacks. After a failover, it also needs
+--discard-failover. forget removes the record of a promoted mirror, which stops run unless it has
+--both-ways.
 
   cox -s standby:7181 mirror run /app --from a:7181,b:7181,c:7181 --both-ways
   cox -s standby:7181 mirror status --max-lag 10s
@@ -83,7 +85,7 @@ mirror, which stops run unless it has --both-ways.
 var mirrorOptions = map[string][]string{
 	"from": {"run", "switch", "promote", "reset"}, "max-lag": {"status"}, "sequence-gap": {"promote"},
 	"access": {"run"}, "both-ways": {"run"}, "max-wait": {"switch", "promote"}, "undo": {"switch"},
-	"force": {"switch", "promote", "reset"}, "rehearsal": {"promote"},
+	"force": {"switch", "promote", "reset"}, "rehearsal": {"promote"}, "discard-failover": {"reset"},
 }
 
 func runMirror(c *call) error {
@@ -130,6 +132,7 @@ func runMirror(c *call) error {
 		return c.Misuse("mirror reset discards every write to %s that %s holds and %s lacks, and likewise changes to mirrored users; add --force to accept that loss",
 			parse.Quote(path), m.Target.Address, m.Source.Address)
 	}
+	m.KeepFailover = !c.Has("discard-failover")
 	if err := m.Reset(c.ctx); err != nil {
 		return c.explainMirror(err)
 	}
@@ -155,6 +158,8 @@ func (c *call) explainMirror(err error) error {
 		c.shell.hint = "check the --from options"
 	case errors.Is(err, mirror.ErrOutdatedSource):
 		c.shell.hint = "nothing was changed; see mirror status in that source"
+	case errors.Is(err, mirror.ErrFailover):
+		c.shell.hint = "nothing was changed; add --discard-failover to lose the writes"
 	case errors.Is(err, mirror.ErrOtherSource):
 		c.shell.hint = "the standby may hold writes that this source lacks; check the --from options, and see mirror status"
 	case errors.Is(err, mirror.ErrPromoted):

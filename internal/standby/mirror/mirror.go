@@ -30,6 +30,9 @@ var (
 	// as another cluster, because it may have lost writes that the standby holds.
 	ErrOtherSource = errors.New("the source is not the one that the standby follows")
 
+	// ErrFailover means that a reset would discard the writes since a failover.
+	ErrFailover = errors.New("the subtree replaced its source in a failover, and may hold the only copy of later writes")
+
 	// ErrNoMirror means that no mirror has its root at a path.
 	ErrNoMirror = errors.New("no mirror has this root")
 )
@@ -52,6 +55,7 @@ type Mirror struct {
 	Timeout        time.Duration // timeout for each dial and request
 	Notify         func(Event)   // called on the goroutine of Run
 	Access         Access        // optional
+	KeepFailover   bool          // Reset fails with ErrFailover instead of discarding a failover
 
 	supervising     bool // the promotion has been announced
 	sourceConfirmed bool // the cluster that the standby follows has responded at the source's address

@@ -21,6 +21,10 @@ func (l *link) reset(ctx context.Context) error {
 	if err := s.read(ctx); err != nil {
 		return err
 	}
+	// A superseded source is rejected later, for a more specific reason.
+	if l.KeepFailover && s.to.is(wire.MirrorPromoted) && s.to.record.Failover && !s.from.record.Outgoing() {
+		return ErrFailover
+	}
 	l.accessFirst = s.sharesAccess()
 	if l.accessFirst && l.Access == nil {
 		return errAccessNeeded

@@ -155,7 +155,7 @@ func (d *drill) repairPair() {
 		if !kept.writable() {
 			d.succeed(kept.operate("promote --force --rehearsal", true))
 		}
-		d.succeed(kept.other.operate("reset --from --force", true))
+		d.succeed(kept.other.operate("reset --from --force --discard-failover", true))
 	}
 	kept.repeatRevocations()
 	d.succeed(kept.other.operate("switch --from", false))

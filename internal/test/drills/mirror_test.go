@@ -104,7 +104,7 @@ func (s *site) interruptSwitch() {
 
 var (
 	suggestedCommand = regexp.MustCompile(`mirror ((?:run|switch|promote|reset|forget)(?: --[a-z-]+)*)( there| in the other)?`)
-	suggestedFlag    = regexp.MustCompile(`(?:add|with) (--force|--undo|--from)`)
+	suggestedFlag    = regexp.MustCompile(`(?:add|with) (--force|--undo|--from|--discard-failover)`)
 	namesLoss        = regexp.MustCompile(`discards|lose the writes|accept a mix`)
 	requiresLoss     = regexp.MustCompile(`if .* is lost`)
 )
