@@ -65,6 +65,9 @@ func (s *Survivor) Census(ctx context.Context, files consensus.TLSFiles) consens
 // Rights returns the server's users and roles.
 func (s *Survivor) Rights() *state.Rights { return s.state.Rights() }
 
+// FindSequential returns the path of a sequential node whose number could repeat, or "".
+func (s *Survivor) FindSequential() string { return s.state.FindSequential("/") }
+
 // SkipCounters advances versions and sequence counters by gap, so that the recovered cluster does
 // not reuse values that lost writes may have issued.
 func (s *Survivor) SkipCounters(gap int64) { s.state.SkipCounters("/", gap) }

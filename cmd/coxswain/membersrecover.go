@@ -67,6 +67,9 @@ func recoverCommand(stderr *logQueue) *cli.Command {
 			if len(census.Running) > 0 {
 				fmt.Printf("These servers are still running, and may have newer data: %s.\n\n", idsText(census.Running))
 			}
+			if err := requireSequenceGap(c, "this server", survivor.FindSequential); err != nil {
+				return err
+			}
 			if !c.Bool("yes") {
 				if !isatty.IsTerminal(os.Stdin.Fd()) {
 					return errors.New("nothing was changed: add --yes to confirm")

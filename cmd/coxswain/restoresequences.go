@@ -26,17 +26,26 @@ func sequenceGap(c *cli.Context) (int64, error) {
 	return gap, nil
 }
 
-// skipCounters applies --sequence-gap to the subtree at root of a backup, and returns the gap. It
-// requires the flag if the subtree has sequential nodes, because neither choice suits every program
-// and a gap cannot be undone.
+// skipCounters applies --sequence-gap to the subtree at root of a backup, and returns the gap.
 func skipCounters(c *cli.Context, st *state.State, root string) (int64, error) {
-	if !c.IsSet("sequence-gap") {
-		if path := st.FindSequential(root); path != "" {
-			return 0, fmt.Errorf("nothing was changed: the backup has sequential nodes, such as %s, so the numbers of lost writes could be issued again. "+
-				"Add --sequence-gap 1000000 to skip them, or --sequence-gap 0 if your programs store versions or need small numbers", nodepath.Printable(path))
-		}
+	if err := requireSequenceGap(c, "the backup", func() string { return st.FindSequential(root) }); err != nil {
+		return 0, err
 	}
 	gap, err := sequenceGap(c)
 	st.SkipCounters(root, gap)
 	return gap, err
+}
+
+// requireSequenceGap requires the flag if find returns a sequential node of source, because neither
+// choice suits every program and a gap cannot be undone.
+func requireSequenceGap(c *cli.Context, source string, find func() string) error {
+	if c.IsSet("sequence-gap") {
+		return nil
+	}
+	path := find()
+	if path == "" {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed: %s has sequential nodes, such as %s, so the numbers of lost writes could be issued again. "+
+		"Add --sequence-gap 1000000 to skip them, or --sequence-gap 0 if your programs store versions or need small numbers", source, nodepath.Printable(path))
 }

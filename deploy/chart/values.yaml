@@ -90,7 +90,7 @@ restore:
   file: ""
   # For restore --zxid-above. Quote it in a file, or YAML rounds it.
   zxidAbove: ""
-  # For --sequence-gap, which a backup with sequential nodes needs. It may be 0.
+  # For --sequence-gap, which a backup or survivor with sequential nodes needs. It may be 0.
   sequenceGap: ""
   # For restore --revoke and --revive: lists of the rights that the restore pods' logs name, or [all].
   revoke: []

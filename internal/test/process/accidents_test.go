@@ -96,7 +96,7 @@ func TestNothingIsLostInOneAccidentAfterTheOther(t *testing.T) {
 	_, err = cluster.Agreed(ctx)
 	do(err)
 	do(errors.Join(cluster.Kill(0), cluster.Kill(1), cluster.Kill(fourth), os.RemoveAll(cluster.DataDir(0)), os.RemoveAll(cluster.DataDir(fourth))))
-	_, err = coxswain(t, "members", "recover", "--data-dir", cluster.DataDir(1), "--yes")
+	_, err = coxswain(t, "members", "recover", "--data-dir", cluster.DataDir(1), "--yes", "--sequence-gap", "0")
 	do(err)
 	runs(1, cluster.RaftAddr(1))
 	c = dial(t, cluster.Addrs()[1])

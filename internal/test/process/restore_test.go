@@ -181,7 +181,10 @@ func TestRecoverALostMajority(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	out, err := coxswain(t, "members", "recover", "--data-dir", dir)
+	if _, err := coxswain(t, "members", "recover", "--data-dir", dir, "--yes"); err == nil || !strings.Contains(err.Error(), "Add --sequence-gap") {
+		t.Fatalf("without --sequence-gap: %v", err)
+	}
+	out, err := coxswain(t, "members", "recover", "--data-dir", dir, "--sequence-gap", "1000")
 	if err == nil || !strings.Contains(err.Error(), "nothing was changed: add --yes") || !strings.Contains(out, "Servers 1, 2 can never be used again") {
 		t.Errorf("without --yes: %v\n%s", err, out)
 	}
