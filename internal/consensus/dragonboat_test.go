@@ -38,7 +38,7 @@ func TestDragonboatVersionIsReviewed(t *testing.T) {
 }
 
 // This test replaces a global, so it must not run in parallel, as tests on virtual time do.
-func TestOpenWarnsOfOtherDragonboat(t *testing.T) {
+func TestOpenChecksDragonboatVersion(t *testing.T) {
 	defer func() { readBuildInfo = debug.ReadBuildInfo }()
 	linking := func(version string, replace *debug.Module) *debug.BuildInfo {
 		return &debug.BuildInfo{Deps: []*debug.Module{
@@ -55,7 +55,7 @@ func TestOpenWarnsOfOtherDragonboat(t *testing.T) {
 		{"no build information", nil, ""},
 		{"supported", linking(dragonboatVersion, nil), ""},
 		{"pinned", linking("v4.1.0", &debug.Module{Path: dragonboatModule, Version: dragonboatVersion}), ""},
-		{"newer", linking("v4.1.0", nil), dragonboatModule + "@v4.1.0"},
+		{"pinned to another", linking("v4.1.0", &debug.Module{Path: dragonboatModule, Version: "v4.2.0"}), dragonboatModule + "@v4.2.0"},
 		{"fork", linking(dragonboatVersion, &debug.Module{Path: "example.com/fork", Version: dragonboatVersion}), "example.com/fork"},
 		{"directory", linking(dragonboatVersion, &debug.Module{Path: "../copy", Version: "(devel)"}), "../copy"},
 	} {
@@ -69,5 +69,11 @@ func TestOpenWarnsOfOtherDragonboat(t *testing.T) {
 		if warned != (c.linked != "") || !strings.Contains(log.String(), c.linked) {
 			t.Errorf("%s: logged %q, want a warning about %q", c.name, log.String(), c.linked)
 		}
+	}
+
+	readBuildInfo = func() (*debug.BuildInfo, bool) { return linking("v4.1.0", nil), true }
+	const remedy = "replace " + dragonboatModule + " => " + dragonboatModule + " " + dragonboatVersion
+	if _, err := Open(newNode(t, 1, freeAddrs(t, 1)).cfg, nil); err == nil || !strings.HasSuffix(err.Error(), remedy) {
+		t.Errorf("with a newer version: got %v, want an error that ends in %q", err, remedy)
 	}
 }

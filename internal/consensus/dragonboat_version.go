@@ -1,6 +1,8 @@
 package consensus
 
 import (
+	"cmp"
+	"fmt"
 	"runtime/debug"
 
 	"github.com/rs/zerolog"
@@ -15,23 +17,30 @@ const (
 // readBuildInfo is replaced in tests.
 var readBuildInfo = debug.ReadBuildInfo
 
-// warnOfOtherDragonboat logs a warning if the program links another version of Dragonboat or a
-// replacement. go.mod sets only a minimum, so an embedding program can select one unnoticed.
-func warnOfOtherDragonboat(log zerolog.Logger) {
+// checkDragonboat fails if the program links another version of Dragonboat. go.mod sets only a
+// minimum, so an embedding program can select one unnoticed. A replacement is deliberate, and only
+// causes a warning.
+func checkDragonboat(log zerolog.Logger) error {
 	info, ok := readBuildInfo()
 	if !ok {
-		return
+		return nil
 	}
+	const supported = dragonboatModule + "@" + dragonboatVersion
 	for _, m := range info.Deps {
 		if m.Path != dragonboatModule {
 			continue
 		}
-		if m.Replace != nil {
-			m = m.Replace
-		}
-		if m.Path != dragonboatModule || m.Version != dragonboatVersion {
-			log.Warn().Str("linked", m.Path+"@"+m.Version).Str("supported", dragonboatModule+"@"+dragonboatVersion).
+		selected := cmp.Or(m.Replace, m)
+		linked := selected.Path + "@" + selected.Version
+		switch {
+		case linked == supported:
+		case m.Replace == nil:
+			return fmt.Errorf("unsupported Dragonboat version %s; add to this program's go.mod: replace %s => %[2]s %s",
+				m.Version, dragonboatModule, dragonboatVersion)
+		default:
+			log.Warn().Str("linked", linked).Str("supported", supported).
 				Msg("unsupported Dragonboat version, which may lose writes or serve stale reads; pin the supported one in this program's go.mod")
 		}
 	}
+	return nil
 }

@@ -28,7 +28,9 @@ func Open(cfg Config, m Machine) (*Log, error) {
 	if err := checkStrayFiles(); err != nil {
 		return nil, err
 	}
-	warnOfOtherDragonboat(cfg.Log)
+	if err := checkDragonboat(cfg.Log); err != nil {
+		return nil, err
+	}
 	l := newLog(cfg, m)
 	if l.dir, err = openDataDir(cfg.DataDir, cfg.fileSystem); err != nil {
 		l.cancel()
