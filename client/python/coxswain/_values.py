@@ -24,6 +24,11 @@ def delay_text(seconds: float) -> str | None:
     return f"{math.ceil(seconds * 1000)}ms" if seconds else None
 
 
+def if_match(mzxid: int | None) -> dict[str, str]:
+    """Return the headers that make a write conditional on mzxid, unless it is None."""
+    return {} if mzxid is None else {"If-Match": f'"{mzxid:#x}"'}
+
+
 def data_of(body: Json) -> bytes:
     return base64.b64decode(body["base64"]) if "base64" in body else str(body.get("text", "")).encode()
 

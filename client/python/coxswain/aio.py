@@ -39,6 +39,7 @@ from ._values import (
     Result,
     Stat,
     claim_of,
+    if_match,
     instances_of,
     leader_of,
     node_of,
@@ -150,10 +151,18 @@ class Client:
         read = _watches.tree if skip_unreadable else _watches.readable_tree
         return list((await read(self._transport, path)).nodes)
 
-    async def put(self, path: str, data: Data, *, version: int | None = None, parents: bool = False) -> Stat:
-        """Create a node or replace its data. With a version, the node must exist and have it."""
+    async def put(
+        self,
+        path: str,
+        data: Data,
+        *,
+        mzxid: int | None = None,
+        version: int | None = None,
+        parents: bool = False,
+    ) -> Stat:
+        """Create a node or replace its data. With an mzxid or version, the node must exist and have it."""
         query = {"version": version, "parents": parents}
-        request = Request("PUT", node_resource("nodes", path), query, to_bytes(data))
+        request = Request("PUT", node_resource("nodes", path), query, to_bytes(data), if_match(mzxid))
         written = await write(self._transport, request)
         return stat_of(written.body["stat"])
 
@@ -171,8 +180,10 @@ class Client:
         one = op.create(path, data, parents=parents, sequential=sequential, ephemeral=ephemeral, ttl=ttl)
         return (await self._apply(one)).path
 
-    async def delete(self, path: str, *, version: int | None = None, recursive: bool = False) -> None:
-        await self._apply(op.delete(path, version=version, recursive=recursive))
+    async def delete(
+        self, path: str, *, mzxid: int | None = None, version: int | None = None, recursive: bool = False
+    ) -> None:
+        await self._apply(op.delete(path, mzxid=mzxid, version=version, recursive=recursive))
 
     async def delete_all(self, path: str) -> None:
         """Delete a subtree of any size, in batches if it is too large for one transaction.
@@ -437,7 +448,7 @@ class Client:
     ) -> Config:
         """Store a JSON value as a new version. With if_zxid, raise Conflict unless that one is current."""
         body = json.dumps(value, allow_nan=False).encode()
-        headers = {} if if_zxid is None else {"If-Match": f'"{if_zxid:#x}"'}
+        headers = if_match(if_zxid)
         request = Request("PUT", recipe_resource("config", name), {"comment": comment or None}, body, headers)
         written = (await write(self._transport, request)).body
         return Config(value, written["version"], int(written["zxid"], 16))

@@ -8,6 +8,20 @@ import coxswain
 from coxswain import Client, op
 
 
+def test_mzxid_guards_against_a_recreated_node(client: Client) -> None:
+    old = client.put("/recreated", "first")
+    client.delete("/recreated", mzxid=old.mzxid)
+    with pytest.raises(coxswain.NoNode):
+        client.put("/recreated", "stale", mzxid=old.mzxid)
+    new = client.put("/recreated", "second")
+    assert new.version == old.version
+    with pytest.raises(coxswain.Conflict):
+        client.put("/recreated", "stale", mzxid=old.mzxid)
+    with pytest.raises(coxswain.Conflict):
+        client.delete("/recreated", mzxid=old.mzxid)
+    assert client.put("/recreated", "third", mzxid=new.mzxid).version == 1
+
+
 def test_nodes(client: Client) -> None:
     path = "/nodes/ä ?#%"
     assert client.put(path, b"\xff", parents=True).version == 0

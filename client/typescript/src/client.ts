@@ -17,7 +17,7 @@ import { Sessions } from "./session.js";
 import { type Options, Settings } from "./settings.js";
 import type { State } from "./state.js";
 import { Transport, nodeResource, recipeResource, resource } from "./transport.js";
-import { checkOptions, hex, instancesOf, leaderOf, nodeOf, parseClaims, statOf, toBytes } from "./values.js";
+import { checkOptions, ifMatch, instancesOf, leaderOf, nodeOf, parseClaims, statOf, toBytes } from "./values.js";
 import type { Claim, Config, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
 import { type Read, Watch, changes, follow, pages, readableTree, tree } from "./watch.js";
 import { Worker } from "./worker.js";
@@ -137,10 +137,11 @@ export class Client {
     return (await read(this.#transport, path, { signal })).nodes;
   }
 
-  /** Creates a node or replaces its data. With a version, the node must exist and have it. */
-  async put(path: string, data: Data, options: CallOptions & { version?: number; parents?: boolean } = {}): Promise<Stat> {
-    const { version, parents, signal } = checkOptions(options, "version parents signal");
-    const request = { method: "PUT", path: nodeResource("nodes", path), query: { version, parents }, body: toBytes(data), signal };
+  /** Creates a node or replaces its data. With an mzxid or version, the node must exist and have it. */
+  async put(path: string, data: Data, options: CallOptions & { mzxid?: bigint; version?: number; parents?: boolean } = {}): Promise<Stat> {
+    const { mzxid, version, parents, signal } = checkOptions(options, "mzxid version parents signal");
+    const headers = ifMatch(mzxid);
+    const request = { method: "PUT", path: nodeResource("nodes", path), query: { version, parents }, body: toBytes(data), headers, signal };
     return statOf((await this.#transport.write(request)).body.stat);
   }
 
@@ -401,7 +402,7 @@ export class Client {
       if (typeof field === "number" && !Number.isFinite(field)) throw new RangeError(`JSON cannot represent ${field}`); // it would be null
       return field;
     });
-    const headers = ifZxid === undefined ? undefined : { "If-Match": `"${hex(ifZxid)}"` };
+    const headers = ifMatch(ifZxid);
     const request = { method: "PUT", path: recipeResource("config", name), query: { comment }, body, headers, signal };
     const { version, zxid } = (await this.#transport.write(request)).body;
     return { value, version, zxid: BigInt(zxid) };

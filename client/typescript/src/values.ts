@@ -194,3 +194,8 @@ export function checkOptions<T extends object>(options: T, names: string): T {
   if (unknown !== undefined) throw new TypeError(`unknown option ${unknown}; want ${known.join(", ")}`);
   return options;
 }
+
+/** Returns the headers that make a write conditional on mzxid, if there is one. */
+export function ifMatch(mzxid: bigint | undefined): Record<string, string> {
+  return mzxid === undefined ? {} : { "If-Match": `"${hex(mzxid)}"` };
+}

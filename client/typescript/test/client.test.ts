@@ -11,6 +11,17 @@ const connect = (options: Options = {}) => new Client({ servers, warn: () => {},
 const next = async <T>(values: AsyncGenerator<T>): Promise<T> => (await values.next()).value;
 const nothing = () => {};
 
+test("mzxid guards against a recreated node", async () => {
+  await using client = connect();
+  const old = await client.put("/recreated", "first");
+  await client.delete("/recreated", { mzxid: old.mzxid });
+  await assert.rejects(client.put("/recreated", "stale", { mzxid: old.mzxid }), coxswain.NoNodeError);
+  const { version, mzxid } = await client.put("/recreated", "second");
+  assert.equal(version, old.version);
+  await assert.rejects(client.put("/recreated", "stale", { mzxid: old.mzxid }), coxswain.ConflictError);
+  assert.equal((await client.put("/recreated", "third", { mzxid })).version, 1);
+});
+
 test("nodes", async () => {
   await using client = connect();
   const path = "/nodes/ä ?#%";
