@@ -83,6 +83,16 @@ groups:
           description: Please report it, with the lines of the server's log.
           runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainpanic
 
+      - alert: CoxswainDNSStale
+        expr: coxswain_dns_current == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} may serve outdated DNS records"
+          description: The server cannot follow the cluster, and responds from its last copy of the services.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswaindnsstale
+
       # These rules need a scrape of /v1/queues; see docs/metrics.md.
       - alert: CoxswainJobsFailed
         expr: max without (instance) (coxswain_queue_items{state="failed"}) > 0

@@ -70,6 +70,21 @@ func TestTotalOutageIsCritical(t *testing.T) {
 	}
 }
 
+func TestStaleDNSAlerts(t *testing.T) {
+	for current, want := range map[float64]bool{0: true, 1: false} {
+		p := newPrometheus(t, nil)
+		var alerts []string
+		for range 6 * time.Minute / scrapeEvery {
+			p.now = p.now.Add(scrapeEvery)
+			p.add(target("shop", "coxswain-1"), "coxswain_dns_current", current)
+			alerts = p.firing(t)
+		}
+		if slices.Contains(alerts, "CoxswainDNSStale ") != want {
+			t.Errorf("coxswain_dns_current %v: firing %q", current, alerts)
+		}
+	}
+}
+
 func TestOutdatedStandbyIsCritical(t *testing.T) {
 	for _, c := range []struct {
 		lag, leads float64
