@@ -194,7 +194,7 @@
 # TIME between backups
 #backup-every: 1h
 
-# NUMBER of this server's backups to retain
+# NUMBER of the cluster's backups to retain in the directory
 #backup-keep: 24
 
 # minimum TIME to wait for an unresponsive leader; increases automatically on

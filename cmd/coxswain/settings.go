@@ -153,7 +153,7 @@ func (o *options) settings() []setting {
 		fixed("backup-every", &o.BackupEvery, backupInterval, "1h",
 			"`TIME` between backups"),
 		fixed("backup-keep", &o.BackupKeep, backupNumber, "24",
-			"`NUMBER` of this server's backups to retain"),
+			"`NUMBER` of the cluster's backups to retain in the directory"),
 
 		heading("Elections"),
 		fixed("election-timeout", &o.ElectionTimeout, electionTimeout, "200ms",
