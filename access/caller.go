@@ -19,7 +19,7 @@ type Identity struct {
 	Credential string
 
 	// Pooled marks a session that a gateway keeps for User's requests. It does not count against
-	// session limits. Servers set it since feature level 13.
+	// session limits.
 	Pooled bool
 }
 

@@ -18,8 +18,7 @@ const (
 	Digest = "digest" // ZooKeeper's: user:base64(SHA-1(user:password))
 	IP     = "ip"     // client address or network: 10.1.2.3, 10.0.0.0/8, fd00::/8
 	X509   = "x509"   // client certificate subject
-	// SASL is the DIGEST-MD5 user or mapped Kerberos principal of a ZooKeeper client. It requires
-	// feature level 7.
+	// SASL is the DIGEST-MD5 user or mapped Kerberos principal of a ZooKeeper client.
 	SASL = "sasl"
 )
 
@@ -32,7 +31,8 @@ var Anyone = ID{World, "anyone"}
 // String returns scheme and name, joined by a colon.
 func (id ID) String() string { return id.Scheme + ":" + id.Name }
 
-// Valid reports whether an ACL can contain id. strict selects the rules of feature level 7.
+// Valid reports whether an ACL can contain id. strict selects the current rules; old logs are
+// replayed without them.
 func (id ID) Valid(strict bool) bool {
 	if strict {
 		return id.fault(&currentRules) == ""

@@ -29,8 +29,7 @@ const (
 )
 
 // A Namespace is a subtree in which only roles grant access: ACLs are ignored, even in an open
-// cluster. Its members are the users with the role Name or [Namespace.ReaderRole]. Namespaces
-// require feature level 8.
+// cluster. Its members are the users with the role Name or [Namespace.ReaderRole].
 type Namespace struct {
 	Name string
 

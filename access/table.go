@@ -185,7 +185,7 @@ func (t *Table) Caller(i Identity) *Caller {
 	return c
 }
 
-// StrictCaller is like Caller, with the rules added in feature level 7. The caller is denied
+// StrictCaller is like Caller, with the current rules. The caller is denied
 // everything if its password or token was revoked, or if it lacks a required login. When it sets an
 // ACL, "auth" does not expand to the digest identity that a user's login produces.
 func (t *Table) StrictCaller(i Identity) *Caller {

@@ -52,7 +52,7 @@ is running, two programs can overlap only if the lock is forcibly removed or clo
 than 1/16.
 
 A suspended cox (SIGSTOP, system sleep) cannot terminate the program until it resumes, so another
-holder may start once the session times out. If cox is killed, a watchdog kills the process group.
+holder may start once the session times out. If cox is killed, a watchdog in /bin/sh kills the process group.
 Processes that leave that group are not tracked. Check the fencing token wherever two writers could
 cause damage.
 
