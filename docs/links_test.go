@@ -6,10 +6,11 @@ import (
 	"os/exec"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/service/measure"
+	"github.com/coxswain-io/coxswain/internal/base/metric"
 )
 
 var (
@@ -169,7 +170,6 @@ func helpTexts(t *testing.T) string {
 	}
 	all.WriteString(readFile(t, "client/python/coxswain/pytest_plugin.py")) // its fixtures and variable
 	all.WriteString(readFile(t, "client/limits.go"))                        // the Go client's variables
-	all.WriteString(readFile(t, "internal/ports/gateway/queuemetrics.go"))  // the HTTP port's metrics
 	all.WriteString(readFile(t, "bench/peers/main.go"))                     // its flags; it is in another module
 	for line := range strings.Lines(readFile(t, "Makefile") + readFile(t, "suites.mk")) {
 		if target, _, ok := strings.Cut(line, ":"); ok {
@@ -179,7 +179,7 @@ func helpTexts(t *testing.T) string {
 			fmt.Fprintf(&all, "make %s\nmake suite NAME=%[1]s\n", strings.Fields(suite)[0])
 		}
 	}
-	for _, m := range measure.Metrics {
+	for _, m := range slices.Concat(metric.Descriptions(), metric.QueueDescriptions()) {
 		all.WriteString(m.Name + "\n")
 		if m.Type == "histogram" {
 			all.WriteString(m.Name + "_bucket\n")

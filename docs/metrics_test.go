@@ -1,54 +1,40 @@
 package docs_test
 
 import (
-	"os"
+	"flag"
+	"fmt"
 	"regexp"
-	"strings"
+	"slices"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/service/measure"
+	"github.com/coxswain-io/coxswain/internal/base/metric"
+	"github.com/coxswain-io/coxswain/internal/test/generated"
 )
 
-// metricRow is a row of a table of metrics: name, type, meaning, and when to alert.
-var metricRow = regexp.MustCompile("(?m)^\\| `([a-z_]+)` \\| (counter|gauge|histogram|summary) \\| ([^|]+) \\| [^|]*\\|$")
+var update = flag.Bool("update", false, "regenerate the tables in docs/metrics.md")
 
-// libraryMetric is an item in the lists of other modules' metrics, which give only the names.
-var libraryMetric = regexp.MustCompile("(?m)`((?:dragonboat|process|go)_[a-z_]+)`(?:,|$)")
+// nameInHelp matches the metrics and flags that a help text mentions.
+var nameInHelp = regexp.MustCompile(`\b[a-z]+_[a-z_]+|--[a-z-]+`)
 
-// The page has every metric, and each row has the type and the description that servers write.
-// Package server tests that they write each one.
-func TestMetricsPageIsComplete(t *testing.T) {
+// The page has every metric, with the type and the description that servers write. Package server
+// tests that they write each one.
+func TestMetricsPage(t *testing.T) {
 	if err := prepare(); err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("docs/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	described := map[string]measure.Metric{}
-	for _, row := range metricRow.FindAllStringSubmatch(string(page), -1) {
-		described[row[1]] = measure.Metric{Name: row[1], Type: row[2], Help: strings.TrimSpace(row[3])}
-	}
-	listed := map[string]bool{}
-	for _, item := range libraryMetric.FindAllStringSubmatch(string(page), -1) {
-		listed[item[1]] = true
-	}
-	for _, m := range measure.Metrics {
-		if listed[m.Name] {
-			delete(listed, m.Name)
-			continue
+	all := slices.Concat(metric.Descriptions(), metric.QueueDescriptions())
+	tables := map[string]string{}
+	for _, m := range all {
+		header := "| Metric | Type | Meaning |\n|---|---|---|\n"
+		row := fmt.Sprintf("| `%s` | %s | %s |", m.Name, m.Type, nameInHelp.ReplaceAllString(m.Help, "`$0`"))
+		if slices.ContainsFunc(all, func(other metric.Description) bool { return other.Group == m.Group && other.Alert != "" }) {
+			header = "| Metric | Type | Meaning | Alert if |\n|---|---|---|---|\n"
+			row += " " + nameInHelp.ReplaceAllString(m.Alert, "`$0`") + " |"
 		}
-		if got, ok := described[m.Name]; !ok {
-			t.Errorf("docs/metrics.md lacks %s", m.Name)
-		} else if got != m {
-			t.Errorf("docs/metrics.md describes %+v, and servers %+v", got, m)
+		if tables[m.Group] == "" {
+			tables[m.Group] = header
 		}
-		delete(described, m.Name)
+		tables[m.Group] += row + "\n"
 	}
-	for name := range listed {
-		t.Errorf("docs/metrics.md lists %s, which no server writes", name)
-	}
-	for name := range described {
-		t.Errorf("docs/metrics.md has %s, which no server writes", name)
-	}
+	generated.Regions(t, "docs/metrics.md", tables, *update)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // WriteMetrics writes the server, log and process metrics in the Prometheus text format.
-// [measure.Metrics] describes them.
+// [metric.Descriptions] describes them.
 func (s *Server) WriteMetrics(w io.Writer) {
 	var all bytes.Buffer
 	s.counters.Write(&all)

@@ -16,10 +16,10 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/base/metric"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/service/measure"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/juteclient"
@@ -188,7 +188,7 @@ func TestMetrics(t *testing.T) {
 			return strings.Contains(after["coxswain_low_disk"], " 1")
 		})
 		known := map[string]bool{}
-		for _, m := range measure.Metrics {
+		for _, m := range metric.Descriptions() {
 			known[m.Name] = true
 			switch why := constant[m.Name]; {
 			case strings.HasPrefix(m.Name, "coxswain_dns_"), strings.HasPrefix(m.Name, "coxswain_http_"): // those of package gateway and below

@@ -8,7 +8,13 @@ import (
 )
 
 // Description is the metadata of a metric.
-type Description struct{ Name, Type, Help string }
+type Description struct {
+	Name  string
+	Type  string // counter, gauge, histogram or summary
+	Help  string
+	Group string // the table of the manual that lists it
+	Alert string // a suggested alert condition for the manual, in Markdown; may be empty
+}
 
 // These are complete after package initialization.
 var (
@@ -16,15 +22,18 @@ var (
 	counterNames []Name // indexed by Counter
 )
 
-// Descriptions returns all declared metrics.
+// Descriptions returns every metric of /metrics.
 func Descriptions() []Description { return descriptions }
 
 // Name is a metric name with optional labels. The code that owns the value writes it on each
 // scrape.
 type Name string
 
-func declare(kind, name, help string) Name {
-	descriptions = append(descriptions, Description{name, kind, help})
+// A group is a set of related metrics.
+type group string
+
+func (g group) declare(kind, name, help, alert string) Name {
+	descriptions = append(descriptions, Description{name, kind, help, string(g), alert})
 	return Name(name)
 }
 
@@ -45,7 +54,9 @@ func (n Name) WriteUint(w io.Writer, v uint64) { fmt.Fprintf(w, "%s %d\n", n, v)
 // Counter is a counter whose value is stored in [Counters].
 type Counter int
 
-func counter(name, help string) Counter { return newSeries(declare("counter", name, help)) }
+func (g group) counter(name, help, alert string) Counter {
+	return newSeries(g.declare("counter", name, help, alert))
+}
 
 func newSeries(n Name) Counter {
 	counterNames = append(counterNames, n)
@@ -55,8 +66,8 @@ func newSeries(n Name) Counter {
 // CounterVec is a counter with one label, whose values are fixed.
 type CounterVec struct{ byValue map[string]Counter }
 
-func counterVec(name, help, label string, values ...string) CounterVec {
-	n, v := declare("counter", name, help), CounterVec{map[string]Counter{}}
+func (g group) counterVec(name, help, alert, label string, values ...string) CounterVec {
+	n, v := g.declare("counter", name, help, alert), CounterVec{map[string]Counter{}}
 	for _, value := range values {
 		v.byValue[value] = newSeries(n.With(label, value))
 	}

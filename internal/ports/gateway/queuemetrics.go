@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/base/metric"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -35,13 +36,13 @@ var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 // metrics renders the list as Prometheus gauges. Unknown numbers are omitted rather than reported
 // as 0.
 func (list *queuesJSON) metrics(now time.Time) []byte {
-	length := newGauge("coxswain_queue_length", "Items in the queue, including claimed and delayed ones, but not failed ones.")
-	items := newGauge("coxswain_queue_items", "Items in the queue, by state.")
-	oldest := newGauge("coxswain_queue_oldest_age_seconds", "Time since the oldest ready item was added or retried; 0 if none is ready.")
-	consumers := newGauge("coxswain_queue_consumers", "Consumers that are waiting for an item.")
-	paused := newGauge("coxswain_queue_paused", "1 if the queue is paused.")
-	overdue := newGauge("coxswain_queue_schedule_overdue_seconds", "Time since the schedule's next run was due; 0 if it is not due yet.")
-	incomplete := newGauge("coxswain_queues_incomplete", "1 if queues or some of their samples are missing.")
+	length := newGauge(metric.QueueLength)
+	items := newGauge(metric.QueueItems)
+	oldest := newGauge(metric.QueueOldestAgeSeconds)
+	consumers := newGauge(metric.QueueConsumers)
+	paused := newGauge(metric.QueuePaused)
+	overdue := newGauge(metric.QueueScheduleOverdueSeconds)
+	incomplete := newGauge(metric.QueuesIncomplete)
 	missing := list.Partial
 	for _, q := range list.Queues {
 		missing = missing || q.Counts == nil
@@ -89,8 +90,8 @@ type gauge struct {
 	text []byte
 }
 
-func newGauge(name, help string) *gauge {
-	return &gauge{name, fmt.Appendf(nil, "# HELP %s %s\n# TYPE %[1]s gauge\n", name, help)}
+func newGauge(d metric.Description) *gauge {
+	return &gauge{d.Name, fmt.Appendf(nil, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", d.Name, d.Help, d.Type)}
 }
 
 func (g *gauge) add(labels string, value any) {

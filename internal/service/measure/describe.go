@@ -5,19 +5,14 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/coxswain-io/coxswain/internal/base/metric"
 )
 
-// Metric describes a metric of a server.
-type Metric struct {
-	Name string
-	Type string // counter, gauge, histogram or summary
-	Help string
-}
-
-var metricsByName = func() map[string]*Metric {
-	byName := make(map[string]*Metric, len(Metrics))
-	for i := range Metrics {
-		byName[Metrics[i].Name] = &Metrics[i]
+var metricsByName = func() map[string]*metric.Description {
+	byName := map[string]*metric.Description{}
+	for _, d := range metric.Descriptions() {
+		byName[d.Name] = &d
 	}
 	return byName
 }()
