@@ -3,12 +3,13 @@ package main
 import (
 	"flag"
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/coxswain-io/coxswain/internal/test/generated"
 )
 
 var update = flag.Bool("update", false, "regenerate docs/settings.md")
@@ -33,7 +34,7 @@ func TestSettingsReference(t *testing.T) {
 	for _, s := range new(options).settings() {
 		if s.group != group {
 			group = s.group
-			fmt.Fprintf(&page, "\n## %s\n\n| Setting | Default | Description |\n|---|---|---|\n", group)
+			fmt.Fprintf(&page, "\n## %s\n\n| Flag and variable | Default | Description |\n|---|---|---|\n", group)
 		}
 		value, usage := "", strings.ReplaceAll(literal.ReplaceAllString(s.usage, "`$0`"), "|", `\|`)
 		if s.defaultText != "" {
@@ -42,17 +43,9 @@ func TestSettingsReference(t *testing.T) {
 		if s.reloadable {
 			usage += " (reloadable)"
 		}
-		fmt.Fprintf(&page, "| `--%s` | %s | %s |\n", s.name, value, usage)
+		fmt.Fprintf(&page, "| `--%s`<br>`%s` | %s | %s |\n", s.name, variableOf(s.name), value, usage)
 	}
-	const file = "../../docs/settings.md"
-	if *update {
-		if err := os.WriteFile(file, []byte(page.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if written, err := os.ReadFile(file); err != nil || string(written) != page.String() {
-		t.Errorf("docs/settings.md is out of date (%v); run go test ./cmd/coxswain -run TestSettingsReference -update", err)
-	}
+	generated.File(t, "../../docs/settings.md", page.String(), *update)
 }
 
 func TestServeHelpGroupsFlags(t *testing.T) {
