@@ -11,7 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/generated"
 )
 
-var update = flag.Bool("update", false, "regenerate the tables in docs/metrics.md")
+var update = flag.Bool("update", false, "regenerate the tables of metrics and error codes")
 
 // nameInHelp matches the metrics and flags that a help text mentions.
 var nameInHelp = regexp.MustCompile(`\b[a-z]+_[a-z_]+|--[a-z-]+`)
